@@ -7,10 +7,10 @@
 
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { Seq, ServerId } from '../protocol/ids.ts'
-import { recommit } from './commit.ts'
+import { commitAtTail } from './commit.ts'
 import type { Outbox } from './events.ts'
-import { answerQuery, askTail, beginQuery } from './read-path.ts'
-import { isHead, isLeaseValid, isTail, type Query, type Replica, selfMember } from './state.ts'
+import { answerReadsOfQuery, askTail, beginQuery } from './read-path.ts'
+import { isHead, isLeaseValid, isTail, type QueryInFlight, type Replica, selfMember } from './state.ts'
 
 /**
  * Whether the waiting reads need a barrier instead of a version query. A barrier is a message that passes
@@ -29,7 +29,7 @@ export function sendBarrier(replica: Replica, out: Outbox): void {
   askHead(replica, query, out)
 }
 
-function askHead(replica: Replica, { id }: Query, out: Outbox): void {
+function askHead(replica: Replica, { id }: QueryInFlight, out: Outbox): void {
   const { config, self } = replica
   const head = config?.members[0]
   if (isHead(replica)) moveBarrier(replica, id, self, out)
@@ -41,7 +41,7 @@ function askHead(replica: Replica, { id }: Query, out: Outbox): void {
  * Sends the version query or barrier in flight again, because it may have been lost. It keeps its number and
  * its reads, so the reply to an earlier copy still counts, however far away the tail is.
  */
-export function repeatQuery(replica: Replica, out: Outbox): void {
+export function resendQueryOrBarrier(replica: Replica, out: Outbox): void {
   const { query } = replica
   if (query === null) return
   query.requestedAt = replica.nowMs
@@ -68,7 +68,7 @@ export function onBarrier(
 
 /**
  * Moves a barrier one step down the chain. A serving tail replies to the replica that sent it. Any other
- * member queues it for `passBarriers`.
+ * member queues it for `forwardBarriers`.
  */
 function moveBarrier(replica: Replica, query: number, origin: ServerId, out: Outbox): void {
   if (replica.config === null || selfMember(replica) === null) return
@@ -78,7 +78,7 @@ function moveBarrier(replica: Replica, query: number, origin: ServerId, out: Out
     replica.barriers.set(origin, query)
     return
   }
-  recommit(replica, out)
+  commitAtTail(replica, out)
   const commit = replica.log.commit.seq
   if (origin === replica.self) return onBarrierReply(replica, query, commit, out)
   out.send(origin, { type: 'barrier-reply', epoch: replica.config.epoch, query, commit })
@@ -88,7 +88,7 @@ function moveBarrier(replica: Replica, query: number, origin: ServerId, out: Out
  * Sends the queued barriers to the successor. Call it after sending this iteration's entries. A barrier may
  * overtake entries that still wait for a batch or for room on the link, because those cannot have committed.
  */
-export function passBarriers(replica: Replica, out: Outbox): void {
+export function forwardBarriers(replica: Replica, out: Outbox): void {
   if (replica.barriers.size === 0 || replica.config === null || replica.downstream === null) return
   for (const [origin, query] of replica.barriers) {
     out.send(replica.downstream.server, { type: 'barrier', epoch: replica.config.epoch, query, origin })
@@ -107,5 +107,5 @@ export function onBarrierReply(replica: Replica, id: number, commit: Seq, out: O
   const { query } = replica
   if (query?.id !== id || query.kind !== 'barrier') return
   replica.query = null
-  answerQuery(replica, query, commit, out)
+  answerReadsOfQuery(replica, query, commit, out)
 }

@@ -11,12 +11,12 @@ import { type Entry, resultBytes } from '../protocol/entry.ts'
 import { asSeq, type Seq } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import type { Outbox, ReplicaEvent } from './events.ts'
-import { chainDurableOf, isHead, isTail, type Replica } from './state.ts'
+import { chainDurableSeq, isHead, isTail, type Replica } from './state.ts'
 
 /**
  * Appends the next entry to the log, and starts writing it to the disk. The entry is dirty until it commits.
  */
-export function takeEntry(replica: Replica, entry: Entry, out: Outbox): void {
+export function appendAndPersist(replica: Replica, entry: Entry, out: Outbox): void {
   replica.log.push(entry, replica.nowMs)
   out.persist({ type: 'entry', entry })
   replica.hooks.onEntry(replica, entry, out)
@@ -26,7 +26,7 @@ export function takeEntry(replica: Replica, entry: Entry, out: Outbox): void {
  * Records how much of the log is durable. @returns false if the event is outdated, because the log has been
  * truncated or reset since.
  */
-export function learnDurable(
+export function recordDurablePosition(
   replica: Replica,
   { position, rewrites }: Extract<ReplicaEvent, { type: 'durable' }>,
 ): boolean {
@@ -41,9 +41,9 @@ export function learnDurable(
  * At the tail, commits the entries that are durable at every member. A new tail does this before it answers
  * anything, so it commits every entry that the old tail may have committed.
  */
-export function recommit(replica: Replica, out: Outbox): void {
+export function commitAtTail(replica: Replica, out: Outbox): void {
   if (!replica.serving || !isTail(replica)) return
-  const commit = asSeq(Math.min(chainDurableOf(replica), replica.log.last))
+  const commit = asSeq(Math.min(chainDurableSeq(replica), replica.log.last))
   if (commit > replica.log.commit.seq) advanceCommit(replica, commit, out)
 }
 
@@ -108,7 +108,7 @@ function forgetEntries(replica: Replica): void {
  * memory. Entries that a slot move needs are kept. A chain with a joiner keeps all: a joiner that falls
  * behind them must begin its snapshot again.
  */
-export function retainEntries(replica: Replica, bytesMax: number): void {
+export function trimLogToBytes(replica: Replica, bytesMax: number): void {
   const { log, hooks, config } = replica
   if (!config?.joining) log.trim(bytesMax + log.dirtyBytes, hooks.neededAfter(replica) ?? log.commit.seq)
 }

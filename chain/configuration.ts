@@ -2,41 +2,51 @@
  * Membership changes (CRAQ §5.3). When a member fails, joins or leaves, the manager writes a new
  * configuration with the next epoch. The configuration gives each replica its role and its neighbours.
  */
-import { type ChainConfig, memberOf, servingMembers } from '../protocol/chain-config.ts'
+import { type ChainConfig, findMember, servingMembers } from '../protocol/chain-config.ts'
 import { asMillis, type Incarnation, NO_EPOCH, NO_SEQ } from '../protocol/ids.ts'
-import { recommit } from './commit.ts'
+import { commitAtTail } from './commit.ts'
 import type { Outbox } from './events.ts'
-import type { Previous } from './hooks.ts'
-import { relinkUpstream } from './link-upstream.ts'
-import { abandonReads, forgetQuery } from './read-path.ts'
-import { isDamaged } from './recovery/unreadable.ts'
-import { isHead, isJoiner, isTail, type Replica, selfMember, sourceOf, targetOf } from './state.ts'
-import { abandonWrites } from './write-path.ts'
+import type { PreviousConfig } from './hooks.ts'
+import { reconnectUpstream } from './link-upstream.ts'
+import { cancelQueriesOfOldEpoch, failAllWaitingReads } from './read-path.ts'
+import { hasCorruptLog } from './recovery/decode-failures.ts'
+import {
+  downstreamServer,
+  isHead,
+  isJoiner,
+  isTail,
+  type Replica,
+  selfMember,
+  upstreamServer,
+} from './state.ts'
+import { failWaitingWrites } from './write-path.ts'
 
 export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): void {
   if (config.chain !== replica.chain) return
   if (replica.config !== null && config.epoch <= replica.config.epoch) return // outdated or already known
   const { hooks } = replica
-  const previous: Previous = { config: replica.config, wasHead: isHead(replica) }
+  const previous: PreviousConfig = { config: replica.config, wasHead: isHead(replica) }
   replica.config = config
   replica.reportState = 'member'
   replica.suspects = null
-  if (!isDamaged(replica)) replica.unreadable = null // a new neighbour may send a readable copy
+  if (!hasCorruptLog(replica)) replica.unreadable = null // a new neighbour may send a readable copy
   replica.isOvertaken = hooks.isOvertaken(replica, previous)
 
   takeRole(replica, previous, out)
-  forgetQuery(replica)
+  cancelQueriesOfOldEpoch(replica)
   hooks.onConfig(replica, previous, out)
   updateLinks(replica, out)
-  out.note(`epoch ${config.epoch}: ${describe(config)}; this replica is ${roleOf(replica)}`)
+  out.note(
+    `epoch ${config.epoch}: ${chainConfigSummary(config)}; this replica is ${describeChainRole(replica)}`,
+  )
   // Before it answers anything, a new tail commits every entry that the old tail may have committed.
   // Mutant: new-tail-shows-first
-  recommit(replica, out)
+  commitAtTail(replica, out)
   hooks.afterConfig(replica, previous, out)
 }
 
 /** Starts or stops serving, according to the new configuration. */
-function takeRole(replica: Replica, previous: Previous, out: Outbox): void {
+function takeRole(replica: Replica, previous: PreviousConfig, out: Outbox): void {
   const member = selfMember(replica)
   if (member === null) {
     leaveChain(replica, isJoiner(replica) ? 'joins anew' : 'is no longer a member of the chain', out)
@@ -52,7 +62,7 @@ function takeRole(replica: Replica, previous: Previous, out: Outbox): void {
     awaitMark(replica, previous.config, out)
   }
   if (previous.wasHead && !isHead(replica) && replica.serving) {
-    abandonWrites(replica, 'is no longer the head', out)
+    failWaitingWrites(replica, 'is no longer the head', out)
     replica.upstreamDurable = replica.log.commit.seq // committed entries are durable at every member
   }
 }
@@ -90,22 +100,22 @@ function beginServing(replica: Replica, out: Outbox): void {
  * serving until it has caught up with the predecessor again.
  */
 function awaitMark(replica: Replica, before: ChainConfig | null, out: Outbox): void {
-  const source = sourceOf(replica)
-  const known = before !== null && source !== null ? memberOf(before, source.server) : null
+  const source = upstreamServer(replica)
+  const known = before !== null && source !== null ? findMember(before, source.server) : null
   if (known !== null && known.incarnation === source?.incarnation) {
     replica.reportState = 'serving'
     return
   }
   replica.serving = false
-  abandonReads(replica, 'waits for its predecessor to hand off again', out)
+  failAllWaitingReads(replica, 'waits for its predecessor to hand off again', out)
 }
 
 function leaveChain(replica: Replica, reason: string, out: Outbox): void {
   replica.serving = false
   replica.upstreamDurable = NO_SEQ
   replica.hooks.beforeLeave(replica, out)
-  abandonWrites(replica, reason, out)
-  abandonReads(replica, reason, out)
+  failWaitingWrites(replica, reason, out)
+  failAllWaitingReads(replica, reason, out)
   replica.hooks.afterLeave(replica, out)
 }
 
@@ -115,12 +125,12 @@ function leaveChain(replica: Replica, reason: string, out: Outbox): void {
  * handshake in every epoch.
  */
 function updateLinks(replica: Replica, out: Outbox): void {
-  const source = sourceOf(replica)
+  const source = upstreamServer(replica)
   const { upstream, downstream } = replica
   const same =
     upstream !== null && source?.server === upstream.server && source.incarnation === upstream.incarnation
-  if (!same || !replica.serving || !upstream.linked) relinkUpstream(replica, out)
-  const target = targetOf(replica)
+  if (!same || !replica.serving || !upstream.linked) reconnectUpstream(replica, out)
+  const target = downstreamServer(replica)
   if (
     downstream !== null &&
     (target?.server !== downstream.server || target.incarnation !== downstream.incarnation)
@@ -134,10 +144,10 @@ function updateLinks(replica: Replica, out: Outbox): void {
  * that is stuck although both servers answer probes (docs/PROTOCOL.md, trap 15). The manager acts on it only
  * if no health report explains the stall.
  */
-export function suspectNeighbours(replica: Replica): void {
+export function suspectSilentNeighbours(replica: Replica): void {
   const { upstream, downstream, limits, nowMs } = replica
   const above = upstream !== null && nowMs - upstream.heardAt >= limits.stallMs ? upstream.server : null
-  const expected = replica.serving ? targetOf(replica) : null
+  const expected = replica.serving ? downstreamServer(replica) : null
   const below =
     downstream !== null && expected !== null && nowMs - downstream.heardAt >= limits.stallMs
       ? downstream.server
@@ -177,7 +187,7 @@ function retire(replica: Replica, reason: string, out: Outbox): void {
  * chain and must join again, even if the change was too fast for the other members to notice
  * (docs/PROTOCOL.md, trap 9).
  */
-export function onIncarnation(replica: Replica, incarnation: Incarnation, out: Outbox): void {
+export function onNewIncarnation(replica: Replica, incarnation: Incarnation, out: Outbox): void {
   if (replica.storageFailed || incarnation <= replica.incarnation) return
   if (replica.alive) onSessionLost(replica, out)
   replica.incarnation = incarnation
@@ -186,7 +196,7 @@ export function onIncarnation(replica: Replica, incarnation: Incarnation, out: O
   replica.reportState = 'member'
 }
 
-export function roleOf(replica: Replica): string {
+export function describeChainRole(replica: Replica): string {
   if (isJoiner(replica)) return 'joining'
   if (selfMember(replica) === null) return 'none'
   if (!replica.serving) return isTail(replica) ? 'tail, not serving yet' : 'member, not serving yet'
@@ -194,7 +204,7 @@ export function roleOf(replica: Replica): string {
   return isTail(replica) ? 'tail' : 'middle'
 }
 
-export function describe(config: ChainConfig): string {
+export function chainConfigSummary(config: ChainConfig): string {
   if (config.removed) return 'removed'
   const members = config.members
     .map((m) => `${m.server}${m.serving ? '' : '*'}${m.leaving ? '-' : ''}`)

@@ -1,4 +1,4 @@
-import type { Addressee, ChainConfig } from '../protocol/chain-config.ts'
+import type { ChainConfig, ChainRecipient } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { RequestIdentity } from '../protocol/client-messages.ts'
 import type { ReplicaReport } from '../protocol/cluster.ts'
@@ -29,13 +29,13 @@ import type {
  * The holder of a delegation, which is the right to answer reads of a key from a client's cache. It names the
  * client, and the call whose reply granted the delegation.
  */
-export interface Holder {
+export interface DelegationHolder {
   readonly client: string
   readonly call: number
 }
 
 /** A message or entry that could not be decoded, and the reason. */
-export interface Unreadable {
+export interface DecodeFailure {
   /** The seq of the entry, or 0 if the error was not in an entry. */
   readonly seq: Seq
   readonly reason: string
@@ -59,7 +59,8 @@ export type ReplicaEvent =
       readonly type: 'write'
       readonly request: RequestId
       /**
-       * The user who sent the write, as `ownerOf` returns it. A client session can be used only by its owner.
+       * The user who sent the write, as `sessionOwnerName` returns it. A client session can be used only by
+       * its owner.
        */
       readonly owner: string
       readonly identity: RequestIdentity | null
@@ -71,7 +72,7 @@ export type ReplicaEvent =
       readonly command: ReadCommand
       readonly options: ReadOptions
       /** Set if the client requests a delegation, so that it may cache the value of the read's only key. */
-      readonly holder?: Holder
+      readonly holder?: DelegationHolder
       /**
        * Set if the read has found expired keys, has asked the head about them, and is now repeated
        * (`expiry/`). The value is the head's wall clock when it checked those keys. The read may return keys
@@ -99,7 +100,7 @@ export type ReplicaEvent =
       readonly verdictAtWallMs?: Millis | undefined
     }
   /** A client has returned a delegation, so it no longer answers reads of the key from its cache. */
-  | { readonly type: 'returned'; readonly key: Key; readonly holder: Holder }
+  | { readonly type: 'returned'; readonly key: Key; readonly holder: DelegationHolder }
   /** A client watches for changes (see `changefeed/`). */
   | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangesCommand }
   /**
@@ -123,7 +124,7 @@ export type ReplicaEvent =
    * The link to this server broke, so messages in flight may be lost. `unreadable` is set if the cause was a
    * message that could not be decoded.
    */
-  | { readonly type: 'peer-down'; readonly server: ServerId; readonly unreadable?: Unreadable }
+  | { readonly type: 'peer-down'; readonly server: ServerId; readonly unreadable?: DecodeFailure }
   /** The disk has failed or is full, so nothing more may be acknowledged. */
   | { readonly type: 'storage-failed'; readonly reason: string }
   /**
@@ -180,7 +181,7 @@ export interface WaitingRead {
 }
 
 /** A read that is about to be answered from the clean store. */
-export type Answerable = ClientRead & {
+export type AnswerableRead = ClientRead & {
   /**
    * Whether the tail has reported its commit point after the read began. If so, dirty keys need no further
    * query.
@@ -233,7 +234,7 @@ export interface Outbox {
   persist(record: LogRecord): void
   send(to: ServerId, message: ChainMessage): void
   /** Sends a message to replicas of another chain. Absent if there is only one chain. */
-  tellChain?(chain: ChainId, to: Addressee, message: ChainMessage): void
+  tellChain?(chain: ChainId, to: ChainRecipient, message: ChainMessage): void
   /**
    * Whether one more `append` with entries, or one more snapshot page, may be sent to the server `to` now.
    * The link may be full, because other chains share it. After a false result, a `flush` event follows when
@@ -263,7 +264,7 @@ export interface Outbox {
    */
   defer?(event: DeferredEvent): void
   /** Asks a client to stop answering reads of `key` from its cache. Absent if clients may not cache keys. */
-  recall?(holder: Holder, key: Key): void
+  recall?(holder: DelegationHolder, key: Key): void
   /** Whether the client still waits for the reply to a request. Default: true. */
   isWanted?(request: RequestId): boolean
   /** Sends a report to the manager (docs/architecture/failover.md). It replaces the previous report. */

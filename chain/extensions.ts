@@ -6,61 +6,81 @@
  * All replicas share one object of hooks, so that each call has one target and Node.js can inline it.
  */
 
-import { hasMoves } from '../protocol/chain-config.ts'
+import { hasSlotMoves } from '../protocol/chain-config.ts'
 import { type Failure, isExpired } from '../protocol/commands.ts'
 import { asSessionId } from '../protocol/ids.ts'
 import { unreachable } from '../protocol/invariants.ts'
-import { allowBackgroundWork, restartBackgroundWork, workInBackground } from './background/background.ts'
-import { newBackground } from './background/background-state.ts'
 import {
-  abandonChanges,
-  giveUpChanges,
+  resetBackgroundAllowance,
+  restartBackgroundWork,
+  runBackgroundWork,
+} from './background/background.ts'
+import { newBackgroundThrottles } from './background/background-state.ts'
+import {
+  answerChangesRequests,
+  failChangesRequests,
   newChangefeed,
-  onChanges,
-  releaseChanges,
+  onChangesRequest,
+  timeOutChangesRequests,
 } from './changefeed/changes.ts'
-import { Delegations } from './client-caches/delegation-table.ts'
-import { delegate, expireDelegations, onReturned, recallAll, recallFor } from './client-caches/delegations.ts'
-import { newCollections, noteDirtyParts, noteParts, withTombstones } from './collections/collections.ts'
-import type { ClientWrite, Outbox } from './events.ts'
-import { newExpiry, rewindExpiry, withExpiredKeys } from './expiry/expiry.ts'
+import { DelegationTable } from './client-caches/delegation-table.ts'
 import {
-  awaitsVerdict,
-  expiredOf,
-  forgetUnwantedReads,
+  expireDelegations,
+  grantDelegation,
+  onDelegationReturned,
+  recallAllDelegations,
+  recallDelegationsForEntry,
+} from './client-caches/delegations.ts'
+import {
+  detectDirtyParts,
+  detectPartsInEntry,
+  newCollectionsState,
+  withTombstones,
+} from './collections/collections.ts'
+import type { ClientWrite, Outbox } from './events.ts'
+import { newExpiryState, rewindExpiryScan, withExpiryDeletions } from './expiry/expiry.ts'
+import {
+  advanceExpiryQueries,
+  dropDisconnectedReads,
+  findExpiredItems,
+  holdReadIfExpired,
   onExpiryQuery,
-  tendVerdicts,
 } from './expiry/expiry-reads.ts'
 import type { Hooks } from './hooks.ts'
 import {
   beginLeaving,
-  holdBack,
-  holdsWritesBack,
-  isOvertaken,
-  reportLeft,
-  tendParked,
+  holdWrite,
+  isReplacedWhileDirty,
+  mustHoldWrites,
+  reportLeavingProgress,
+  retryOrTimeOutParked,
 } from './leaving/leaving.ts'
-import { releaseParked, releaseUnlessEarly, takeEarly, takeUp } from './parking/parked.ts'
-import { answerProgram } from './programs/program-reads.ts'
-import { isWriteDiscarded, runProgram } from './programs/program-writes.ts'
-import { noPrograms, type ProgramRunner } from './programs/programs.ts'
+import {
+  redirectAllParked,
+  redirectParkedUnlessRetried,
+  retryParkedRequests,
+  takeParkedForRetry,
+} from './parking/parked.ts'
+import { answerReadOnlyProgram } from './programs/program-reads.ts'
+import { refuseOrParkForUsedKeys, runProgram } from './programs/program-writes.ts'
+import { noOpProgramRunner, type ProgramRunner } from './programs/programs.ts'
 import { failReads, onRead } from './read-path.ts'
 import { answerScan } from './scans/strong-scan.ts'
-import { answerRetry, openingOf, originOfWrite } from './sessions/exactly-once.ts'
-import { refuseResult, refuseSession } from './sessions/quotas.ts'
+import { answerRetry, entryOriginForWrite, openSessionChange } from './sessions/exactly-once.ts'
+import { validateResultQuota, validateSessionQuota } from './sessions/quotas.ts'
 import { newClientSessions } from './sessions/session-state.ts'
-import { refuseOutOfOrder } from './sessions/write-order.ts'
-import { refusedForSlots, versionToRead } from './slots/slot-owner.ts'
-import { updateProgress, withMoveProgress } from './slots/slot-progress.ts'
-import { askIfUnwritten, onSlotsQuery, onSlotsUnwritten, sendSlotsQuery } from './slots/slot-reads.ts'
-import { keepSlots, onSlotsFlushed } from './slots/slot-report.ts'
-import { answerHeldRequest, giveUpOnOrder, onSlotsRequest } from './slots/slot-source.ts'
-import { copiedUpTo, newSlotWork } from './slots/slot-state.ts'
-import { askForSlots, onSlotsPage, sweepSlots, sweepWhileIdle } from './slots/slot-target.ts'
-import { newestShift, resetCleanShift } from './slots/version-clock.ts'
-import { type CoreOptions, isListed, newReplica, type Replica } from './state.ts'
-import { passesFence } from './step.ts'
-import { giveUpBehindReads, onWeakRead, releaseBehindReads } from './weak-reads/weak-reads.ts'
+import { validateWriteOrder } from './sessions/write-order.ts'
+import { readVersionIfOwner, refuseOrParkIfNotOwner } from './slots/slot-owner.ts'
+import { updateMoveProgress, withMoveProgress } from './slots/slot-progress.ts'
+import { askIfSlotsUnwritten, onSlotsQuery, onSlotsUnwritten, sendSlotsQuery } from './slots/slot-reads.ts'
+import { flushMovedSlots, onSlotsFlushed } from './slots/slot-report.ts'
+import { answerHeldSlotsRequest, handOverSlotsIfOrdered, onSlotsRequest } from './slots/slot-source.ts'
+import { lastSeqCopiedByTarget, newSlotMoveState } from './slots/slot-state.ts'
+import { cleanUpAfterMove, cleanUpWhileIdle, onSlotsPage, requestSlotsPage } from './slots/slot-target.ts'
+import { newestVersionShift, refreshCleanVersionShift } from './slots/version-clock.ts'
+import { type CoreOptions, isMemberOrJoiner, newReplica, type Replica } from './state.ts'
+import { passesEpochFence } from './step.ts'
+import { answerCaughtUpReads, onWeakRead, timeOutWeakReads } from './weak-reads/weak-reads.ts'
 
 export interface ReplicaOptions extends CoreOptions {
   /** Runs programs, such as batches of Redis commands. Default: every program gets an empty reply. */
@@ -75,14 +95,14 @@ export function createReplica(options: ReplicaOptions): Replica {
   return newReplica(options, {
     hooks: HOOKS,
     clientSessions: newClientSessions(),
-    slots: newSlotWork(),
-    delegations: new Delegations(),
-    expiry: newExpiry(),
-    collections: newCollections(),
-    programRunner: options.programRunner ?? noPrograms,
+    slots: newSlotMoveState(),
+    delegations: new DelegationTable(),
+    expiry: newExpiryState(),
+    collections: newCollectionsState(),
+    programRunner: options.programRunner ?? noOpProgramRunner,
     changefeed: newChangefeed(),
     behindReads: [],
-    background: newBackground(),
+    background: newBackgroundThrottles(),
     leavingSince: null,
     parked: [],
   })
@@ -93,17 +113,17 @@ const HOOKS: Hooks<Replica> = {
 
   admitWrite(replica, write, out) {
     const { identity } = write
-    if (isRefused(write, refuseSession(replica, write.command, write.owner), out)) return false
+    if (isRefused(write, validateSessionQuota(replica, write.command, write.owner), out)) return false
     if (identity !== null && answerRetry(replica, identity, write, out)) return false
-    if (refusedForSlots(replica, write, out)) return false
-    if (holdsWritesBack(replica)) {
-      holdBack(replica, write)
+    if (refuseOrParkIfNotOwner(replica, write, out)) return false
+    if (mustHoldWrites(replica)) {
+      holdWrite(replica, write)
       return false
     }
-    return !isRefused(write, refuseOutOfOrder(replica, identity), out)
+    return !isRefused(write, validateWriteOrder(replica, identity), out)
   },
 
-  versionShift: newestShift,
+  versionShift: newestVersionShift,
 
   admitVersion: (replica, newest) => !isExpired(newest, replica.wallMs),
 
@@ -111,18 +131,18 @@ const HOOKS: Hooks<Replica> = {
 
   admitOutcome(replica, write, { writes, result }, context, out) {
     const { identity, owner, command } = write
-    if (isWriteDiscarded(replica, write, context.usedKeys, out)) return null
-    if (identity !== null && isRefused(write, refuseResult(replica, owner, identity, result), out))
+    if (refuseOrParkForUsedKeys(replica, write, context.usedKeys, out)) return null
+    if (identity !== null && isRefused(write, validateResultQuota(replica, owner, identity, result), out))
       return null
     return {
-      origin: originOfWrite(write, result),
-      writes: withExpiredKeys(writes, context.hiddenKeys, replica.wallMs),
-      sessions: command.type === 'open-session' ? openingOf(owner) : null,
+      origin: entryOriginForWrite(write, result),
+      writes: withExpiryDeletions(writes, context.hiddenKeys, replica.wallMs),
+      sessions: command.type === 'open-session' ? openSessionChange(owner) : null,
     }
   },
 
   entryOf(replica, epoch, seq, change) {
-    const { origin, sessions, copied, shift = newestShift(replica) } = change
+    const { origin, sessions, copied, shift = newestVersionShift(replica) } = change
     if (sessions?.opens) replica.clientSessions.heard.set(asSessionId(seq), replica.nowMs)
     const writes = withTombstones(replica, change)
     return {
@@ -139,8 +159,8 @@ const HOOKS: Hooks<Replica> = {
   // Hooks for changes of the log.
 
   onEntry(replica, entry, out) {
-    noteParts(replica, entry)
-    recallFor(replica, entry, out)
+    detectPartsInEntry(replica, entry)
+    recallDelegationsForEntry(replica, entry, out)
   },
 
   durableBound: (replica) => replica.delegations.freeUpTo,
@@ -148,15 +168,15 @@ const HOOKS: Hooks<Replica> = {
   onCommit(replica, entry, isHead) {
     replica.clientSessions.dirty.remove(entry)
     replica.slots.cleanShift = entry.shift ?? 0
-    if (isHead) rewindExpiry(replica.expiry, entry)
+    if (isHead) rewindExpiryScan(replica.expiry, entry)
   },
 
-  neededAfter: copiedUpTo,
+  neededAfter: lastSeqCopiedByTarget,
 
   onLogReplaced(replica) {
     replica.clientSessions.dirty.clear()
-    resetCleanShift(replica)
-    noteDirtyParts(replica)
+    refreshCleanVersionShift(replica)
+    detectDirtyParts(replica)
   },
 
   // Hooks of the read path.
@@ -167,23 +187,24 @@ const HOOKS: Hooks<Replica> = {
     return false
   },
 
-  admitCleanRead: versionToRead,
+  admitCleanRead: readVersionIfOwner,
 
   admitAnswer(replica, read, answer, holder) {
     const { command } = read
     const { values } = answer
     if (
       command.type === 'get' &&
-      awaitsVerdict(replica, read, expiredOf(command.keys, values, replica.wallMs))
+      holdReadIfExpired(replica, read, findExpiredItems(command.keys, values, replica.wallMs))
     )
       return null
-    const delegation = holder === undefined ? null : delegate(replica, command, holder, values[0] ?? null)
+    const delegation =
+      holder === undefined ? null : grantDelegation(replica, command, holder, values[0] ?? null)
     return delegation === null ? answer : { delegation, ...answer }
   },
 
   answerOtherRead(replica, read, at, out) {
     const { command } = read
-    if (command.type === 'call') answerProgram(replica, read, command, at, out)
+    if (command.type === 'call') answerReadOnlyProgram(replica, read, command, at, out)
     else if (command.type === 'scan') answerScan(replica, read, command, at, out)
   },
 
@@ -192,7 +213,7 @@ const HOOKS: Hooks<Replica> = {
 
   abandonReads(replica, reason, out) {
     failReads(replica, [...replica.behindReads.splice(0), ...replica.expiry.verdicts.takeAll()], reason, out)
-    if (!replica.serving) abandonChanges(replica, reason, out)
+    if (!replica.serving) failChangesRequests(replica, reason, out)
   },
 
   // Hooks for events and messages.
@@ -200,12 +221,12 @@ const HOOKS: Hooks<Replica> = {
   onEvent(replica, event, out) {
     switch (event.type) {
       case 'lease':
-        if (event.untilMs === 0) recallAll(replica, out) // the server wants to return its lease
+        if (event.untilMs === 0) recallAllDelegations(replica, out) // the server wants to return its lease
         return
       case 'changes':
-        return onChanges(replica, event, out)
+        return onChangesRequest(replica, event, out)
       case 'returned':
-        return onReturned(replica, event.key, event.holder, out)
+        return onDelegationReturned(replica, event.key, event.holder, out)
       case 'store-flushed':
         return onSlotsFlushed(replica)
       default:
@@ -227,7 +248,7 @@ const HOOKS: Hooks<Replica> = {
         return onSlotsUnwritten(replica, message, out)
       case 'expiry-query':
       case 'expiry-verdict':
-        if (!passesFence(replica.config, from, message, out) || !isListed(replica)) return
+        if (!passesEpochFence(replica.config, from, message, out) || !isMemberOrJoiner(replica)) return
         if (message.type === 'expiry-query') return onExpiryQuery(replica, from, message, out)
         return replica.expiry.verdicts.decide(message)
       default:
@@ -242,43 +263,43 @@ const HOOKS: Hooks<Replica> = {
   beforeTick: expireDelegations,
 
   afterTick(replica, out) {
-    forgetUnwantedReads(replica, out)
-    giveUpBehindReads(replica, out)
-    giveUpChanges(replica, out)
-    tendParked(replica, out)
+    dropDisconnectedReads(replica, out)
+    timeOutWeakReads(replica, out)
+    timeOutChangesRequests(replica, out)
+    retryOrTimeOutParked(replica, out)
     sendSlotsQuery(replica, out)
-    sweepSlots(replica, out)
-    updateProgress(replica)
-    allowBackgroundWork(replica)
+    cleanUpAfterMove(replica, out)
+    updateMoveProgress(replica)
+    resetBackgroundAllowance(replica)
   },
 
   beforeFlush(replica, out) {
-    releaseBehindReads(replica, out)
-    releaseChanges(replica, out)
-    tendVerdicts(replica, out, onRead)
-    workInBackground(replica, out)
-    sweepWhileIdle(replica, out)
-    giveUpOnOrder(replica, out)
+    answerCaughtUpReads(replica, out)
+    answerChangesRequests(replica, out)
+    advanceExpiryQueries(replica, out, onRead)
+    runBackgroundWork(replica, out)
+    cleanUpWhileIdle(replica, out)
+    handOverSlotsIfOrdered(replica, out)
   },
 
   afterFlush(replica, out) {
-    if (replica.config !== null && hasMoves(replica.config)) {
-      answerHeldRequest(replica, out)
-      askForSlots(replica, out)
-      keepSlots(replica, out)
-      askIfUnwritten(replica, out)
+    if (replica.config !== null && hasSlotMoves(replica.config)) {
+      answerHeldSlotsRequest(replica, out)
+      requestSlotsPage(replica, out)
+      flushMovedSlots(replica, out)
+      askIfSlotsUnwritten(replica, out)
     }
   },
 
   // Hooks for the report to the manager.
 
-  beforeReport: reportLeft,
+  beforeReport: reportLeavingProgress,
 
   extendReport: withMoveProgress,
 
   // Hooks for changes of the chain's configuration.
 
-  isOvertaken,
+  isOvertaken: isReplacedWhileDirty,
 
   onConfig(replica, { wasHead }, out) {
     // A new head restarts the idle timeout of every client session.
@@ -286,17 +307,17 @@ const HOOKS: Hooks<Replica> = {
     replica.slots.pageRequest = null
     replica.expiry.verdicts.askAnew()
     restartBackgroundWork(replica)
-    releaseUnlessEarly(replica, out)
+    redirectParkedUnlessRetried(replica, out)
   },
 
   afterConfig(replica, previous, out) {
     beginLeaving(replica, previous, out)
-    takeUp(replica, takeEarly(replica), out)
+    retryParkedRequests(replica, takeParkedForRetry(replica), out)
   },
 
-  beforeLeave: recallAll,
+  beforeLeave: recallAllDelegations,
 
-  afterLeave: releaseParked,
+  afterLeave: redirectAllParked,
 }
 
 function isRefused({ request }: ClientWrite, refusal: Failure | null, out: Outbox): boolean {

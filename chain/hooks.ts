@@ -6,24 +6,24 @@
 
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ReplicaReport } from '../protocol/cluster.ts'
-import type { Call, ReadCommand, ReadResult, Versioned } from '../protocol/commands.ts'
+import type { ProgramCall, ReadCommand, ReadResult, VersionedValue } from '../protocol/commands.ts'
 import type { Entry } from '../protocol/entry.ts'
 import type { Epoch, Key, Seq, ServerId } from '../protocol/ids.ts'
-import type { EvaluationContext, Outcome } from './commands/evaluate.ts'
+import type { CommandOutcome, EvaluationContext } from './commands/evaluate.ts'
 import type {
-  Answerable,
+  AnswerableRead,
   ClientRead,
   ClientWrite,
+  DelegationHolder,
   ExtensionEvent,
   ExtensionMessage,
-  Holder,
   Outbox,
 } from './events.ts'
 
 /** An entry that has no position in the log yet. */
-export type Change = Omit<Entry, 'epoch' | 'seq'>
+export type ProposedEntry = Omit<Entry, 'epoch' | 'seq'>
 
-export type Values = Extract<ReadResult, { type: 'values' }>
+export type ValuesResult = Extract<ReadResult, { type: 'values' }>
 
 /** The state that the head evaluates one write against, with notes for `admitOutcome`. */
 export interface WriteContext extends EvaluationContext {
@@ -34,7 +34,7 @@ export interface WriteContext extends EvaluationContext {
 }
 
 /** A replica's previous configuration, and whether the replica was the head in it. */
-export interface Previous {
+export interface PreviousConfig {
   readonly config: ChainConfig | null
   readonly wasHead: boolean
 }
@@ -52,9 +52,13 @@ export interface Hooks<Replica> {
   /** Returns what is added to the next entry's seq to give the version of its keys. Without extensions, 0. */
   versionShift(replica: Replica): number
   /** Decides whether a write sees this newest version of a key. If not, the key counts as absent. */
-  admitVersion(replica: Replica, newest: Versioned): boolean
+  admitVersion(replica: Replica, newest: VersionedValue): boolean
   /** Runs a program, such as a batch of Redis commands. @returns its writes and its reply. */
-  runProgram(replica: Replica, call: Call, context: WriteContext): ReturnType<EvaluationContext['call']>
+  runProgram(
+    replica: Replica,
+    call: ProgramCall,
+    context: WriteContext,
+  ): ReturnType<EvaluationContext['call']>
   /**
    * Decides whether an evaluated write is appended to the log. @returns the change to append, with the
    * outcome's writes.
@@ -62,12 +66,12 @@ export interface Hooks<Replica> {
   admitOutcome(
     replica: Replica,
     write: ClientWrite,
-    outcome: Outcome,
+    outcome: CommandOutcome,
     context: WriteContext,
     out: Outbox,
-  ): Change | null
+  ): ProposedEntry | null
   /** Returns the head's next entry: the change with its epoch and seq. */
-  entryOf(replica: Replica, epoch: Epoch, seq: Seq, change: Change): Entry
+  entryOf(replica: Replica, epoch: Epoch, seq: Seq, change: ProposedEntry): Entry
 
   // The log.
   /** Called at every replica when an entry has been appended to its log. */
@@ -98,11 +102,16 @@ export interface Hooks<Replica> {
    * Decides whether the clean store may be read now. @returns the commit point, as the version that clients
    * see.
    */
-  admitCleanRead(replica: Replica, read: Answerable, out: Outbox): Seq | null
+  admitCleanRead(replica: Replica, read: AnswerableRead, out: Outbox): Seq | null
   /** Decides whether the values that a `get` has found may be sent. @returns the reply to send. */
-  admitAnswer(replica: Replica, read: Answerable, answer: Values, holder: Holder | undefined): Values | null
+  admitAnswer(
+    replica: Replica,
+    read: AnswerableRead,
+    answer: ValuesResult,
+    holder: DelegationHolder | undefined,
+  ): ValuesResult | null
   /** Answers a scan or a program call from the clean store, whose commit point is `at`. */
-  answerOtherRead(replica: Replica, read: Answerable, at: Seq, out: Outbox): void
+  answerOtherRead(replica: Replica, read: AnswerableRead, at: Seq, out: Outbox): void
   /**
    * Returns the number of requests that wait in extensions. They count against the limit on waiting reads.
    */
@@ -140,11 +149,11 @@ export interface Hooks<Replica> {
    * Whether this replica was the head, and was replaced while it still had uncommitted entries. The new head
    * may lack those entries (see `leaving/`). Without extensions, false.
    */
-  isOvertaken(replica: Replica, previous: Previous): boolean
+  isOvertaken(replica: Replica, previous: PreviousConfig): boolean
   /** Called when the replica has its new role, before it links to its neighbours. */
-  onConfig(replica: Replica, previous: Previous, out: Outbox): void
+  onConfig(replica: Replica, previous: PreviousConfig, out: Outbox): void
   /** Called when the replica is ready for requests in the new epoch. */
-  afterConfig(replica: Replica, previous: Previous, out: Outbox): void
+  afterConfig(replica: Replica, previous: PreviousConfig, out: Outbox): void
   /**
    * Called when the replica leaves the chain, before it fails all waiting requests. `afterLeave` is called
    * after that.

@@ -1,6 +1,6 @@
 import { COMMAND_KEY_BYTES_MAX, KEY_BYTES_MAX, READ_BYTES_MAX, VALUE_BYTES_MAX } from '../protocol/limits.ts'
 
-/** All limits and timeouts of a replica. `checkLimits` checks that they are consistent. */
+/** All limits and timeouts of a replica. `checkChainLimits` checks that they are consistent. */
 export interface ChainLimits {
   readonly keyBytesMax: number
   readonly valueBytesMax: number
@@ -144,7 +144,7 @@ export const CHAIN_LIMITS: ChainLimits = {
 const OFF_AT_ZERO: ReadonlySet<string> = new Set<keyof ChainLimits>(['batchIntervalMsMax', 'delegationMs'])
 
 /** Returns the limits after checking them. @throws {RangeError} they contradict each other. */
-export function checkLimits(limits: ChainLimits): ChainLimits {
+export function checkChainLimits(limits: ChainLimits): ChainLimits {
   const wrong: string[] = []
   if (limits.heartbeatMs >= limits.retryMs) wrong.push('heartbeatMs must be below retryMs')
   if (limits.retryMs * 4 > limits.stallMs) wrong.push('stallMs must be at least four times retryMs')

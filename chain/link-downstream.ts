@@ -9,11 +9,16 @@ import { invariant } from '../protocol/invariants.ts'
 import { learnCommit } from './commit.ts'
 import type { Outbox } from './events.ts'
 import type { ChainLimits } from './limits.ts'
-import { answerCommitted } from './read-path.ts'
-import { beginOutgoing, measureDistance, rewindOutgoing, windowsOf } from './recovery/snapshot-outgoing.ts'
-import { hasGivenUp } from './recovery/unreadable.ts'
-import { roundTripAbove } from './round-trip.ts'
-import { chainDurableOf, type DownstreamLink, isTail, type Replica, targetOf } from './state.ts'
+import { answerCommittedReads } from './read-path.ts'
+import { hasRepeatedDecodeFailure } from './recovery/decode-failures.ts'
+import {
+  beginOutgoingSnapshot,
+  recordJoinerRoundTrip,
+  rewindOutgoingSnapshot,
+  sendWindowFactor,
+} from './recovery/snapshot-outgoing.ts'
+import { roundTripToHeadMs } from './round-trip.ts'
+import { chainDurableSeq, type DownstreamLink, downstreamServer, isTail, type Replica } from './state.ts'
 
 type LinkRequest = Extract<ChainMessage, { type: 'link-request' }>
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
@@ -27,7 +32,7 @@ type Ack = Extract<ChainMessage, { type: 'ack' }>
  *
  * @param last - the last seq that may be sent (`group-commit.ts`).
  */
-export function pumpDownstream(replica: Replica, out: Outbox, last = replica.log.last): void {
+export function sendEntriesDownstream(replica: Replica, out: Outbox, last = replica.log.last): void {
   const { downstream, log, limits } = replica
   if (downstream === null || replica.config === null || gathers(replica, downstream)) return
   if (downstream.sent < log.base.seq) {
@@ -60,7 +65,7 @@ export function pumpDownstream(replica: Replica, out: Outbox, last = replica.log
     downstream.unconfirmed.push({ last: downstream.sent, bytes })
     downstream.unconfirmedBytes += bytes
   }
-  const durableNews = Math.min(chainDurableOf(replica), last) > downstream.toldDurable
+  const durableNews = Math.min(chainDurableSeq(replica), last) > downstream.toldDurable
   const commitNews = isTail(replica) && log.commit.seq > downstream.toldCommit
   if (durableNews || commitNews || replica.nowMs - downstream.sentAt >= limits.heartbeatMs) {
     sendAppend(replica, downstream, [], out)
@@ -78,7 +83,7 @@ function sendAppend(
   const { log, config } = replica
   const previous = log.positionAt(downstream.sent)
   if (previous === null || config === null) return
-  const upstreamDurable: Seq = chainDurableOf(replica)
+  const upstreamDurable: Seq = chainDurableSeq(replica)
   out.send(downstream.server, {
     type: 'append',
     epoch: config.epoch,
@@ -88,7 +93,7 @@ function sendAppend(
     upstreamDurable,
     commit: log.commit.seq,
     sentAt: replica.nowMs,
-    aboveMs: Math.floor(roundTripAbove(replica) + downstream.hopMs),
+    aboveMs: Math.floor(roundTripToHeadMs(replica) + downstream.hopMs),
   })
   downstream.sent = asSeq(downstream.sent + entries.length)
   downstream.toldDurable = upstreamDurable
@@ -100,20 +105,20 @@ function sendAppend(
 export function onAck(replica: Replica, from: ServerId, message: Ack, out: Outbox): void {
   const { downstream } = replica
   if (downstream === null || downstream.server !== from || downstream.attempt !== message.attempt) return
-  heardOf(replica, downstream, message)
+  updateLinkFromAck(replica, downstream, message)
   downstream.commit = asSeq(Math.max(downstream.commit, message.commit))
   // The tail's downstream neighbour is a joining replica. Its ack only repeats the commit point that the tail
   // sent, so the tail learns nothing from it.
   if (isTail(replica) || message.commit <= replica.log.commit.seq) return
   learnCommit(replica, asSeq(Math.min(message.commit, replica.log.last)), out)
-  answerCommitted(replica, out)
+  answerCommittedReads(replica, out)
 }
 
 /**
  * Updates a link from an ack: the time of the last contact, the round-trip time, and the entries that are
  * confirmed.
  */
-export function heardOf(replica: Replica, downstream: DownstreamLink, message: Ack): void {
+export function updateLinkFromAck(replica: Replica, downstream: DownstreamLink, message: Ack): void {
   const from = downstream.server
   downstream.heardAt = replica.nowMs
   downstream.belowMs = Math.min(message.belowMs, replica.limits.stallMs)
@@ -122,7 +127,7 @@ export function heardOf(replica: Replica, downstream: DownstreamLink, message: A
     const hopMs = replica.nowMs - message.echo
     downstream.hopMs = downstream.hopMs * 0.8 + hopMs * 0.2
     downstream.leastHopMs = Math.min(downstream.leastHopMs ?? hopMs, hopMs)
-    if (downstream.snapshot !== null) measureDistance(downstream.snapshot, message.echo, hopMs)
+    if (downstream.snapshot !== null) recordJoinerRoundTrip(downstream.snapshot, message.echo, hopMs)
   }
   invariant(
     'InprocessRequests',
@@ -149,10 +154,10 @@ export function heardOf(replica: Replica, downstream: DownstreamLink, message: A
 const REPLAYED_ENTRIES_MAX = 50_000
 
 export function onLinkRequest(replica: Replica, from: ServerId, message: LinkRequest, out: Outbox): void {
-  const target = targetOf(replica)
+  const target = downstreamServer(replica)
   if (target === null || target.server !== from || target.incarnation !== message.incarnation) return
   if (!replica.serving || replica.config === null) return // the successor will retry
-  if (hasGivenUp(replica, from)) return
+  if (hasRepeatedDecodeFailure(replica, from)) return
   const old = replica.downstream
   if (old !== null && old.incarnation === message.incarnation && message.attempt <= old.attempt) {
     // If the successor repeats its link request, send the same reply as the first time. The entries that
@@ -169,9 +174,9 @@ export function onLinkRequest(replica: Replica, from: ServerId, message: LinkReq
   const snapshot = resumed
     ? (old?.snapshot ?? null)
     : common === null || message.transfer !== 0
-      ? beginOutgoing(replica)
+      ? beginOutgoingSnapshot(replica)
       : null
-  if (resumed && snapshot !== null) rewindOutgoing(snapshot)
+  if (resumed && snapshot !== null) rewindOutgoingSnapshot(snapshot)
   const accept: LinkAccept = {
     type: 'link-accept',
     epoch: replica.config.epoch,
@@ -248,6 +253,6 @@ function boundsOf(
   if (!isTail(replica)) return replica.limits
   return {
     appendBytesMax: Math.min(appendBytesMax, joinerBytesMax / 4),
-    inFlightBytesMax: Math.min(inFlightBytesMax, joinerBytesMax * windowsOf(downstream)),
+    inFlightBytesMax: Math.min(inFlightBytesMax, joinerBytesMax * sendWindowFactor(downstream)),
   }
 }

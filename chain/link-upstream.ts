@@ -7,14 +7,18 @@ import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { asMillis, asSeq, NO_SEQ, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { answerHeldBarriers } from './barrier.ts'
-import { advanceCommit, recommit, takeEntry } from './commit.ts'
+import { advanceCommit, appendAndPersist, commitAtTail } from './commit.ts'
 import type { Outbox } from './events.ts'
-import { readsFromHere } from './group-commit.ts'
-import { persistRewrite } from './recovery/rewrite.ts'
-import { advanceIncoming, beginIncoming, storePage } from './recovery/snapshot-incoming.ts'
-import { hasGivenUp, isDamaged } from './recovery/unreadable.ts'
-import { patienceMs, roundTripBelow } from './round-trip.ts'
-import { durableOf, isJoiner, isTail, type Replica, selfMember, sourceOf } from './state.ts'
+import { readRateFromHereToTail } from './group-commit.ts'
+import { hasCorruptLog, hasRepeatedDecodeFailure } from './recovery/decode-failures.ts'
+import { persistTruncateOrReset } from './recovery/rewrite.ts'
+import {
+  beginIncomingSnapshot,
+  flushSnapshotIfComplete,
+  storeSnapshotPage,
+} from './recovery/snapshot-incoming.ts'
+import { roundTripToTailMs, timeoutWithRoundTripMs } from './round-trip.ts'
+import { isJoiner, isTail, localDurableSeq, type Replica, selfMember, upstreamServer } from './state.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 type Append = Extract<ChainMessage, { type: 'append' }>
@@ -37,12 +41,12 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
   upstream.aboveMs = Math.min(message.aboveMs, replica.limits.stallMs)
   if (message.entries.some((entry, i) => entry.seq !== message.previous.seq + 1 + i)) {
     out.note(`${from} sends entries that do not follow each other: links again`)
-    return relinkUpstream(replica, out)
+    return reconnectUpstream(replica, out)
   }
   // Mutant: gap-ignored
   if (message.previous.seq > log.last) {
     out.note(`lacks entries ${log.last + 1} to ${message.previous.seq}: links again`)
-    return relinkUpstream(replica, out)
+    return reconnectUpstream(replica, out)
   }
   upstream.told = true
   // An append without entries is a heartbeat, or only reports that more of the log is durable upstream. Ack
@@ -61,7 +65,7 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
       )
       continue
     }
-    takeEntry(replica, entry, out)
+    appendAndPersist(replica, entry, out)
   }
   if (message.upstreamDurable > replica.upstreamDurable) {
     replica.upstreamDurable = asSeq(Math.min(message.upstreamDurable, log.last))
@@ -71,18 +75,18 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
   const mayLearn = isJoiner(replica) || (!replica.serving && selfMember(replica) !== null)
   if (mayLearn && message.commit > log.commit.seq)
     advanceCommit(replica, asSeq(Math.min(message.commit, log.last)), out)
-  advance(replica, out)
+  advanceReplica(replica, out)
 }
 
 /**
  * Does whatever has become possible after a change of the log, the disk or the link. For an ordinary write,
- * only `recommit` matters: the tail commits. The other steps finish a snapshot, let a new member begin to
+ * only `commitAtTail` matters: the tail commits. The other steps finish a snapshot, let a new member begin to
  * serve, and answer barriers.
  */
-export function advance(replica: Replica, out: Outbox): void {
-  advanceIncoming(replica, out)
+export function advanceReplica(replica: Replica, out: Outbox): void {
+  flushSnapshotIfComplete(replica, out)
   if (holdsTarget(replica)) caughtUp(replica, out)
-  recommit(replica, out)
+  commitAtTail(replica, out)
   if (replica.serving && replica.barriers.size > 0 && isTail(replica)) answerHeldBarriers(replica, out)
 }
 
@@ -109,8 +113,8 @@ export function sendAck(replica: Replica, out: Outbox): void {
     commit: log.commit.seq,
     received: log.last,
     echo: upstream.echo,
-    belowMs: Math.floor(roundTripBelow(replica)),
-    readsPerSecond: readsFromHere(replica),
+    belowMs: Math.floor(roundTripToTailMs(replica)),
+    readsPerSecond: readRateFromHereToTail(replica),
   })
   upstream.ackedCommit = log.commit.seq
   upstream.ackedReceived = log.last
@@ -124,8 +128,8 @@ export function sendAck(replica: Replica, out: Outbox): void {
 /**
  * Discards the upstream link, and starts a new handshake with the predecessor, or as a joiner with the tail.
  */
-export function relinkUpstream(replica: Replica, out: Outbox): void {
-  const source = sourceOf(replica)
+export function reconnectUpstream(replica: Replica, out: Outbox): void {
+  const source = upstreamServer(replica)
   if (source === null) {
     replica.upstream = null
     return
@@ -154,7 +158,7 @@ export function relinkUpstream(replica: Replica, out: Outbox): void {
 
 export function requestLink(replica: Replica, out: Outbox): void {
   const { upstream, config, log, incoming } = replica
-  if (upstream === null || config === null || hasGivenUp(replica, upstream.server)) return
+  if (upstream === null || config === null || hasRepeatedDecodeFailure(replica, upstream.server)) return
   upstream.requestedAt = replica.nowMs
   // Whether this replica has all keys: it receives no snapshot, or the last page has arrived. Then only
   // entries are missing, and any predecessor can send those.
@@ -167,7 +171,7 @@ export function requestLink(replica: Replica, out: Outbox): void {
     attempt: upstream.attempt,
     last: log.lastPosition,
     commit: log.commit,
-    transfer: isDamaged(replica) ? -1 : whole ? 0 : resumable ? incoming.transfer : -1,
+    transfer: hasCorruptLog(replica) ? -1 : whole ? 0 : resumable ? incoming.transfer : -1,
   })
 }
 
@@ -181,7 +185,7 @@ export function onLinkAccept(replica: Replica, from: ServerId, message: LinkAcce
       !replica.serving,
       () => `${replica.chain}: a snapshot is offered to serving ${replica.self}`,
     )
-    beginIncoming(replica, message, out)
+    beginIncomingSnapshot(replica, message, out)
   } else {
     if (message.transfer !== 0 && replica.incoming !== null) replica.incoming.nextPage = 0
     dropAbove(replica, message, out)
@@ -191,7 +195,7 @@ export function onLinkAccept(replica: Replica, from: ServerId, message: LinkAcce
   upstream.target = message.last
   upstream.handsOff = message.serving
   upstream.ackWanted = true
-  advance(replica, out)
+  advanceReplica(replica, out)
   out.note(`linked to ${from} at seq ${log.last}, epoch ${message.epoch}`)
 }
 
@@ -223,7 +227,7 @@ function dropAbove(replica: Replica, { from }: LinkAccept, out: Outbox): void {
   out.note(`drops ${log.last - from.seq} dirty entries above ${from.seq} that its predecessor does not hold`)
   log.truncate(from.seq)
   replica.upstreamDurable = asSeq(Math.min(replica.upstreamDurable, from.seq))
-  persistRewrite(replica, { type: 'truncate', to: from }, out)
+  persistTruncateOrReset(replica, { type: 'truncate', to: from }, out)
 }
 
 export function onSnapshotPage(replica: Replica, from: ServerId, message: SnapshotPage, out: Outbox): void {
@@ -236,11 +240,11 @@ export function onSnapshotPage(replica: Replica, from: ServerId, message: Snapsh
   )
     return
   // A page is missing, so the link must have broken. A new handshake resumes after the last confirmed page.
-  if (message.page !== incoming.nextPage) return relinkUpstream(replica, out)
-  storePage(replica, incoming, message)
+  if (message.page !== incoming.nextPage) return reconnectUpstream(replica, out)
+  storeSnapshotPage(replica, incoming, message)
   if (config === null) return
   out.send(from, { type: 'snapshot-ack', epoch: config.epoch, attempt: message.attempt, page: message.page })
-  advanceIncoming(replica, out)
+  flushSnapshotIfComplete(replica, out)
 }
 
 /** Whether all entries that the predecessor had at the handshake are durable here. */
@@ -252,7 +256,7 @@ function holdsTarget(replica: Replica): boolean {
   // Mutant: heir-not-told
   if (!upstream.told) return false
   // Mutant: no-handoff
-  return durableOf(replica) >= upstream.target
+  return localDurableSeq(replica) >= upstream.target
 }
 
 /**
@@ -287,20 +291,20 @@ function caughtUp(replica: Replica, out: Outbox): void {
  * Repeats a handshake that was not answered, under the same number. Begins a new one if the link has gone
  * silent, which discards the appends and pages that are under way.
  */
-export function repairUpstream(replica: Replica, out: Outbox): void {
+export function retryUpstreamHandshake(replica: Replica, out: Outbox): void {
   const { upstream, incoming, limits, nowMs } = replica
   if (upstream === null) return
   if (!upstream.linked) {
     if (nowMs - upstream.requestedAt >= limits.retryMs) requestLink(replica, out)
     return
   }
-  const silent = nowMs - upstream.heardAt >= patienceMs(replica, limits.retryMs * 4)
+  const silent = nowMs - upstream.heardAt >= timeoutWithRoundTripMs(replica, limits.retryMs * 4)
   const stuck =
     incoming !== null &&
     incoming.upTo === null &&
-    nowMs - incoming.progressAt >= patienceMs(replica, limits.retryMs * 8)
+    nowMs - incoming.progressAt >= timeoutWithRoundTripMs(replica, limits.retryMs * 8)
   if (stuck) incoming.progressAt = nowMs
-  if (silent || stuck) relinkUpstream(replica, out)
+  if (silent || stuck) reconnectUpstream(replica, out)
 }
 
 /**
@@ -308,5 +312,5 @@ export function repairUpstream(replica: Replica, out: Outbox): void {
  * reveal the gap anyway.
  */
 export function onPeerDown(replica: Replica, server: ServerId, out: Outbox): void {
-  if (replica.upstream?.server === server && replica.upstream.linked) relinkUpstream(replica, out)
+  if (replica.upstream?.server === server && replica.upstream.linked) reconnectUpstream(replica, out)
 }

@@ -1,5 +1,5 @@
-import { isNote } from '../protocol/collections.ts'
-import type { Versioned } from '../protocol/commands.ts'
+import { isChangeNoteKey } from '../protocol/collections.ts'
+import type { VersionedValue } from '../protocol/commands.ts'
 import { type Entry, emptyEntry, entryBytes, versionOfWrite, type Write } from '../protocol/entry.ts'
 import {
   asSeq,
@@ -12,7 +12,7 @@ import {
   samePosition,
 } from '../protocol/ids.ts'
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
-import { KEPT_TOGETHER, KeptEntries } from './store/kept-entries.ts'
+import { ENTRIES_PER_PACK, RetainedEntries } from './store/retained-entries.ts'
 
 /** A dirty version of a key: a write in an entry above the commit point. */
 export interface DirtyVersion {
@@ -24,7 +24,7 @@ export interface DirtyVersion {
 }
 
 /** Returns a dirty version as clients see it; null if it deletes the key. */
-export const versionedOf = ({ version, write }: DirtyVersion): Versioned | null =>
+export const dirtyToVersioned = ({ version, write }: DirtyVersion): VersionedValue | null =>
   write.value === null ? null : { value: write.value, version, expiresAtWallMs: write.expiresAtWallMs }
 
 const EMPTY: Position = { epoch: NO_EPOCH, seq: NO_SEQ }
@@ -42,9 +42,9 @@ const GONE = emptyEntry(NO_EPOCH, NO_SEQ)
 export class Log {
   /**
    * The oldest entries, which are all clean. To save memory, they are encoded as bytes in groups of
-   * `KEPT_TOGETHER`.
+   * `ENTRIES_PER_PACK`.
    */
-  #kept: KeptEntries[] = []
+  #kept: RetainedEntries[] = []
   /**
    * The newer entries. `#entries[#skip + i]` has seq `#front.seq + 1 + i`. The first `#skip` elements are
    * placeholders, which `#cut` removes later.
@@ -98,7 +98,7 @@ export class Log {
   entryAt(seq: Seq): Entry | null {
     if (seq > this.#front.seq) return this.#entries[this.#skip + seq - this.#front.seq - 1] ?? null
     if (seq <= this.#base.seq) return null
-    return this.#kept[Math.floor((seq - this.#base.seq - 1) / KEPT_TOGETHER)]?.at(seq) ?? null
+    return this.#kept[Math.floor((seq - this.#base.seq - 1) / ENTRIES_PER_PACK)]?.at(seq) ?? null
   }
 
   /** Returns the position of the entry at `seq`, or null if the log does not hold it. */
@@ -147,7 +147,7 @@ export class Log {
 
   #indexWrite(version: DirtyVersion): void {
     const { key } = version.write
-    if (isNote(key)) return
+    if (isChangeNoteKey(key)) return
     const versions = this.#dirtyKeys.get(key)
     if (versions === undefined) this.#dirtyKeys.set(key, version)
     else if (Array.isArray(versions)) versions.push(version)
@@ -203,7 +203,7 @@ export class Log {
    * packed group is dropped as a whole.
    */
   trim(bytesMax: number, upTo: Seq = this.#commit.seq): void {
-    while (this.#commit.seq - this.#front.seq >= 2 * KEPT_TOGETHER) this.#keepTogether()
+    while (this.#commit.seq - this.#front.seq >= 2 * ENTRIES_PER_PACK) this.#keepTogether()
     while (this.#bytes > bytesMax && this.#base.seq < this.#commit.seq) {
       if ((this.#kept[0]?.last.seq ?? this.#base.seq + 1) > upTo) break
       const kept = this.#kept.shift()
@@ -222,11 +222,11 @@ export class Log {
   }
 
   #keepTogether(): void {
-    const kept = new KeptEntries(this.#entries.slice(this.#skip, this.#skip + KEPT_TOGETHER))
+    const kept = new RetainedEntries(this.#entries.slice(this.#skip, this.#skip + ENTRIES_PER_PACK))
     this.#kept.push(kept)
     this.#front = kept.last
-    this.#entries.fill(GONE, this.#skip, this.#skip + KEPT_TOGETHER)
-    this.#skip += KEPT_TOGETHER
+    this.#entries.fill(GONE, this.#skip, this.#skip + ENTRIES_PER_PACK)
+    this.#skip += ENTRIES_PER_PACK
   }
 
   /**

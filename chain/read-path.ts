@@ -8,32 +8,44 @@
  */
 
 import { tailOf } from '../protocol/chain-config.ts'
-import type { Failure, ReadCommand, Versioned } from '../protocol/commands.ts'
+import type { Failure, ReadCommand, VersionedValue } from '../protocol/commands.ts'
 import { asSeq, type Key, type Millis, type Seq, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
-import { failure, refuseReadFields } from './commands/refusals.ts'
-import { learnCommit, recommit } from './commit.ts'
-import type { Answerable, ClearedRead, ClientRead, Holder, Outbox, WaitingRead } from './events.ts'
-import { isLeaseValid, isTail, type Query, type Replica, selfMember } from './state.ts'
+import { failure, validateReadFields } from './commands/validation.ts'
+import { commitAtTail, learnCommit } from './commit.ts'
+import type {
+  AnswerableRead,
+  ClearedRead,
+  ClientRead,
+  DelegationHolder,
+  Outbox,
+  WaitingRead,
+} from './events.ts'
+import { isLeaseValid, isTail, type QueryInFlight, type Replica, selfMember } from './state.ts'
 
 export function onRead(replica: Replica, read: ClientRead, out: Outbox): void {
-  const refusal = refuseRead(replica, read.command)
+  const refusal = validateRead(replica, read.command)
   if (refusal !== null) return out.reply(read.request, refusal)
   if (!replica.hooks.admitRead(replica, read, out)) return
   if (replica.tailReadsOnly && !isTail(replica)) return out.reply(read.request, notTheTail(replica))
-  strongRead(replica, read, out, read.holder)
+  serveStrongRead(replica, read, out, read.holder)
 }
 
 /**
  * Answers a strong read at once if possible. Otherwise the read waits for the next version query or barrier.
  */
-export function strongRead(replica: Replica, read: ClientRead, out: Outbox, holder?: Holder): void {
+export function serveStrongRead(
+  replica: Replica,
+  read: ClientRead,
+  out: Outbox,
+  holder?: DelegationHolder,
+): void {
   // Nearly every read takes this path, so it allocates nothing but the answer.
-  if (mayAnswerHere(replica, read.command)) return answerHere(replica, read, out, holder)
+  if (mayAnswerLocally(replica, read.command)) return answerLocally(replica, read, out, holder)
   // The read must not join a query that is already in flight, because the tail may have replied before the
   // read began.
   // Mutant: share-query-in-flight
-  replica.waitingReads.push(waitingReadOf(replica, read, newestMet(replica, read.command)))
+  replica.waitingReads.push(toWaitingRead(replica, read, newestMet(replica, read.command)))
 }
 
 /**
@@ -41,7 +53,7 @@ export function strongRead(replica: Replica, read: ClientRead, out: Outbox, hold
  * keys must be clean. The tail needs only the lease, because its clean versions are always the newest
  * committed ones.
  */
-export function mayAnswerHere(replica: Replica, command: ReadCommand): boolean {
+export function mayAnswerLocally(replica: Replica, command: ReadCommand): boolean {
   // Mutant: no-lease-check
   if (!isLeaseValid(replica)) return false
   // Mutant: backup-reads-as-tail
@@ -64,14 +76,14 @@ function touchesDirty(replica: Replica, command: ReadCommand): boolean {
  * Takes a renewed lease. The first reads after an idle time wait for a barrier, and the lease may come first.
  * Those that it allows are answered now. The others keep their place.
  */
-export function onLease(replica: Replica, untilMs: Millis, out: Outbox): void {
+export function onLeaseRenewed(replica: Replica, untilMs: Millis, out: Outbox): void {
   const hadLease = isLeaseValid(replica)
   replica.leaseUntil = untilMs
   if (hadLease || !isLeaseValid(replica)) return
   const waitsOn = (read: WaitingRead): boolean => {
-    if (!mayAnswerHere(replica, read.command)) return true
+    if (!mayAnswerLocally(replica, read.command)) return true
     replica.counters.localReads++
-    answerLater(replica, read, out)
+    scheduleReadAnswer(replica, read, out)
     return false
   }
   const { query, waitingReads } = replica
@@ -85,9 +97,14 @@ export function onLease(replica: Replica, untilMs: Millis, out: Outbox): void {
 
 // Clean reads.
 
-export function answerHere(replica: Replica, read: Answerable, out: Outbox, holder?: Holder): void {
+export function answerLocally(
+  replica: Replica,
+  read: AnswerableRead,
+  out: Outbox,
+  holder?: DelegationHolder,
+): void {
   replica.counters.localReads++
-  answerClean(replica, read, out, holder)
+  answerFromCleanStore(replica, read, out, holder)
 }
 
 /**
@@ -96,26 +113,31 @@ export function answerHere(replica: Replica, read: Answerable, out: Outbox, hold
  *
  * @param holder - the client, if it may cache the value.
  */
-export function answerClean(replica: Replica, read: Answerable, out: Outbox, holder?: Holder): void {
+export function answerFromCleanStore(
+  replica: Replica,
+  read: AnswerableRead,
+  out: Outbox,
+  holder?: DelegationHolder,
+): void {
   const { hooks, store } = replica
   const { request, command } = read
   const at = hooks.admitCleanRead(replica, read, out)
   if (at === null) return
   if (command.type !== 'get') return hooks.answerOtherRead(replica, read, at, out)
   // Mutant: expired-key-hidden
-  const values = valuesOf(replica, command.keys, (key) => store.get(key))
-  if (values === null) return out.reply(request, tooLarge(replica))
+  const values = readValuesWithinLimit(replica, command.keys, (key) => store.get(key))
+  if (values === null) return out.reply(request, replyTooLargeFailure(replica))
   const answer = hooks.admitAnswer(replica, read, { type: 'values', values, committed: true, at }, holder)
   if (answer !== null) out.reply(request, answer)
 }
 
 /** Looks up the values of `keys`. Stops and returns null if they exceed the size limit of a reply. */
-export function valuesOf(
+export function readValuesWithinLimit(
   { limits }: Replica,
   keys: readonly Key[],
-  read: (key: Key) => Versioned | null,
-): (Versioned | null)[] | null {
-  const values: (Versioned | null)[] = []
+  read: (key: Key) => VersionedValue | null,
+): (VersionedValue | null)[] | null {
+  const values: (VersionedValue | null)[] = []
   let bytes = 0
   for (const key of keys) {
     const value = read(key)
@@ -128,7 +150,7 @@ export function valuesOf(
 
 // Dirty reads.
 
-export const waitingReadOf = (
+export const toWaitingRead = (
   { nowMs }: Replica,
   { request, command, options, verdictAtWallMs }: ClientRead,
   met?: Seq,
@@ -159,7 +181,7 @@ function newestMet(replica: Replica, command: ReadCommand): Seq | undefined {
  * store now has all those that write the read's keys, and only committed ones. So the keys had the store's
  * values at some moment after the read began, and the lease is no longer needed.
  */
-export function answerCommitted(replica: Replica, out: Outbox): void {
+export function answerCommittedReads(replica: Replica, out: Outbox): void {
   const { query, waitingReads, log } = replica
   if (query === null && waitingReads.length === 0) return
   const due: WaitingRead[] = []
@@ -170,7 +192,7 @@ export function answerCommitted(replica: Replica, out: Outbox): void {
   }
   if (query !== null) query.reads = query.reads.filter(staysWaiting)
   replica.waitingReads = waitingReads.filter(staysWaiting)
-  for (const read of due) answerLater(replica, read, out)
+  for (const read of due) scheduleReadAnswer(replica, read, out)
 }
 
 /** Sends one version query to the tail for all waiting reads. Called when an iteration ends. */
@@ -184,7 +206,7 @@ export function sendVersionQuery(replica: Replica, out: Outbox): void {
   else askTail(replica, query, out)
 }
 
-export function askTail({ config }: Replica, { id }: Query, out: Outbox): void {
+export function askTail({ config }: Replica, { id }: QueryInFlight, out: Outbox): void {
   const tail = config === null ? null : tailOf(config)
   if (config !== null && tail !== null)
     out.send(tail.server, { type: 'version-query', epoch: config.epoch, query: id })
@@ -193,7 +215,7 @@ export function askTail({ config }: Replica, { id }: Query, out: Outbox): void {
 /**
  * Creates a query for all waiting reads. @returns null if no read waits, or if a query is already in flight.
  */
-export function beginQuery(replica: Replica, kind: Query['kind']): Query | null {
+export function beginQuery(replica: Replica, kind: QueryInFlight['kind']): QueryInFlight | null {
   if (replica.query !== null || replica.waitingReads.length === 0 || replica.config === null) return null
   const { nowMs, waitingReads: reads } = replica
   replica.query = { id: ++replica.queries, kind, askedAt: nowMs, requestedAt: nowMs, reads }
@@ -207,7 +229,7 @@ export function beginQuery(replica: Replica, kind: Query['kind']): Query | null 
  */
 export function onVersionQuery(replica: Replica, from: ServerId, query: number, out: Outbox): void {
   if (replica.config === null || !isTail(replica)) return
-  recommit(replica, out)
+  commitAtTail(replica, out)
   const commit = isSurelyMember(replica) ? replica.log.commit.seq : null
   out.send(from, { type: 'version-reply', epoch: replica.config.epoch, query, commit })
 }
@@ -236,10 +258,10 @@ export function onVersionReply(replica: Replica, id: number, commit: Seq | null,
   if (commit === null || !hasLease) {
     // Ask again with a barrier, which relies on epochs and needs no lease.
     replica.barrierNext = true
-    return takeBackQuery(replica)
+    return cancelQueryInFlight(replica)
   }
   replica.query = null
-  answerQuery(replica, query, commit, out)
+  answerReadsOfQuery(replica, query, commit, out)
 }
 
 /**
@@ -247,7 +269,12 @@ export function onVersionReply(replica: Replica, id: number, commit: Seq | null,
  * after those reads began. The replica treats the reply like an ack, so its clean store is then at `commit`
  * or beyond. Reading a later state is safe too, because the tail has also committed that state.
  */
-export function answerQuery(replica: Replica, { kind, reads }: Query, commit: Seq, out: Outbox): void {
+export function answerReadsOfQuery(
+  replica: Replica,
+  { kind, reads }: QueryInFlight,
+  commit: Seq,
+  out: Outbox,
+): void {
   if (!isTail(replica)) learnCommit(replica, commit, out)
   invariant(
     'ReadUnderLease',
@@ -255,8 +282,8 @@ export function answerQuery(replica: Replica, { kind, reads }: Query, commit: Se
     () => `${replica.chain} at ${replica.self}: answers ${reads.length} reads without a lease`,
   )
   if (selfMember(replica)?.leaving !== false) return failReads(replica, reads, 'is leaving the chain', out)
-  for (const read of reads) answerLater(replica, { isAsked: true, ...read }, out)
-  answerCommitted(replica, out)
+  for (const read of reads) scheduleReadAnswer(replica, { isAsked: true, ...read }, out)
+  answerCommittedReads(replica, out)
 }
 
 /**
@@ -264,11 +291,11 @@ export function answerQuery(replica: Replica, { kind, reads }: Query, commit: Se
  * the scheduler and come back as `cleared-read` events. The delay is safe: the clean store only advances, and
  * each later commit point was the chain's newest at some moment after the read began.
  */
-export function answerLater(replica: Replica, read: Answerable, out: Outbox): void {
+export function scheduleReadAnswer(replica: Replica, read: AnswerableRead, out: Outbox): void {
   const { request, command, options, isAsked = false, isConfirmed = false, verdictAtWallMs } = read
   // Skip the read if its client has disconnected, or does not read its replies.
   if (out.isWanted?.(request) === false) return
-  if (out.defer === undefined || replica.config === null) return answerClean(replica, read, out)
+  if (out.defer === undefined || replica.config === null) return answerFromCleanStore(replica, read, out)
   const { epoch } = replica.config
   const type = 'cleared-read'
   out.defer({ type, request, command, options, epoch, isAsked, isConfirmed, verdictAtWallMs })
@@ -276,7 +303,7 @@ export function answerLater(replica: Replica, read: Answerable, out: Outbox): vo
 
 export function onClearedRead(replica: Replica, read: ClearedRead, out: Outbox): void {
   const { request, command, options } = read
-  if (isStillCleared(replica, read)) answerClean(replica, read, out)
+  if (isReadStillAnswerable(replica, read)) answerFromCleanStore(replica, read, out)
   else onRead(replica, { request, command, options }, out)
 }
 
@@ -284,13 +311,13 @@ export function onClearedRead(replica: Replica, read: ClearedRead, out: Outbox):
  * Whether a read that has waited in the scheduler may still be answered from the store. If the epoch has
  * changed meanwhile, the read must start again, because the store may have been replaced.
  */
-export const isStillCleared = (replica: Replica, { epoch }: ClearedRead): boolean =>
+export const isReadStillAnswerable = (replica: Replica, { epoch }: ClearedRead): boolean =>
   replica.serving && replica.config?.epoch === epoch
 
 // Lost queries, and refusals.
 
 /** Cancels the query in flight. Its reads wait for the next query. */
-export function takeBackQuery(replica: Replica): void {
+export function cancelQueryInFlight(replica: Replica): void {
   if (replica.query !== null) replica.waitingReads.unshift(...replica.query.reads)
   replica.query = null
 }
@@ -299,14 +326,14 @@ export function takeBackQuery(replica: Replica): void {
  * Cancels the version query and the barriers of an older epoch. The chain may have another tail now, so their
  * replies are no longer valid (docs/PROTOCOL.md, trap 4). Acks of the new epoch answer no waiting read.
  */
-export function forgetQuery(replica: Replica): void {
-  takeBackQuery(replica)
+export function cancelQueriesOfOldEpoch(replica: Replica): void {
+  cancelQueryInFlight(replica)
   for (const read of replica.waitingReads) read.met = undefined
   replica.barriers.clear()
 }
 
-export function abandonReads(replica: Replica, reason: string, out: Outbox): void {
-  forgetQuery(replica)
+export function failAllWaitingReads(replica: Replica, reason: string, out: Outbox): void {
+  cancelQueriesOfOldEpoch(replica)
   const reads = replica.waitingReads
   replica.waitingReads = []
   failReads(replica, reads, reason, out)
@@ -323,7 +350,7 @@ export function failReads(
   for (const { request } of reads) out.reply(request, failure('NOT_SERVING', message))
 }
 
-export function refuseRead(replica: Replica, command: ReadCommand): Failure | null {
+export function validateRead(replica: Replica, command: ReadCommand): Failure | null {
   const { limits } = replica
   const member = selfMember(replica)
   if (!replica.serving || member === null || member.leaving) {
@@ -340,7 +367,7 @@ export function refuseRead(replica: Replica, command: ReadCommand): Failure | nu
       `${replica.self}: ${waiting} reads of ${replica.chain} wait; try again later`,
     )
   }
-  return refuseReadFields(command, limits)
+  return validateReadFields(command, limits)
 }
 
 /**
@@ -350,7 +377,7 @@ export function refuseRead(replica: Replica, command: ReadCommand): Failure | nu
 const notTheTail = ({ self, chain }: Replica): Failure =>
   failure('NOT_SERVING', `${self} is not the tail of ${chain}, which alone answers reads; ask the tail`)
 
-export const tooLarge = ({ limits }: Replica): Failure =>
+export const replyTooLargeFailure = ({ limits }: Replica): Failure =>
   failure(
     'TOO_LARGE',
     `get: the values of these keys have more than ${limits.readBytesMax} bytes together; read fewer at a time`,

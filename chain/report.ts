@@ -4,12 +4,12 @@
  */
 import type { ReplicaReport } from '../protocol/cluster.ts'
 import type { Outbox } from './events.ts'
-import { isListed, type Replica } from './state.ts'
+import { isMemberOrJoiner, type Replica } from './state.ts'
 
 /** Sends the replica's report to the manager, if it has changed. */
 export function sendReport(replica: Replica, out: Outbox): void {
   const { config, lastReport, hooks } = replica
-  if (config === null || !isListed(replica)) return
+  if (config === null || !isMemberOrJoiner(replica)) return
   hooks.beforeReport(replica)
   const report = hooks.extendReport(replica, {
     server: replica.self,

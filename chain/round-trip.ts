@@ -10,10 +10,10 @@
 import type { Replica } from './state.ts'
 
 /** Returns the round trip between the head and this replica, in ms. */
-export const roundTripAbove = ({ upstream }: Replica): number => upstream?.aboveMs ?? 0
+export const roundTripToHeadMs = ({ upstream }: Replica): number => upstream?.aboveMs ?? 0
 
 /** Returns the round trip between this replica and the end of the chain, in ms. */
-export const roundTripBelow = ({ downstream }: Replica): number =>
+export const roundTripToTailMs = ({ downstream }: Replica): number =>
   downstream === null ? 0 : downstream.hopMs + downstream.belowMs
 
 const ROUND_TRIPS_WAITED = 4
@@ -22,6 +22,7 @@ const ROUND_TRIPS_WAITED = 4
  * Returns how long to wait before giving up, if `nearMs` is enough in a chain without distances. A round trip
  * above `stallMs` is a fault and not a distance, so it adds no more.
  */
-export const patienceMs = (replica: Replica, nearMs: number): number =>
+export const timeoutWithRoundTripMs = (replica: Replica, nearMs: number): number =>
   nearMs +
-  ROUND_TRIPS_WAITED * Math.min(replica.limits.stallMs, roundTripAbove(replica) + roundTripBelow(replica))
+  ROUND_TRIPS_WAITED *
+    Math.min(replica.limits.stallMs, roundTripToHeadMs(replica) + roundTripToTailMs(replica))

@@ -1,10 +1,10 @@
 /** The state of one replica, and its position in the chain (CRAQ §2.2). */
 import {
   type ChainConfig,
-  type Joiner,
+  findMember,
   type Member,
-  memberOf,
   predecessorOf,
+  type ServerIncarnation,
   successorOf,
   tailOf,
 } from '../protocol/chain-config.ts'
@@ -23,9 +23,9 @@ import {
   type ServerId,
 } from '../protocol/ids.ts'
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
-import type { Unreadable, WaitingRead } from './events.ts'
+import type { DecodeFailure, WaitingRead } from './events.ts'
 import type { Hooks } from './hooks.ts'
-import { CHAIN_LIMITS, type ChainLimits, checkLimits } from './limits.ts'
+import { CHAIN_LIMITS, type ChainLimits, checkChainLimits } from './limits.ts'
 import { Log } from './log.ts'
 import type { IncomingSnapshot, OutgoingSnapshot } from './recovery/snapshot-state.ts'
 import type { CleanStore } from './store/clean-store.ts'
@@ -104,7 +104,7 @@ export interface DownstreamLink {
 }
 
 /** A write whose reply is sent when its entry commits. */
-export interface Waiter {
+export interface WriteAwaitingCommit {
   readonly request: RequestId
   readonly result: WriteResult | Failure
 }
@@ -135,7 +135,7 @@ interface ReplicaCounters {
 }
 
 /** A version query or barrier in flight, and the reads that wait for its reply (`read-path.ts`). */
-export interface Query {
+export interface QueryInFlight {
   readonly id: number
   readonly kind: 'version' | 'barrier'
   /** When the query was first sent. All its reads began before that. */
@@ -184,7 +184,7 @@ export interface Replica extends Extensions {
 
   // Writes.
   /** At the head, the writes that wait for their commit, by the seq of their entry. */
-  readonly waiters: ShortLivedMap<Seq, Waiter[]>
+  readonly waiters: ShortLivedMap<Seq, WriteAwaitingCommit[]>
   /** Total size of the values in the results of the writes that wait for their commit. */
   waiterBytes: number
   readonly batching: Batching
@@ -194,7 +194,7 @@ export interface Replica extends Extensions {
   /** Strong reads that wait for the next query. */
   waitingReads: WaitingRead[]
   /** The one query that is in flight. */
-  query: Query | null
+  query: QueryInFlight | null
   queries: number
   /**
    * Whether the next query must be a barrier, because the tail or this replica had no lease at the last
@@ -256,7 +256,7 @@ export interface Replica extends Extensions {
    * if `server` is null.
    */
   unreadable:
-    | (Unreadable & { readonly server: ServerId | null; readonly times: number; readonly atMs: Millis })
+    | (DecodeFailure & { readonly server: ServerId | null; readonly times: number; readonly atMs: Millis })
     | null
 }
 
@@ -277,7 +277,7 @@ export function newReplica(options: CoreOptions, extensions: Extensions): Replic
   return {
     chain: options.chain,
     self: options.self,
-    limits: checkLimits({ ...CHAIN_LIMITS, ...options.limits }),
+    limits: checkChainLimits({ ...CHAIN_LIMITS, ...options.limits }),
     tailReadsOnly: options.tailReadsOnly ?? false,
     hasPrimary: options.hasPrimary ?? false,
     nowMs: asMillis(0),
@@ -338,7 +338,7 @@ export function selfMember(replica: Replica): Member | null {
   const { config, incarnation, selfCache } = replica
   if (config === null || !replica.alive) return null
   if (selfCache.config === config && selfCache.incarnation === incarnation) return selfCache.member
-  const named = memberOf(config, replica.self)
+  const named = findMember(config, replica.self)
   // Mutant: earlier-incarnation-counts
   const member = named?.incarnation === incarnation ? named : null
   replica.selfCache = { config, incarnation, member }
@@ -351,7 +351,8 @@ export const isJoiner = (replica: Replica): boolean =>
   replica.config.joining.incarnation === replica.incarnation
 
 /** Whether the configuration lists this incarnation, as a member or as the joiner. */
-export const isListed = (replica: Replica): boolean => selfMember(replica) !== null || isJoiner(replica)
+export const isMemberOrJoiner = (replica: Replica): boolean =>
+  selfMember(replica) !== null || isJoiner(replica)
 
 export const isHead = (replica: Replica): boolean =>
   selfMember(replica) !== null && replica.config?.members[0]?.server === replica.self
@@ -365,7 +366,7 @@ export const isTail = (replica: Replica): boolean =>
  * joining. Returns null for the head. It also returns null for a former head that was replaced while it had
  * uncommitted entries, because its log must stay unchanged.
  */
-export function sourceOf(replica: Replica): Joiner | null {
+export function upstreamServer(replica: Replica): ServerIncarnation | null {
   if (replica.config === null || replica.isOvertaken) return null
   if (selfMember(replica) !== null) return predecessorOf(replica.config, replica.self)
   return isJoiner(replica) ? tailOf(replica.config) : null
@@ -374,7 +375,7 @@ export function sourceOf(replica: Replica): Joiner | null {
 /**
  * Returns the server to which this replica sends entries: the successor, or the joiner if this is the tail.
  */
-export function targetOf(replica: Replica): Joiner | null {
+export function downstreamServer(replica: Replica): ServerIncarnation | null {
   if (replica.config === null || selfMember(replica) === null) return null
   return successorOf(replica.config, replica.self) ?? replica.config.joining
 }
@@ -383,14 +384,16 @@ export function targetOf(replica: Replica): Joiner | null {
  * Returns the last seq that this replica reports as durable. This may be less than what is on the disk,
  * because an extension can hold entries back, for example while a client still caches a key that they write.
  */
-export const durableOf = (replica: Replica): Seq =>
+export const localDurableSeq = (replica: Replica): Seq =>
   replica.incoming === null
     ? asSeq(Math.min(replica.walDurable, replica.hooks.durableBound(replica)))
     : NO_SEQ
 
 /** Returns the last seq that is durable here and at every upstream member. */
 // Mutant: own-durable-only
-export const chainDurableOf = (replica: Replica): Seq =>
-  isHead(replica) ? durableOf(replica) : asSeq(Math.min(durableOf(replica), replica.upstreamDurable))
+export const chainDurableSeq = (replica: Replica): Seq =>
+  isHead(replica)
+    ? localDurableSeq(replica)
+    : asSeq(Math.min(localDurableSeq(replica), replica.upstreamDurable))
 
 export const isLeaseValid = (replica: Replica): boolean => replica.nowMs < replica.leaseUntil

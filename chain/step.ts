@@ -8,41 +8,48 @@ import { type ChainConfig, tailOf } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { asEpoch, asSeq, type ServerId } from '../protocol/ids.ts'
 import { invariant, unreachable } from '../protocol/invariants.ts'
-import { needsBarrier, onBarrier, onBarrierReply, passBarriers, repeatQuery, sendBarrier } from './barrier.ts'
-import { learnDurable } from './commit.ts'
+import {
+  forwardBarriers,
+  needsBarrier,
+  onBarrier,
+  onBarrierReply,
+  resendQueryOrBarrier,
+  sendBarrier,
+} from './barrier.ts'
+import { recordDurablePosition } from './commit.ts'
 import {
   onConfig,
-  onIncarnation,
+  onNewIncarnation,
   onSessionLost,
   onStorageFailed,
-  suspectNeighbours,
+  suspectSilentNeighbours,
 } from './configuration.ts'
 import { type CoreMessage, isCoreMessage, type Outbox, type ReplicaEvent } from './events.ts'
-import { lastToSend } from './group-commit.ts'
-import { onAck, onLinkRequest, pumpDownstream } from './link-downstream.ts'
+import { lastSeqToSend } from './group-commit.ts'
+import { onAck, onLinkRequest, sendEntriesDownstream } from './link-downstream.ts'
 import {
-  advance,
+  advanceReplica,
   onAppend,
   onLinkAccept,
   onPeerDown,
   onSnapshotPage,
-  repairUpstream,
   requestLink,
+  retryUpstreamHandshake,
   sendAck,
 } from './link-upstream.ts'
 import {
   onClearedRead,
-  onLease,
+  onLeaseRenewed,
   onRead,
   onVersionQuery,
   onVersionReply,
   sendVersionQuery,
 } from './read-path.ts'
+import { expireDecodeFailure, recordDecodeFailure } from './recovery/decode-failures.ts'
 import { onStoreFlushed } from './recovery/snapshot-incoming.ts'
-import { onSnapshotAck, pumpSnapshot } from './recovery/snapshot-outgoing.ts'
-import { forgetUnreadable, noteUnreadable } from './recovery/unreadable.ts'
+import { onSnapshotAck, sendSnapshotPages } from './recovery/snapshot-outgoing.ts'
 import { sendReport } from './report.ts'
-import { isListed, type Replica } from './state.ts'
+import { isMemberOrJoiner, type Replica } from './state.ts'
 import { onWrite } from './write-path.ts'
 
 /**
@@ -60,7 +67,7 @@ export function step(replica: Replica, event: ReplicaEvent, out: Outbox): void {
     case 'message':
       return onMessage(replica, event.from, event.message, out)
     case 'durable':
-      if (learnDurable(replica, event)) advance(replica, out)
+      if (recordDurablePosition(replica, event)) advanceReplica(replica, out)
       return
     case 'flush':
       return flush(replica, out)
@@ -70,7 +77,7 @@ export function step(replica: Replica, event: ReplicaEvent, out: Outbox): void {
       replica.wallMs = event.wallMs
       return
     case 'lease':
-      onLease(replica, event.untilMs, out)
+      onLeaseRenewed(replica, event.untilMs, out)
       return replica.hooks.onEvent(replica, event, out)
     case 'tick':
       return onTick(replica, out)
@@ -78,18 +85,18 @@ export function step(replica: Replica, event: ReplicaEvent, out: Outbox): void {
     case 'config':
       return onConfig(replica, event.config, out)
     case 'peer-down':
-      if (event.unreadable !== undefined) noteUnreadable(replica, event.server, event.unreadable, out)
+      if (event.unreadable !== undefined) recordDecodeFailure(replica, event.server, event.unreadable, out)
       return onPeerDown(replica, event.server, out)
     case 'session-lost':
       return onSessionLost(replica, out)
     case 'incarnation':
-      return onIncarnation(replica, event.incarnation, out)
+      return onNewIncarnation(replica, event.incarnation, out)
     case 'storage-failed':
       return onStorageFailed(replica, event.reason, out)
     case 'store-flushed':
       onStoreFlushed(replica, out)
       replica.hooks.onEvent(replica, event, out)
-      return advance(replica, out)
+      return advanceReplica(replica, out)
 
     default:
       return replica.hooks.onEvent(replica, event, out)
@@ -99,9 +106,9 @@ export function step(replica: Replica, event: ReplicaEvent, out: Outbox): void {
 function onMessage(replica: Replica, from: ServerId, message: ChainMessage, out: Outbox): void {
   if (!isCoreMessage(message)) return replica.hooks.onMessage(replica, from, message, out)
   if (message.type === 'config') onConfig(replica, message.config, out)
-  else if (passesFence(replica.config, from, message, out) && isListed(replica))
+  else if (passesEpochFence(replica.config, from, message, out) && isMemberOrJoiner(replica))
     dispatch(replica, from, message, out)
-  repeatFenced(replica, from, message, out)
+  resendAfterEpochMismatch(replica, from, message, out)
 }
 
 function dispatch(
@@ -142,12 +149,12 @@ function dispatch(
  */
 function flush(replica: Replica, out: Outbox): void {
   replica.hooks.beforeFlush(replica, out)
-  pumpDownstream(replica, out, lastToSend(replica, out))
-  passBarriers(replica, out)
-  pumpSnapshot(replica, out)
+  sendEntriesDownstream(replica, out, lastSeqToSend(replica, out))
+  forwardBarriers(replica, out)
+  sendSnapshotPages(replica, out)
   if (needsBarrier(replica)) sendBarrier(replica, out)
   else sendVersionQuery(replica, out)
-  passBarriers(replica, out) // the head may just have queued its own barrier
+  forwardBarriers(replica, out) // the head may just have queued its own barrier
   sendAck(replica, out)
   replica.hooks.afterFlush(replica, out)
   sendReport(replica, out)
@@ -156,11 +163,11 @@ function flush(replica: Replica, out: Outbox): void {
 /** Handles timeouts: it retries requests, and detects silent neighbours. */
 function onTick(replica: Replica, out: Outbox): void {
   replica.hooks.beforeTick(replica, out)
-  repairUpstream(replica, out)
+  retryUpstreamHandshake(replica, out)
   const { query, nowMs, limits } = replica
-  if (query !== null && nowMs - query.requestedAt >= limits.retryMs) repeatQuery(replica, out)
-  forgetUnreadable(replica)
-  suspectNeighbours(replica)
+  if (query !== null && nowMs - query.requestedAt >= limits.retryMs) resendQueryOrBarrier(replica, out)
+  expireDecodeFailure(replica)
+  suspectSilentNeighbours(replica)
   replica.hooks.afterTick(replica, out)
 }
 
@@ -172,7 +179,7 @@ function onTick(replica: Replica, out: Outbox): void {
  * epoch is dropped too, and this replica requests that configuration. The sender repeats the dropped content
  * later.
  */
-export function passesFence(
+export function passesEpochFence(
   config: ChainConfig | null,
   from: ServerId,
   message: ChainMessage,
@@ -202,7 +209,7 @@ export function passesFence(
  * epochs. Most links survive a change of epoch without a new handshake, so nothing else would resend them
  * soon. Without this, clients would wait for the next heartbeat or retry.
  */
-export function repeatFenced(
+export function resendAfterEpochMismatch(
   replica: Replica,
   from: ServerId,
   { type, epoch }: ChainMessage,
@@ -217,7 +224,7 @@ export function repeatFenced(
   // Force an append even if there are no new entries. It names the last entry that was sent, so the successor
   // notices that it has missed some.
   if (downstream?.server === from) downstream.toldDurable = asSeq(-1)
-  if (tailOf(config)?.server === from) repeatQuery(replica, out)
+  if (tailOf(config)?.server === from) resendQueryOrBarrier(replica, out)
   replica.hooks.onFenced(replica, from)
   if (upstream?.server !== from) return
   if (upstream.linked) upstream.ackWanted = true

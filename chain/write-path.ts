@@ -7,18 +7,18 @@
  * without writes. Its reply depends on the versions that it read. So the reply may be sent only if those
  * versions have committed and this replica is still the head. The commit of the empty entry proves both.
  */
-import type { Call, Failure, Versioned, WriteCommand } from '../protocol/commands.ts'
+import type { Failure, ProgramCall, VersionedValue, WriteCommand } from '../protocol/commands.ts'
 import { resultBytes } from '../protocol/entry.ts'
 import { asSeq, type Key, type Millis, type Seq } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { evaluate } from './commands/evaluate.ts'
-import { failure, refuseWriteFields } from './commands/refusals.ts'
-import { takeEntry } from './commit.ts'
+import { failure, validateWriteFields } from './commands/validation.ts'
+import { appendAndPersist } from './commit.ts'
 import type { ClientWrite, Outbox } from './events.ts'
-import type { Change, WriteContext } from './hooks.ts'
+import type { ProposedEntry, WriteContext } from './hooks.ts'
 import type { ChainLimits } from './limits.ts'
-import { versionedOf } from './log.ts'
-import { isHead, type Replica, type Waiter } from './state.ts'
+import { dirtyToVersioned } from './log.ts'
+import { isHead, type Replica, type WriteAwaitingCommit } from './state.ts'
 
 export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void {
   const { hooks } = replica
@@ -56,7 +56,7 @@ function refuseWrite(replica: Replica, command: WriteCommand): Failure | null {
       `${replica.chain}: ${log.dirtyCount} writes wait for their commit; try again later`,
     )
   }
-  return refuseWriteFields(command, limits)
+  return validateWriteFields(command, limits)
 }
 
 /** The state that the head evaluates a command against: the newest version of each key, dirty or not. */
@@ -84,42 +84,42 @@ class HeadContext implements WriteContext {
     return this.#replica.limits
   }
 
-  newest(key: Key): Versioned | null {
+  newest(key: Key): VersionedValue | null {
     const replica = this.#replica
-    const newest = newestOf(replica, key)
+    const newest = newestVersionOfKey(replica, key)
     if (newest === null || replica.hooks.admitVersion(replica, newest)) return newest
     this.hiddenKeys ??= []
     this.hiddenKeys.push(key)
     return null
   }
 
-  call(call: Call) {
+  call(call: ProgramCall) {
     return this.#replica.hooks.runProgram(this.#replica, call, this)
   }
 }
 
 /** Returns the newest version of a key, dirty or not, or null if the key is absent or deleted. */
-export function newestOf(replica: Replica, key: Key): Versioned | null {
+export function newestVersionOfKey(replica: Replica, key: Key): VersionedValue | null {
   const dirty = replica.log.newestDirtyVersion(key)
-  return dirty === null ? replica.store.get(key) : versionedOf(dirty)
+  return dirty === null ? replica.store.get(key) : dirtyToVersioned(dirty)
 }
 
 /**
  * Appends a change to the head's log, with the next seq. The change comes from a client or from the head
  * itself.
  */
-export function appendAtHead(replica: Replica, change: Change, out: Outbox): void {
+export function appendAtHead(replica: Replica, change: ProposedEntry, out: Outbox): void {
   const epoch = replica.config?.epoch
   invariant(
     'EpochFence',
     epoch !== undefined && replica.serving,
     () => `${replica.self} appends without a configuration`,
   )
-  takeEntry(replica, replica.hooks.entryOf(replica, epoch, asSeq(replica.log.last + 1), change), out)
+  appendAndPersist(replica, replica.hooks.entryOf(replica, epoch, asSeq(replica.log.last + 1), change), out)
 }
 
 /** Delays a reply until the entry at `seq` has committed. */
-export function answerOnCommit(replica: Replica, seq: Seq, waiter: Waiter): void {
+export function answerOnCommit(replica: Replica, seq: Seq, waiter: WriteAwaitingCommit): void {
   const waiters = replica.waiters.get(seq)
   if (waiters === undefined) replica.waiters.set(seq, [waiter])
   else waiters.push(waiter)
@@ -130,7 +130,7 @@ export function answerOnCommit(replica: Replica, seq: Seq, waiter: Waiter): void
  * Fails the waiting writes when this replica stops being the head. They may still commit, so their outcome is
  * unknown.
  */
-export function abandonWrites(replica: Replica, reason: string, out: Outbox): void {
+export function failWaitingWrites(replica: Replica, reason: string, out: Outbox): void {
   const seqs: Seq[] = [...replica.waiters.keys()]
   for (const seq of seqs) {
     for (const { request } of replica.waiters.get(seq) ?? []) {

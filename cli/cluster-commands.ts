@@ -11,7 +11,7 @@ const ALIASES = new Map([
 ])
 
 /** The commands that run, use or administer a cluster. They load nothing from sim/, compare/ or learn/. */
-export const CLUSTER_COMMANDS = {
+export const CLUSTER_COMMAND_LOADERS = {
   node: async () => (await import('./commands/node.ts')).nodeCommand,
   dev: async () => (await import('./commands/dev.ts')).devCommand,
   coordinator: async () => (await import('./commands/coordinator.ts')).coordinatorCommand,
@@ -45,7 +45,7 @@ export const CLUSTER_COMMANDS = {
 } satisfies Partial<CommandLoaders>
 
 /** Finds the loader of the command that has this name or alias. */
-export function loaderOf(
+export function findCommandLoader(
   word: string,
   loaders: Readonly<Record<string, CommandLoader>>,
 ): CommandLoader | undefined {

@@ -1,23 +1,25 @@
 import yargs, { type CommandModule } from 'yargs'
 import { hideBin } from 'yargs/helpers'
 import { packageVersion } from '../runtime/package-version.ts'
-import { writePrivately } from '../runtime/storage/private-files.ts'
-import { shield, unshield } from './options/dash-arguments.ts'
-import { dropForeignVariables } from './options/foreign-variables.ts'
-import { natsOptions, refuseNatsWithoutBroker } from './options/nats-options.ts'
-import { refuseNumbers } from './options/number-ranges.ts'
-import { HELP_ALL } from './options/option-groups.ts'
-import { usageErrorOf } from './options/parse-values.ts'
-import { refuseRepeats } from './options/repeated-options.ts'
-import { complain } from './output/exit-with-error.ts'
-import { endOnBrokenPipe } from './output/print.ts'
+import { setPrivateUmask } from '../runtime/storage/private-files.ts'
+import { escapeDashArguments, unescapeDashArguments } from './options/dash-arguments.ts'
+import { ignoreUnrelatedEnvVariables } from './options/foreign-variables.ts'
+import { applyNatsOptions, refuseNatsWithoutBroker } from './options/nats-options.ts'
+import { validateNumericOptions } from './options/number-ranges.ts'
+import { HELP_ALL_FLAG } from './options/option-groups.ts'
+import { usageErrorMessage } from './options/parse-values.ts'
+import { refuseRepeatedOptions } from './options/repeated-options.ts'
+import { exitWithError } from './output/exit-with-error.ts'
+import { exitOnBrokenPipe } from './output/print.ts'
 
 /** Reads the command line of this process, and runs the command that it names. */
 export async function runCommandLine(commands: CommandModule[]): Promise<void> {
-  writePrivately()
-  endOnBrokenPipe()
+  setPrivateUmask()
+  exitOnBrokenPipe()
 
-  const words = shield(hideBin(process.argv)).map((word) => (word === HELP_ALL ? '--help' : word))
+  const words = escapeDashArguments(hideBin(process.argv)).map((word) =>
+    word === HELP_ALL_FLAG ? '--help' : word,
+  )
   const parser = yargs(words)
     .scriptName('catenary')
     .command(commands)
@@ -30,10 +32,10 @@ export async function runCommandLine(commands: CommandModule[]): Promise<void> {
     })
     .version(packageVersion())
     .env('CATENARY')
-    .middleware([unshield, dropForeignVariables, natsOptions] as never, true)
+    .middleware([unescapeDashArguments, ignoreUnrelatedEnvVariables, applyNatsOptions] as never, true)
     .config('config', 'A JSON file with any of the options; flags and environment (CATENARY_...) come first')
-    .check(refuseRepeats as never, true)
-    .check(refuseNumbers as never, true)
+    .check(refuseRepeatedOptions as never, true)
+    .check(validateNumericOptions as never, true)
     .check(refuseNatsWithoutBroker as never, true)
     .completion('completion', 'Print a completion script for bash or zsh')
     .demandCommand(1, 'Which command?')
@@ -43,8 +45,8 @@ export async function runCommandLine(commands: CommandModule[]): Promise<void> {
     .group(['config', 'help'], 'Every command:')
     .wrap(Math.min(110, process.stdout.columns ?? 110))
     .fail((message, error, usage) => {
-      const written = usageErrorOf(error)
-      return complain(written ?? message, written === null ? error : undefined, usage)
+      const written = usageErrorMessage(error)
+      return exitWithError(written ?? message, written === null ? error : undefined, usage)
     })
 
   await parser.parseAsync()

@@ -1,6 +1,6 @@
 /** A helper for defining yargs commands, so that each command's file needs no boilerplate. */
 import type { Argv, CommandModule, InferredOptionTypes, Options } from 'yargs'
-import { FOLDED, HELP_ALL } from './options/option-groups.ts'
+import { COLLAPSED_HELP_GROUPS, HELP_ALL_FLAG } from './options/option-groups.ts'
 
 type Table = Readonly<Record<string, Options>>
 
@@ -22,7 +22,7 @@ interface Definition<Positionals extends Table, Given extends Table> {
 /**
  * Builds a yargs command. The types of its arguments are inferred from the tables of positionals and options.
  */
-export function command<
+export function defineCommand<
   Positionals extends Table = Record<never, never>,
   Given extends Table = Record<never, never>,
 >(definition: Definition<Positionals, Given>): CommandModule {
@@ -48,7 +48,8 @@ function build(yargs: Argv, definition: Definition<Table, Table>): Argv {
   for (const [line, effect] of Object.entries(examples)) yargs.example(line, effect)
   if (epilogue !== undefined) yargs.epilogue(epilogue)
   // The shell's completion would leave out hidden options, too.
-  if (![HELP_ALL, '--get-yargs-completions'].some((word) => process.argv.includes(word))) fold(yargs, options)
+  if (![HELP_ALL_FLAG, '--get-yargs-completions'].some((word) => process.argv.includes(word)))
+    fold(yargs, options)
   return yargs
 }
 
@@ -56,11 +57,12 @@ function build(yargs: Argv, definition: Definition<Table, Table>): Argv {
 function fold(yargs: Argv, options: Table): void {
   const titles = new Set<string>()
   for (const [name, { group = '' }] of Object.entries(options)) {
-    if (!FOLDED.includes(group)) continue
+    if (!COLLAPSED_HELP_GROUPS.includes(group)) continue
     yargs.hide(name)
     titles.add(group.replace(':', ''))
   }
-  if (titles.size > 0) yargs.epilogue(`${HELP_ALL} also shows the options for ${[...titles].join(' and ')}.`)
+  if (titles.size > 0)
+    yargs.epilogue(`${HELP_ALL_FLAG} also shows the options for ${[...titles].join(' and ')}.`)
 }
 
 function namesOf(commands: readonly CommandModule[]): string {

@@ -1,11 +1,11 @@
 import type { CommandModule } from 'yargs'
-import { CLUSTER_COMMANDS, type CommandLoaders, loaderOf } from './cluster-commands.ts'
-import { HELP_ALL } from './options/option-groups.ts'
+import { CLUSTER_COMMAND_LOADERS, type CommandLoaders, findCommandLoader } from './cluster-commands.ts'
+import { HELP_ALL_FLAG } from './options/option-groups.ts'
 
 /** All commands. Each of them needs a place in overview.ts. */
 const COMMANDS: CommandLoaders = {
   demo: async () => (await import('./commands/demo.ts')).demoCommand,
-  ...CLUSTER_COMMANDS,
+  ...CLUSTER_COMMAND_LOADERS,
   lab: async () => (await import('./commands/lab.ts')).labCommand,
   sim: async () => (await import('./commands/sim.ts')).simCommand,
   compare: async () => (await import('./commands/compare.ts')).compareCommand,
@@ -15,13 +15,13 @@ const COMMANDS: CommandLoaders = {
 /** Whether a command line is empty, or asks for help without naming a command. */
 export function asksForOverview(words: readonly string[]): boolean {
   const isForCommand = (word: string) =>
-    loaderOf(word, COMMANDS) !== undefined || word === '--get-yargs-completions'
-  const isHelp = (word: string) => ['help', '--help', '-h', HELP_ALL].includes(word)
+    findCommandLoader(word, COMMANDS) !== undefined || word === '--get-yargs-completions'
+  const isHelp = (word: string) => ['help', '--help', '-h', HELP_ALL_FLAG].includes(word)
   return words.length === 0 || (words.some(isHelp) && !words.some(isForCommand))
 }
 
 /** Loads the command that the first word of a command line names. If it names none, loads all commands. */
-export async function commandsFor(first: string): Promise<CommandModule[]> {
-  const named = loaderOf(first, COMMANDS)
+export async function loadCommands(first: string): Promise<CommandModule[]> {
+  const named = findCommandLoader(first, COMMANDS)
   return Promise.all((named === undefined ? Object.values(COMMANDS) : [named]).map((load) => load()))
 }

@@ -54,7 +54,7 @@ export type CommandName = (typeof TASKS)[number]['rows'][number][0][number]
 const NAMES_COLUMNS = 29
 
 /** Returns the text of `catenary --help`. */
-export function overview(): string {
+export function formatHelpOverview(): string {
   const groups = TASKS.map(({ task, rows }) =>
     [task, ...rows.map(([names, text]) => `  ${names.join(', ').padEnd(NAMES_COLUMNS)} ${text}`)].join('\n'),
   )

@@ -2,9 +2,9 @@
 import { StoreError } from '../protocol/errors.ts'
 import type { RequestId } from '../protocol/ids.ts'
 import { onAbort } from './abort.ts'
-import { describe } from './core/describe.ts'
+import { operationSummary } from './core/describe.ts'
 import type { Operation } from './core/events.ts'
-import type { Engine, Waiter } from './engine.ts'
+import type { ClientEngine, EngineCallbacks } from './engine.ts'
 
 /** The unfinished operations of one signal. */
 interface Group {
@@ -17,22 +17,22 @@ export const abortError = (call: string, signal: AbortSignal): StoreError =>
   new StoreError('ABORTED', `${call}: the call was aborted`, { cause: signal.reason })
 
 /** @throws {StoreError} `ABORTED` if the signal has aborted. */
-export function checkSignal(call: string, signal: AbortSignal | undefined): void {
+export function throwIfAborted(call: string, signal: AbortSignal | undefined): void {
   if (signal?.aborted) throw abortError(call, signal)
 }
 
 export class AbortableCalls {
-  readonly #engine: Engine
+  readonly #engine: ClientEngine
   readonly #groups = new Map<AbortSignal, Group>()
 
-  constructor(engine: Engine) {
+  constructor(engine: ClientEngine) {
     this.#engine = engine
   }
 
   /** Submits an operation, unless its signal has aborted already. */
-  submit(operation: Operation, waiter: Waiter, signal: AbortSignal | undefined): void {
+  submit(operation: Operation, waiter: EngineCallbacks, signal: AbortSignal | undefined): void {
     if (signal === undefined) return this.#engine.submit(operation, waiter)
-    if (signal.aborted) return waiter.failed(abortError(describe(operation), signal))
+    if (signal.aborted) return waiter.failed(abortError(operationSummary(operation), signal))
     const { ids, stopListening } = this.#groups.get(signal) ?? this.#newGroup(signal)
     ids.add(operation.id)
     const ending =

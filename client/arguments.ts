@@ -5,9 +5,9 @@ import { StoreError } from '../protocol/errors.ts'
 import { asKey, asMillis, asSeq, type Key } from '../protocol/ids.ts'
 import { isBytes } from '../protocol/is-bytes.ts'
 import { KEY_BYTES_MAX, MILLIS_MAX, VALUE_BYTES_MAX } from '../protocol/limits.ts'
-import type { Arguments } from '../protocol/programs.ts'
+import type { RedisArguments } from '../protocol/programs.ts'
 import { READ_POLICIES, type ReadPolicy } from './core/events.ts'
-import { type Kind, mismatchOf } from './fields.ts'
+import { type FieldKind, findFieldMismatch } from './fields.ts'
 
 /** Keys and values: a string stands for its UTF-8 bytes. */
 export type Bytes = string | Uint8Array
@@ -35,7 +35,7 @@ export interface ExpiryOptions {
 }
 
 /** When a key expires: after some milliseconds, or at a moment. */
-export type Moment = { readonly inMs: number } | { readonly at: Date | number }
+export type ExpiryTime = { readonly inMs: number } | { readonly at: Date | number }
 
 /** The condition of a write. Give at most one of these options. Without any, the write is unconditional. */
 export interface ConditionOptions {
@@ -92,7 +92,7 @@ export function toValue(value: Bytes): Uint8Array {
 }
 
 /** Packs the arguments of a Redis command into one buffer. */
-export function toArguments(parts: readonly Bytes[]): Arguments {
+export function packRedisArguments(parts: readonly Bytes[]): RedisArguments {
   const values = parts.map(toValue)
   const [starts, ends]: [number[], number[]] = [[], []]
   let at = 0
@@ -125,7 +125,7 @@ export function toConsistency(option: ConsistencyOption | undefined): Consistenc
   )
 }
 
-export function toPolicy(policy: ReadPolicy): ReadPolicy {
+export function toReadPolicy(policy: ReadPolicy): ReadPolicy {
   if (READ_POLICIES.includes(policy)) return policy
   throw badArgument(`read policy ${JSON.stringify(policy)}: use one of ${READ_POLICIES.join(', ')}`)
 }
@@ -151,13 +151,13 @@ export function toExpiry(options: ExpiryOptions): Expiry {
 }
 
 /** @param when - when the key expires, or null for never. */
-export function toExpireCommand(key: Key, when: Moment | null): WriteCommand {
+export function toExpireCommand(key: Key, when: ExpiryTime | null): WriteCommand {
   const expiry = toMoment(when)
   if (expiry.type === 'span') return { type: 'expire-in', key, ms: expiry.ms }
   return { type: 'expire', key, atWallMs: expiry.type === 'set' ? expiry.atWallMs : asMillis(0) }
 }
 
-function toMoment(when: Moment | null): Expiry {
+function toMoment(when: ExpiryTime | null): Expiry {
   if (when === null) return NEVER
   if (hasOnly(when, 'inMs', ['number'])) return toExpiry({ expiresInMs: when.inMs })
   if (hasOnly(when, 'at', ['date', 'number'])) return toExpiry({ expiresAt: when.at })
@@ -168,9 +168,12 @@ function toMoment(when: Moment | null): Expiry {
 function hasOnly<Given, Name extends string>(
   given: Given,
   name: Name,
-  kinds: readonly Kind[],
+  kinds: readonly FieldKind[],
 ): given is Extract<Given, Readonly<Record<Name, unknown>>> {
-  return mismatchOf(given, { [name]: kinds }) === null && (given as Record<Name, unknown>)[name] !== undefined
+  return (
+    findFieldMismatch(given, { [name]: kinds }) === null &&
+    (given as Record<Name, unknown>)[name] !== undefined
+  )
 }
 
 export function toCondition(options: ConditionOptions): Condition | null {
@@ -184,7 +187,7 @@ export function toCondition(options: ConditionOptions): Condition | null {
 }
 
 /** Builds the condition of a compare-and-set from a version, a value, or null for an absent key. */
-export function toExpected(expected: number | Bytes | null): Condition {
+export function toCompareCondition(expected: number | Bytes | null): Condition {
   if (expected === null) return { type: 'absent' }
   if (typeof expected === 'number') return { type: 'version', version: toVersion(expected) }
   return { type: 'value', value: toValue(expected) }
@@ -199,7 +202,7 @@ function toVersion(version: number) {
  * Returns the seq (log position) at which a watch starts in this chain, or null if it starts with the next
  * change.
  */
-export function toFromSeq(
+export function toWatchStartSeq(
   fromSeq: number | Readonly<Record<string, number>> | undefined,
   chain: string,
 ): number | null {
@@ -211,7 +214,7 @@ export function toFromSeq(
   throw badArgument(`fromSeq ${from}: use a whole number from 1 on, or the positions of an earlier watch`)
 }
 
-export function toAmount(by: number): number {
+export function toIncrementAmount(by: number): number {
   if (Number.isSafeInteger(by)) return by
   throw badArgument(`increment by ${by}: use a whole number between -(2^53 - 1) and 2^53 - 1`)
 }

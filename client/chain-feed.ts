@@ -3,12 +3,12 @@
  * been consumed. So a slow reader costs the servers nothing, and buffers only one page. If a replica dies,
  * the one pending request is sent to another replica.
  */
-import { type CollectionType, partIn, rootOf } from '../protocol/collections.ts'
-import type { ChangeRecord, ChangesCommand, ChangesResult, FeedMove } from '../protocol/commands.ts'
+import { type CollectionType, decodeCollectionRoot, decodePartKey } from '../protocol/collections.ts'
+import type { ChangefeedSlotMove, ChangeRecord, ChangesCommand, ChangesResult } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import { asSeq, type ChainId, type Key, type Millis, NO_EPOCH, type Position } from '../protocol/ids.ts'
 import type { Member } from './key-commands.ts'
-import { endOfPage, type ReadPage, type ScanMap } from './scan.ts'
+import { nextPageCursor, type PageReader, type ScanClusterMap } from './scan.ts'
 import type { ValueType } from './stored-value.ts'
 
 /**
@@ -16,24 +16,24 @@ import type { ValueType } from './stored-value.ts'
  * internal key. Here that key is split into the collection's `key` and the member's name, `field`. `field` is
  * null if the key itself changed.
  */
-export type ReadChange = ChangeRecord & { readonly field: string | null; readonly type: ValueType | null }
+export type DecodedChange = ChangeRecord & { readonly field: string | null; readonly type: ValueType | null }
 
-function readChange(record: ChangeRecord): ReadChange {
-  const part = partIn(record.key)
+function readChange(record: ChangeRecord): DecodedChange {
+  const part = decodePartKey(record.key)
   if (part !== null) return { field: part.member, type: part.type, ...record, key: part.key }
   return { field: null, type: typeOf(record.value), ...record }
 }
 
-type ReadCollection = ReadChange & { readonly type: CollectionType }
-const isCollection = (change: ReadChange): change is ReadCollection =>
+type ReadCollection = DecodedChange & { readonly type: CollectionType }
+const isCollection = (change: DecodedChange): change is ReadCollection =>
   change.type !== null && change.type !== 'string'
 
 const typeOf = (value: Uint8Array | null): ValueType | null =>
-  value === null ? null : (rootOf(value)?.type ?? 'string')
+  value === null ? null : (decodeCollectionRoot(value)?.type ?? 'string')
 
 export interface FeedItem {
   readonly chain: ChainId
-  readonly change: ReadChange
+  readonly change: DecodedChange
   /**
    * True if the item is a key that existed when the watch began (`snapshot: true`). False if it is a later
    * change.
@@ -45,20 +45,20 @@ export interface FeedItem {
  * The functions with which a changefeed reads from the chains. The client library and the Redis listener each
  * implement them.
  */
-export interface FeedPorts {
+export interface FeedSource {
   readonly prefix: Key
   /** How long a server may hold a request while its chain has no changes. */
   readonly waitMs: Millis
   askChanges(chain: ChainId, command: ChangesCommand): Promise<ChangesResult>
-  readonly readPage: ReadPage
+  readonly readPage: PageReader
   readMembers(key: Key, type: CollectionType): AsyncIterator<Member, void>
   /** The current map of the chains. */
-  readonly map: ScanMap
+  readonly map: ScanClusterMap
   /** Waits before a failed request to a chain is retried. */
   pause(): Promise<void>
 }
 
-export interface ChainFeedPorts extends FeedPorts {
+export interface ChainFeedSource extends FeedSource {
   /**
    * Called when slots (groups of keys) have moved from chain `from` to chain `to`. Later changes of their
    * keys must be read from `to`.
@@ -99,7 +99,7 @@ interface Covered {
  */
 export class ChainFeed {
   readonly chain: ChainId
-  readonly #ports: ChainFeedPorts
+  readonly #ports: ChainFeedSource
   #items: readonly FeedItem[] = []
   #taken = 0
   #after: Position | null
@@ -123,14 +123,14 @@ export class ChainFeed {
    * Set when keys have moved here from another chain. That chain's older changes must be delivered before
    * this feed continues, so that each key's changes stay in order.
    */
-  #waitsFor: FeedMove | null = null
+  #waitsFor: ChangefeedSlotMove | null = null
   /**
    * The seq from which a later watch must start, so that it misses no change that the caller has not handled
    * yet. Null if it is not known yet.
    */
   position: number | null
 
-  constructor({ chain, fromSeq, snapshot }: FeedStart, ports: ChainFeedPorts) {
+  constructor({ chain, fromSeq, snapshot }: FeedStart, ports: ChainFeedSource) {
     this.chain = chain
     this.#ports = ports
     this.position = fromSeq
@@ -252,7 +252,7 @@ export class ChainFeed {
    */
   async #nextOfSnapshot(): Promise<void> {
     const page = await this.#ports.readPage(this.chain, this.#cursor)
-    const last = page.type === 'page' ? endOfPage(page) : null
+    const last = page.type === 'page' ? nextPageCursor(page) : null
     if (page.type !== 'page' || (page.more && last === null))
       throw new Error(`a page of a scan of ${this.chain} does not advance it`)
     this.#covered.push({ last: page.more ? last : null, at: page.at })
@@ -265,7 +265,7 @@ export class ChainFeed {
       const versioned = page.values[i]
       if (versioned === undefined) continue
       const { version: seq, value, expiresAtWallMs } = versioned
-      const item: ReadChange = {
+      const item: DecodedChange = {
         field: null,
         type: typeOf(value),
         key,

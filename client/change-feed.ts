@@ -6,13 +6,13 @@ import { ERRORS, StoreError } from '../protocol/errors.ts'
 import type { ChainId } from '../protocol/ids.ts'
 import {
   ChainFeed,
-  type ChainFeedPorts,
+  type ChainFeedSource,
   type FeedItem,
-  type FeedPorts,
+  type FeedSource,
   type FeedStart,
 } from './chain-feed.ts'
 
-export interface ChangeFeedPorts extends FeedPorts {
+export interface ChangeFeedSource extends FeedSource {
   /**
    * Called when keys move to a chain `to` that is unknown: this feed does not read it, and the cluster map
    * does not list it yet. By default, the feed starts to read that chain from its first entry.
@@ -22,14 +22,14 @@ export interface ChangeFeedPorts extends FeedPorts {
 
 export class ChangeFeed {
   #feeds: ChainFeed[] = []
-  readonly #ports: ChainFeedPorts
+  readonly #ports: ChainFeedSource
   readonly #snapshot: boolean
   #nextFeed = 0
   #error: unknown = null
   #closed = false
   #wakers: (() => void)[] = []
 
-  constructor(starts: readonly FeedStart[], ports: ChangeFeedPorts) {
+  constructor(starts: readonly FeedStart[], ports: ChangeFeedSource) {
     const { onUnknownChain = (_, to) => this.addNew(to) } = ports
     this.#ports = {
       ...ports,

@@ -1,6 +1,6 @@
 import type { EventEmitter } from 'node:events'
 import type { ChainConfig } from '../protocol/chain-config.ts'
-import type { Engine, EngineObserver } from './engine.ts'
+import type { ClientEngine, EngineObserver } from './engine.ts'
 
 /** Tells that the connection to a server broke, or could not be made. */
 export interface DisconnectEvent {
@@ -53,13 +53,13 @@ const EVENTS = ['disconnect', 'reconnect', 'reconfigure'] as const
  * @internal
  */
 export class EventReporter implements EngineObserver {
-  readonly #engine: Engine
+  readonly #engine: ClientEngine
   readonly #emitter: EventEmitter
   /** The servers whose last event was `disconnect`. */
   readonly #lost = new Set<string>()
   readonly #epochs: Map<string, number>
 
-  constructor(engine: Engine, emitter: EventEmitter) {
+  constructor(engine: ClientEngine, emitter: EventEmitter) {
     this.#engine = engine
     this.#emitter = emitter
     this.#epochs = new Map(engine.configs.map(({ chain, epoch }) => [chain, epoch]))

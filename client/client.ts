@@ -1,33 +1,43 @@
 import { EventEmitter } from 'node:events'
 import type { CollectionType } from '../protocol/collections.ts'
 import type { WriteCommand } from '../protocol/commands.ts'
-import { checkSignal } from './abortable-calls.ts'
+import { throwIfAborted } from './abortable-calls.ts'
 import {
   type Bytes,
   badArgument,
   type ExpiryOptions,
-  type Moment,
+  type ExpiryTime,
   PAGE_SIZE_MAX,
-  toAmount,
+  toCompareCondition,
   toCondition,
-  toExpected,
   toExpireCommand,
   toExpiry,
-  toFromSeq,
+  toIncrementAmount,
   toKey,
-  toPolicy,
   toPrefix,
+  toReadPolicy,
   toValue,
+  toWatchStartSeq,
 } from './arguments.ts'
-import { Calls } from './calls.ts'
-import type { FeedPorts } from './chain-feed.ts'
+import type { FeedSource } from './chain-feed.ts'
 import { type ClientEvents, EventReporter } from './client-events.ts'
 import type { OperationResult, ReadPolicy } from './core/events.ts'
-import { traced } from './diagnostics.ts'
-import type { Engine } from './engine.ts'
+import { runTraced } from './diagnostics.ts'
+import type { ClientEngine } from './engine.ts'
 import { Hash } from './hash.ts'
 import { KeyCommands, type Member, type MembersOptions, scanMembers } from './key-commands.ts'
-import { CALL, checkFields, DELETE, GET, PUT, REPLACE, SCAN, SCRIPT, WATCH } from './option-fields.ts'
+import { OperationSubmitter } from './operation-submitter.ts'
+import {
+  CALL_FIELDS,
+  checkOptionFields,
+  DELETE_FIELDS,
+  GET_FIELDS,
+  PUT_FIELDS,
+  REPLACE_FIELDS,
+  SCAN_FIELDS,
+  SCRIPT_FIELDS,
+  WATCH_FIELDS,
+} from './option-fields.ts'
 import type {
   CallOptions,
   DeleteOptions,
@@ -42,13 +52,20 @@ import type {
   WatchOptions,
   WriteOutcome,
 } from './options.ts'
-import { type ScriptValue, scriptValueOf } from './replies.ts'
-import { numberOf, outcomeOf, readsOf, transactionOutcomeOf, valuesOf, versionOf } from './results.ts'
-import { scanAll } from './scan.ts'
+import { type ScriptValue, toScriptValue } from './replies.ts'
+import {
+  incrementedValue,
+  toStoredValues,
+  toTransactionOutcome,
+  toTransactionReads,
+  toWriteOutcome,
+  writtenVersion,
+} from './results.ts'
+import { scanAllChains } from './scan.ts'
 import { sleep } from './sleep.ts'
 import { ScanItem, type StoredValue } from './stored-value.ts'
 import { toTransaction } from './transaction.ts'
-import { type Updater, Updates } from './update.ts'
+import { UpdateRunner, type Updater } from './update.ts'
 import { View, type ViewOptions } from './view.ts'
 import { type Change, Watch } from './watch.ts'
 
@@ -78,17 +95,17 @@ const WATCH_PAUSE_MS = 100
  * It emits the events of `ClientEvents`.
  */
 export class Client extends EventEmitter<ClientEvents> {
-  readonly #engine: Engine
-  readonly #calls: Calls
-  readonly #updates: Updates
+  readonly #engine: ClientEngine
+  readonly #calls: OperationSubmitter
+  readonly #updates: UpdateRunner
 
   /** Applications do not call this constructor. They get a client from `connect`. @internal */
-  constructor(options: { engine: Engine; timeoutMs: number; readPolicy: ReadPolicy }) {
+  constructor(options: { engine: ClientEngine; timeoutMs: number; readPolicy: ReadPolicy }) {
     super()
     options.engine.observer = new EventReporter(options.engine, this)
     this.#engine = options.engine
-    this.#calls = new Calls(options)
-    this.#updates = new Updates(this, options.engine.loop.timers)
+    this.#calls = new OperationSubmitter(options)
+    this.#updates = new UpdateRunner(this, options.engine.loop.timers)
   }
 
   /**
@@ -128,13 +145,13 @@ export class Client extends EventEmitter<ClientEvents> {
    * if (user !== null) await client.put('user:42', next(user.text()), { ifVersion: user.version })
    */
   get(key: Bytes, options: GetOptions = NO_OPTIONS): Promise<StoredValue | null> {
-    return traced('get', key, () => this.#get(key, options))
+    return runTraced('get', key, () => this.#get(key, options))
   }
 
   #get(key: Bytes, options: GetOptions): Promise<StoredValue | null> {
     return new Promise((resolve, reject) => {
-      checkFields('get', options, GET)
-      const done = (result: OperationResult) => resolve(valuesOf(result)[0] ?? null)
+      checkOptionFields('get', options, GET_FIELDS)
+      const done = (result: OperationResult) => resolve(toStoredValues(result)[0] ?? null)
       this.#calls.read([toKey(key)], options, done, reject)
     })
   }
@@ -153,9 +170,9 @@ export class Client extends EventEmitter<ClientEvents> {
    */
   async getMany(keys: readonly Bytes[], options: GetOptions = NO_OPTIONS): Promise<(StoredValue | null)[]> {
     if (!Array.isArray(keys)) throw badArgument('getMany: the keys are an array')
-    return traced('getMany', keys[0], async () => {
-      checkFields('getMany', options, GET)
-      checkSignal('getMany', options.signal)
+    return runTraced('getMany', keys[0], async () => {
+      checkOptionFields('getMany', options, GET_FIELDS)
+      throwIfAborted('getMany', options.signal)
       return this.#calls.readMany(keys, options)
     })
   }
@@ -185,7 +202,7 @@ export class Client extends EventEmitter<ClientEvents> {
       expiry: toExpiry(options),
       condition: toCondition(options),
     })
-    return this.#calls.write({ name: 'put', key, fields: PUT }, options, command, outcomeOf)
+    return this.#calls.write({ name: 'put', key, fields: PUT_FIELDS }, options, command, toWriteOutcome)
   }
 
   /**
@@ -200,7 +217,7 @@ export class Client extends EventEmitter<ClientEvents> {
       key: toKey(key),
       condition: toCondition(options),
     })
-    return this.#calls.write({ name: 'delete', key, fields: DELETE }, options, command, outcomeOf)
+    return this.#calls.write({ name: 'delete', key, fields: DELETE_FIELDS }, options, command, toWriteOutcome)
   }
 
   /**
@@ -219,16 +236,16 @@ export class Client extends EventEmitter<ClientEvents> {
     options: CallOptions & ExpiryOptions = NO_OPTIONS,
   ): Promise<WriteOutcome> {
     const command = (): WriteCommand => {
-      const condition = toExpected(expected)
+      const condition = toCompareCondition(expected)
       if (next === null) return { type: 'delete', key: toKey(key), condition }
       const expiry = toExpiry(options)
       return { type: 'put', key: toKey(key), value: toValue(next), expiry, condition }
     }
     return this.#calls.write(
-      { name: 'compareAndSet', key, fields: next === null ? CALL : REPLACE },
+      { name: 'compareAndSet', key, fields: next === null ? CALL_FIELDS : REPLACE_FIELDS },
       options,
       command,
-      outcomeOf,
+      toWriteOutcome,
     )
   }
 
@@ -258,8 +275,8 @@ export class Client extends EventEmitter<ClientEvents> {
     updater: Updater<StoredValue, Bytes | StoredValue>,
     options: UpdateOptions = NO_OPTIONS,
   ): Promise<StoredValue | null> {
-    return traced('update', key, async () => {
-      checkFields('update', options, REPLACE)
+    return runTraced('update', key, async () => {
+      checkOptionFields('update', options, REPLACE_FIELDS)
       return this.#updates.run(key, updater, { ...options, timeoutMs: this.#calls.timeoutOf(options) })
     })
   }
@@ -275,20 +292,20 @@ export class Client extends EventEmitter<ClientEvents> {
    */
   append(key: Bytes, value: Bytes, options: CallOptions = NO_OPTIONS): Promise<number> {
     return this.#calls.write(
-      { name: 'append', key, fields: CALL },
+      { name: 'append', key, fields: CALL_FIELDS },
       options,
       () => ({ type: 'append', key: toKey(key), value: toValue(value) }),
-      versionOf,
+      writtenVersion,
     )
   }
 
   /** Adds bytes to the beginning of a value, and is otherwise like `append`. */
   prepend(key: Bytes, value: Bytes, options: CallOptions = NO_OPTIONS): Promise<number> {
     return this.#calls.write(
-      { name: 'prepend', key, fields: CALL },
+      { name: 'prepend', key, fields: CALL_FIELDS },
       options,
       () => ({ type: 'prepend', key: toKey(key), value: toValue(value) }),
-      versionOf,
+      writtenVersion,
     )
   }
 
@@ -306,20 +323,20 @@ export class Client extends EventEmitter<ClientEvents> {
    */
   increment(key: Bytes, by = 1, options: CallOptions = NO_OPTIONS): Promise<number> {
     return this.#calls.write(
-      { name: 'increment', key, fields: CALL },
+      { name: 'increment', key, fields: CALL_FIELDS },
       options,
-      () => ({ type: 'increment', key: toKey(key), by: toAmount(by) }),
-      numberOf,
+      () => ({ type: 'increment', key: toKey(key), by: toIncrementAmount(by) }),
+      incrementedValue,
     )
   }
 
   /** Subtracts, and is otherwise like `increment`. */
   decrement(key: Bytes, by = 1, options: CallOptions = NO_OPTIONS): Promise<number> {
     return this.#calls.write(
-      { name: 'decrement', key, fields: CALL },
+      { name: 'decrement', key, fields: CALL_FIELDS },
       options,
-      () => ({ type: 'increment', key: toKey(key), by: -toAmount(by) }),
-      numberOf,
+      () => ({ type: 'increment', key: toKey(key), by: -toIncrementAmount(by) }),
+      incrementedValue,
     )
   }
 
@@ -341,10 +358,10 @@ export class Client extends EventEmitter<ClientEvents> {
       expiry: toExpiry(options),
     })
     return this.#calls.write(
-      { name: 'getAndSet', key, fields: value === null ? CALL : REPLACE },
+      { name: 'getAndSet', key, fields: value === null ? CALL_FIELDS : REPLACE_FIELDS },
       options,
       command,
-      (result) => readsOf(result)[0] ?? null,
+      (result) => toTransactionReads(result)[0] ?? null,
     )
   }
 
@@ -356,10 +373,10 @@ export class Client extends EventEmitter<ClientEvents> {
    * @example
    * await client.expire('session:7', { inMs: 60_000 })
    */
-  expire(key: Bytes, when: Moment | null, options: CallOptions = NO_OPTIONS): Promise<boolean> {
+  expire(key: Bytes, when: ExpiryTime | null, options: CallOptions = NO_OPTIONS): Promise<boolean> {
     const command = () => toExpireCommand(toKey(key), when)
     return this.#calls.write(
-      { name: 'expire', key, fields: CALL },
+      { name: 'expire', key, fields: CALL_FIELDS },
       options,
       command,
       (result) => result.type === 'written',
@@ -388,8 +405,8 @@ export class Client extends EventEmitter<ClientEvents> {
       return built
     }
     const key = transaction?.compare?.[0]?.key ?? transaction?.read?.[0] ?? transaction?.write?.[0]?.key
-    return this.#calls.write({ name: 'transaction', key, fields: CALL }, options, command, (result) =>
-      transactionOutcomeOf(result, (transaction.write?.length ?? 0) > 0),
+    return this.#calls.write({ name: 'transaction', key, fields: CALL_FIELDS }, options, command, (result) =>
+      toTransactionOutcome(result, (transaction.write?.length ?? 0) > 0),
     )
   }
 
@@ -473,16 +490,16 @@ export class Client extends EventEmitter<ClientEvents> {
    * )
    */
   script(source: string, options: ScriptOptions = {}): Promise<ScriptValue> {
-    return traced('script', options?.keys?.[0], () => this.#script(source, options))
+    return runTraced('script', options?.keys?.[0], () => this.#script(source, options))
   }
 
   async #script(source: string, options: ScriptOptions): Promise<ScriptValue> {
-    checkFields('script', options, SCRIPT)
+    checkOptionFields('script', options, SCRIPT_FIELDS)
     const { keys = [], args = [], ...how } = options
     const request = ['EVAL', source, String(keys.length), ...keys, ...args]
     const all = { writes: true, refusal: 'SCRIPT_FAILED', ...how } as const
     const [reply] = await this.#calls.runRequests(keys.map(toKey), [request], all)
-    return scriptValueOf(reply ?? new Uint8Array())
+    return toScriptValue(reply ?? new Uint8Array())
   }
 
   /**
@@ -496,22 +513,22 @@ export class Client extends EventEmitter<ClientEvents> {
    * for await (const item of client.scan({ prefix: 'user:' })) console.log(item.key, item.text())
    */
   async *scan(options: ScanOptions = NO_OPTIONS): AsyncGenerator<ScanItem, void, void> {
-    checkFields('scan', options, SCAN)
+    checkOptionFields('scan', options, SCAN_FIELDS)
     const { prefix = '', pageSize = PAGE_SIZE } = options
     if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > PAGE_SIZE_MAX) {
       throw badArgument(`pageSize ${pageSize}: use a whole number from 1 to ${PAGE_SIZE_MAX}`)
     }
     const from = toPrefix(prefix)
-    const scan = scanAll(
+    const scan = scanAllChains(
       this.#engine,
       (chain, after, lastMove) =>
-        traced('scan', prefix, () =>
+        runTraced('scan', prefix, () =>
           this.#calls.ask(chain, { type: 'scan', prefix: from, after, limit: pageSize, lastMove }, options),
         ),
       { timers: this.#engine.loop.timers, patienceMs: this.#calls.timeoutOf(options) },
     )
     for await (const { key, value, committed } of scan) {
-      checkSignal('scan', options.signal)
+      throwIfAborted('scan', options.signal)
       yield new ScanItem(key, value, committed)
     }
   }
@@ -538,23 +555,23 @@ export class Client extends EventEmitter<ClientEvents> {
   }
 
   #watch<Item>(prefix: Bytes, options: WatchOptions, toItem: (change: Change) => Item): Watch<Item> {
-    checkFields('watch', options, WATCH)
+    checkOptionFields('watch', options, WATCH_FIELDS)
     const { fromSeq, snapshot = false, readPolicy, signal } = options
-    checkSignal('watch', signal)
+    throwIfAborted('watch', signal)
     if (snapshot && fromSeq !== undefined) throw badArgument('watch: use either fromSeq or snapshot')
     const from = toPrefix(prefix)
     // The watch's requests end with it. A request that waits for changes would keep the process alive.
     const requests = new AbortController()
     const how = {
       signal: requests.signal,
-      ...(readPolicy !== undefined && { readPolicy: toPolicy(readPolicy) }),
+      ...(readPolicy !== undefined && { readPolicy: toReadPolicy(readPolicy) }),
     }
     const starts = this.#engine.chains.map((chain) => ({
       chain,
-      fromSeq: toFromSeq(fromSeq, chain),
+      fromSeq: toWatchStartSeq(fromSeq, chain),
       snapshot,
     }))
-    const ports: Omit<FeedPorts, 'waitMs'> = {
+    const ports: Omit<FeedSource, 'waitMs'> = {
       prefix: from,
       askChanges: (chain, command) => {
         const lastMove = this.#engine.lastMoveOf(chain)
@@ -580,8 +597,8 @@ export class Client extends EventEmitter<ClientEvents> {
    * for (const { server, error } of await client.status()) console.log(server, error?.message ?? 'is up')
    */
   async status(options: CallOptions = NO_OPTIONS): Promise<ServerStatus[]> {
-    checkFields('status', options, CALL)
-    return traced('status', null, () =>
+    checkOptionFields('status', options, CALL_FIELDS)
+    return runTraced('status', null, () =>
       Promise.all(this.#engine.servers.map((server) => this.#calls.status(server, options))),
     )
   }

@@ -1,26 +1,26 @@
 import { randomBytes } from 'node:crypto'
-import { addressIn } from '../protocol/address.ts'
+import { parseHostPort } from '../protocol/address.ts'
 import { StoreError } from '../protocol/errors.ts'
 import { isNodeId } from '../protocol/ids.ts'
-import { unsupported } from '../protocol/replication.ts'
+import { unsupportedMessage } from '../protocol/replication.ts'
 import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
 import type { Credentials } from '../transport/node-scram.ts'
 import { openClientTransport } from '../transport/open-client.ts'
 import type { TlsSource } from '../transport/tls-options.ts'
 import { unlessAborted } from './abort.ts'
-import { abortError, checkSignal } from './abortable-calls.ts'
-import { badArgument, toPolicy, toTimeout } from './arguments.ts'
+import { abortError, throwIfAborted } from './abortable-calls.ts'
+import { badArgument, toReadPolicy, toTimeout } from './arguments.ts'
 import { Client } from './client.ts'
 import type { ReadPolicy } from './core/events.ts'
-import { CLIENT_LIMITS, type ClientLimits, checkLimits } from './core/limits.ts'
+import { CLIENT_LIMITS, type ClientLimits, checkClientLimits } from './core/limits.ts'
 import { CACHE_LIMITS, type CacheLimits } from './core/read-cache.ts'
 import { createClientState } from './core/state.ts'
-import { Engine } from './engine.ts'
-import { type Fields, numbersLike, TLS } from './fields.ts'
-import { nodeLoop } from './node-timers.ts'
-import { checkFields } from './option-fields.ts'
+import { ClientEngine } from './engine.ts'
+import { type FieldSchema, numericFieldSchema, TLS_FIELDS } from './fields.ts'
+import { nodeEventLoop } from './node-timers.ts'
+import { checkOptionFields } from './option-fields.ts'
 import { DEFAULT_PORT } from './url.ts'
-import { withUrl } from './url-options.ts'
+import { mergeUrlOptions } from './url-options.ts'
 
 /** The options of `connect`. Times are in milliseconds. */
 export interface ConnectOptions {
@@ -95,7 +95,7 @@ export interface ConnectOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-const CONNECT: Fields<ConnectOptions> = {
+const CONNECT: FieldSchema<ConnectOptions> = {
   servers: ['array'],
   transport: ['string'],
   cluster: ['string'],
@@ -158,18 +158,18 @@ export async function connect(
   if (servers !== undefined && url !== undefined) throw badArgument('connect: give either a URL or servers')
   if (servers === undefined && transport !== 'tcp')
     throw badArgument('connect: a URL is for tcp; over another transport, give the ids of servers as servers')
-  const options = servers === undefined ? withUrl(url, given) : { ...given, servers }
-  return connectOver(options, dialler(options))
+  const options = servers === undefined ? mergeUrlOptions(url, given) : { ...given, servers }
+  return connectOverTransport(options, dialler(options))
 }
 
 function checkOptions(options: Partial<ConnectOptions>): void {
-  checkFields('connect', options, CONNECT)
+  checkOptionFields('connect', options, CONNECT)
   const { servers = [], tls, cache, limits = {} } = options
   if (!servers.every((server) => typeof server === 'string'))
     throw badArgument('servers: name them in an array of strings')
-  if (typeof tls === 'object') checkFields('connect: tls', tls, TLS)
-  if (typeof cache === 'object') checkFields('connect: cache', cache, numbersLike(CACHE_LIMITS))
-  checkFields('connect: limits', limits, numbersLike(CLIENT_LIMITS))
+  if (typeof tls === 'object') checkOptionFields('connect: tls', tls, TLS_FIELDS)
+  if (typeof cache === 'object') checkOptionFields('connect: cache', cache, numericFieldSchema(CACHE_LIMITS))
+  checkOptionFields('connect: limits', limits, numericFieldSchema(CLIENT_LIMITS))
 }
 
 type OpenTransport = (events: TransportEvents) => Promise<Transport> | Transport
@@ -188,20 +188,20 @@ function dialler(options: ConnectOptions): OpenTransport {
 }
 
 /** Connects over a transport that the caller provides. @internal */
-export async function connectOver(options: ConnectOptions, open: OpenTransport): Promise<Client> {
+export async function connectOverTransport(options: ConnectOptions, open: OpenTransport): Promise<Client> {
   const timeoutMs = toTimeout(options.timeoutMs ?? TIMEOUT_MS)
-  const readPolicy = toPolicy(options.readPolicy ?? 'spread')
+  const readPolicy = toReadPolicy(options.readPolicy ?? 'spread')
   return new Client({ engine: await startEngine(options, open), timeoutMs, readPolicy })
 }
 
 /**
- * Starts an `Engine`, the callback-based layer below `Client`. A load generator uses the engine directly, to
- * avoid the cost of a promise per operation.
+ * Starts an `ClientEngine`, the callback-based layer below `Client`. A load generator uses the engine
+ * directly, to avoid the cost of a promise per operation.
  * @internal
  */
-export async function startEngine(options: ConnectOptions, open = dialler(options)): Promise<Engine> {
+export async function startEngine(options: ConnectOptions, open = dialler(options)): Promise<ClientEngine> {
   const { transport: kind = 'tcp', zone = null, exactlyOnce = true, limits, signal } = options
-  checkSignal('connect', signal)
+  throwIfAborted('connect', signal)
   const connectTimeoutMs = toTimeout(options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS)
   const addresses = kind === 'tcp' ? addressesOf(options.servers) : new Map<string, Address>()
   const bootstrap = kind === 'tcp' ? [...addresses.keys()] : options.servers.map(toServerName)
@@ -217,7 +217,7 @@ export async function startEngine(options: ConnectOptions, open = dialler(option
     clusterId: options.clusterId,
     cache: toCacheLimits(options.cache ?? false),
   })
-  const engine = new Engine({ state, bootstrap: addresses, loop: nodeLoop })
+  const engine = new ClientEngine({ state, bootstrap: addresses, loop: nodeEventLoop })
   const aborted = (by: AbortSignal) => abortError('connect', by)
   const opening = Promise.resolve(open(engine.events))
   const transport = await unlessAborted(opening, signal, aborted).catch((error: unknown) => {
@@ -234,7 +234,7 @@ export async function startEngine(options: ConnectOptions, open = dialler(option
       aborted,
     )
     if (isKnown && state.cache !== null && !state.routing.delegates)
-      throw badArgument(`cache: ${unsupported('delegations')}`)
+      throw badArgument(`cache: ${unsupportedMessage('delegations')}`)
     if (isKnown) return engine
     const { lastFailure } = engine
     if (lastFailure instanceof StoreError)
@@ -256,7 +256,7 @@ export async function startEngine(options: ConnectOptions, open = dialler(option
 
 function toClientLimits(limits: Partial<ClientLimits> = {}): ClientLimits {
   try {
-    return checkLimits({ ...CLIENT_LIMITS, ...limits })
+    return checkClientLimits({ ...CLIENT_LIMITS, ...limits })
   } catch (error) {
     throw badArgument((error as RangeError).message)
   }
@@ -288,7 +288,7 @@ function addressesOf(servers: readonly string[]): Map<string, Address> {
 }
 
 function toAddress(server: string): Address {
-  const address = addressIn(server)
+  const address = parseHostPort(server)
   if (address !== null && address.port > 0) return address
   throw badArgument(`server ${JSON.stringify(server)}: use host:port, or [address]:port for IPv6`)
 }

@@ -37,7 +37,11 @@ const channel = tracingChannel<unknown, OperationMessage>('catenary:operation')
  * @param key - the argument as the application gave it, which may be invalid.
  * @internal
  */
-export function traced<Result>(operation: string, key: unknown, run: () => Promise<Result>): Promise<Result> {
+export function runTraced<Result>(
+  operation: string,
+  key: unknown,
+  run: () => Promise<Result>,
+): Promise<Result> {
   return channel.hasSubscribers ? publish({ operation, key: textOf(key), outcome: 'pending' }, run) : run()
 }
 

@@ -14,10 +14,10 @@ import {
   type ServerId,
 } from '../protocol/ids.ts'
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
-import { SleepWatch } from '../protocol/sleep-watch.ts'
-import { slotOf } from '../protocol/slots.ts'
+import { slotOfKey } from '../protocol/slots.ts'
+import { SuspendDetector } from '../protocol/suspend-detector.ts'
 import type { EventLoop, Timer } from '../protocol/timers.ts'
-import type { Address, Refusal, Transport, TransportEvents } from '../protocol/transport.ts'
+import type { Address, HandshakeRefusal, Transport, TransportEvents } from '../protocol/transport.ts'
 import { cachedAnswer } from './core/delegated-reads.ts'
 import type { ClientOutbox, Operation, OperationResult } from './core/events.ts'
 import { CLIENT_TICK_MS } from './core/limits.ts'
@@ -25,7 +25,7 @@ import type { ClientState } from './core/state.ts'
 import { readClock, step } from './core/step.ts'
 
 /** The callbacks of one operation. Exactly one of them is called, once. */
-export interface Waiter {
+export interface EngineCallbacks {
   done(result: OperationResult): void
   failed(error: StoreError): void
 }
@@ -48,13 +48,13 @@ const SLOW_TICK_MS = 700
  * reports each operation's result. All requests that are issued in one iteration of the event loop are sent
  * as one batch per server.
  */
-export class Engine implements ClientOutbox {
+export class ClientEngine implements ClientOutbox {
   readonly loop: EventLoop
   readonly #state: ClientState
   readonly #bootstrap: ReadonlyMap<string, Address>
   readonly #addresses = new Map<string, Address>()
   #transport: Transport | null = null
-  readonly #waiters = new ShortLivedMap<RequestId, Waiter>()
+  readonly #waiters = new ShortLivedMap<RequestId, EngineCallbacks>()
   /**
    * The messages for each server that will be sent together at the end of this iteration of the event loop.
    */
@@ -67,7 +67,7 @@ export class Engine implements ClientOutbox {
    */
   #ticker: Timer | null = null
   #slowTicker: Timer | null = null
-  readonly #sleep: SleepWatch | null
+  readonly #sleep: SuspendDetector | null
   /** Peers for which `transport.send` has returned false, and so has dropped our messages. */
   #refused: string[] = []
   /** Why the last connection ended or could not be made. */
@@ -90,7 +90,7 @@ export class Engine implements ClientOutbox {
     this.loop = options.loop
     this.#state = options.state
     const clocks = { monotonicMs: () => this.loop.timers.nowMs(), wallMs: () => this.loop.wallMs() }
-    this.#sleep = options.state.cache === null ? null : new SleepWatch(clocks)
+    this.#sleep = options.state.cache === null ? null : new SuspendDetector(clocks)
     this.#bootstrap = options.bootstrap
   }
 
@@ -169,7 +169,7 @@ export class Engine implements ClientOutbox {
 
   /** Returns the chain that stores a key according to the newest cluster map, or null if there is none. */
   chainOf(key: Key): ChainId | null {
-    return this.#state.routing.chainOfSlot(slotOf(key))
+    return this.#state.routing.chainOfSlot(slotOfKey(key))
   }
 
   newId(): RequestId {
@@ -184,7 +184,7 @@ export class Engine implements ClientOutbox {
     return this.#sleep === null ? null : cachedAnswer(this.#state, key, this.#now(), this)
   }
 
-  submit(operation: Operation, waiter: Waiter, isAbortable = false): void {
+  submit(operation: Operation, waiter: EngineCallbacks, isAbortable = false): void {
     this.#waiters.set(operation.id, waiter)
     step(this.#state, { type: 'submit', nowMs: this.#now(), operation, isAbortable }, this)
     if (this.#ticker === null && this.#waiters.size > 0) this.#startTicking()
@@ -293,7 +293,7 @@ export class Engine implements ClientOutbox {
    * Handles a server that has refused our login or our protocol version. If `start` is still waiting, it
    * fails. Later, a refusal is treated like a broken connection, because other servers may still accept us.
    */
-  #onRefused(reason: string, code: Refusal): void {
+  #onRefused(reason: string, code: HandshakeRefusal): void {
     const waiting = this.#whenReady
     this.#whenReady = null
     waiting?.refused(new StoreError(code, `connect: ${reason}`))

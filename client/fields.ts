@@ -6,7 +6,7 @@
 import { isBytes } from '../protocol/is-bytes.ts'
 import type { TlsOptions } from '../transport/tls-options.ts'
 
-export type Kind =
+export type FieldKind =
   | 'boolean'
   | 'number'
   | 'string'
@@ -22,14 +22,14 @@ export type Kind =
  * Lists the kinds of value that each field may have. The compiler checks that every field of `Given` is
  * listed.
  */
-export type Fields<Given> = { readonly [Name in keyof Given]-?: readonly Kind[] }
+export type FieldSchema<Given> = { readonly [Name in keyof Given]-?: readonly FieldKind[] }
 
-export const BYTES = ['string', 'bytes'] as const
+export const BYTES_KINDS = ['string', 'bytes'] as const
 
-export const TLS: Fields<TlsOptions> = {
-  ca: BYTES,
-  cert: BYTES,
-  key: BYTES,
+export const TLS_FIELDS: FieldSchema<TlsOptions> = {
+  ca: BYTES_KINDS,
+  cert: BYTES_KINDS,
+  key: BYTES_KINDS,
   servername: ['string'],
   unit: ['string'],
 }
@@ -40,7 +40,10 @@ export const TLS: Fields<TlsOptions> = {
  *
  * @returns an error message, or null if the object is valid.
  */
-export function mismatchOf(given: unknown, fields: Fields<Record<string, unknown>>): string | null {
+export function findFieldMismatch(
+  given: unknown,
+  fields: FieldSchema<Record<string, unknown>>,
+): string | null {
   if (kindOf(given) !== 'object')
     return `expected an object with any of ${namesOf(fields)}, not ${kindOf(given)}`
   const values = given as Readonly<Record<string, unknown>>
@@ -56,11 +59,11 @@ export function mismatchOf(given: unknown, fields: Fields<Record<string, unknown
 }
 
 /**
- * Builds the `Fields` (the allowed names and kinds) for an options object whose values are all numbers. The
- * names are those of `defaults`.
+ * Builds the `FieldSchema` (the allowed names and kinds) for an options object whose values are all numbers.
+ * The names are those of `defaults`.
  */
-export const numbersLike = <Given extends object>(defaults: Given): Fields<Given> =>
-  Object.fromEntries(Object.keys(defaults).map((name) => [name, ['number']])) as unknown as Fields<Given>
+export const numericFieldSchema = <Given extends object>(defaults: Given): FieldSchema<Given> =>
+  Object.fromEntries(Object.keys(defaults).map((name) => [name, ['number']])) as unknown as FieldSchema<Given>
 
 const namesOf = (fields: object) => Object.keys(fields).join(', ')
 

@@ -1,5 +1,5 @@
 import { isBytes } from '../protocol/is-bytes.ts'
-import { type Bytes, badArgument, toAmount, toValue } from './arguments.ts'
+import { type Bytes, badArgument, toIncrementAmount, toValue } from './arguments.ts'
 import {
   type KeyCommand,
   type KeyCommands,
@@ -122,7 +122,7 @@ export class Hash {
    * const visits = await client.hash('page:7').increment('visits')
    */
   async increment(field: Bytes, by = 1, options: CallOptions = NO_OPTIONS): Promise<number> {
-    const command = ['HINCRBY', field, String(toAmount(by))] as const
+    const command = ['HINCRBY', field, String(toIncrementAmount(by))] as const
     return Number(await this.#commands.write([command], options, 'NOT_A_NUMBER'))
   }
 

@@ -1,13 +1,13 @@
-import { COLLECTIONS, type CollectionType } from '../protocol/collections.ts'
+import { COLLECTION_TYPES, type CollectionType } from '../protocol/collections.ts'
 import { type ErrorCode, StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
-import { checkSignal } from './abortable-calls.ts'
+import { throwIfAborted } from './abortable-calls.ts'
 import { type Bytes, badArgument, PAGE_SIZE_MAX } from './arguments.ts'
-import { traced } from './diagnostics.ts'
-import type { Fields } from './fields.ts'
-import { CALL, checkFields, GET } from './option-fields.ts'
+import { runTraced } from './diagnostics.ts'
+import type { FieldSchema } from './fields.ts'
+import { CALL_FIELDS, checkOptionFields, GET_FIELDS } from './option-fields.ts'
 import type { CallOptions, GetOptions } from './options.ts'
-import { ErrorReply, readReply } from './replies.ts'
+import { ErrorReply, parseRedisReply } from './replies.ts'
 import { asFieldValue, type FieldValue } from './value-formats.ts'
 
 /**
@@ -36,8 +36,8 @@ export class KeyCommands {
   }
 
   read(command: KeyCommand, options: GetOptions): Promise<unknown> {
-    return traced(command[0], this.#key, async () => {
-      checkFields(command[0], options, GET)
+    return runTraced(command[0], this.#key, async () => {
+      checkOptionFields(command[0], options, GET_FIELDS)
       const [reply] = await this.#run([this.#requestOf(command)], { writes: false, ...options })
       return this.#valueIn(reply, 'BAD_ARGUMENT')
     })
@@ -55,8 +55,8 @@ export class KeyCommands {
     refusal: ErrorCode = 'BAD_ARGUMENT',
   ): Promise<unknown> {
     const name = commands.at(-1)?.[0] ?? ''
-    return traced(name, this.#key, async () => {
-      checkFields(name, options, CALL)
+    return runTraced(name, this.#key, async () => {
+      checkOptionFields(name, options, CALL_FIELDS)
       const requests = commands.map((command) => this.#requestOf(command))
       const replies = await this.#run(requests, { writes: true, ...options })
       return replies.map((reply) => this.#valueIn(reply, refusal)).at(-1)
@@ -74,7 +74,7 @@ export class KeyCommands {
    * and otherwise `refusal`.
    */
   #valueIn(reply: Uint8Array | undefined, refusal: ErrorCode): unknown {
-    const value = readReply(reply ?? new Uint8Array(), ownBytes)
+    const value = parseRedisReply(reply ?? new Uint8Array(), ownBytes)
     if (!(value instanceof ErrorReply)) return value
     const isOther = value.text.startsWith('WRONGTYPE ')
     const why = isOther ? 'the key holds another type' : value.text.replace(/^ERR /, '')
@@ -100,7 +100,7 @@ export interface Member {
   readonly value: FieldValue
 }
 
-const MEMBERS: Fields<MembersOptions> = { ...GET, pageSize: ['number'] }
+const MEMBERS: FieldSchema<MembersOptions> = { ...GET_FIELDS, pageSize: ['number'] }
 const PAGE_SIZE = 256
 const EMPTY = Buffer.alloc(0)
 
@@ -116,16 +116,18 @@ export async function* scanMembers(
   type: CollectionType,
   given: MembersOptions,
 ): AsyncGenerator<Member, void, void> {
-  if (!COLLECTIONS.includes(type))
-    throw badArgument(`members: the type is one of ${COLLECTIONS.join(', ')}, not ${JSON.stringify(type)}`)
-  checkFields('members', given, MEMBERS)
+  if (!COLLECTION_TYPES.includes(type))
+    throw badArgument(
+      `members: the type is one of ${COLLECTION_TYPES.join(', ')}, not ${JSON.stringify(type)}`,
+    )
+  checkOptionFields('members', given, MEMBERS)
   const { pageSize = PAGE_SIZE, ...options } = given
   if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > PAGE_SIZE_MAX)
     throw badArgument(`pageSize ${pageSize}: use a whole number from 1 to ${PAGE_SIZE_MAX}`)
   for (let cursor: string | null = '0'; cursor !== null; ) {
     const page: MembersPage = await PAGES[type](commands, { cursor, pageSize }, options)
     for (const member of page.members) {
-      checkSignal('members', options.signal)
+      throwIfAborted('members', options.signal)
       yield member
     }
     cursor = page.next

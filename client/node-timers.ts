@@ -16,7 +16,7 @@ export const nodeTimers: Timers = {
 }
 
 /** The real event loop of Node.js. */
-export const nodeLoop: EventLoop = {
+export const nodeEventLoop: EventLoop = {
   timers: nodeTimers,
   wallMs: () => Date.now(),
   nextIteration: (run) => void setImmediate(run),

@@ -25,8 +25,8 @@ export class ErrorReply {
 }
 
 /** @throws {StoreError} `SCRIPT_FAILED`: the reply is an error. */
-export function scriptValueOf(reply: Uint8Array): ScriptValue {
-  const value = readReply(reply, (bytes) => bytes.toString('utf8'))
+export function toScriptValue(reply: Uint8Array): ScriptValue {
+  const value = parseRedisReply(reply, (bytes) => bytes.toString('utf8'))
   if (value instanceof ErrorReply) throw new StoreError('SCRIPT_FAILED', value.text)
   return value as ScriptValue
 }
@@ -35,7 +35,7 @@ export function scriptValueOf(reply: Uint8Array): ScriptValue {
  * Parses one reply.
  * @param toBulk - converts the bytes of a string to the value to return.
  */
-export function readReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer) => Bulk) {
+export function parseRedisReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer) => Bulk) {
   const { buffer, byteOffset, byteLength } = reply
   const bytes = Buffer.from(buffer, byteOffset, byteLength)
   let at = 0

@@ -1,7 +1,7 @@
 /** Converts the protocol's results into the values that callers get. */
 
-import { isRoot, rootOf } from '../protocol/collections.ts'
-import type { Versioned, WriteResult } from '../protocol/commands.ts'
+import { decodeCollectionRoot, isCollectionRoot } from '../protocol/collections.ts'
+import type { VersionedValue, WriteResult } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
 import { parseJsonOrThrow } from '../protocol/json.ts'
@@ -10,51 +10,55 @@ import type { OperationResult } from './core/events.ts'
 import type { ServerStatus, TransactionOutcome, WriteOutcome } from './options.ts'
 import { StoredValue } from './stored-value.ts'
 
-const stored = (versioned: Versioned | null, committed = true): StoredValue | null =>
+const stored = (versioned: VersionedValue | null, committed = true): StoredValue | null =>
   versioned === null ? null : new StoredValue(versioned, committed)
 
-export function valuesOf(result: OperationResult): (StoredValue | null)[] {
+export function toStoredValues(result: OperationResult): (StoredValue | null)[] {
   return result.type === 'values' ? result.values.map((value) => stored(value, result.committed)) : []
 }
 
-export const readsOf = (result: WriteResult): (StoredValue | null)[] =>
+export const toTransactionReads = (result: WriteResult): (StoredValue | null)[] =>
   result.type === 'read-back' ? result.reads.map((read) => stored(read)) : []
 
-export function outcomeOf(result: WriteResult): WriteOutcome {
+export function toWriteOutcome(result: WriteResult): WriteOutcome {
   if (result.type === 'unmatched') return { applied: false, current: stored(result.current) }
-  return { applied: true, version: versionOf(result) }
+  return { applied: true, version: writtenVersion(result) }
 }
 
 /**
  * Converts a transaction's result. The result always has a version, but callers get it only if the
  * transaction wrote something.
  */
-export function transactionOutcomeOf(result: WriteResult, writes: boolean): TransactionOutcome {
+export function toTransactionOutcome(result: WriteResult, writes: boolean): TransactionOutcome {
   const applied = result.type === 'read-back' && result.applied
-  return { applied, version: applied && writes ? versionOf(result) : 0, reads: readsOf(result) }
+  return {
+    applied,
+    version: applied && writes ? writtenVersion(result) : 0,
+    reads: toTransactionReads(result),
+  }
 }
 
-export const versionOf = (result: WriteResult): number => ('version' in result ? result.version : 0)
+export const writtenVersion = (result: WriteResult): number => ('version' in result ? result.version : 0)
 
-export const numberOf = (result: WriteResult): number =>
+export const incrementedValue = (result: WriteResult): number =>
   result.type === 'written' && result.number !== null ? result.number : Number.NaN
 
 /**
  * Returns the error if the command was not valid for the key's current value, otherwise null. A refused
  * command changes nothing.
  */
-export const refusalOf = (result: OperationResult): StoreError | null =>
+export const errorIfRefused = (result: OperationResult): StoreError | null =>
   result.type === 'refused' ? new StoreError(result.code, result.message) : null
 
 /**
  * Returns an error if a read of plain values has found a collection, such as a hash, under one of the keys.
  * Otherwise returns null.
  */
-export function collectionIn(result: OperationResult, keys: readonly Key[]): StoreError | null {
+export function errorIfCollection(result: OperationResult, keys: readonly Key[]): StoreError | null {
   if (result.type !== 'values') return null
-  const index = result.values.findIndex((found) => found !== null && isRoot(found.value))
+  const index = result.values.findIndex((found) => found !== null && isCollectionRoot(found.value))
   const found = result.values[index] ?? null
-  const root = found === null ? null : rootOf(found.value)
+  const root = found === null ? null : decodeCollectionRoot(found.value)
   if (root === null) return null
   const key = JSON.stringify(Buffer.from(keys[index] ?? '', 'latin1').toString('utf8'))
   const how = root.type === 'hash' ? `client.hash(${key})` : `client.members(${key}, '${root.type}')`
@@ -62,7 +66,7 @@ export function collectionIn(result: OperationResult, keys: readonly Key[]): Sto
 }
 
 /** Reads a server's own status from its answer. */
-export function statusOf(server: string, result: OperationResult): ServerStatus {
+export function toServerStatus(server: string, result: OperationResult): ServerStatus {
   const json = result.type === 'status' ? result.json : ''
   const refuse = (problem: string) => new Error(`status of ${server}: ${problem}`)
   try {

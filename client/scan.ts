@@ -1,17 +1,17 @@
 /** The scan over several chains, for the native client and for the Redis listener. */
-import type { ReadResult, Versioned } from '../protocol/commands.ts'
+import type { ReadResult, VersionedValue } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import type { ChainId, Key } from '../protocol/ids.ts'
 import type { Timers } from '../protocol/timers.ts'
 import { sleep } from './sleep.ts'
 
 /** Reads one page of one chain, starting after the key `after`. */
-export type ReadPage = (chain: ChainId, after: Key | null) => Promise<ReadResult>
+export type PageReader = (chain: ChainId, after: Key | null) => Promise<ReadResult>
 
-export interface Scanned {
+export interface ScannedItem {
   readonly chain: ChainId
   readonly key: Key
-  readonly value: Versioned
+  readonly value: VersionedValue
   readonly committed: boolean
 }
 
@@ -25,19 +25,19 @@ type Page = ReadResult & { type: 'page' }
  * can be empty if the server has only skipped keys that belong to another chain. Then it is the last skipped
  * key.
  */
-export const endOfPage = ({ keys, skippedTo }: Page): Key | null => keys.at(-1) ?? skippedTo ?? null
+export const nextPageCursor = ({ keys, skippedTo }: Page): Key | null => keys.at(-1) ?? skippedTo ?? null
 
 /**
  * The position of a scan in one chain. It reads the next page when the last item of this one has been taken.
  */
 class Cursor {
   readonly #chain: ChainId
-  readonly #readPage: ReadPage
+  readonly #readPage: PageReader
   readonly #from: Key | null
   #page: Page | null = null
   #at = 0
 
-  constructor(chain: ChainId, readPage: ReadPage, from: Key | null) {
+  constructor(chain: ChainId, readPage: PageReader, from: Key | null) {
     this.#chain = chain
     this.#readPage = readPage
     this.#from = from
@@ -55,8 +55,11 @@ class Cursor {
 
   async fill(): Promise<void> {
     while (this.isEmpty) {
-      const page = await this.#readPage(this.#chain, this.#page === null ? this.#from : endOfPage(this.#page))
-      if (page.type !== 'page' || (page.more && endOfPage(page) === null)) {
+      const page = await this.#readPage(
+        this.#chain,
+        this.#page === null ? this.#from : nextPageCursor(this.#page),
+      )
+      if (page.type !== 'page' || (page.more && nextPageCursor(page) === null)) {
         throw new Error(`a page of a scan of ${this.#chain} does not advance it`)
       }
       this.#page = page
@@ -64,7 +67,7 @@ class Cursor {
     }
   }
 
-  take(): Scanned | null {
+  take(): ScannedItem | null {
     const { key } = this
     const value = this.#page?.values[this.#at]
     if (key === null || value === undefined) return null
@@ -80,9 +83,9 @@ class Cursor {
  */
 async function* mergeScans(
   chains: readonly ChainId[],
-  readPage: ReadPage,
+  readPage: PageReader,
   from: Key | null = null,
-): AsyncGenerator<Scanned, void, void> {
+): AsyncGenerator<ScannedItem, void, void> {
   const cursors = chains.map((chain) => new Cursor(chain, readPage, from))
   await Promise.all(cursors.map((cursor) => cursor.fill()))
   for (;;) {
@@ -98,7 +101,7 @@ async function* mergeScans(
 }
 
 /** A map of the cluster's chains, as scans and watches need it. */
-export interface ScanMap {
+export interface ScanClusterMap {
   readonly chains: readonly ChainId[]
   lastMoveOf(chain: ChainId): number
   /**
@@ -117,18 +120,18 @@ export interface ScanMap {
  * @param options.from - the scan begins after this key. Default: at the first key.
  * @param options.patienceMs - the scan fails if its requests are refused for this long.
  */
-export async function* scanAll(
-  map: ScanMap,
+export async function* scanAllChains(
+  map: ScanClusterMap,
   readPage: (chain: ChainId, after: Key | null, lastMove: number) => Promise<ReadResult>,
   options: { readonly timers: Timers; readonly patienceMs: number; readonly from?: Key | null },
-): AsyncGenerator<Scanned, void, void> {
+): AsyncGenerator<ScannedItem, void, void> {
   const { timers, patienceMs } = options
   let after = options.from ?? null
   let refusedSinceMs: number | null = null
   for (;;) {
     const chains = map.chains.filter((chain) => map.endOf(chain) === null)
     const moves = new Map(chains.map((chain) => [chain, map.lastMoveOf(chain)]))
-    const read: ReadPage = (chain, from) => readPage(chain, from, moves.get(chain) ?? 0)
+    const read: PageReader = (chain, from) => readPage(chain, from, moves.get(chain) ?? 0)
     try {
       for await (const item of mergeScans(chains, read, after)) {
         after = item.key

@@ -1,7 +1,14 @@
-import { type CollectionType, rootOf } from '../protocol/collections.ts'
-import type { Versioned } from '../protocol/commands.ts'
+import { type CollectionType, decodeCollectionRoot } from '../protocol/collections.ts'
+import type { VersionedValue } from '../protocol/commands.ts'
 import { DATE_MS_MAX } from '../protocol/limits.ts'
-import { bufferOf, checkPlain, decoded, parseJson, printAsJson, printable } from './value-formats.ts'
+import {
+  asBuffer,
+  checkNotCollection,
+  decodeOrThrow,
+  parseJsonBytes,
+  printAsJson,
+  toPrintableField,
+} from './value-formats.ts'
 
 const EMPTY = new Uint8Array()
 
@@ -26,8 +33,8 @@ export class StoredValue {
   readonly #expiresAtWallMs: number
 
   /** @internal */
-  constructor({ value, version, expiresAtWallMs }: Versioned, committed: boolean) {
-    const root = rootOf(value)
+  constructor({ value, version, expiresAtWallMs }: VersionedValue, committed: boolean) {
+    const root = decodeCollectionRoot(value)
     this.type = root?.type ?? 'string'
     this.value = root === null ? value : EMPTY
     this.version = version
@@ -37,7 +44,7 @@ export class StoredValue {
 
   /** The bytes read as UTF-8. */
   text(): string {
-    return bufferOf(this.value).toString()
+    return asBuffer(this.value).toString()
   }
 
   /**
@@ -50,8 +57,8 @@ export class StoredValue {
    */
   json<Value = unknown>(): Value {
     const key = this instanceof ScanItem ? this.key : null
-    checkPlain(key, this.type)
-    return decoded(key, () => parseJson(this.value))
+    checkNotCollection(key, this.type)
+    return decodeOrThrow(key, () => parseJsonBytes(this.value))
   }
 
   /** Returns the text of the value, or the type of a collection, as in `[hash]`. */
@@ -66,7 +73,7 @@ export class StoredValue {
   toJSON(): object {
     const { type, version, expiresAt, committed } = this
     return {
-      ...(type === 'string' ? printable(this.value) : { type }),
+      ...(type === 'string' ? toPrintableField(this.value) : { type }),
       version,
       ...(expiresAt !== null && { expiresAt }),
       ...(!committed && { committed }),
@@ -92,7 +99,7 @@ export class ScanItem extends StoredValue {
   readonly #keyBytes: string
 
   /** @internal */
-  constructor(keyBytes: string, versioned: Versioned, committed: boolean) {
+  constructor(keyBytes: string, versioned: VersionedValue, committed: boolean) {
     super(versioned, committed)
     this.#keyBytes = keyBytes
     this.key = Buffer.from(keyBytes, 'latin1').toString('utf8')

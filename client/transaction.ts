@@ -1,11 +1,17 @@
 import { keysOfCommand } from '../protocol/command-keys.ts'
-import type { Compare, Condition, Mutation, WriteCommand } from '../protocol/commands.ts'
+import type { Condition, KeyCondition, Mutation, WriteCommand } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
-import { tooManyKeys, VALUE_BYTES_MAX } from '../protocol/limits.ts'
-import { slotOf } from '../protocol/slots.ts'
+import { VALUE_BYTES_MAX, whyTooManyKeys } from '../protocol/limits.ts'
+import { slotOfKey } from '../protocol/slots.ts'
 import { badArgument, toCondition, toExpiry, toKey, toValue } from './arguments.ts'
-import { COMPARE, checkFields, DELETE_STEP, PUT_STEP, TRANSACTION } from './option-fields.ts'
+import {
+  COMPARE_FIELDS,
+  checkOptionFields,
+  DELETE_STEP_FIELDS,
+  PUT_STEP_FIELDS,
+  TRANSACTION_FIELDS,
+} from './option-fields.ts'
 import type { Transaction, TransactionCompare, TransactionWrite } from './options.ts'
 
 /** Builds the command of a transaction, and lists all its keys. */
@@ -13,7 +19,7 @@ export function toTransaction(transaction: Transaction): {
   readonly command: WriteCommand
   readonly keys: readonly Key[]
 } {
-  checkFields('transaction', transaction, TRANSACTION)
+  checkOptionFields('transaction', transaction, TRANSACTION_FIELDS)
   const compares = (transaction.compare ?? []).map(toCompare)
   const reads = (transaction.read ?? []).map(toKey)
   const writes = (transaction.write ?? []).map(toMutation)
@@ -33,12 +39,12 @@ export function toTransaction(transaction: Transaction): {
 
 /** @throws {StoreError} `TOO_LARGE` if the keys exceed the servers' limit for one command. */
 export function checkKeyBytes(call: string, keys: readonly Key[]): void {
-  const excess = tooManyKeys(keys)
+  const excess = whyTooManyKeys(keys)
   if (excess !== null) throw new StoreError('TOO_LARGE', `${call}: ${excess}`)
 }
 
-function toCompare(compare: TransactionCompare): Compare {
-  checkFields('a compare of a transaction', compare, COMPARE)
+function toCompare(compare: TransactionCompare): KeyCondition {
+  checkOptionFields('a compare of a transaction', compare, COMPARE_FIELDS)
   const { ifValue } = compare
   const other = toCondition(compare)
   const condition: Condition | null =
@@ -51,10 +57,10 @@ function toCompare(compare: TransactionCompare): Compare {
 
 function toMutation(write: TransactionWrite): Mutation {
   if (write?.value === null) {
-    checkFields('a delete of a transaction', write, DELETE_STEP)
+    checkOptionFields('a delete of a transaction', write, DELETE_STEP_FIELDS)
     return { type: 'delete', key: toKey(write.key) }
   }
-  checkFields('a write of a transaction', write, PUT_STEP)
+  checkOptionFields('a write of a transaction', write, PUT_STEP_FIELDS)
   return { type: 'put', key: toKey(write.key), value: toValue(write.value), expiry: toExpiry(write) }
 }
 
@@ -67,5 +73,5 @@ function toMutation(write: TransactionWrite): Mutation {
 export function slotOfCommand(command: WriteCommand): number {
   const [key] = keysOfCommand(command)
   if (key === undefined && command.type !== 'call') throw badArgument(`${command.type}: no keys`)
-  return key === undefined ? 0 : slotOf(key)
+  return key === undefined ? 0 : slotOfKey(key)
 }

@@ -3,7 +3,7 @@ import { StoreError } from '../protocol/errors.ts'
 import { asMillis, asSeq, type Key } from '../protocol/ids.ts'
 import type { Timer, Timers } from '../protocol/timers.ts'
 import { unlessAborted } from './abort.ts'
-import { abortError, checkSignal } from './abortable-calls.ts'
+import { abortError, throwIfAborted } from './abortable-calls.ts'
 import { type Bytes, badArgument, type ExpiryOptions, toExpiry, toKey, toValue } from './arguments.ts'
 import type { CallOptions, UpdateOptions, WriteOutcome } from './options.ts'
 import { sleep } from './sleep.ts'
@@ -31,7 +31,7 @@ interface Store {
 const BACKOFF_FIRST_MS = 4
 const BACKOFF_MAX_MS = 200
 
-export class Updates {
+export class UpdateRunner {
   readonly #store: Store
   readonly #timers: Timers
   /**
@@ -87,7 +87,7 @@ export class Updates {
     let current = await this.#store.get(key, deadline.rest('the key was not read'))
     for (let conflicts = 0; ; conflicts++) {
       const why = conflicts === 0 ? 'its function has not returned' : `it lost to ${conflicts} other writes`
-      checkSignal(name, deadline.signal)
+      throwIfAborted(name, deadline.signal)
       const before = current && Buffer.from(current.value) // the updater may change the bytes in place
       const next = await deadline.wait(Promise.resolve(updater(current)), why)
       const isSame = next === current && (current === null || before?.equals(current.value))

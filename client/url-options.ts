@@ -13,7 +13,7 @@ type Target = Omit<StoreUrl, 'tls'> & { readonly tls?: TlsSource }
  * @param url - Default: the environment variable `CATENARY_URL`, or else the address of `catenary dev`.
  * @throws {StoreError} `BAD_ARGUMENT`: the URL is invalid, or a file that it names cannot be read.
  */
-export function withUrl<Options extends Partial<Target>>(
+export function mergeUrlOptions<Options extends Partial<Target>>(
   url: string | URL | undefined,
   options: Options,
 ): Options & Target {
@@ -23,13 +23,13 @@ export function withUrl<Options extends Partial<Target>>(
       : parseStoreUrl(url, 'connect: URL')
   const merged = { ...parts, ...withoutUndefined(options) }
   if (files === undefined) return merged
-  const [fromUrl, { tls = {} }] = [readTls(files), options]
+  const [fromUrl, { tls = {} }] = [readTlsFiles(files), options]
   const merge = (own: TlsOptions) => ({ ...fromUrl, ...withoutUndefined(own) })
   return { ...merged, tls: typeof tls === 'function' ? () => merge(tls()) : merge(tls) }
 }
 
 /** Reads the files that a URL names. @throws {StoreError} `BAD_ARGUMENT`: a file cannot be read. */
-export function readTls({ servername, ...paths }: UrlTls): TlsOptions {
+export function readTlsFiles({ servername, ...paths }: UrlTls): TlsOptions {
   const files = Object.entries(paths).map(([name, path]) => {
     try {
       return [name, readFileSync(path)]

@@ -7,7 +7,7 @@
  *
  * No error quotes the text before the `?`. In a URL with a mistake, any part of that text may be a password.
  */
-import { addressIn, addressText } from '../protocol/address.ts'
+import { formatAddress, parseHostPort } from '../protocol/address.ts'
 import { StoreError } from '../protocol/errors.ts'
 
 /** The parts of a store's URL, without percent-encoding. A part that the URL omits is absent. */
@@ -106,8 +106,8 @@ function helpForScheme(scheme: string | undefined): string {
 }
 
 function parseServer(text: string): string {
-  const address = addressIn(decodeURIComponent(text), DEFAULT_PORT)
-  if (address !== null && address.port > 0 && HOST.test(address.host)) return addressText(address)
+  const address = parseHostPort(decodeURIComponent(text), DEFAULT_PORT)
+  if (address !== null && address.port > 0 && HOST.test(address.host)) return formatAddress(address)
   throw bad('write each server as host, host:port or [IPv6 address]:port, with a port from 1 to 65535')
 }
 

@@ -14,13 +14,13 @@ export interface FieldValue extends Buffer {
 }
 
 /** Returns a `Buffer` over the same memory. */
-export const bufferOf = ({ buffer, byteOffset, byteLength }: Uint8Array): Buffer =>
+export const asBuffer = ({ buffer, byteOffset, byteLength }: Uint8Array): Buffer =>
   Buffer.from(buffer, byteOffset, byteLength)
 
 /** Parses JSON. It refuses invalid UTF-8, which `toString` would silently replace. */
-export function parseJson(bytes: Uint8Array): unknown {
+export function parseJsonBytes(bytes: Uint8Array): unknown {
   if (!isUtf8(bytes)) throw new SyntaxError('it is not UTF-8, so it is not JSON')
-  return JSON.parse(bufferOf(bytes).toString())
+  return JSON.parse(asBuffer(bytes).toString())
 }
 
 /**
@@ -29,27 +29,29 @@ export function parseJson(bytes: Uint8Array): unknown {
  * @param key - names the value in an error; null if the key is not known.
  * @throws {StoreError} `UNDECODABLE`: `decode` has thrown.
  */
-export function decoded<Value>(key: string | null, decode: () => unknown): Value {
+export function decodeOrThrow<Value>(key: string | null, decode: () => unknown): Value {
   try {
     return decode() as Value
   } catch (cause) {
     const what = key === null ? 'the value' : `the value of ${JSON.stringify(key)}`
-    throw new StoreError('UNDECODABLE', `${what} cannot be decoded: ${messageOf(cause)}`, { cause })
+    throw new StoreError('UNDECODABLE', `${what} cannot be decoded: ${thrownMessage(cause)}`, { cause })
   }
 }
 
-export const messageOf = (thrown: unknown): string => String((thrown as Error | null)?.message ?? thrown)
+export const thrownMessage = (thrown: unknown): string => String((thrown as Error | null)?.message ?? thrown)
 
 /** @throws {StoreError} `WRONG_TYPE`: the key holds a collection, which has no bytes to decode. */
-export function checkPlain(key: string | null, type: string | null): void {
+export function checkNotCollection(key: string | null, type: string | null): void {
   if (type === null || type === 'string') return
   const what = key === null ? 'the key' : JSON.stringify(key)
   throw new StoreError('WRONG_TYPE', `${what} holds a ${type}, which cannot be decoded as one value`)
 }
 
 /** Returns bytes as a field for `toJSON`: `value` if they are UTF-8, and otherwise `base64`. */
-export function printable(bytes: Uint8Array): { readonly value: string } | { readonly base64: string } {
-  const buffer = bufferOf(bytes)
+export function toPrintableField(
+  bytes: Uint8Array,
+): { readonly value: string } | { readonly base64: string } {
+  const buffer = asBuffer(bytes)
   return isUtf8(buffer) ? { value: buffer.toString() } : { base64: buffer.toString('base64') }
 }
 
@@ -69,17 +71,17 @@ const FIELD_METHODS: PropertyDescriptorMap = {
   },
   json: {
     value(this: Buffer) {
-      return decoded(null, () => parseJson(this))
+      return decodeOrThrow(null, () => parseJsonBytes(this))
     },
   },
   toJSON: {
     value(this: Buffer) {
-      return isUtf8(this) ? this.toString() : printable(this)
+      return isUtf8(this) ? this.toString() : toPrintableField(this)
     },
   },
   [inspect.custom]: {
     value(this: Buffer, _depth: number, options: InspectOptions) {
-      return isUtf8(this) ? `<Buffer ${inspect(this.toString(), options)}>` : inspect(bufferOf(this), options)
+      return isUtf8(this) ? `<Buffer ${inspect(this.toString(), options)}>` : inspect(asBuffer(this), options)
     },
   },
 }

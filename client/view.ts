@@ -4,8 +4,8 @@ import { isDeepStrictEqual } from 'node:util'
 import { StoreError } from '../protocol/errors.ts'
 import { isBytes } from '../protocol/is-bytes.ts'
 import { badArgument } from './arguments.ts'
-import type { Fields } from './fields.ts'
-import { checkFields, SCAN } from './option-fields.ts'
+import type { FieldSchema } from './fields.ts'
+import { checkOptionFields, SCAN_FIELDS } from './option-fields.ts'
 import type {
   DeleteOptions,
   GetOptions,
@@ -17,7 +17,13 @@ import type {
 } from './options.ts'
 import type { ScanItem, StoredValue } from './stored-value.ts'
 import type { Updater } from './update.ts'
-import { bufferOf, checkPlain, decoded, messageOf, parseJson } from './value-formats.ts'
+import {
+  asBuffer,
+  checkNotCollection,
+  decodeOrThrow,
+  parseJsonBytes,
+  thrownMessage,
+} from './value-formats.ts'
 import type { Change, Watch } from './watch.ts'
 
 /**
@@ -75,7 +81,7 @@ type StartWatch = <Item>(
   toItem: (change: Change) => Item,
 ) => Watch<Item>
 
-const VIEW: Fields<ViewOptions<unknown>> = { codec: ['string', 'object'] }
+const VIEW: FieldSchema<ViewOptions<unknown>> = { codec: ['string', 'object'] }
 
 /**
  * The keys that begin with one prefix, with values of one type. Its methods take and return keys without the
@@ -99,7 +105,7 @@ export class View<Value> {
   /** Applications do not call this constructor. They call `client.view`. @internal */
   constructor(prefix: string, options: ViewOptions<Value>, ports: { store: Store; startWatch: StartWatch }) {
     if (typeof prefix !== 'string') throw badArgument(`view: the prefix is a string, not ${typeof prefix}`)
-    checkFields('view', options, VIEW)
+    checkOptionFields('view', options, VIEW)
     this.prefix = prefix
     this.#store = ports.store
     this.#startWatch = ports.startWatch
@@ -186,7 +192,7 @@ export class View<Value> {
   async *scan(
     options: ScanOptions & { readonly prefix?: string } = {},
   ): AsyncGenerator<Entry<Value>, void, void> {
-    checkFields('scan', options, SCAN)
+    checkOptionFields('scan', options, SCAN_FIELDS)
     for await (const item of this.#store.scan({ ...options, prefix: this.#whole(options.prefix ?? '') }))
       yield this.#entryOf(item.key.slice(this.prefix.length), item)
   }
@@ -204,7 +210,7 @@ export class View<Value> {
     return this.#startWatch(this.#whole(prefix), options, (change): ViewChange<Value> => {
       const { key, type, value, chain, seq, epoch, snapshot, expiresAt } = change
       const common = { key: key.slice(this.prefix.length), chain, seq, epoch, snapshot, expiresAt }
-      checkPlain(key, type)
+      checkNotCollection(key, type)
       if (value === null) return { ...common, deleted: true, value }
       return { ...common, deleted: false, value: this.#decode(key, type, value) }
     })
@@ -225,8 +231,8 @@ export class View<Value> {
   }
 
   #decode(wholeKey: string, type: string | null, bytes: Uint8Array): Value {
-    checkPlain(wholeKey, type)
-    return decoded(wholeKey, () => this.#codec.decode(bufferOf(bytes)))
+    checkNotCollection(wholeKey, type)
+    return decodeOrThrow(wholeKey, () => this.#codec.decode(asBuffer(bytes)))
   }
 
   /** Returns a copy of the codec's bytes, because a codec may use its buffer again before they are sent. */
@@ -238,7 +244,7 @@ export class View<Value> {
       if (typeof bytes === 'string' || isBytes(bytes)) return Buffer.from(bytes)
       throw new TypeError(`the codec has returned ${typeof bytes}, not a string or bytes`)
     } catch (cause) {
-      const message = `the value for ${JSON.stringify(wholeKey)} cannot be encoded: ${messageOf(cause)}`
+      const message = `the value for ${JSON.stringify(wholeKey)} cannot be encoded: ${thrownMessage(cause)}`
       throw new StoreError('BAD_ARGUMENT', message, { cause })
     }
   }
@@ -246,7 +252,7 @@ export class View<Value> {
 
 function toCodec<Value>(codec: 'json' | Codec<Value>): Codec<Value> {
   if (codec === 'json')
-    return { encode: (value) => JSON.stringify(value), decode: (bytes) => parseJson(bytes) as Value }
+    return { encode: (value) => JSON.stringify(value), decode: (bytes) => parseJsonBytes(bytes) as Value }
   if (typeof codec.encode === 'function' && typeof codec.decode === 'function') return codec
   throw badArgument(
     "view: the codec is 'json', or an object with encode and decode; for MessagePack, `import * as msgpackr from 'msgpackr'` and give that",

@@ -1,12 +1,19 @@
 /** Implements `client.watch`: a stream of the committed changes of keys. */
-import { isRoot } from '../protocol/collections.ts'
+import { isCollectionRoot } from '../protocol/collections.ts'
 import { asMillis } from '../protocol/ids.ts'
 import { onAbort } from './abort.ts'
 import { abortError } from './abortable-calls.ts'
-import type { FeedItem, FeedPorts, FeedStart } from './chain-feed.ts'
+import type { FeedItem, FeedSource, FeedStart } from './chain-feed.ts'
 import { ChangeFeed } from './change-feed.ts'
 import { expiryDate, type ValueType } from './stored-value.ts'
-import { bufferOf, checkPlain, decoded, parseJson, printAsJson, printable } from './value-formats.ts'
+import {
+  asBuffer,
+  checkNotCollection,
+  decodeOrThrow,
+  parseJsonBytes,
+  printAsJson,
+  toPrintableField,
+} from './value-formats.ts'
 
 /**
  * How long a replica may hold a watch's request while its chain has no changes (long polling). If there is
@@ -63,7 +70,7 @@ export class Change {
     this.key = toText(key)
     this.field = field === null ? null : toText(field)
     this.type = change.type
-    this.value = field === null && value !== null && isRoot(value) ? EMPTY : value
+    this.value = field === null && value !== null && isCollectionRoot(value) ? EMPTY : value
     this.snapshot = snapshot
     this.#keyBytes = key
     this.#fieldBytes = field
@@ -87,7 +94,7 @@ export class Change {
 
   /** The value read as UTF-8, or an empty string after a delete. */
   text(): string {
-    return bufferOf(this.value ?? EMPTY).toString()
+    return asBuffer(this.value ?? EMPTY).toString()
   }
 
   /**
@@ -99,8 +106,8 @@ export class Change {
   json<Value = unknown>(): Value | null {
     const { key, field, type, value } = this
     if (value === null) return null
-    if (field === null) checkPlain(key, type)
-    return decoded(key, () => parseJson(value))
+    if (field === null) checkNotCollection(key, type)
+    return decodeOrThrow(key, () => parseJsonBytes(value))
   }
 
   /** Returns the text of the value, as `text` does. */
@@ -115,7 +122,7 @@ export class Change {
       key,
       ...(type !== null && type !== 'string' && { type }),
       ...(field !== null && { field }),
-      ...(value === null ? { deleted: true } : printable(value)),
+      ...(value === null ? { deleted: true } : toPrintableField(value)),
       chain,
       seq,
       epoch,
@@ -146,7 +153,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
   /** Applications do not call this constructor. They call `client.watch`. */
   constructor(
     starts: readonly FeedStart[],
-    ports: Omit<FeedPorts, 'waitMs'>,
+    ports: Omit<FeedSource, 'waitMs'>,
     options: {
       readonly toItem?: (change: Change) => Item
       readonly signal?: AbortSignal | undefined

@@ -5,7 +5,7 @@
 
 import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { textOf } from './process-cpu.ts'
+import { readFileOrEmpty } from './process-cpu.ts'
 
 /**
  * The period in which the kernel enforces a CPU quota, for all systems. A process that has used its quota
@@ -24,8 +24,8 @@ const EXIT_MS = 5000
  * @throws if the CPU cannot be limited. The error gives the reason.
  */
 export function openCpuQuota(options: { mounts?: string; ownGroups?: string } = {}): CpuQuota {
-  const mounts = textOf(options.mounts ?? '/proc/self/mounts')
-  const ownGroups = textOf(options.ownGroups ?? '/proc/self/cgroup')
+  const mounts = readFileOrEmpty(options.mounts ?? '/proc/self/mounts')
+  const ownGroups = readFileOrEmpty(options.ownGroups ?? '/proc/self/cgroup')
   const reasons: string[] = []
   for (const version of [1, 2] as const) {
     const folder = mounted(mounts, ownGroups, version)
@@ -125,7 +125,7 @@ export class CpuQuota {
     // them fails harmlessly.
     for (const name of unless(() => readdirSync(this.#folder), [])) {
       const group = join(this.#folder, name)
-      const processes = textOf(join(group, 'cgroup.procs')).split('\n').filter(Boolean)
+      const processes = readFileOrEmpty(join(group, 'cgroup.procs')).split('\n').filter(Boolean)
       for (const pid of processes) unless(() => writeFileSync(join(this.#parent, 'cgroup.procs'), pid), null)
       removeGroup(group)
     }
@@ -155,7 +155,7 @@ function enableCpu(folder: string): void {
   if (!isListed(file)) writeFileSync(file, '+cpu')
 }
 
-const isListed = (file: string) => textOf(file).split(/\s+/).includes('cpu')
+const isListed = (file: string) => readFileOrEmpty(file).split(/\s+/).includes('cpu')
 
 /** Returns `otherwise` if `act` throws. Files of control groups disappear when their processes exit. */
 function unless<Value>(act: () => Value, otherwise: Value): Value {

@@ -3,14 +3,14 @@ import { execFileSync } from 'node:child_process'
 import { closeSync, fdatasyncSync, mkdirSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs'
 import { cpus, release, totalmem, type } from 'node:os'
 import { join } from 'node:path'
-import type { Machine } from './results.ts'
-import { medianOf } from './statistics.ts'
+import type { MachineDescription } from './results.ts'
+import { medianOrZero } from './statistics.ts'
 
 const SYNCS = 101
 const BLOCK_BYTES = 4096
 
 /** Describes this machine for the report. It takes about a second if the disk is slow. */
-export function describeMachine(directory: string): Machine {
+export function describeMachine(directory: string): MachineDescription {
   mkdirSync(directory, { recursive: true })
   const processors = cpus()
   return {
@@ -35,7 +35,7 @@ function medianSyncUs(directory: string): number {
       fdatasyncSync(file)
       return (performance.now() - began) * 1000
     })
-    return Math.round(medianOf(took))
+    return Math.round(medianOrZero(took))
   } finally {
     closeSync(file)
     rmSync(path, { force: true })
@@ -62,7 +62,7 @@ function fileSystemOf(directory: string): string {
 /**
  * The git commit of the checkout at `directory`, or `unknown` if there is none, as in an installed package.
  */
-export function commitOf(directory: string): string {
+export function readGitCommit(directory: string): string {
   const git = (...words: string[]) =>
     execFileSync('git', ['-C', directory, ...words], {
       encoding: 'utf8',

@@ -14,8 +14,8 @@ const SYSTEM = 12
  *
  * @returns null where there is no such process, or no /proc.
  */
-export function cpuSecondsOf(pid: number): number | null {
-  const stat = textOf(`/proc/${pid}/stat`)
+export function readCpuSeconds(pid: number): number | null {
+  const stat = readFileOrEmpty(`/proc/${pid}/stat`)
   // The name is in parentheses and may contain any character, including parentheses and spaces.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   const ticks = Number(fields[USER]) + Number(fields[SYSTEM])
@@ -24,14 +24,14 @@ export function cpuSecondsOf(pid: number): number | null {
 
 /**
  * CPU time that the living threads of a process have used so far, in microseconds. It is far more exact than
- * `cpuSecondsOf`, and takes longer to read.
+ * `readCpuSeconds`, and takes longer to read.
  *
  * @returns null where there is no such process, or no /proc.
  */
-export function threadCpuUsOf(pid: number): number | null {
+export function readThreadCpuUs(pid: number): number | null {
   try {
     const ns = readdirSync(`/proc/${pid}/task`)
-      .map((task) => Number.parseInt(textOf(`/proc/${pid}/task/${task}/schedstat`), 10) || 0)
+      .map((task) => Number.parseInt(readFileOrEmpty(`/proc/${pid}/task/${task}/schedstat`), 10) || 0)
       .reduce((sum, one) => sum + one, 0)
     return ns === 0 ? null : ns / 1000
   } catch {
@@ -45,13 +45,13 @@ export function threadCpuUsOf(pid: number): number | null {
  *
  * @returns null if there is no such process, or no /proc.
  */
-export function memoryBytesOf(pid: number): number | null {
-  const kib = /^Pss:\s+(\d+) kB$/m.exec(textOf(`/proc/${pid}/smaps_rollup`))?.[1]
+export function readMemoryBytes(pid: number): number | null {
+  const kib = /^Pss:\s+(\d+) kB$/m.exec(readFileOrEmpty(`/proc/${pid}/smaps_rollup`))?.[1]
   return kib === undefined ? null : Number(kib) * 1024
 }
 
 /** Reads a file that disappears when its process exits. Returns an empty string if the file is missing. */
-export function textOf(path: string): string {
+export function readFileOrEmpty(path: string): string {
   try {
     return readFileSync(path, 'utf8')
   } catch {

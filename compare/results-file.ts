@@ -6,7 +6,7 @@ import { ExperimentError } from './description/experiment-error.ts'
 import { RESULTS_VERSION, type Results } from './results.ts'
 
 /** Returns JSON with one line for each slice, and with five significant digits for each fraction. */
-export function resultsText({ slices, ...rest }: Results): string {
+export function serializeResults({ slices, ...rest }: Results): string {
   const shorten = (_: string, value: unknown) =>
     typeof value === 'number' && !Number.isInteger(value) ? Number(value.toPrecision(5)) : value
   const fields = Object.entries(rest).map(([name, value]) => `"${name}": ${JSON.stringify(value)}`)
@@ -47,7 +47,7 @@ const resultsSchema = looseObject({
   ),
 })
 
-/** @throws {ExperimentError} the text is not what `resultsText` writes. */
+/** @throws {ExperimentError} the text is not what `serializeResults` writes. */
 export const parseResults = (text: string): Results =>
   parseJsonOrThrow(
     resultsSchema as Schema<unknown>,

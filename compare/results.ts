@@ -2,13 +2,13 @@
  * Everything that one run of an experiment has measured, and under which conditions. This is the JSON file
  * that `catenary compare` writes. Tables and charts are made from it and from nothing else.
  */
-import type { Description } from './description/description.ts'
+import type { ExperimentDescription } from './description/description.ts'
 
 export const RESULTS_VERSION = 2
 
 export interface Results {
   readonly version: typeof RESULTS_VERSION
-  readonly description: Description
+  readonly description: ExperimentDescription
   /** The command line that repeats the run. */
   readonly command: string
   /** When the run began, in ISO 8601 format. */
@@ -16,21 +16,21 @@ export interface Results {
   readonly seconds: number
   readonly commit: string
   /** The machine of the load generator, or null for a simulation. */
-  readonly machine: Machine | null
+  readonly machine: MachineDescription | null
   /** The addresses of a cluster that was running already, or null if the run started its own. */
   readonly servers: readonly string[] | null
-  readonly systems: readonly SystemRecord[]
-  readonly slices: readonly Slice[]
+  readonly systems: readonly SystemDescription[]
+  readonly slices: readonly TimeSliceResult[]
   /** The reasons why something was not measured. */
-  readonly problems: readonly Problem[]
+  readonly problems: readonly ContenderProblem[]
 }
 
 /** Receives what a run finds out, as soon as it is known. */
-export interface Recorder {
+export interface ResultsRecorder {
   /** Describes a contender. A later record of the same contender replaces the earlier one. */
-  system(record: SystemRecord): void
-  slice(slice: Slice): void
-  problem(problem: Problem): void
+  system(record: SystemDescription): void
+  slice(slice: TimeSliceResult): void
+  problem(problem: ContenderProblem): void
   /** @param share - how much of the run's time has probably passed, from 0 to 1. */
   progress(share: number, doing: string): void
 }
@@ -38,7 +38,7 @@ export interface Recorder {
 /**
  * One short measurement of one contender at one point. All slices of a round are taken one after the other.
  */
-export interface Slice {
+export interface TimeSliceResult {
   readonly contender: string
   /** Whether this is the second copy of the first contender. */
   readonly isControl: boolean
@@ -54,9 +54,9 @@ export interface Slice {
    * The latencies of all requests, and of each kind; null if there was none. In an open loop they count from
    * the time at which a request was due, and include those that failed or were never answered.
    */
-  readonly all: Latencies | null
-  readonly reads: Latencies | null
-  readonly writes: Latencies | null
+  readonly all: LatencySummary | null
+  readonly reads: LatencySummary | null
+  readonly writes: LatencySummary | null
   /** The CPU time of each replica, `n1` first, divided by the successful requests. Null if it is unknown. */
   readonly cpuUs: readonly number[] | null
   /**
@@ -68,12 +68,12 @@ export interface Slice {
   /** The share of all cores that was busy. Near 1, the machine was the bottleneck. Null if it is unknown. */
   readonly machineCpuShare: number | null
   /** The course of a slice with faults, in intervals of equal length. Null for other slices. */
-  readonly timeline: readonly Interval[] | null
+  readonly timeline: readonly TimelineInterval[] | null
   /** Changes of the members, or of the leader, as sentences. Faults of the experiment are not listed. */
   readonly events: readonly { readonly atMs: number; readonly what: string }[]
 }
 
-export interface Latencies {
+export interface LatencySummary {
   readonly count: number
   readonly p50Us: number
   readonly p99Us: number
@@ -81,22 +81,22 @@ export interface Latencies {
 }
 
 /** The requests that were due, or began, in one interval of a timeline. */
-export interface Interval {
+export interface TimelineInterval {
   /** The beginning of the interval, from the beginning of the slice. */
   readonly atMs: number
   readonly errors: number
-  readonly all: Latencies | null
-  readonly reads: Latencies | null
-  readonly writes: Latencies | null
+  readonly all: LatencySummary | null
+  readonly reads: LatencySummary | null
+  readonly writes: LatencySummary | null
 }
 
-export interface Problem {
+export interface ContenderProblem {
   readonly contender: string
   readonly what: string
 }
 
 /** The facts about a contender that a reader needs to interpret its numbers. */
-export interface SystemRecord {
+export interface SystemDescription {
   /** The name of the contender. */
   readonly id: string
   readonly title: string
@@ -116,7 +116,7 @@ export interface SystemRecord {
   readonly client: string
 }
 
-export interface Machine {
+export interface MachineDescription {
   readonly cpu: string
   readonly cores: number
   readonly memoryGiB: number

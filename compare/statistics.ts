@@ -1,13 +1,13 @@
 /** The median of repeated measurements, and how far they lie apart. */
 
-export interface Spread {
+export interface MedianAndRange {
   readonly median: number
   readonly min: number
   readonly max: number
 }
 
 /** @returns null where nothing was measured. */
-export function spreadOf(values: readonly number[]): Spread | null {
+export function medianAndRange(values: readonly number[]): MedianAndRange | null {
   if (values.length === 0) return null
   const sorted = [...values].sort((a, b) => a - b)
   const middle = sorted.length >> 1
@@ -16,9 +16,9 @@ export function spreadOf(values: readonly number[]): Spread | null {
 }
 
 /** The median; 0 where nothing was measured. */
-export const medianOf = (values: readonly number[]): number => spreadOf(values)?.median ?? 0
+export const medianOrZero = (values: readonly number[]): number => medianAndRange(values)?.median ?? 0
 
-export function spreadText(spread: Spread, text: (value: number) => string): string {
+export function formatMedianAndRange(spread: MedianAndRange, text: (value: number) => string): string {
   return spread.min === spread.max
     ? text(spread.median)
     : `${text(spread.median)} (${text(spread.min)} … ${text(spread.max)})`

@@ -15,7 +15,7 @@ export function newestConfigurations(statuses: Statuses): Map<string, ChainConfi
  * Whether every chain has `members` serving members, and each of them itself reports the same epoch and that
  * it serves.
  */
-export function areWhole(
+export function allChainsComplete(
   statuses: Statuses,
   { chainCount, members }: { readonly chainCount: number; readonly members: number },
 ): boolean {
@@ -33,7 +33,7 @@ export function areWhole(
 }
 
 /** Whether every chain has a member that serves. */
-export function doServe(statuses: Statuses): boolean {
+export function allChainsServing(statuses: Statuses): boolean {
   const chains = [...newestConfigurations(statuses).values()].filter(({ removed }) => !removed)
   const replicas = statuses.flatMap((status) => status?.replicas ?? [])
   return (

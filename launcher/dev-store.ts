@@ -9,17 +9,21 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { CoordinatorClient } from '../client/coordinator/api.ts'
 import { coordinator as openSession } from '../client/coordinator/client.ts'
-import { changeCluster, createCluster, readCluster } from '../coordinator/manager-process/cluster-znode.ts'
+import {
+  changeClusterOptions,
+  createCluster,
+  readClusterOptions,
+} from '../coordinator/manager-process/cluster-znode.ts'
 import { startCoordinatorProcess } from '../coordinator/process/coordinator-process.ts'
 import type { ClusterOptions } from '../protocol/cluster.ts'
 import { asChainId, asServerId, type ServerId } from '../protocol/ids.ts'
 import type { ResetOrder } from '../protocol/orders.ts'
-import { protocolNamed } from '../replication/hosts.ts'
+import { protocolByName } from '../replication/hosts.ts'
 import { chainPath, resetPath, serverPath } from '../runtime/cluster-znodes.ts'
 import { packageVersion } from '../runtime/package-version.ts'
 import type { ClusterSecret } from '../runtime/security/secret.ts'
 import type { TlsFiles } from '../runtime/security/tls.ts'
-import { areWhole, doServe } from './chain-state.ts'
+import { allChainsComplete, allChainsServing } from './chain-state.ts'
 import { LOOPBACK } from './forwarder.ts'
 import { type ServerProcess, startServerProcess } from './server-process.ts'
 import { REPLICAS_MAX } from './test-store-messages.ts'
@@ -139,14 +143,14 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
       sessionTimeoutMs: null,
       coordinators: [address],
       version: packageVersion(),
-      protocolNamed: (name) => protocolNamed(name, () => ({ next: Math.random })),
+      protocolNamed: (name) => protocolByName(name, () => ({ next: Math.random })),
     })
   })
   for (const start of await Promise.allSettled(starts))
     if (start.status === 'fulfilled') stops.push(start.value.stop)
   const servers = await Promise.all(starts)
   // A new manager usually changes nothing for a session timeout, so that all servers can register and say
-  // what they know (`mayBeOldCopy`). Here we know all servers, so we wait for them and not for the time.
+  // what they know (`mayTreeBeStale`). Here we know all servers, so we wait for them and not for the time.
   while (!servers.every((server) => server.status().admitted)) await sleep(LOOK_MS)
   const unfinished = join(directory, UNFINISHED_FILE)
   if (existsSync(unfinished)) await resumeFirstStart(session, servers)
@@ -191,7 +195,7 @@ async function settleOptions(
   session: CoordinatorClient,
   replicas: number | undefined,
 ): Promise<ClusterOptions> {
-  const found = await readCluster(session, () => {})
+  const found = await readClusterOptions(session, () => {})
   if (found === null) {
     const options = { ...NEW_STORE, clusterId: randomUUID(), replicationFactor: replicas ?? 1 }
     await createCluster(session, options)
@@ -199,7 +203,7 @@ async function settleOptions(
   }
   if (found.options !== null && (replicas === undefined || replicas === found.options.replicationFactor))
     return found.options
-  return changeCluster(session, (now) => ({
+  return changeClusterOptions(session, (now) => ({
     replicationFactor: replicas ?? now.replicationFactor,
     chainReplicas: {},
   }))
@@ -233,10 +237,10 @@ async function resumeFirstStart(
 
 async function untilReady(
   servers: readonly ServerProcess[],
-  wanted: Parameters<typeof areWhole>[1],
+  wanted: Parameters<typeof allChainsComplete>[1],
 ): Promise<void> {
   const statuses = () => servers.map((server) => server.status())
-  while (!doServe(statuses())) await sleep(LOOK_MS)
+  while (!allChainsServing(statuses())) await sleep(LOOK_MS)
   const untilMs = performance.now() + JOINS_MS_MAX
-  while (!areWhole(statuses(), wanted) && performance.now() < untilMs) await sleep(LOOK_MS)
+  while (!allChainsComplete(statuses(), wanted) && performance.now() < untilMs) await sleep(LOOK_MS)
 }

@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 
 export const LOOPBACK = '127.0.0.1'
 
-export interface Forwarder {
+export interface PortForwarder {
   readonly port: number
   /** Stops listening, and breaks all connections. */
   close(): void
@@ -16,10 +16,10 @@ export interface Forwarder {
  * none does, or the call fails, the connection is closed.
  * @throws if the port is taken.
  */
-export async function openForwarder(
+export async function openPortForwarder(
   port: number,
   targets: () => Promise<readonly number[]>,
-): Promise<Forwarder> {
+): Promise<PortForwarder> {
   const clients = new Set<Socket>()
   const server = createServer({ noDelay: true, allowHalfOpen: true }, (client) => {
     clients.add(client)
@@ -41,7 +41,7 @@ export async function openForwarder(
 
 async function forward(client: Socket, ports: readonly number[]): Promise<void> {
   for (const port of ports) {
-    const target = await dial(port)
+    const target = await dialLoopback(port)
     if (target === null) continue
     if (client.destroyed) return void target.destroy()
     client.on('close', () => target.destroy())
@@ -53,7 +53,7 @@ async function forward(client: Socket, ports: readonly number[]): Promise<void> 
 }
 
 /** Connects to a port on loopback. Resolves with null if nothing accepts the connection. */
-export function dial(port: number): Promise<Socket | null> {
+export function dialLoopback(port: number): Promise<Socket | null> {
   return new Promise((resolve) => {
     const socket = connect({ host: LOOPBACK, port, noDelay: true }, () => resolve(socket))
     socket.on('error', () => resolve(null))

@@ -13,12 +13,12 @@ const [FIRST, LAST] = [10_000, 32_767]
  *
  * @throws if no free ports were found, for example because `host` is not an address of this machine.
  */
-export async function freePorts(count: number, host = '127.0.0.1'): Promise<number[]> {
+export async function findFreePorts(count: number, host = '127.0.0.1'): Promise<number[]> {
   const ports: number[] = []
   for (let tries = 0; ports.length < count; tries++) {
     if (tries > 100 * count) throw new Error(`${host} has no ${count} free ports from ${FIRST} to ${LAST}`)
     const port = FIRST + Math.floor(Math.random() * (LAST - FIRST + 1))
-    if ((await claim(port)) && (await isFree(port, host))) ports.push(port)
+    if ((await claim(port)) && (await isPortFree(port, host))) ports.push(port)
   }
   return ports
 }
@@ -36,7 +36,7 @@ function claim(port: number): Promise<boolean> {
 }
 
 /** Whether this process can listen on a port now. */
-export function isFree(port: number, host: string): Promise<boolean> {
+export function isPortFree(port: number, host: string): Promise<boolean> {
   const server = createServer()
   return new Promise((resolve) => {
     server.once('error', () => resolve(false))

@@ -4,22 +4,22 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type CoordinatorStatus, coordinatorStatusSchema } from '../coordinator/process/status.ts'
-import { addressText, hostText } from '../protocol/address.ts'
+import { bracketedHost, formatAddress } from '../protocol/address.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { Durability } from '../protocol/cluster.ts'
 import { parseJson, type Schema } from '../protocol/json.ts'
-import type { Replication } from '../protocol/replication.ts'
+import type { ReplicationName } from '../protocol/replication.ts'
 import { type DataServerStatus, dataServerStatusSchema, type ReplicaStatus } from '../protocol/status.ts'
 import { ClusterSecret } from '../runtime/security/secret.ts'
-import { closeToOthers } from '../runtime/storage/private-files.ts'
+import { restrictToOwner } from '../runtime/storage/private-files.ts'
 import { memberAuthorization } from '../transport/basic-authorization.ts'
-import { areWhole, newestConfigurations } from './chain-state.ts'
-import { freePorts } from './free-ports.ts'
+import { allChainsComplete, newestConfigurations } from './chain-state.ts'
+import { findFreePorts } from './free-ports.ts'
 import { LocalProcess } from './local-process.ts'
 import { NODE_ARGS } from './node-args.ts'
 
 /** The host on which a process runs, as addressed by the other processes and the parent. */
-export interface LocalSite {
+export interface ProcessHost {
   readonly host: string
   /**
    * A command prefix, such as `nsenter` with its arguments, that starts a program on this host (see
@@ -45,7 +45,7 @@ export interface LocalClusterOptions {
   readonly chains?: number
   readonly replication?: number
   /** The replication protocol. Default: craq. */
-  readonly protocol?: Replication
+  readonly protocol?: ReplicationName
   readonly durability?: Durability
   /**
    * `tcp` or `nats://host:port`. It carries all messages between servers, coordinators and native clients.
@@ -69,7 +69,7 @@ export interface LocalClusterOptions {
   /** The cluster's secret, which is written to `secretFile`. Default: none, so there is no authentication. */
   readonly secret?: string
   /** Chooses the host of each process. Default: 127.0.0.1 for all. */
-  readonly site?: (name: string) => LocalSite
+  readonly site?: (name: string) => ProcessHost
 }
 
 interface Ports {
@@ -81,7 +81,7 @@ interface Ports {
 }
 
 const SECRET_FILE = 'cluster.secret'
-const LOOPBACK: LocalSite = { host: '127.0.0.1', launcher: [] }
+const LOOPBACK: ProcessHost = { host: '127.0.0.1', launcher: [] }
 
 export class LocalCluster {
   readonly options: LocalClusterOptions
@@ -130,7 +130,7 @@ export class LocalCluster {
 
   /** Returns `host:port` for clients: a server's native port, or a coordinator's ZooKeeper port. */
   address(name: string): string {
-    return addressText({ host: this.host(name), port: this.port(name) })
+    return formatAddress({ host: this.host(name), port: this.port(name) })
   }
 
   port(name: string): number {
@@ -158,7 +158,7 @@ export class LocalCluster {
   async #status<Status>(name: string, schema: Schema<Status>): Promise<Status | null> {
     try {
       const response = await fetch(
-        `http://${addressText({ host: this.host(name), port: this.httpPort(name) })}/status`,
+        `http://${formatAddress({ host: this.host(name), port: this.httpPort(name) })}/status`,
         {
           headers: this.secret === null ? {} : { authorization: memberAuthorization(this.secret) },
           signal: AbortSignal.timeout(2000),
@@ -224,7 +224,7 @@ export class LocalCluster {
    * that it serves.
    */
   async isWhole(members = this.options.replication ?? 3): Promise<boolean> {
-    return areWhole(await this.serverStatuses(), { chainCount: this.options.chains ?? 1, members })
+    return allChainsComplete(await this.serverStatuses(), { chainCount: this.options.chains ?? 1, members })
   }
 
   async untilWhole(options: { members?: number; timeoutMs?: number } = {}): Promise<void> {
@@ -271,7 +271,7 @@ export class LocalCluster {
 }
 
 /** Chooses ports, directories and commands. Starts nothing yet. */
-export async function layOutCluster(options: LocalClusterOptions): Promise<LocalCluster> {
+export async function prepareLocalCluster(options: LocalClusterOptions): Promise<LocalCluster> {
   const { directory, entry, sessionTimeoutMs = 2000, logLevel = 'info' } = options
   const names = {
     coordinators: Array.from(
@@ -282,8 +282,8 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
   }
   const logs = join(directory, 'logs')
   mkdirSync(logs, { recursive: true, mode: 0o700 })
-  closeToOthers(logs)
-  const free = await freePorts((names.coordinators.length + names.servers.length) * 4)
+  restrictToOwner(logs)
+  const free = await findFreePorts((names.coordinators.length + names.servers.length) * 4)
   const take = () => free.pop() ?? 0
   const ports = new Map(
     [...names.coordinators, ...names.servers].map((name) => [
@@ -294,11 +294,11 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
   const port = (name: string) => ports.get(name)?.main ?? 0
   const site = options.site ?? (() => LOOPBACK)
   const ensemble = names.coordinators
-    .map((name) => `${name}=${hostText(site(name).host)}:${ports.get(name)?.peer}:${port(name)}`)
+    .map((name) => `${name}=${bracketedHost(site(name).host)}:${ports.get(name)?.peer}:${port(name)}`)
     .join(',')
   const addresses =
     options.ensemble?.addresses ??
-    names.coordinators.map((name) => addressText({ host: site(name).host, port: port(name) }))
+    names.coordinators.map((name) => formatAddress({ host: site(name).host, port: port(name) }))
   const client = addresses.join(',')
   const env = environmentOf(options)
   const shape = shapeArguments(options, sessionTimeoutMs)
@@ -389,7 +389,7 @@ function environmentOf(options: LocalClusterOptions) {
 
 /** Starts every process and waits until each chain serves with all its members. */
 export async function startLocalCluster(options: LocalClusterOptions): Promise<LocalCluster> {
-  const cluster = await layOutCluster(options)
+  const cluster = await prepareLocalCluster(options)
   try {
     for (const process of cluster.processes) process.start()
     await cluster.untilWhole()

@@ -4,41 +4,45 @@ import type { Logger } from 'pino'
 import { parseServers } from '../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../client/coordinator/api.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
-import { endWithBug } from '../client/node-bug.ts'
+import { crashOnBug } from '../client/crash-on-bug.ts'
 import type { ClusterOptions } from '../protocol/cluster.ts'
 import { asServerId } from '../protocol/ids.ts'
-import type { Replication } from '../protocol/replication.ts'
+import type { ReplicationName } from '../protocol/replication.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 import type { TransportEvents } from '../protocol/transport.ts'
 import { checkNodeName } from '../protocol/transport.ts'
-import { accessOf } from '../redis/access/user-logins.ts'
-import { openRedisListener, type NodeListener as RedisListener } from '../redis/listener/node-listener.ts'
+import { createRedisAuthenticator } from '../redis/access/user-logins.ts'
+import { openRedisListener, type TcpRedisListener } from '../redis/listener/node-listener.ts'
 import { nodeRedisPorts } from '../redis/listener/node-ports.ts'
-import { programRunnerOf } from '../redis/programs/program.ts'
+import { createProgramRunner } from '../redis/programs/program.ts'
 import { ProgramHost } from '../redis/programs/program-host.ts'
 import { LocalStore } from '../redis/routing/local-store.ts'
 import { ProxyStore } from '../redis/routing/proxy-store.ts'
-import { closedLines } from '../runtime/closed-lines.ts'
+import { closedConnectionLogger } from '../runtime/closed-connection-logger.ts'
 import { clusterOptionsFromJson, notesFromJson, PATHS } from '../runtime/cluster-znodes.ts'
-import type { ControlPorts } from '../runtime/control-ports.ts'
-import type { HttpListener, Route } from '../runtime/http/listener.ts'
+import type { ControlEnvironment } from '../runtime/control-environment.ts'
+import type { HttpListener, RouteHandler } from '../runtime/http/listener.ts'
 import { LatencyHistogram } from '../runtime/latency.ts'
-import { nodeControlPorts } from '../runtime/node-control-ports.ts'
-import { type Guard, guardOf } from '../runtime/security/guard.ts'
-import { linkProof, memberCredentials, noteBroker } from '../runtime/security/link-proof.ts'
+import { nodeControlEnvironment } from '../runtime/node-control-environment.ts'
+import { type AccessControl, createAccessControl } from '../runtime/security/access-control.ts'
+import {
+  createLinkAuthentication,
+  memberCredentials,
+  warnIfBrokerUsed,
+} from '../runtime/security/link-authentication.ts'
 import type { ClusterSecret } from '../runtime/security/secret.ts'
 import { NodeTls, type TlsFiles } from '../runtime/security/tls.ts'
 import { type DataDirectory, openDataDirectory } from '../runtime/storage/data-directory.ts'
 import { Compactor } from '../server/compaction/compactor.ts'
 import type { DataServer } from '../server/data-server.ts'
 import type { ReplicationProtocol } from '../server/hosting/replica-host.ts'
-import { ClusterMemory } from '../server/membership/cluster-memory.ts'
+import { ACCESS_DENIED_MESSAGE, INITIAL_SESSION_TIMEOUT_MS } from '../server/membership/cluster-verifier.ts'
 import { Membership } from '../server/membership/membership.ts'
 import type { MembershipOptions } from '../server/membership/membership-ports.ts'
-import { SESSION_MS, SHUT_OUT } from '../server/membership/own-tree.ts'
+import { SavedClusterState } from '../server/membership/saved-cluster-state.ts'
 import { openDataServer } from '../server/process/open-data-server.ts'
 import { openServerHttp } from '../server/process/server-http.ts'
-import { FSYNC } from '../server/storage/chain-log.ts'
+import { FSYNC_BY_DURABILITY } from '../server/storage/chain-log.ts'
 import { checkTransport, openClientTransport } from '../transport/open-client.ts'
 
 interface ServerProcessOptions {
@@ -49,7 +53,7 @@ interface ServerProcessOptions {
   readonly port: number
   readonly httpPort: number
   /** Handlers of POST requests at the http port, by path. They get every caller, also without a login. */
-  readonly posts?: Readonly<Record<string, Route>>
+  readonly posts?: Readonly<Record<string, RouteHandler>>
   readonly zone: string
   readonly site?: string | undefined
   /** The timeout of the coordinator session. If null, the server uses the cluster's options. */
@@ -89,7 +93,7 @@ interface ServerProcessOptions {
   readonly version?: string
   readonly logger: Logger
   /** Returns the code of the replication protocol that the cluster's options name. */
-  readonly protocolNamed: (name: Replication) => ReplicationProtocol
+  readonly protocolNamed: (name: ReplicationName) => ReplicationProtocol
 }
 
 export interface ServerProcess {
@@ -110,10 +114,10 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
   const data = openDataDirectory({ path: options.dataPath, kind: 'server', id })
   const secret = options.secret ?? null
   const tls = NodeTls.of(options.tls ?? null, logger)
-  const guard = guardOf({ secret, tls, logger })
-  if (secret !== null) noteBroker(options.transport, logger)
+  const guard = createAccessControl({ secret, tls, logger })
+  if (secret !== null) warnIfBrokerUsed(options.transport, logger)
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
-  const ports = nodeControlPorts(logger, access, options.coordinatorsNow)
+  const ports = nodeControlEnvironment(logger, access, options.coordinatorsNow)
   const { cluster, memory } = await findCluster(options, ports, data)
   const { durability, replication } = cluster
   const incarnation = data.nextIncarnation()
@@ -127,7 +131,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     incarnation,
     clusterName: options.clusterName,
     clusterId: cluster.clusterId,
-    fsync: FSYNC[durability],
+    fsync: FSYNC_BY_DURABILITY[durability],
     ...(options.storeDelayMs !== undefined && { store: { batchDelayMs: options.storeDelayMs } }),
     protocol: options.protocolNamed(replication),
     limits: {
@@ -135,10 +139,10 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
       ...(options.delegationMs !== undefined && { delegationMs: options.delegationMs }),
       ...(options.groupCommitMs !== undefined && { batchIntervalMsMax: options.groupCommitMs }),
     },
-    programRunner: programRunnerOf(programs),
+    programRunner: createProgramRunner(programs),
     transport: options.transport,
     listen: { host: options.host, port: options.port },
-    ...(secret !== null && { proof: linkProof(secret, guard.users) }),
+    ...(secret !== null && { proof: createLinkAuthentication(secret, guard.users) }),
     tls,
     certificates: guard.certificates,
     coordinators: options.coordinatorsNow ?? (() => options.coordinators),
@@ -226,7 +230,7 @@ function registrationOf(
  * for the server's status.
  */
 const watchersOf =
-  (guard: Guard, server: DataServer, compactor: Compactor) => (session: CoordinatorClient) => {
+  (guard: AccessControl, server: DataServer, compactor: Compactor) => (session: CoordinatorClient) => {
     compactor.follow(session)
     guard.users?.follow(session)
     session.watchData(PATHS.notes, (znode) => {
@@ -239,11 +243,11 @@ interface Parts {
   readonly server: DataServer
   readonly membership: Membership | null
   readonly compactor: Compactor
-  readonly redis: RedisListener | null
+  readonly redis: TcpRedisListener | null
   readonly http: HttpListener
   readonly tls: NodeTls | null
   readonly data: DataDirectory
-  readonly memory: ClusterMemory
+  readonly memory: SavedClusterState
   readonly logger: Logger
 }
 
@@ -280,8 +284,8 @@ async function openRedis(
     guard,
     tls,
     programs,
-  }: { readonly guard: Guard; readonly tls: NodeTls | null; readonly programs: ProgramHost },
-): Promise<RedisListener | null> {
+  }: { readonly guard: AccessControl; readonly tls: NodeTls | null; readonly programs: ProgramHost },
+): Promise<TcpRedisListener | null> {
   const { redisPort = null, redisProxy = false, secret = null, host, logger } = options
   const { transport, clusterName: cluster, site } = options
   if (redisPort === null) return null
@@ -301,11 +305,11 @@ async function openRedis(
     port: redisPort,
     replicaPort: chainCount > 1 ? (options.redisReplicaPort ?? replicaPortFor(redisPort)) : null,
     proxies: redisProxy,
-    access: accessOf(guard),
+    access: createRedisAuthenticator(guard),
     tls,
     version: options.version ?? '',
-    onProtocolError: closedLines(logger, 'redis: connection closed'),
-    onBug: endWithBug,
+    onProtocolError: closedConnectionLogger(logger, 'redis: connection closed'),
+    onBug: crashOnBug,
   })
 }
 
@@ -314,13 +318,17 @@ async function openRedis(
  * request.
  */
 function faultLines(logger: Logger): (error: unknown) => void {
-  const log = closedLines(logger, 'redis: a request has failed because of a bug; please report it', 1)
+  const log = closedConnectionLogger(
+    logger,
+    'redis: a request has failed because of a bug; please report it',
+    1,
+  )
   return (error) => log('a client', (error instanceof Error && error.stack) || String(error))
 }
 
 /** @throws if the directory belongs to another cluster and remembers nothing of this one. */
-async function findCluster(options: ServerProcessOptions, ports: ControlPorts, data: DataDirectory) {
-  const memory = new ClusterMemory(data.path)
+async function findCluster(options: ServerProcessOptions, ports: ControlEnvironment, data: DataDirectory) {
+  const memory = new SavedClusterState(data.path)
   const cluster = await clusterOptions(options, ports, memory.options)
   data.adoptCluster(cluster.clusterId)
   memory.learnOptions(cluster)
@@ -330,7 +338,7 @@ async function findCluster(options: ServerProcessOptions, ports: ControlPorts, d
 
 const sessionOf = ({ coordinators, sessionTimeoutMs }: ServerProcessOptions) => ({
   servers: coordinators,
-  sessionTimeoutMs: sessionTimeoutMs ?? SESSION_MS,
+  sessionTimeoutMs: sessionTimeoutMs ?? INITIAL_SESSION_TIMEOUT_MS,
 })
 
 /**
@@ -346,7 +354,7 @@ const PATIENCE_MS = 5000
  */
 async function clusterOptions(
   options: ServerProcessOptions,
-  { openSession }: Pick<ControlPorts, 'openSession'>,
+  { openSession }: Pick<ControlEnvironment, 'openSession'>,
   remembered: ClusterOptions | null,
 ): Promise<ClusterOptions> {
   const client = openSession(sessionOf(options))
@@ -366,7 +374,7 @@ async function clusterOptions(
   try {
     for (;;) {
       const found = await client.getData(PATHS.cluster).catch((error: unknown) => {
-        if (isCoordinatorError(error, 'NO_AUTH') && !shutOut) options.logger.error(SHUT_OUT)
+        if (isCoordinatorError(error, 'NO_AUTH') && !shutOut) options.logger.error(ACCESS_DENIED_MESSAGE)
         shutOut ||= isCoordinatorError(error, 'NO_AUTH')
         return null
       })

@@ -20,7 +20,7 @@ export interface TestMember {
   readonly pid: number | null
 }
 
-export interface StoreFacts {
+export interface TestStoreInfo {
   readonly url: string
   readonly redisUrl: string
   readonly coordinatorAddress: string
@@ -29,7 +29,7 @@ export interface StoreFacts {
 
 /** The calls that the store's process answers. */
 export interface StoreCalls {
-  start(replicas: number): Promise<StoreFacts>
+  start(replicas: number): Promise<TestStoreInfo>
   members(): Promise<TestMember[]>
   kill(member: string): Promise<string>
   restart(member: string | null): Promise<void>

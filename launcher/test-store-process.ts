@@ -7,11 +7,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { asError } from '../runtime/as-error.ts'
-import { ProcessStore } from './test-store.ts'
+import { ChildProcessStore } from './test-store.ts'
 import type { StoreReply, StoreRequest } from './test-store-messages.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-store-'))
-const store = new ProcessStore(directory)
+const store = new ChildProcessStore(directory)
 
 async function end(): Promise<void> {
   await store.stop()

@@ -2,12 +2,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatStoreUrl } from '../client/url.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
-import { areWhole, newestConfigurations } from './chain-state.ts'
-import { LOOPBACK, openForwarder } from './forwarder.ts'
-import { type LocalCluster, layOutCluster } from './local-cluster.ts'
+import { allChainsComplete, newestConfigurations } from './chain-state.ts'
+import { LOOPBACK, openPortForwarder } from './forwarder.ts'
+import { type LocalCluster, prepareLocalCluster } from './local-cluster.ts'
 import type { LocalProcess } from './local-process.ts'
 import { packageFile } from './package-file.ts'
-import type { StoreCalls, StoreFacts, TestMember } from './test-store-messages.ts'
+import type { StoreCalls, TestMember, TestStoreInfo } from './test-store-messages.ts'
 
 /**
  * The session timeout and the time of silence. They are long enough for a busy machine. A killed member is
@@ -18,7 +18,7 @@ const SETTLE_MS_MAX = 60_000
 const LOOK_MS = 20
 const LOG_LINES_SHOWN = 5
 
-export class ProcessStore implements StoreCalls {
+export class ChildProcessStore implements StoreCalls {
   readonly #directory: string
   #started: LocalCluster | null = null
   /** The processes that the test has killed. Any other process that ends has failed. */
@@ -34,9 +34,9 @@ export class ProcessStore implements StoreCalls {
     return this.#started
   }
 
-  async start(replicas: number): Promise<StoreFacts> {
+  async start(replicas: number): Promise<TestStoreInfo> {
     const directory = this.#directory
-    const cluster = await layOutCluster({
+    const cluster = await prepareLocalCluster({
       directory,
       entry: packageFile('dist/cli/main.js'),
       coordinators: 1,
@@ -49,7 +49,7 @@ export class ProcessStore implements StoreCalls {
     this.#started = cluster
     for (const process of cluster.processes) process.start()
     // A Redis URL has room for one address only, so it needs a port that no kill affects.
-    const redis = await openForwarder(0, async () =>
+    const redis = await openPortForwarder(0, async () =>
       cluster.servers.map(({ name }) => cluster.redisPort(name)),
     )
     await this.settled()
@@ -146,7 +146,7 @@ export class ProcessStore implements StoreCalls {
       const config = newestConfigurations(statuses).get('c0') ?? null
       if (config !== null && statuses.every((status) => status?.admitted)) {
         if (servingIn(config).every((name) => !cluster.process(name).isRunning)) return null
-        if (areWhole(statuses, { chainCount: 1, members: statuses.length })) return config
+        if (allChainsComplete(statuses, { chainCount: 1, members: statuses.length })) return config
       }
       if (performance.now() > untilMs) {
         const logs = cluster.processes.map(logOf).join('\n')

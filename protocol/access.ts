@@ -20,7 +20,10 @@ export interface Grant {
   readonly prefix: Key
 }
 
-/** The identity and rights of a peer: an authenticated user, or `ANYBODY` if authentication is off. */
+/**
+ * The identity and rights of a peer: an authenticated user, or `UNRESTRICTED_PRINCIPAL` if authentication is
+ * off.
+ */
 export interface Principal {
   readonly name: string
   /** Whether the peer is a server of the cluster. Chain messages are accepted only from servers. */
@@ -36,24 +39,24 @@ export interface Principal {
 const EVERYTHING: readonly Grant[] = [{ role: 'admin', prefix: asKey('') }]
 
 /** The identity of every peer in a cluster without authentication. It has all rights. */
-export const ANYBODY: Principal = { name: 'default', member: true, grants: EVERYTHING }
+export const UNRESTRICTED_PRINCIPAL: Principal = { name: 'default', member: true, grants: EVERYTHING }
 /** The identity of a process that knows the cluster's secret, such as a server. It has all rights. */
-export const MEMBER: Principal = { name: 'member', member: true, grants: EVERYTHING }
+export const CLUSTER_PRINCIPAL: Principal = { name: 'member', member: true, grants: EVERYTHING }
 
 /**
  * The owner that is recorded for a client session if its client is not a named user. That applies to
  * operators, to other servers, and to every client of a cluster without authentication. Only a session's
  * owner may use the session.
  */
-export const OPERATORS = ''
+export const OPERATOR_SESSION_OWNER = ''
 
 /**
  * Returns the text that is recorded as the owner of the client sessions that `principal` opens. Only the
  * owner can use a session. For a user, the text is `name/generation`. That is unambiguous, because no user
  * name contains a slash.
  */
-export const ownerOf = ({ member, name, generation = '' }: Principal): string =>
-  member ? OPERATORS : `${name}/${generation}`
+export const sessionOwnerName = ({ member, name, generation = '' }: Principal): string =>
+  member ? OPERATOR_SESSION_OWNER : `${name}/${generation}`
 
 /**
  * Whether `principal` has `role` on every key that begins with `prefix`. To check a single key, pass the key
@@ -61,9 +64,9 @@ export const ownerOf = ({ member, name, generation = '' }: Principal): string =>
  *
  * @example
  * const ann = { name: 'ann', member: false, grants: [{ role: 'write', prefix: asKey('users/') }] }
- * mayOver(ann, 'read', asKey('users/7')) // true
+ * hasRoleOnPrefix(ann, 'read', asKey('users/7')) // true
  */
-export const mayOver = (principal: Principal, role: Role, prefix: Key): boolean =>
+export const hasRoleOnPrefix = (principal: Principal, role: Role, prefix: Key): boolean =>
   principal.grants.some(
     (grant) => ROLES.indexOf(grant.role) >= ROLES.indexOf(role) && prefix.startsWith(grant.prefix),
   )
@@ -72,13 +75,13 @@ export const mayOver = (principal: Principal, role: Role, prefix: Key): boolean 
 export const TICKET_SCHEME = 'ticket'
 
 /** Whether `principal` may see and change the whole server. */
-export const isAdmin = (principal: Principal): boolean => mayOver(principal, 'admin', asKey(''))
+export const isAdmin = (principal: Principal): boolean => hasRoleOnPrefix(principal, 'admin', asKey(''))
 
 /**
  * Returns why this authenticated peer may not send this message, or null if it may. Every connected client
  * may request the cluster map, the status and its own ticket.
  */
-export function refusalOf(principal: Principal, message: ClientMessage): string | null {
+export function whyAccessDenied(principal: Principal, message: ClientMessage): string | null {
   switch (message.type) {
     case 'read':
       return missing(principal, 'read', areaOfRead(message.command))
@@ -124,7 +127,7 @@ const KEY_SHOWN = 64
 function missing(principal: Principal, role: Role, areas: readonly Key[]): string | null {
   const [only] = principal.grants
   if (principal.grants.length === 1 && only?.role === 'admin' && only.prefix === '') return null
-  const area = areas.find((prefix) => !mayOver(principal, role, prefix))
+  const area = areas.find((prefix) => !hasRoleOnPrefix(principal, role, prefix))
   if (area === undefined) return null
   return `user ${principal.name} may not ${role} ${area === '' ? 'all keys' : JSON.stringify(area.slice(0, KEY_SHOWN))}`
 }
@@ -147,7 +150,7 @@ export function grantFromText(text: string): Grant | null {
 }
 
 /** Writes a grant so that `grantFromText` can read it. */
-export function textOfGrant({ role, prefix }: Grant): string {
+export function grantToText({ role, prefix }: Grant): string {
   const bytes = Uint8Array.from(prefix, (char) => char.charCodeAt(0))
   return `${role}:${new TextDecoder().decode(bytes)}`
 }

@@ -4,23 +4,23 @@ import type { Address } from './transport.ts'
 /**
  * Returns a host to which `:port` can be appended: `::1` becomes `[::1]`, and any other host stays as it is.
  */
-export const hostText = (host: string): string =>
+export const bracketedHost = (host: string): string =>
   host.includes(':') && !host.startsWith('[') ? `[${host}]` : host
 
 /** Returns a host without brackets, as sockets need it. */
-export const plainHost = (host: string): string => host.replace(/^\[(.*)\]$/, '$1')
+export const unbracketedHost = (host: string): string => host.replace(/^\[(.*)\]$/, '$1')
 
-export const addressText = ({ host, port }: Address): string => `${hostText(host)}:${port}`
+export const formatAddress = ({ host, port }: Address): string => `${bracketedHost(host)}:${port}`
 
 /**
  * Formats the remote address of a socket, for logs and monitors. An IPv4 address mapped to IPv6 is printed as
  * IPv4.
  */
-export const remoteText = (socket: {
+export const formatRemoteAddress = (socket: {
   readonly remoteAddress?: string | undefined
   readonly remotePort?: number | undefined
 }): string =>
-  `${hostText((socket.remoteAddress ?? '').replace(/^::ffff:(?=[\d.]+$)/, ''))}:${socket.remotePort}`
+  `${bracketedHost((socket.remoteAddress ?? '').replace(/^::ffff:(?=[\d.]+$)/, ''))}:${socket.remotePort}`
 
 /**
  * Parses one address.
@@ -28,7 +28,7 @@ export const remoteText = (socket: {
  * @param defaultPort - used if the text has no port. Without a default, the port is required.
  * @returns null if the text is not an address. The port may be 0.
  */
-export function addressIn(text: string, defaultPort?: number): Address | null {
+export function parseHostPort(text: string, defaultPort?: number): Address | null {
   const match = /^(?:\[([^[\]]+)\]|([^:[\]]+))(?::(\d{1,5}))?$/.exec(text)
   const host = match?.[1] ?? match?.[2]
   const port = match?.[3] === undefined ? defaultPort : Number(match[3])

@@ -4,9 +4,9 @@ import {
   chainId,
   count,
   epoch,
-  ifValid,
   incarnation,
   lenientObject,
+  optionalIfValid,
   parseJson,
   type Schema,
   serverId,
@@ -35,7 +35,7 @@ export interface Member {
   readonly leaving: boolean
 }
 
-export interface Joiner {
+export interface ServerIncarnation {
   readonly server: ServerId
   readonly incarnation: Incarnation
 }
@@ -69,7 +69,7 @@ export interface ChainConfig {
   readonly chain: ChainId
   readonly epoch: Epoch
   readonly members: readonly Member[]
-  readonly joining: Joiner | null
+  readonly joining: ServerIncarnation | null
   readonly slots: readonly SlotRange[]
   /**
    * Set during a planned change of the head, as opposed to a failover. The head must hold new writes back,
@@ -103,45 +103,49 @@ export interface ChainConfig {
 
 export const headOf = (config: ChainConfig): Member | null => config.members[0] ?? null
 export const tailOf = (config: ChainConfig): Member | null => config.members.at(-1) ?? null
-export const positionOf = (config: ChainConfig, server: ServerId) =>
+export const memberIndex = (config: ChainConfig, server: ServerId) =>
   config.members.findIndex((member) => member.server === server)
-export const memberOf = (config: ChainConfig, server: ServerId): Member | null =>
+export const findMember = (config: ChainConfig, server: ServerId): Member | null =>
   config.members.find((member) => member.server === server) ?? null
 /** Returns the number of the last finished slot move, or 0 if there was none. */
-export const lastMoveOf = ({ moved }: ChainConfig): number => moved?.number ?? 0
+export const lastMoveNumber = ({ moved }: ChainConfig): number => moved?.number ?? 0
 /**
  * Whether slots (hash ranges of keys) have ever moved to or from this chain, or are moving now. If not, the
  * code that handles moves can be skipped.
  */
-export const hasMoves = ({ moving, moved }: ChainConfig): boolean =>
+export const hasSlotMoves = ({ moving, moved }: ChainConfig): boolean =>
   moving !== undefined || moved !== undefined
 /**
  * Whether a chain has never owned a slot (a hash bucket of keys). Such a chain has never acknowledged a write
  * of a key, so it has no data to lose.
  */
-export const isUnused = ({ slots, moved }: ChainConfig): boolean => slots.length === 0 && moved === undefined
+export const hasNeverOwnedSlots = ({ slots, moved }: ChainConfig): boolean =>
+  slots.length === 0 && moved === undefined
 /**
  * Returns the `protocolVersion` of a chain's configuration or of a server's registration. If the field is
  * absent, this is the first version.
  */
 export const protocolVersionOf = (of: { readonly protocolVersion?: number }): number =>
   of.protocolVersion ?? FIRST_VERSION
-export const serversOf = (list: readonly { readonly server: ServerId }[]): ServerId[] =>
+export const toServerIds = (list: readonly { readonly server: ServerId }[]): ServerId[] =>
   list.map(({ server }) => server)
 export const servingMembers = (config: ChainConfig) => config.members.filter((member) => member.serving)
 
 /** Returns the members after one rotation of their chain, in which the head becomes the tail. */
-export const rotated = (members: readonly Member[]): Member[] => [...members.slice(1), ...members.slice(0, 1)]
+export const rotateHeadToTail = (members: readonly Member[]): Member[] => [
+  ...members.slice(1),
+  ...members.slice(0, 1),
+]
 
 /** Returns the member before `server`. The head and non-members have none. */
 export function predecessorOf(config: ChainConfig, server: ServerId): Member | null {
-  const position = positionOf(config, server)
+  const position = memberIndex(config, server)
   return position > 0 ? (config.members[position - 1] ?? null) : null
 }
 
 /** Returns the member after `server`. The tail and non-members have none. */
 export function successorOf(config: ChainConfig, server: ServerId): Member | null {
-  const position = positionOf(config, server)
+  const position = memberIndex(config, server)
   return position < 0 ? null : (config.members[position + 1] ?? null)
 }
 
@@ -160,7 +164,7 @@ const slotMoveSchema = lenientObject({
   from: chainId,
   to: chainId,
   slots: slotRanges,
-  handover: ifValid(v.literal(true)),
+  handover: optionalIfValid(v.literal(true)),
 })
 
 export const chainConfigSchema: Schema<ChainConfig> = v.pipe(
@@ -170,12 +174,12 @@ export const chainConfigSchema: Schema<ChainConfig> = v.pipe(
     members: v.array(memberSchema),
     joining: v.nullish(joinerSchema, null),
     slots: slotRanges,
-    yielding: ifValid(v.literal(true)),
-    moving: ifValid(slotMoveSchema),
-    moved: ifValid(v.object({ number: count, with: chainId })),
-    givenUpTo: ifValid(count),
-    removed: ifValid(v.literal(true)),
-    protocolVersion: ifValid(count),
+    yielding: optionalIfValid(v.literal(true)),
+    moving: optionalIfValid(slotMoveSchema),
+    moved: optionalIfValid(v.object({ number: count, with: chainId })),
+    givenUpTo: optionalIfValid(count),
+    removed: optionalIfValid(v.literal(true)),
+    protocolVersion: optionalIfValid(count),
   }),
   v.transform((config): ChainConfig => removedOnlyIfEmpty(config)),
   v.check(namesEachServerOnce, 'a configuration that names each server once'),
@@ -199,14 +203,14 @@ function namesEachServerOnce({ members, joining }: ChainConfig): boolean {
  * Who receives a message that is sent to another chain: its head, all its members, or one named server. A
  * sender that chooses `head` or `members` need not know which servers form that chain.
  */
-export type Addressee = 'head' | 'members' | { readonly server: ServerId }
+export type ChainRecipient = 'head' | 'members' | { readonly server: ServerId }
 
 /**
  * Returns the servers that `to` means in the receiving chain. `config` is null if its configuration is
  * unknown.
  */
-export function addressed(
-  to: Addressee,
+export function resolveRecipients(
+  to: ChainRecipient,
   config: ChainConfig | null,
 ): readonly { readonly server: ServerId }[] {
   const members = config?.members ?? []

@@ -1,6 +1,6 @@
 import type { ChainConfig } from './chain-config.ts'
-import type { Versioned } from './commands.ts'
-import type { Entry, Origin } from './entry.ts'
+import type { VersionedValue } from './commands.ts'
+import type { Entry, EntryOrigin } from './entry.ts'
 import type { ChainId, Epoch, Incarnation, Key, Millis, Position, Seq, SessionId } from './ids.ts'
 
 /**
@@ -119,7 +119,7 @@ export type ChainMessage =
       readonly epoch: Epoch
       readonly attempt: number
       readonly page: number
-      readonly items: readonly ({ readonly key: Key } & Versioned)[]
+      readonly items: readonly ({ readonly key: Key } & VersionedValue)[]
       readonly sessions: readonly SnapshotSession[]
       /**
        * Whether this is the snapshot's last page. The receiver's data is complete once it has also applied
@@ -257,5 +257,5 @@ export interface SnapshotSession {
   readonly session: SessionId
   readonly owner: string
   readonly lastSeq: Seq
-  readonly origins: readonly { readonly seq: Seq; readonly origin: Origin }[]
+  readonly origins: readonly { readonly seq: Seq; readonly origin: EntryOrigin }[]
 }

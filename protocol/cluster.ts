@@ -1,8 +1,21 @@
 import * as v from 'valibot'
 import type { ChainConfig } from './chain-config.ts'
 import { asChainId, type ChainId, type Epoch, type Incarnation, type ServerId } from './ids.ts'
-import { count, ifValid, lenientObject, positiveCount, type Schema, validByName, validItems } from './json.ts'
-import { REPLICATIONS, type Readers, type Replication, type Writers } from './replication.ts'
+import {
+  count,
+  lenientArray,
+  lenientObject,
+  lenientRecord,
+  optionalIfValid,
+  positiveCount,
+  type Schema,
+} from './json.ts'
+import {
+  REPLICATION_NAMES,
+  type ReadableMembers,
+  type ReplicationName,
+  type WritableMembers,
+} from './replication.ts'
 import { type Placement, placementSchema } from './site-placement.ts'
 import { SLOT_COUNT } from './slots.ts'
 
@@ -25,7 +38,8 @@ export interface ClusterOptions {
   /** Chains that are being emptied and removed, or have been removed. Absent if there are none. */
   readonly unwantedChains?: readonly ChainId[]
   /**
-   * Number of members that each chain should have. It can change at any time: read it with `membersWanted`.
+   * Number of members that each chain should have. It can change at any time: read it with
+   * `wantedMemberCount`.
    */
   readonly replicationFactor: number
   /** Overrides `replicationFactor` for single chains. */
@@ -36,7 +50,7 @@ export interface ClusterOptions {
    */
   readonly placement?: Placement
   readonly durability: Durability
-  readonly replication: Replication
+  readonly replication: ReplicationName
   /** Whether the manager moves replicas automatically to balance the load of the servers. Default: false. */
   readonly autoBalance?: boolean
   /** Whether the manager replaces members that make their chain slow. Default: true. */
@@ -50,7 +64,7 @@ export interface ClusterOptions {
   readonly sessionTimeoutMs: number
   /**
    * A server reports another one as silent if it has heard nothing from it for this many milliseconds, plus
-   * some round trips. Read it with `silenceOf`.
+   * some round trips. Read it with `silenceTimeoutMs`.
    */
   readonly silenceMs?: number
   /**
@@ -74,32 +88,34 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObject({
   chainCount: v.pipe(positiveCount, v.maxValue(SLOT_COUNT)),
   replicationFactor: positiveCount,
   durability: v.picklist(DURABILITIES),
-  replication: v.optional(v.picklist(REPLICATIONS), 'craq'),
+  replication: v.optional(v.picklist(REPLICATION_NAMES), 'craq'),
   sessionTimeoutMs: count,
-  silenceMs: ifValid(positiveCount),
-  autoBalance: ifValid(v.literal(true)),
-  demoteSlow: ifValid(v.literal(false)),
-  autoCompact: ifValid(v.literal(false)),
-  unwantedChains: ifValid(validItems(v.pipe(v.string(), v.transform(asChainId)))),
-  chainReplicas: ifValid(v.pipe(validByName(positiveCount), v.minEntries(1))),
-  placement: ifValid(placementSchema),
-  generation: ifValid(positiveCount),
-  revision: ifValid(positiveCount),
-  replaced: ifValid(v.string()),
+  silenceMs: optionalIfValid(positiveCount),
+  autoBalance: optionalIfValid(v.literal(true)),
+  demoteSlow: optionalIfValid(v.literal(false)),
+  autoCompact: optionalIfValid(v.literal(false)),
+  unwantedChains: optionalIfValid(lenientArray(v.pipe(v.string(), v.transform(asChainId)))),
+  chainReplicas: optionalIfValid(v.pipe(lenientRecord(positiveCount), v.minEntries(1))),
+  placement: optionalIfValid(placementSchema),
+  generation: optionalIfValid(positiveCount),
+  revision: optionalIfValid(positiveCount),
+  replaced: optionalIfValid(v.string()),
 })
 
-export const SILENCE_MS = 500
+export const SILENCE_TIMEOUT_MS = 500
 
 /** The cluster's time of silence, in milliseconds. */
-export const silenceOf = ({ silenceMs = SILENCE_MS }: Pick<ClusterOptions, 'silenceMs'>): number => silenceMs
+export const silenceTimeoutMs = ({
+  silenceMs = SILENCE_TIMEOUT_MS,
+}: Pick<ClusterOptions, 'silenceMs'>): number => silenceMs
 
 /** Number of members that this chain should have now. */
-export const membersWanted = (
+export const wantedMemberCount = (
   { replicationFactor, chainReplicas }: Pick<ClusterOptions, 'replicationFactor' | 'chainReplicas'>,
   chain: ChainId,
 ): number => chainReplicas?.[chain] ?? replicationFactor
 
-export const isWanted = ({ unwantedChains }: ClusterOptions, chain: ChainId): boolean =>
+export const isChainWanted = ({ unwantedChains }: ClusterOptions, chain: ChainId): boolean =>
   unwantedChains?.includes(chain) !== true
 
 /** Returns the options with the highest revision, among the copies that several servers have stored. */
@@ -245,9 +261,9 @@ export interface ClusterMap {
    * Which members of a chain answer strong reads. Default: `any`. Eventual and bounded reads are answered by
    * all members.
    */
-  readonly readers?: Readers
+  readonly readers?: ReadableMembers
   /** Which members of a chain accept writes. Default: `head`. */
-  readonly writers?: Writers
+  readonly writers?: WritableMembers
   /**
    * Whether replicas grant delegations: short leases that let a client answer reads of a key from its cache.
    * Default: false.

@@ -19,17 +19,17 @@ import { asKey, asSeq, type Key, type Seq } from './ids.ts'
 
 /** The prefix of the store's internal keys. Keys that clients write never begin with it. */
 const AREA = '\0catenary\0'
-export const RESERVED = asKey(AREA)
+export const RESERVED_KEYS_START = asKey(AREA)
 /**
  * The greatest key that is reserved for internal use. It sorts directly after all keys that begin with
  * `AREA`.
  */
-export const AREA_END = asKey('\0catenary\x01')
+export const RESERVED_KEYS_END = asKey('\0catenary\x01')
 const PART = `${AREA}p`
 const TOMBSTONE_PREFIX = `${AREA}g`
-export const TOMBSTONES = asKey(TOMBSTONE_PREFIX)
-/** The prefix of the keys of all trim records (see `trimOf`). */
-export const TRIMS = asKey(`${AREA}t`)
+export const TOMBSTONE_KEYS_START = asKey(TOMBSTONE_PREFIX)
+/** The prefix of the keys of all trim records (see `trimRecordKey`). */
+export const TRIM_KEYS_START = asKey(`${AREA}t`)
 const NOTE = `${AREA}n`
 /** The prefix of the notes that hide the write of a part from watchers. */
 const SILENCE = `${NOTE}-`
@@ -37,7 +37,7 @@ const SILENCE = `${NOTE}-`
  * Returns a key for the store's internal use, which no client can write. `name` must not begin with `p`,
  * `g`, `t` or `n`, because those prefixes are taken by parts, tombstones, trim records and notes.
  */
-export const asReserved = (name: string): Key => asKey(AREA + name)
+export const reservedKey = (name: string): Key => asKey(AREA + name)
 /**
  * The marker bytes at the start of a collection's header (its root), which is stored under the key of a
  * collection such as a hash. A client's plain value never begins with these bytes.
@@ -60,10 +60,10 @@ export const PACKED_BYTES_MAX = 4096
 /**
  * The types of collections. The value under a collection's key stores its type as an index into this list.
  */
-export const COLLECTIONS = ['hash', 'set', 'zset', 'list'] as const
-export type CollectionType = (typeof COLLECTIONS)[number]
+export const COLLECTION_TYPES = ['hash', 'set', 'zset', 'list'] as const
+export type CollectionType = (typeof COLLECTION_TYPES)[number]
 
-export interface Root {
+export interface CollectionRoot {
   readonly type: CollectionType
   /** The seq of the entry that created the collection. With the key, it identifies the collection. */
   readonly born: Seq
@@ -75,23 +75,25 @@ export interface Root {
   readonly isPacked?: boolean
 }
 
-export const isReserved = (key: Key): boolean =>
-  key.charCodeAt(0) === 0 && (key.startsWith(AREA) || key === AREA_END)
+export const isReservedKey = (key: Key): boolean =>
+  key.charCodeAt(0) === 0 && (key.startsWith(AREA) || key === RESERVED_KEYS_END)
 
 /** Whether a stored value is a root: the header of a collection, such as a hash, and not a plain value. */
-export function isRoot(value: Uint8Array): boolean {
+export function isCollectionRoot(value: Uint8Array): boolean {
   if (value.length <= MARK.length || value[1] !== MARK[1]) return false
   for (let i = 0; i < MARK.length; i++) if (value[i] !== MARK[i]) return false
   return true
 }
 
-export function rootToBytes({ type, born, counts, body, isPacked }: Root): Uint8Array {
+export function encodeCollectionRoot({ type, born, counts, body, isPacked }: CollectionRoot): Uint8Array {
   const numbers = 1 + counts.length
   const bodyAt = NUMBERS_AT + numbers * NUMBER_BYTES
   const bytes = new Uint8Array(bodyAt + (body?.length ?? 0))
   bytes.set(MARK)
   bytes[MARK.length] =
-    COLLECTIONS.indexOf(type) | (isPacked ? PACKED : 0) | (body === undefined ? 0 : numbers << NUMBERS_SHIFT)
+    COLLECTION_TYPES.indexOf(type) |
+    (isPacked ? PACKED : 0) |
+    (body === undefined ? 0 : numbers << NUMBERS_SHIFT)
   for (let i = 0; i < numbers; i++) {
     let rest = i === 0 ? born : (counts[i - 1] ?? 0)
     for (let at = NUMBERS_AT + (i + 1) * NUMBER_BYTES - 1; rest > 0; rest = Math.floor(rest / 0x100))
@@ -105,15 +107,15 @@ export function rootToBytes({ type, born, counts, body, isPacked }: Root): Uint8
  * Decodes a root, the header that is stored under the key of a collection such as a hash. @returns null for a
  * plain value.
  */
-export function rootOf(value: Uint8Array): Root | null {
-  if (!isRoot(value)) return null
+export function decodeCollectionRoot(value: Uint8Array): CollectionRoot | null {
+  if (!isCollectionRoot(value)) return null
   const form = value[MARK.length] ?? 0
   const numbers = form >>> NUMBERS_SHIFT
   const bodyAt = numbers === 0 ? value.length : NUMBERS_AT + numbers * NUMBER_BYTES
   const counts: number[] = []
   for (let at = NUMBERS_AT + NUMBER_BYTES; at < bodyAt; at += NUMBER_BYTES) counts.push(numberAt(value, at))
   return {
-    type: COLLECTIONS[form & TYPE_BITS] ?? 'hash',
+    type: COLLECTION_TYPES[form & TYPE_BITS] ?? 'hash',
     born: asSeq(numberAt(value, NUMBERS_AT)),
     counts,
     body: numbers === 0 ? undefined : value.subarray(bodyAt),
@@ -128,7 +130,7 @@ function numberAt(bytes: Uint8Array, at: number): number {
 }
 
 /** Encodes a number from 0 to 2^53 - 1 as seven one-byte characters. The strings sort like the numbers. */
-export function numberText(number: number): string {
+export function encodeSortableNumber(number: number): string {
   const [high, low] = [Math.floor(number / 2 ** 32), number >>> 0]
   return String.fromCharCode(
     high >>> 16,
@@ -145,61 +147,62 @@ export function numberText(number: number): string {
  * Returns the common prefix of the internal keys that store a collection's parts, such as the fields of a
  * hash. `born` is the seq that created the collection.
  */
-export const partsOf = (key: Key, born: Seq): Key => asKey(PART + payloadOf(key, born))
+export const partKeyPrefix = (key: Key, born: Seq): Key => asKey(PART + payloadOf(key, born))
 
 /**
  * Returns the key of a tombstone: the record that a collection was deleted, and that its members still have
  * to be removed from the store.
  */
-export const tombstoneOf = (key: Key, born: Seq): Key => asKey(TOMBSTONE_PREFIX + payloadOf(key, born))
+export const tombstoneKey = (key: Key, born: Seq): Key => asKey(TOMBSTONE_PREFIX + payloadOf(key, born))
 
 /**
  * Returns the key of a trim record. It exists while a living collection has parts that a large trim has made
  * unreachable, and that still have to be removed from the store.
  */
-export const trimOf = (key: Key, born: Seq): Key => asKey(TRIMS + payloadOf(key, born))
+export const trimRecordKey = (key: Key, born: Seq): Key => asKey(TRIM_KEYS_START + payloadOf(key, born))
 
 /** Returns the collection that the key of a trim record names. */
 export function collectionOfTrim(record: Key): { readonly key: Key; readonly born: Seq } {
   const bornAt = record.length - NUMBER_BYTES
   let born = 0
   for (let i = bornAt; i < record.length; i++) born = born * 0x100 + record.charCodeAt(i)
-  return { key: asKey(record.slice(TRIMS.length + 2, bornAt)), born: asSeq(born) }
+  return { key: asKey(record.slice(TRIM_KEYS_START.length + 2, bornAt)), born: asSeq(born) }
 }
 
 /** Given the key of a tombstone or of a trim record, returns the common prefix of its collection's parts. */
-export const partsIn = (record: Key): Key => asKey(PART + record.slice(TOMBSTONE_PREFIX.length))
+export const partPrefixOfRecord = (record: Key): Key => asKey(PART + record.slice(TOMBSTONE_PREFIX.length))
 
 /** Given the common prefix of a collection's parts, returns the key of its trim record. */
-export const trimBeside = (siblings: Key): Key => asKey(TRIMS + siblings.slice(PART.length))
+export const trimKeyForPartPrefix = (siblings: Key): Key =>
+  asKey(TRIM_KEYS_START + siblings.slice(PART.length))
 
 /** Whether a write with this key is a note, which no store keeps. */
-export const isNote = (key: Key): boolean => key.charCodeAt(0) === 0 && key.startsWith(NOTE)
+export const isChangeNoteKey = (key: Key): boolean => key.charCodeAt(0) === 0 && key.startsWith(NOTE)
 
 /**
  * Returns the key of the note that the changefeed treats as a write of this part or tombstone. If the entry
  * also writes the part itself, only the note is shown.
  */
-export const noteOf = (key: Key): Key => asKey(NOTE + key.slice(AREA.length))
+export const changeNoteKey = (key: Key): Key => asKey(NOTE + key.slice(AREA.length))
 
 /** Returns the key of the note that hides the entry's write of this part, whose member has only moved. */
-export const silenceOf = (part: Key): Key => asKey(SILENCE + part.slice(AREA.length))
+export const hideChangeNoteKey = (part: Key): Key => asKey(SILENCE + part.slice(AREA.length))
 
-export const isSilence = (key: Key): boolean => key.startsWith(SILENCE)
+export const isHideChangeNoteKey = (key: Key): boolean => key.startsWith(SILENCE)
 
 /** Returns the key of the part or tombstone that a note is about. */
-export const subjectOf = (note: Key): Key =>
-  asKey(AREA + note.slice((isSilence(note) ? SILENCE : NOTE).length))
+export const keyOfChangeNote = (note: Key): Key =>
+  asKey(AREA + note.slice((isHideChangeNoteKey(note) ? SILENCE : NOTE).length))
 
 const payloadOf = (key: Key, born: Seq): string =>
-  String.fromCharCode(key.length >>> 8, key.length & 0xff) + key + numberText(born)
+  String.fromCharCode(key.length >>> 8, key.length & 0xff) + key + encodeSortableNumber(born)
 
 /**
  * A letter for each type of collection. Each member of a collection, such as a field of a hash, is stored
- * under its own internal key: the prefix from `partsOf`, then this letter, and then a part that identifies
- * the member. Other letters after that prefix are for other data of the collection.
+ * under its own internal key: the prefix from `partKeyPrefix`, then this letter, and then a part that
+ * identifies the member. Other letters after that prefix are for other data of the collection.
  */
-export const MEMBERS = { hash: 'm', set: 's', zset: 'z', list: 'l' } as const satisfies Record<
+export const MEMBER_KEY_LETTERS = { hash: 'm', set: 's', zset: 'z', list: 'l' } as const satisfies Record<
   CollectionType,
   string
 >
@@ -208,12 +211,12 @@ export const MEMBERS = { hash: 'm', set: 's', zset: 'z', list: 'l' } as const sa
  * internal key of a member, such as a field of a hash, ends with a letter from `MEMBERS`, the position, and
  * the name. For a list, the key ends with the letter and the member's number instead.
  */
-export const POSITION_BYTES = 4
+export const MEMBER_POSITION_BYTES = 4
 
 /**
  * The decoded internal key of a part: one separately stored item of a collection, such as a field of a hash.
  */
-export interface Part {
+export interface CollectionPartKey {
   /** The key of its collection. */
   readonly key: Key
   /** The prefix that this internal key shares with those of all other items of the same collection. */
@@ -231,16 +234,16 @@ export interface Part {
  * Decodes the internal key under which one item of a collection is stored, such as a field of a hash.
  * @returns null for any other key.
  */
-export function partIn(key: Key): Part | null {
+export function decodePartKey(key: Key): CollectionPartKey | null {
   if (!key.startsWith(PART)) return null
   const from = PART.length + 2
   const end = from + key.charCodeAt(from - 2) * 0x100 + key.charCodeAt(from - 1)
   const kindAt = end + NUMBER_BYTES
-  const type = COLLECTIONS.find((each) => MEMBERS[each] === key[kindAt]) ?? null
+  const type = COLLECTION_TYPES.find((each) => MEMBER_KEY_LETTERS[each] === key[kindAt]) ?? null
   return {
     key: asKey(key.slice(from, end)),
     siblings: asKey(key.slice(0, kindAt)),
     type,
-    member: type === 'list' ? '' : key.slice(kindAt + 1 + POSITION_BYTES),
+    member: type === 'list' ? '' : key.slice(kindAt + 1 + MEMBER_POSITION_BYTES),
   }
 }

@@ -2,7 +2,7 @@ import type { ErrorCode } from './errors.ts'
 import { type ChainId, type Epoch, type Key, type Millis, NO_SEQ, type Position, type Seq } from './ids.ts'
 
 /** A committed or dirty version of a key, as a read returns it. */
-export interface Versioned {
+export interface VersionedValue {
   readonly value: Uint8Array
   /** The seq of the entry that wrote it. It only grows, also across a delete. */
   readonly version: Seq
@@ -11,7 +11,7 @@ export interface Versioned {
 }
 
 /** Whether a version has expired at the wall-clock time `wallMs`. */
-export const isExpired = (found: Versioned | null, wallMs: Millis): boolean =>
+export const isExpired = (found: VersionedValue | null, wallMs: Millis): boolean =>
   found !== null && found.expiresAtWallMs !== 0 && found.expiresAtWallMs <= wallMs
 
 /**
@@ -24,7 +24,7 @@ export type Condition =
   | { readonly type: 'version'; readonly version: Seq }
   | { readonly type: 'value'; readonly value: Uint8Array }
 
-export interface Compare {
+export interface KeyCondition {
   readonly key: Key
   readonly condition: Condition
 }
@@ -78,7 +78,7 @@ export type WriteCommand =
   /** Compares, reads and writes keys of one chain (Sinfonia's mini-transaction; CRAQ §4.1). */
   | {
       readonly type: 'transaction'
-      readonly compares: readonly Compare[]
+      readonly compares: readonly KeyCondition[]
       readonly reads: readonly Key[]
       readonly writes: readonly Mutation[]
     }
@@ -87,7 +87,7 @@ export type WriteCommand =
    * All its changes form one log entry. The result has the type `read-back`, and its only value is the
    * program's reply.
    */
-  | Call
+  | ProgramCall
   | { readonly type: 'open-session' }
   /**
    * Asks what became of an earlier write with the same session id and request number. A client sends it when
@@ -102,7 +102,7 @@ export type WriteCommand =
  * passes it to the server without reading it. The program may read and change the declared `keys`, including
  * the members of collections under those keys. Access to any other key is checked when the program uses it.
  */
-export interface Call {
+export interface ProgramCall {
   readonly type: 'call'
   readonly keys: readonly Key[]
   readonly payload: Uint8Array
@@ -150,7 +150,7 @@ export type ReadCommand =
    * Runs a read-only program (a batch of Redis commands) on one committed state of the chain. It is always a
    * strong read. The result has one value, which is the program's reply.
    */
-  | Call
+  | ProgramCall
 
 export interface ReadOptions {
   readonly consistency: Consistency
@@ -213,14 +213,14 @@ export interface ChangesResult {
   /** The position up to which the log was read. Pass it as `after` to get the next page. */
   readonly next: Position
   /** Set if the log entry at position `next` moves keys between this chain and another one. */
-  readonly move?: FeedMove
+  readonly move?: ChangefeedSlotMove
 }
 
 /**
  * Marks the point in a chain's stream of changes at which keys move to or from another chain. A client that
  * watches both chains needs it to deliver each key's changes in order.
  */
-export interface FeedMove {
+export interface ChangefeedSlotMove {
   /** The chain that the keys came from, or went to. */
   readonly chain: ChainId
   /**
@@ -240,7 +240,7 @@ type Refusal = 'NOT_A_NUMBER' | 'TOO_LARGE' | 'WRONG_TYPE' | 'WRONG_CHAIN'
 export type WriteResult =
   | { readonly type: 'written'; readonly version: Seq; readonly number: number | null }
   /** A condition did not hold, and nothing changed. `current` is the version that it saw, null if absent. */
-  | { readonly type: 'unmatched'; readonly current: Versioned | null }
+  | { readonly type: 'unmatched'; readonly current: VersionedValue | null }
   /**
    * The command cannot be applied to the current value (an increment of text, an append to a hash). Nothing
    * changed.
@@ -254,7 +254,7 @@ export type WriteResult =
       readonly type: 'read-back'
       readonly applied: boolean
       readonly version: Seq
-      readonly reads: readonly (Versioned | null)[]
+      readonly reads: readonly (VersionedValue | null)[]
     }
 
 /** A delegation lets a client answer strong reads of one key from its cache, for a limited time. */
@@ -280,7 +280,7 @@ export interface Delegation {
 export type ReadResult =
   | {
       readonly type: 'values'
-      readonly values: readonly (Versioned | null)[]
+      readonly values: readonly (VersionedValue | null)[]
       /**
        * False if any value is uncommitted, and may still be lost if the head fails. Only eventual and bounded
        * reads return such values (PROTOCOL, trap 19).
@@ -298,7 +298,7 @@ export type ReadResult =
   | {
       readonly type: 'page'
       readonly keys: readonly Key[]
-      readonly values: readonly Versioned[]
+      readonly values: readonly VersionedValue[]
       /** Whether more keys follow. Pass the last key as `after` to get the next page. */
       readonly more: boolean
       readonly committed: boolean

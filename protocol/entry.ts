@@ -25,7 +25,7 @@ export interface Write {
 }
 
 /** The client request that caused an entry, and its result. A retry of the request gets the same result. */
-export interface Origin {
+export interface EntryOrigin {
   readonly session: SessionId
   readonly requestNumber: RequestNumber
   /**
@@ -41,8 +41,8 @@ export interface SessionChange {
   /** Opens the session whose id is this entry's seq. */
   readonly opens?: boolean
   /**
-   * The user who opens the session, and who alone may use it (see `ownerOf`). If it is absent, the
-   * owner is `OPERATORS`, which stands for no particular user.
+   * The user who opens the session, and who alone may use it (see `sessionOwnerName`). If it is absent, the
+   * owner is `OPERATOR_SESSION_OWNER`, which stands for no particular user.
    */
   readonly owner?: string
   /** Sessions that were idle for too long. Their results are forgotten. */
@@ -57,7 +57,7 @@ export interface SessionChange {
 export interface Entry {
   readonly epoch: Epoch
   readonly seq: Seq
-  readonly origin: Origin | null
+  readonly origin: EntryOrigin | null
   readonly writes: readonly Write[]
   readonly sessions: SessionChange | null
   /**
@@ -74,10 +74,11 @@ export interface Entry {
 }
 
 /** Returns the version that an entry gives to the keys that it writes. */
-export const versionOf = ({ seq, shift = 0 }: Pick<Entry, 'seq' | 'shift'>): Seq => asSeq(seq + shift)
+export const entryVersion = ({ seq, shift = 0 }: Pick<Entry, 'seq' | 'shift'>): Seq => asSeq(seq + shift)
 
 /** Returns the version of one write of an entry. */
-export const versionOfWrite = (entry: Entry, index: number): Seq => entry.copied?.[index] ?? versionOf(entry)
+export const versionOfWrite = (entry: Entry, index: number): Seq =>
+  entry.copied?.[index] ?? entryVersion(entry)
 
 export const emptyEntry = (epoch: Epoch, seq: Seq): Entry => ({
   epoch,

@@ -1,4 +1,4 @@
-import { shareAcrossCopies } from './shared-class.ts'
+import { shareInstanceofAcrossCopies } from './shared-class.ts'
 
 /**
  * All errors that can occur in normal operation, as opposed to bugs. Clients match on the code, never on the
@@ -83,4 +83,4 @@ export class StoreError extends Error {
   }
 }
 
-shareAcrossCopies(StoreError, 'catenary.StoreError')
+shareInstanceofAcrossCopies(StoreError, 'catenary.StoreError')

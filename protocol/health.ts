@@ -1,6 +1,6 @@
 import * as v from 'valibot'
 import type { Incarnation, ServerId } from './ids.ts'
-import { incarnation, type Schema, serverId, validByName } from './json.ts'
+import { incarnation, lenientRecord, type Schema, serverId } from './json.ts'
 
 /** What a server has measured on its link to one other server. */
 export interface LinkHealth {
@@ -53,7 +53,7 @@ export const healthSchema: Schema<HealthReport> = v.object({
   lagMs: duration,
   loadMs: duration,
   isBusy: v.boolean(),
-  links: validByName(
+  links: lenientRecord(
     v.object({
       incarnation,
       state: v.picklist(['answers', 'silent', 'refuses']),

@@ -19,7 +19,7 @@ type DeepReadonly<Value> = Value extends string | number | boolean | null | unde
   : { readonly [Name in keyof Value]: DeepReadonly<Value[Name]> }
 
 /** The first mismatch that was found between a JSON value and its schema. */
-export interface Problem {
+export interface SchemaMismatch {
   /** The path of the field, such as `members.0.server`. It is empty for the whole value. */
   readonly where: string
   readonly what: string
@@ -56,7 +56,7 @@ export function parseJsonOrThrow<Value>(
 export function parseOrThrow<Value>(
   schema: Schema<Value>,
   data: unknown,
-  refuse: (problem: Problem) => Error,
+  refuse: (problem: SchemaMismatch) => Error,
 ): Value {
   const result = v.safeParse(schema, data, FIRST_ISSUE)
   if (result.success) return result.output
@@ -81,7 +81,7 @@ function expectationOf({ type, expected }: v.GenericIssue): string {
   return EXPECTATIONS[type] ?? expected ?? 'allowed here'
 }
 
-function problemOf(issue: v.GenericIssue): Problem {
+function problemOf(issue: v.GenericIssue): SchemaMismatch {
   const where = v.getDotPath(issue) ?? ''
   return { where, what: issue.input === undefined ? 'is missing' : `${shown(issue)} is not ${issue.message}` }
 }
@@ -118,7 +118,7 @@ export const slotRanges = v.array(
 )
 
 /** valibot's `object` also accepts a list; this schema does not. */
-export const anyObject = v.custom<object>(
+export const nonArrayObject = v.custom<object>(
   (data) => typeof data === 'object' && data !== null && !Array.isArray(data),
   'an object',
 )
@@ -127,9 +127,9 @@ export const anyObject = v.custom<object>(
  * An object whose keys are names. valibot's `record` would drop the key `constructor`, and that is a legal
  * name for a server.
  */
-export const byName = <Value>(schema: Schema<Value>): Schema<Record<string, Value>> =>
+export const recordSchema = <Value>(schema: Schema<Value>): Schema<Record<string, Value>> =>
   v.pipe(
-    anyObject,
+    nonArrayObject,
     v.transform((data) => new Map(Object.entries(data))),
     v.map(v.string(), schema),
     v.transform((entries) => Object.fromEntries(entries)),
@@ -139,10 +139,13 @@ export const byName = <Value>(schema: Schema<Value>): Schema<Record<string, Valu
 // and one bad field must not make the whole znode unreadable.
 
 /** An optional field of a `lenientObject`. A value that does not fit the schema counts as absent. */
-export const ifValid = <Value>(schema: Schema<Value>) =>
+export const optionalIfValid = <Value>(schema: Schema<Value>) =>
   v.exactOptional(v.fallback(schema, () => undefined as Value))
 
-/** The schema of an object with optional fields (`ifValid`) that are dropped if their value is invalid. */
+/**
+ * The schema of an object with optional fields (`optionalIfValid`) that are dropped if their value is
+ * invalid.
+ */
 export const lenientObject = <Entries extends v.ObjectEntries>(
   entries: Entries,
 ): Schema<v.InferOutput<v.ObjectSchema<Entries, undefined>>> =>
@@ -152,13 +155,13 @@ export const lenientObject = <Entries extends v.ObjectEntries>(
  * The schema of an object that maps names, such as server ids, to values. Values that do not fit `schema` are
  * left out.
  */
-export const validByName = <Value>(schema: Schema<Value>): Schema<Record<string, Value>> =>
-  v.pipe(byName(ifValid(schema)), v.transform(withoutUndefined))
+export const lenientRecord = <Value>(schema: Schema<Value>): Schema<Record<string, Value>> =>
+  v.pipe(recordSchema(optionalIfValid(schema)), v.transform(withoutUndefined))
 
 /** A list without the items that do not fit the schema. */
-export const validItems = <Value>(schema: Schema<Value>): Schema<Value[]> =>
+export const lenientArray = <Value>(schema: Schema<Value>): Schema<Value[]> =>
   v.pipe(
-    v.array(ifValid(schema)),
+    v.array(optionalIfValid(schema)),
     v.filterItems((item) => item !== undefined),
   )
 

@@ -13,7 +13,7 @@ export const LEASE_MS_MAX = FAR_LEASE_MS_MAX + DELEGATION_MS_MAX
  * The content of `/catenary/leases/<server>`, which only that server writes. The znode outlives the server's
  * sessions and incarnations.
  */
-export interface StatedLease {
+export interface PublishedLease {
   /**
    * Every lease and every delegation of the server ends within this time after the write. 0 means that the
    * server has returned its lease.
@@ -25,7 +25,7 @@ export interface StatedLease {
  * The content of `/catenary/fences/<server>`, which the manager changes. The znode is never deleted, so its
  * version names one raise of the fence.
  */
-export interface Fence {
+export interface LeaseFence {
   /** While the fence is raised, the server gets no lease. */
   readonly isRaised: boolean
 }

@@ -50,7 +50,7 @@ export function countedKeyBytes(keys: readonly string[]): number {
 }
 
 /** Returns why these keys exceed the limit of one command, or null if they do not. */
-export function tooManyKeys(keys: readonly string[], bytesMax = COMMAND_KEY_BYTES_MAX): string | null {
+export function whyTooManyKeys(keys: readonly string[], bytesMax = COMMAND_KEY_BYTES_MAX): string | null {
   const bytes = countedKeyBytes(keys)
   if (bytes <= bytesMax) return null
   return `${keys.length} keys count as ${bytes} bytes, each as at least ${COUNTED_KEY_BYTES_MIN}; the limit is ${bytesMax}`

@@ -9,10 +9,10 @@
  * Items are encoded as RESP bulk strings, so that a reply copies many of them at once. An item that is too
  * large for a chunk is a part of its own, and the chunk has only its negated length, as in `$-9000\r\n`.
  */
-import { MEMBERS, numberText, type Root } from './collections.ts'
+import { type CollectionRoot, encodeSortableNumber, MEMBER_KEY_LETTERS } from './collections.ts'
 
 /** The counters of a list's root. */
-export interface ListShape {
+export interface ListCounters {
   readonly size: number
   /** The number of the first item. */
   readonly first: number
@@ -21,7 +21,7 @@ export interface ListShape {
 }
 
 /** Encoded items with consecutive numbers. */
-export interface ItemRun {
+export interface EncodedItemRange {
   readonly bytes: Uint8Array
   /** The offset of the first item. */
   readonly at: number
@@ -33,30 +33,31 @@ const [DOLLAR, MINUS, ZERO, CR, LF] = [36, 45, 48, 13, 10]
 const CHUNK = 'c'
 const NO_BYTES = new Uint8Array(0)
 
-export const shapeOf = ({ counts }: Root): ListShape => ({
+export const listCounters = ({ counts }: CollectionRoot): ListCounters => ({
   size: counts[0] ?? 0,
   first: counts[1] ?? 0,
   chunkItems: counts[2] ?? 0,
 })
 
 /** Returns the end of the key of the chunk whose range begins at `start`. */
-export const chunkSuffix = (start: number): string => CHUNK + numberText(start)
+export const chunkKeySuffix = (start: number): string => CHUNK + encodeSortableNumber(start)
 
 /** Returns the end of the key of a large item. Notes about any item use that key, too. */
-export const itemSuffix = (number: number): string => MEMBERS.list + numberText(number)
+export const itemKeySuffix = (number: number): string =>
+  MEMBER_KEY_LETTERS.list + encodeSortableNumber(number)
 
-export const runOfChunk = (bytes: Uint8Array, start: number): ItemRun => ({
+export const itemRangeOfChunk = (bytes: Uint8Array, start: number): EncodedItemRange => ({
   bytes,
   at: 1,
   first: start + (bytes[0] ?? 0),
 })
 
 /** Whether the item at this offset is a part of its own. */
-export const isLargeAt = (bytes: Uint8Array, at: number): boolean => bytes[at + 1] === MINUS
+export const isLargeItemAt = (bytes: Uint8Array, at: number): boolean => bytes[at + 1] === MINUS
 
 /** Returns the offset that follows the item at `at`. */
 export function endOfItem(bytes: Uint8Array, at: number): number {
-  const isLarge = isLargeAt(bytes, at)
+  const isLarge = isLargeItemAt(bytes, at)
   let i = isLarge ? at + 2 : at + 1
   let length = 0
   for (let digit = bytes[i] ?? CR; digit !== CR; digit = bytes[++i] ?? CR) length = length * 10 + digit - ZERO
@@ -64,27 +65,27 @@ export function endOfItem(bytes: Uint8Array, at: number): number {
 }
 
 /** Returns the offset of an item, or of the end of the run if `number` follows its last item. */
-export function offsetOf({ bytes, at, first }: ItemRun, number: number): number {
+export function itemOffset({ bytes, at, first }: EncodedItemRange, number: number): number {
   let offset = at
   for (let left = number - first; left > 0; left--) offset = endOfItem(bytes, offset)
   return offset
 }
 
 /** Returns the item that is encoded from `at` to `end`. It shares the memory of `bytes`. */
-export const itemBetween = (bytes: Uint8Array, at: number, end: number): Uint8Array =>
+export const sliceItem = (bytes: Uint8Array, at: number, end: number): Uint8Array =>
   bytes.subarray(bytes.indexOf(LF, at) + 1, end - 2)
 
 const digitsOf = (length: number): number => (length < 10 ? 1 : String(length).length)
 
 /** Returns the size of encoded items, of which those with more than `inlineMax` bytes are left out. */
-export function encodedBytes(items: readonly Uint8Array[], inlineMax: number): number {
+export function encodedItemsBytes(items: readonly Uint8Array[], inlineMax: number): number {
   let bytes = 0
   for (const { length } of items) bytes += digitsOf(length) + (length > inlineMax ? 4 : 5 + length)
   return bytes
 }
 
-/** Encodes items into `to`, which must have room for them (`encodedBytes`). @returns the next offset. */
-export function encodeItems(
+/** Encodes items into `to`, which must have room for them (`encodedItemsBytes`). @returns the next offset. */
+export function encodeListItems(
   items: readonly Uint8Array[],
   inlineMax: number,
   to: Uint8Array,
@@ -111,32 +112,34 @@ export function encodeItems(
 /**
  * Yields all items of a list in order.
  *
- * @param part - returns the part whose key is `partsOf(key, born)` and then `suffix`.
+ * @param part - returns the part whose key is `partKeyPrefix(key, born)` and then `suffix`.
  * @throws if a part is missing.
  */
 export function* listItems(
-  root: Root,
+  root: CollectionRoot,
   part: (suffix: string) => Uint8Array | null,
 ): Generator<Uint8Array, void> {
-  const { size, first, chunkItems } = shapeOf(root)
+  const { size, first, chunkItems } = listCounters(root)
   const end = first + size
   for (let number = first; number < end; ) {
     const start = chunkItems === 0 ? first : number - (number % chunkItems)
     const run =
       chunkItems === 0
         ? { bytes: root.body ?? NO_BYTES, at: 0, first }
-        : runOfChunk(present(part(chunkSuffix(start))), start)
+        : itemRangeOfChunk(requirePart(part(chunkKeySuffix(start))), start)
     const stop = chunkItems === 0 ? end : Math.min(end, start + chunkItems)
-    for (let at = offsetOf(run, number); number < stop; number++) {
+    for (let at = itemOffset(run, number); number < stop; number++) {
       const next = endOfItem(run.bytes, at)
-      yield isLargeAt(run.bytes, at) ? present(part(itemSuffix(number))) : itemBetween(run.bytes, at, next)
+      yield isLargeItemAt(run.bytes, at)
+        ? requirePart(part(itemKeySuffix(number)))
+        : sliceItem(run.bytes, at, next)
       at = next
     }
   }
 }
 
 /** Returns a part that the root of its list refers to. @throws if it is missing. */
-export function present(part: Uint8Array | null): Uint8Array {
+export function requirePart(part: Uint8Array | null): Uint8Array {
   if (part === null) throw new Error('a part of a list is missing')
   return part
 }

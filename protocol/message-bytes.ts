@@ -10,11 +10,11 @@ import type {
   ChangesResult,
   ReadCommand,
   ReadResult,
-  Versioned,
+  VersionedValue,
   WriteCommand,
   WriteResult,
 } from './commands.ts'
-import { entryBytes, type Origin, resultBytes } from './entry.ts'
+import { type EntryOrigin, entryBytes, resultBytes } from './entry.ts'
 import type { Key } from './ids.ts'
 import type { PeerMessage } from './peer-messages.ts'
 
@@ -31,7 +31,7 @@ const itemBytes = ({ key, value }: { readonly key: Key; readonly value: Uint8Arr
  * Returns the approximate size of a write's result, which the chain stores so that it can answer a retry of
  * the write.
  */
-export const originBytes = ({ result }: Origin): number => ITEM_BYTES + resultBytes(result)
+export const originBytes = ({ result }: EntryOrigin): number => ITEM_BYTES + resultBytes(result)
 
 export function chainMessageBytes(message: PeerMessage): number {
   let bytes = MESSAGE_BYTES
@@ -73,7 +73,7 @@ function readOrWriteBytes(result: ReadResult | WriteResult): number {
   return bytes
 }
 
-function valuesBytes(values: readonly (Versioned | null)[]): number {
+function valuesBytes(values: readonly (VersionedValue | null)[]): number {
   let bytes = 0
   for (const value of values) bytes += ITEM_BYTES + (value?.value.length ?? 0)
   return bytes

@@ -21,7 +21,7 @@ export interface ResetOrder {
 export type DrainOrder = 'once-replaced' | 'at-once'
 
 /** An operator's order to move `slots` to the chain `to`. */
-export interface SlotOrder {
+export interface SlotMoveOrder {
   /** Name of the znode that holds this order. */
   readonly name: string
   readonly to: ChainId
@@ -29,7 +29,7 @@ export interface SlotOrder {
 }
 
 /** One-time orders of operators. An order is deleted when the manager has carried it out or refused it. */
-export interface Orders {
+export interface OperatorOrders {
   /** The requested head of each chain. */
   readonly heads: ReadonlyMap<ChainId, ServerId>
   /** Whether to move members until the load of all servers is balanced. */
@@ -37,7 +37,7 @@ export interface Orders {
 }
 
 /** A sentence of the manager about one chain, for example why it waits. */
-export interface ChainNote {
+export interface ChainStatusNote {
   readonly chain: ChainId
   readonly reason: string
   /** True if the note describes work that goes well, and is not a problem. */

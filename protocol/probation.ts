@@ -3,14 +3,14 @@ import type { ChainId, ServerId } from './ids.ts'
 import { chainId, count, type Schema, serverId } from './json.ts'
 
 /** The reasons for which the manager takes a running server out of a chain. */
-export const CAUSES = ['slow', 'hung', 'unreachable'] as const
-export type Cause = (typeof CAUSES)[number]
+export const DEMOTION_CAUSES = ['slow', 'hung', 'unreachable'] as const
+export type DemotionCause = (typeof DEMOTION_CAUSES)[number]
 
 /** A server's last demotion from one chain. The manager stores these in the znode `/catenary/probations`. */
 export interface Probation {
   readonly chain: ChainId
   readonly server: ServerId
-  readonly cause: Cause
+  readonly cause: DemotionCause
   /** The evidence in words, with its numbers. It continues a sentence that begins with the server's id. */
   readonly why: string
   /** The server stays out of the chain for at least this long, in milliseconds. */
@@ -22,7 +22,7 @@ export interface Probation {
 export const probationSchema: Schema<Probation> = v.object({
   chain: chainId,
   server: serverId,
-  cause: v.picklist(CAUSES),
+  cause: v.picklist(DEMOTION_CAUSES),
   why: v.string(),
   lengthMs: count,
   isOver: v.boolean(),

@@ -5,11 +5,11 @@
 import { type Grant, ROLES } from './access.ts'
 import { FieldWriter } from './codec/field-writer.ts'
 import { CodecError, FieldReader } from './codec/fields.ts'
-import type { Call, ReadResult, WriteResult } from './commands.ts'
+import type { ProgramCall, ReadResult, WriteResult } from './commands.ts'
 import type { Key, Seq } from './ids.ts'
 
 /** The arguments of a request, the name of the command included, as parts of one array of bytes. */
-export interface Arguments {
+export interface RedisArguments {
   readonly buffer: Uint8Array
   /** Where each argument begins, and where it ends. */
   readonly starts: readonly number[]
@@ -23,7 +23,7 @@ export interface Arguments {
 }
 
 /** The version that each key had when a Redis client sent WATCH for it, or null if the key was absent. */
-export type Watched = ReadonlyMap<Key, Seq | null>
+export type WatchedVersions = ReadonlyMap<Key, Seq | null>
 
 /**
  * A second writer, for programs (batches of Redis commands). The shared writer cannot be used, because it is
@@ -62,13 +62,13 @@ const [PROTOCOL, REPORTS_KEYS, OF_PROXY, MAY_END_EARLY] = [0b11, 0b100, 0b1000, 
  * program cannot publish messages.
  */
 export function encodeProgram(
-  requests: readonly Arguments[],
+  requests: readonly RedisArguments[],
   options: ProgramMode & {
     readonly keys: readonly Key[]
-    readonly watched: Watched
+    readonly watched: WatchedVersions
     readonly grants?: readonly Grant[] | undefined
   },
-): Call {
+): ProgramCall {
   const { keys, protocol, watched, reportsKeys, isOfProxy, mayEndEarly, grants } = options
   const bits =
     (reportsKeys ? REPORTS_KEYS : 0) | (isOfProxy ? OF_PROXY : 0) | (mayEndEarly ? MAY_END_EARLY : 0)
@@ -87,7 +87,7 @@ export function encodeProgram(
   return { type: 'call', keys, payload: writer.end() }
 }
 
-function writeArguments(to: FieldWriter, { area, buffer, starts, ends, count }: Arguments): void {
+function writeArguments(to: FieldWriter, { area, buffer, starts, ends, count }: RedisArguments): void {
   const first = starts[0] ?? 0
   to.name(area)
   to.count(count)
@@ -100,7 +100,7 @@ function writeArguments(to: FieldWriter, { area, buffer, starts, ends, count }: 
 }
 
 /** Decodes the first byte of a program (a batch of Redis commands), which holds its options. */
-export function readMode(reader: FieldReader): ProgramMode {
+export function readProgramMode(reader: FieldReader): ProgramMode {
   const byte = reader.byte()
   return {
     protocol: (byte & PROTOCOL) === 3 ? 3 : 2,
@@ -160,7 +160,7 @@ export interface ProgramEffects {
   readonly changed: readonly Key[]
 }
 
-export const CHANGED = Uint8Array.of(KIND.changed)
+export const WATCHED_KEY_CHANGED = Uint8Array.of(KIND.changed)
 
 export const encodeRefusal = (reason: Uint8Array): Uint8Array => withKind(KIND.refused, reason)
 
@@ -185,7 +185,7 @@ export function encodeReplies(replies: Uint8Array, ends: readonly number[]): Uin
  * Adds published messages to an answer. The calling Redis listener delivers them once the program has
  * committed.
  */
-export function withMessages(answer: Uint8Array, messages: readonly Uint8Array[]): Uint8Array {
+export function withPublishedMessages(answer: Uint8Array, messages: readonly Uint8Array[]): Uint8Array {
   if (messages.length === 0) return answer
   writer.begin()
   writer.byte(KIND.messages)
@@ -195,7 +195,11 @@ export function withMessages(answer: Uint8Array, messages: readonly Uint8Array[]
 }
 
 /** Adds to an answer which keys the program has read and changed. */
-export function withKeys(answer: Uint8Array, read: readonly Key[], changed: readonly Key[]): Uint8Array {
+export function withAccessedKeys(
+  answer: Uint8Array,
+  read: readonly Key[],
+  changed: readonly Key[],
+): Uint8Array {
   writer.begin()
   writer.byte(KIND.keys)
   for (const keys of [read, changed]) writer.list(keys, (_, key) => writer.key(key))
@@ -223,14 +227,14 @@ function divided(answer: Uint8Array): ProgramEffects & { readonly rest: Uint8Arr
   return { messages, read, changed, rest }
 }
 
-export const effectsIn = (answer: Uint8Array): ProgramEffects => divided(answer)
+export const decodeProgramEffects = (answer: Uint8Array): ProgramEffects => divided(answer)
 
 /**
  * Decodes the answer to a program (a batch of Redis commands) from the result of the read or write that ran
  * it. The result must not be a refusal.
  */
-export const programAnswerOf = (result: WriteResult | ReadResult): ProgramAnswer =>
-  decodeAnswer(answerBytesOf(result))
+export const programAnswerFromResult = (result: WriteResult | ReadResult): ProgramAnswer =>
+  decodeProgramAnswer(encodedProgramAnswer(result))
 
 const NOTHING = new Uint8Array()
 
@@ -238,13 +242,13 @@ const NOTHING = new Uint8Array()
  * Returns the still encoded answer to a program (a batch of Redis commands), from the result of the read or
  * write that ran it.
  */
-export function answerBytesOf(result: WriteResult | ReadResult): Uint8Array {
+export function encodedProgramAnswer(result: WriteResult | ReadResult): Uint8Array {
   const values = result.type === 'read-back' ? result.reads : result.type === 'values' ? result.values : []
   return values[0]?.value ?? NOTHING
 }
 
-export function decodeAnswer(made: Uint8Array): ProgramAnswer {
-  const answer = joinedAnswerIn(made)
+export function decodeProgramAnswer(made: Uint8Array): ProgramAnswer {
+  const answer = decodeAnswerUnsplit(made)
   if (answer.type !== 'replies') return answer
   const { joined, bounds } = answer
   return { type: 'replies', replies: bounds.slice(1).map((end, i) => joined.subarray(bounds[i], end)) }
@@ -253,7 +257,7 @@ export function decodeAnswer(made: Uint8Array): ProgramAnswer {
 /**
  * Decodes an answer, but leaves its replies in one array, because a view of each costs more than its copy.
  */
-export function joinedAnswerIn(
+export function decodeAnswerUnsplit(
   made: Uint8Array,
 ): Exclude<ProgramAnswer, { type: 'replies' }> | JoinedReplies {
   const answer = divided(made).rest

@@ -13,8 +13,8 @@ export interface ProtocolTraits {
    * leader. The replicas report that member as the first one. `any` means that the protocol has no leader,
    * and so no common log: clients spread their writes, open no session, and never repeat a write.
    */
-  readonly writers: Writers
-  readonly readers: Readers
+  readonly writers: WritableMembers
+  readonly readers: ReadableMembers
   /**
    * Whether the set of replicas can change.
    * - `managed`: the chain manager replaces dead members, and adds or removes members on request.
@@ -22,23 +22,23 @@ export interface ProtocolTraits {
    */
   readonly members: 'managed' | 'fixed'
   /** The supported operations. A server refuses any other operation before it reaches a replica. */
-  readonly operations: readonly Operation[]
+  readonly operations: readonly ProtocolFeature[]
   /** False if strong reads may be stale. Comparisons then say so. Default: true. */
   readonly isLinearizable?: boolean
   /** The interval of a replica's `tick` events. */
   readonly tickMs: number
 }
 
-export type Writers = 'head' | 'any'
+export type WritableMembers = 'head' | 'any'
 
 /** Which members answer strong reads. */
-export type Readers = 'any' | 'head' | 'tail'
+export type ReadableMembers = 'any' | 'head' | 'tail'
 
 /**
  * Something that a replication protocol may or may not support: a client's command, or a feature such as
  * client-side caching.
  */
-export type Operation =
+export type ProtocolFeature =
   | (ReadCommand | WriteCommand | ChangesCommand)['type']
   /** A put or delete that has a condition, such as compare-and-set. */
   | 'conditions'
@@ -54,7 +54,7 @@ export type Operation =
   | 'slot-moves'
 
 /** The operations that any protocol supports if it applies all writes in one order. */
-const ORDERED_OPERATIONS: readonly Operation[] = [
+const ORDERED_OPERATIONS: readonly ProtocolFeature[] = [
   'get',
   'put',
   'call',
@@ -75,7 +75,7 @@ const ORDERED_OPERATIONS: readonly Operation[] = [
   'settle',
 ]
 
-export const ALL_OPERATIONS: readonly Operation[] = [
+export const ALL_FEATURES: readonly ProtocolFeature[] = [
   ...ORDERED_OPERATIONS,
   'changes',
   'delegations',
@@ -108,7 +108,7 @@ export const PROTOCOLS = {
     writers: 'head',
     readers: 'any',
     members: 'managed',
-    operations: ALL_OPERATIONS,
+    operations: ALL_FEATURES,
     tickMs: CHAIN_TICK_MS,
   },
   chain: {
@@ -116,7 +116,7 @@ export const PROTOCOLS = {
     writers: 'head',
     readers: 'tail',
     members: 'managed',
-    operations: ALL_OPERATIONS,
+    operations: ALL_FEATURES,
     tickMs: CHAIN_TICK_MS,
   },
   raft: {
@@ -168,40 +168,40 @@ export const PROTOCOLS = {
 } as const satisfies Record<string, ProtocolTraits>
 
 /** The name of a protocol, as in `--replication`. */
-export type Replication = keyof typeof PROTOCOLS
-export const REPLICATIONS = Object.keys(PROTOCOLS) as readonly Replication[]
+export type ReplicationName = keyof typeof PROTOCOLS
+export const REPLICATION_NAMES = Object.keys(PROTOCOLS) as readonly ReplicationName[]
 
-export const hasFixedMembers = (replication: Replication): boolean =>
+export const hasFixedMembers = (replication: ReplicationName): boolean =>
   PROTOCOLS[replication].members === 'fixed'
 
-export const isLinearizable = (replication: Replication): boolean =>
+export const isLinearizable = (replication: ReplicationName): boolean =>
   (PROTOCOLS[replication] as ProtocolTraits).isLinearizable ?? true
 
-export const isLeaderless = (replication: Replication): boolean =>
+export const isLeaderless = (replication: ReplicationName): boolean =>
   (PROTOCOLS[replication] as ProtocolTraits).writers === 'any'
 
-export const supports = ({ operations }: ProtocolTraits, operation: Operation): boolean =>
-  operations === ALL_OPERATIONS || operations.includes(operation)
+export const supportsFeature = ({ operations }: ProtocolTraits, operation: ProtocolFeature): boolean =>
+  operations === ALL_FEATURES || operations.includes(operation)
 
 /** Returns the operation that a command needs and the protocol lacks; null if it lacks none. */
-export function missingOperation(
+export function missingFeature(
   protocol: ProtocolTraits,
   command: ReadCommand | WriteCommand | ChangesCommand,
-): Operation | null {
-  if (protocol.operations === ALL_OPERATIONS) return null
-  if (!supports(protocol, command.type)) return command.type
+): ProtocolFeature | null {
+  if (protocol.operations === ALL_FEATURES) return null
+  if (!supportsFeature(protocol, command.type)) return command.type
   if (command.type === 'get')
-    return command.keys.length > 1 && !supports(protocol, 'multi-get') ? 'multi-get' : null
-  if ('expiry' in command && expires(command.expiry) && !supports(protocol, 'expiry')) return 'expiry'
+    return command.keys.length > 1 && !supportsFeature(protocol, 'multi-get') ? 'multi-get' : null
+  if ('expiry' in command && expires(command.expiry) && !supportsFeature(protocol, 'expiry')) return 'expiry'
   const hasCondition = 'condition' in command && command.condition !== null
-  return hasCondition && !supports(protocol, 'conditions') ? 'conditions' : null
+  return hasCondition && !supportsFeature(protocol, 'conditions') ? 'conditions' : null
 }
 
 const expires = (expiry: Expiry): boolean =>
   expiry.type === 'span' || (expiry.type === 'set' && expiry.atWallMs !== 0)
 
 /** What users call the operations whose names would tell them little. */
-const KNOWN_AS: Partial<Record<Operation, string>> = {
+const KNOWN_AS: Partial<Record<ProtocolFeature, string>> = {
   call: 'scripts, collections, and Redis commands other than GET and SET',
   changes: 'watches',
   delegations: 'a cache in the client',
@@ -210,7 +210,7 @@ const KNOWN_AS: Partial<Record<Operation, string>> = {
 }
 
 /** Returns the message with which an unsupported operation is refused. */
-export function unsupported(operation: Operation): string {
+export function unsupportedMessage(operation: ProtocolFeature): string {
   const words = KNOWN_AS[operation]
   const explained = words === undefined ? '' : ` (${words})`
   return `the replication protocol of this cluster does not support "${operation}"${explained}`

@@ -63,7 +63,7 @@ export const ITERATIONS_MAX = 2_000_000
  * unknown user names. A client refuses a server that asks for fewer iterations. Otherwise a fake server could
  * ask for very few, and then cheaply guess the password from the client's proof.
  */
-export const ITERATIONS = 100_000
+export const DEFAULT_ITERATIONS = 100_000
 
 /** The peer has violated SCRAM, or has failed to authenticate. */
 export class ScramError extends Error {
@@ -111,7 +111,7 @@ interface Sides {
 }
 
 /** Creates the record of a password from its derived key. */
-export function recordOf(
+export function createScramRecord(
   primitives: ScramCrypto,
   { salted, salt, iterations }: Pick<ScramRecord, 'salt' | 'iterations'> & { readonly salted: Uint8Array },
 ): ScramRecord {
@@ -197,7 +197,7 @@ export class ScramClient {
 }
 
 /** The server's decision. */
-export type Verdict =
+export type ScramVerdict =
   | { readonly type: 'proved'; readonly principal: Principal; readonly text: string }
   | { readonly type: 'refused'; readonly reason: string }
 
@@ -252,7 +252,7 @@ export class ScramServer {
   }
 
   /** Checks the client's proof. @throws {ScramError} the text is not a valid final message. */
-  onFinal(text: string): Verdict {
+  onFinal(text: string): ScramVerdict {
     const { primitives, binding } = this.#options
     const found = this.#found
     const [, final = '', bound, nonce, proofText = ''] = /^(c=([^,]+),r=([^,]+)),p=([^,]+)$/.exec(text) ?? []
@@ -278,12 +278,12 @@ export class ScramServer {
     const { primitives, unknownUsersKey } = this.#options
     const drawn = (label: string) => primitives.hmac(unknownUsersKey, utf8(`${label} ${user}`))
     const salt = drawn('salt').slice(0, SALT_BYTES)
-    return { salt, iterations: ITERATIONS, storedKey: drawn('stored'), serverKey: drawn('server') }
+    return { salt, iterations: DEFAULT_ITERATIONS, storedKey: drawn('stored'), serverKey: drawn('server') }
   }
 }
 
 /** Returns the text for a client that is refused. */
-export const refusalText = (code: 'invalid-proof' | 'other-error'): string => `e=${code}`
+export const loginRefusalMessage = (code: 'invalid-proof' | 'other-error'): string => `e=${code}`
 
 function throwRefusal(text: string): void {
   const code = /^e=([a-z-]+)$/.exec(text)?.[1]

@@ -4,7 +4,7 @@
  *
  * @param name - identifies the class among all packages. It must never change.
  */
-export function shareAcrossCopies(shared: { readonly prototype: object }, name: string): void {
+export function shareInstanceofAcrossCopies(shared: { readonly prototype: object }, name: string): void {
   const brand = Symbol.for(name)
   Object.defineProperty(shared.prototype, brand, { value: true })
   Object.defineProperty(shared, Symbol.hasInstance, {

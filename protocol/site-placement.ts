@@ -14,7 +14,7 @@ export const placementSchema: Schema<Placement> = v.pipe(
   v.check((placement) => namesEachSiteOnce(placement)),
 )
 
-export const membersPlaced = (placement: Placement): number =>
+export const placementMemberCount = (placement: Placement): number =>
   placement.reduce((sum, { members }) => sum + members, 0)
 
 export const placementToText = (placement: Placement): string =>

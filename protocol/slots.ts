@@ -22,9 +22,9 @@ const CRC16 = Uint16Array.from({ length: 256 }, (_, byte) => {
  * Returns the slot of a key. Keys that share a non-empty `{tag}` share a slot, and so a chain.
  *
  * @example
- * slotOf(asKey('{user:42}.name')) === slotOf(asKey('{user:42}.mail'))
+ * slotOfKey(asKey('{user:42}.name')) === slotOfKey(asKey('{user:42}.mail'))
  */
-export function slotOf(key: Key): number {
+export function slotOfKey(key: Key): number {
   const open = key.indexOf('{')
   const close = open < 0 ? -1 : key.indexOf('}', open)
   const hasTag = close > open + 1
@@ -44,15 +44,15 @@ export function evenSlotRanges(count: number): SlotRange[] {
 }
 
 /** Returns the slots that are in both lists. */
-export function commonRanges(a: readonly SlotRange[], b: readonly SlotRange[]): SlotRange[] {
+export function intersectRanges(a: readonly SlotRange[], b: readonly SlotRange[]): SlotRange[] {
   const common = a.flatMap(([first, last]) =>
     b.map(([from, to]): SlotRange => [Math.max(first, from), Math.min(last, to)]),
   )
-  return joinRanges(common.filter(([first, last]) => first <= last))
+  return mergeRanges(common.filter(([first, last]) => first <= last))
 }
 
 /** Returns the slots of `ranges` that are not in `others`. */
-export function rangesWithout(ranges: readonly SlotRange[], others: readonly SlotRange[]): SlotRange[] {
+export function subtractRanges(ranges: readonly SlotRange[], others: readonly SlotRange[]): SlotRange[] {
   let left = [...ranges]
   for (const [from, to] of others)
     left = left.flatMap(([first, last]) =>
@@ -63,11 +63,11 @@ export function rangesWithout(ranges: readonly SlotRange[], others: readonly Slo
         ] as const
       ).filter(([start, end]) => start <= end),
     )
-  return joinRanges(left)
+  return mergeRanges(left)
 }
 
 /** Sorts ranges, and joins those that touch or overlap. */
-export function joinRanges(ranges: readonly SlotRange[]): SlotRange[] {
+export function mergeRanges(ranges: readonly SlotRange[]): SlotRange[] {
   const result: SlotRange[] = []
   for (const [first, last] of [...ranges].sort(([a], [b]) => a - b)) {
     const before = result.at(-1)
@@ -79,19 +79,19 @@ export function joinRanges(ranges: readonly SlotRange[]): SlotRange[] {
 }
 
 /** Whether every slot of `wanted` is in `ranges`. */
-export const rangesHaveAll = (ranges: readonly SlotRange[], wanted: readonly SlotRange[]): boolean =>
-  rangesWithout(wanted, ranges).length === 0
+export const rangesContainAll = (ranges: readonly SlotRange[], wanted: readonly SlotRange[]): boolean =>
+  subtractRanges(wanted, ranges).length === 0
 
-export const slotsIn = (ranges: readonly SlotRange[]): number =>
+export const countSlots = (ranges: readonly SlotRange[]): number =>
   ranges.reduce((count, [first, last]) => count + last - first + 1, 0)
 
 /** Formats ranges for people: `0-99 200`. */
-export const rangesText = (ranges: readonly SlotRange[]): string =>
+export const formatSlotRanges = (ranges: readonly SlotRange[]): string =>
   ranges.map(([first, last]) => (first === last ? `${first}` : `${first}-${last}`)).join(' ')
 
-export const rangesHave = (ranges: readonly SlotRange[], slot: number) =>
+export const rangesContain = (ranges: readonly SlotRange[], slot: number) =>
   ranges.some(([first, last]) => slot >= first && slot <= last)
 
 /** Adds up `numbers[slot]` for every slot in `ranges`. */
-export const sumOver = (ranges: readonly SlotRange[], numbers: readonly number[]): number =>
+export const sumOverSlots = (ranges: readonly SlotRange[], numbers: readonly number[]): number =>
   ranges.flatMap(([first, last]) => numbers.slice(first, last + 1)).reduce((sum, one) => sum + one, 0)

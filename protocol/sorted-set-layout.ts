@@ -6,10 +6,10 @@
  *     in a leaf         score (8 bytes), length of the name (2), name
  *     in an inner node  the same, then the id of a child (6) and the number of members below that child (4)
  */
-import type { Root } from './collections.ts'
+import type { CollectionRoot } from './collections.ts'
 
 /** A member of a sorted set. Members are ordered by score and, where scores are equal, by name. */
-export interface Scored {
+export interface ScoredMember {
   readonly name: string
   readonly score: number
 }
@@ -21,10 +21,10 @@ export const SIZE_BYTES = 4
 /** The letter in the keys of nodes. */
 const NODE = 'n'
 
-export const nodeSuffix = (id: number): string => NODE + idText(id)
+export const nodeSuffix = (id: number): string => NODE + encodeNodeId(id)
 
 /** Encodes an id with one character for each byte. */
-export function idText(id: number): string {
+export function encodeNodeId(id: number): string {
   const high = Math.floor(id / 2 ** 32)
   return String.fromCharCode(
     high >>> 8,
@@ -39,13 +39,13 @@ export function idText(id: number): string {
 /**
  * Yields the members of a stored sorted set, the least first.
  *
- * @param part - reads the part whose key is that of `partsOf` followed by `suffix`.
+ * @param part - reads the part whose key is that of `partKeyPrefix` followed by `suffix`.
  */
 export function storedMembers(
-  root: Root,
+  root: CollectionRoot,
   part: (suffix: string) => Uint8Array | null,
-): Generator<Scored, void> {
-  function* below(node: Uint8Array): Generator<Scored, void> {
+): Generator<ScoredMember, void> {
+  function* below(node: Uint8Array): Generator<ScoredMember, void> {
     const view = new DataView(node.buffer, node.byteOffset, node.length)
     const text: string = Reflect.apply(String.fromCharCode, null, node)
     const isLeaf = node[0] === 0

@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import type { Parsed } from './json.ts'
 
-export type Ticket = Parsed<typeof ticketSchema>
+export type AdminTicket = Parsed<typeof ticketSchema>
 export const ticketSchema = v.object({
   user: v.string(),
   /** The text that replaces the user's password at the coordinators and the http listeners. */

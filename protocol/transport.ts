@@ -84,7 +84,7 @@ export interface Transport {
 }
 
 /** Why two nodes refuse each other: authentication has failed, or they have no protocol version in common. */
-export type Refusal = 'UNAUTHENTICATED' | 'INCOMPATIBLE_VERSION'
+export type HandshakeRefusal = 'UNAUTHENTICATED' | 'INCOMPATIBLE_VERSION'
 
 /**
  * Events of a transport. They never come from inside one of its own methods, so a handler may use the
@@ -98,7 +98,7 @@ export interface TransportEvents {
    * A handler throws `FrameError` if the payload is malformed. Only this link is then broken
    * (`onProtocolError`, `onDown`). Any other error is a bug and ends the process.
    *
-   * `principal` is the authenticated sender, or `ANYBODY` if authentication is off.
+   * `principal` is the authenticated sender, or `UNRESTRICTED_PRINCIPAL` if authentication is off.
    */
   onPayload(from: string, payload: Uint8Array, principal: Principal): void
   /**
@@ -115,7 +115,7 @@ export interface TransportEvents {
    * A link to this peer was refused, and `onDown` follows. A retry succeeds only after a change of
    * configuration or version.
    */
-  onRefused?(peer: string, reason: string, code: Refusal): void
+  onRefused?(peer: string, reason: string, code: HandshakeRefusal): void
   /**
    * A peer has sent malformed bytes, or bytes meant for another node. The connection was closed, so the
    * handler only needs to log it.

@@ -5,7 +5,7 @@
  */
 
 /** The versions of the protocol that a build speaks. */
-export interface Versions {
+export interface VersionRange {
   /**
    * The oldest version that this build supports. The build uses the features of this version without asking,
    * so every peer must support it.
@@ -26,21 +26,21 @@ export const FIRST_VERSION = 7
  * The protocol versions of this build. `oldest` must not exceed the `newest` of the previous release, or the
  * two releases could not work together during a rolling upgrade.
  */
-export const VERSIONS: Versions = { oldest: 7, newest: 7 }
+export const PROTOCOL_VERSIONS: VersionRange = { oldest: 7, newest: 7 }
 
 /** Returns the newest version that both sides speak; null if they have none in common. */
-export function commonVersion(ours: Versions, theirs: Versions): number | null {
+export function commonVersion(ours: VersionRange, theirs: VersionRange): number | null {
   const version = Math.min(ours.newest, theirs.newest)
   return version >= Math.max(ours.oldest, theirs.oldest) ? version : null
 }
 
 /** Tells an operator what to do about a peer that has no version in common with us. */
-export function mismatchText(ours: Versions, peer: string, theirs: Versions): string {
+export function describeVersionMismatch(ours: VersionRange, peer: string, theirs: VersionRange): string {
   const name = JSON.stringify(peer)
   const older = theirs.newest < ours.oldest ? name : 'this process'
   const ranges = `${name} speaks ${rangeText(theirs)}, and this process speaks ${rangeText(ours)}`
   return `no common protocol version: ${ranges}. Upgrade ${older}, as "Upgrading" in docs/OPERATIONS.md says`
 }
 
-const rangeText = ({ oldest, newest }: Versions): string =>
+const rangeText = ({ oldest, newest }: VersionRange): string =>
   oldest === newest ? `version ${newest}` : `versions ${oldest} to ${newest}`

@@ -1,11 +1,11 @@
 /** What the listener knows about a command: its arguments, where its keys are, and how it is executed. */
 
-import { refuseKey } from '../chain/commands/refusals.ts'
+import { validateKey } from '../chain/commands/validation.ts'
 import { asKey, type Key } from '../protocol/ids.ts'
-import { KEY_BYTES_MAX, tooManyKeys } from '../protocol/limits.ts'
-import type { Space } from './programs/program-keyspace.ts'
-import type { Scripts } from './programs/script-cache.ts'
-import { ReplyError, wrongArity } from './resp/reply-error.ts'
+import { KEY_BYTES_MAX, whyTooManyKeys } from '../protocol/limits.ts'
+import type { ProgramKeyspace } from './programs/program-keyspace.ts'
+import type { ScriptEngine } from './programs/script-cache.ts'
+import { ReplyError, wrongArityMessage } from './resp/reply-error.ts'
 import type { ReplyWriter } from './resp/reply-writer.ts'
 import type { Args } from './resp/request-reader.ts'
 
@@ -27,19 +27,23 @@ type Flag =
  * The implementation of a command. It reads and changes the keys in `space`, and writes the reply. It throws
  * `ReplyError` to answer with an error.
  */
-export type Run = (space: Space, args: Args, reply: ReplyWriter) => void
+export type CommandHandler = (space: ProgramKeyspace, args: Args, reply: ReplyWriter) => void
 
 /**
  * A command that reads a whole collection (such as a hash) in steps, between which a long read can pause. It
  * returns the steps that are left to do.
  */
-export type Steps = (space: Space, args: Args, reply: ReplyWriter) => IterableIterator<void>
+export type PausableCommandHandler = (
+  space: ProgramKeyspace,
+  args: Args,
+  reply: ReplyWriter,
+) => IterableIterator<void>
 
 /** What a read in steps returns if it has finished at once. */
 export const NO_STEPS: IterableIterator<void> = [].values()
 
 /** Describes a Redis command: its name, its arguments and keys, and how a replica executes it. */
-export interface Command {
+export interface RedisCommand {
   readonly name: string
   /** The number of arguments, including the command name. A negative value -n means at least n. */
   readonly arity: number
@@ -57,23 +61,23 @@ export interface Command {
   /**
    * Executes the command on a snapshot, possibly more than once. Absent for commands that do not access keys.
    */
-  readonly run?: Run
+  readonly run?: CommandHandler
   /** Does the same as `run`, but can pause and resume later (long-reads.ts). */
-  readonly steps?: Steps
+  readonly steps?: PausableCommandHandler
   /**
    * Caches the request's script at the server that the client is connected to, even if another server runs
    * it.
    */
-  readonly remember?: (args: Args, scripts: Scripts) => void
+  readonly remember?: (args: Args, scripts: ScriptEngine) => void
   /**
    * Converts a request that depends on this server's state, such as EVALSHA, to one that any server can run.
    * Returns null if that is impossible.
    */
-  readonly complete?: (args: Args, scripts: Scripts) => Args | null
+  readonly complete?: (args: Args, scripts: ScriptEngine) => Args | null
 }
 
 /** A command with its arguments. */
-export interface Request<Known extends Command = Command> {
+export interface RedisRequest<Known extends RedisCommand = RedisCommand> {
   readonly command: Known
   readonly args: Args
 }
@@ -82,27 +86,27 @@ export interface Request<Known extends Command = Command> {
  * Builds both forms of a command from one function: `steps`, which can pause, and `run`, which runs to the
  * end.
  */
-export const inSteps = (steps: Steps): Pick<Command, 'run' | 'steps'> => ({
+export const pausableCommand = (steps: PausableCommandHandler): Pick<RedisCommand, 'run' | 'steps'> => ({
   steps,
   run: (space, args, reply) => {
     for (const _ of steps(space, args, reply));
   },
 })
 
-export const isWrite = ({ flags }: Pick<Command, 'flags'>): boolean => flags.includes('write')
+export const isWriteCommand = ({ flags }: Pick<RedisCommand, 'flags'>): boolean => flags.includes('write')
 
-export const takes = ({ arity }: Pick<Command, 'arity'>, args: Args): boolean =>
+export const hasValidArity = ({ arity }: Pick<RedisCommand, 'arity'>, args: Args): boolean =>
   arity > 0 ? args.count === arity : args.count >= -arity
 
 /** @throws {ReplyError} the request has the wrong number of arguments. */
-export function checkArity(command: Pick<Command, 'arity'>, args: Args, name: string): void {
-  if (!takes(command, args)) throw new ReplyError(wrongArity(name))
+export function checkArity(command: Pick<RedisCommand, 'arity'>, args: Args, name: string): void {
+  if (!hasValidArity(command, args)) throw new ReplyError(wrongArityMessage(name))
 }
 
 /**
  * Finds the keys of a request whose number of arguments is valid. @throws {ReplyError} see `checkKeySizes`.
  */
-export function keysOf(command: Command, args: Args): Key[] {
+export function extractCommandKeys(command: RedisCommand, args: Args): Key[] {
   const keys = keysNamed(command, args)
   checkKeySizes(keys)
   return keys
@@ -115,42 +119,42 @@ export function keysOf(command: Command, args: Args): Key[] {
  */
 export function checkKeySizes(keys: readonly Key[]): void {
   for (const key of keys)
-    if (key.length > KEY_BYTES_MAX) throw new ReplyError(`ERR ${refuseKey(key, KEY_BYTES_MAX)?.message}`)
-  const excess = tooManyKeys(keys)
+    if (key.length > KEY_BYTES_MAX) throw new ReplyError(`ERR ${validateKey(key, KEY_BYTES_MAX)?.message}`)
+  const excess = whyTooManyKeys(keys)
   if (excess !== null) throw new ReplyError(`ERR ${excess}`)
 }
 
-function keysNamed(command: Command, args: Args): Key[] {
+function keysNamed(command: RedisCommand, args: Args): Key[] {
   if (command.keysOf !== undefined) return command.keysOf(args)
   if (command.keys === undefined) return []
   const { first, step } = command.keys
   const last = command.keys.last < 0 ? args.count + command.keys.last : command.keys.last
-  if (first === last && first < args.count) return [keyAt(args, first)] // `push` would reserve room for 17
+  if (first === last && first < args.count) return [keyArgument(args, first)] // `push` would reserve room for 17
   const keys: Key[] = []
-  for (let i = first; i <= last && i < args.count; i += step) keys.push(keyAt(args, i))
+  for (let i = first; i <= last && i < args.count; i += step) keys.push(keyArgument(args, i))
   return keys
 }
 
 /** Returns the name of the command with its subcommand, as used in error messages. */
-export function fullName({ name, subcommands = [] }: Command, args: Args): string {
+export function fullCommandName({ name, subcommands = [] }: RedisCommand, args: Args): string {
   return args.count > 1 && subcommands.includes(args.lower(1)) ? `${name}|${args.lower(1)}` : name
 }
 
-export const keyAt = (args: Args, index: number): Key =>
+export const keyArgument = (args: Args, index: number): Key =>
   args.leadingKeys[index - 1] ?? asKey(args.area === '' ? args.text(index) : args.area + args.text(index))
 
 /** Whether the keys of a command are its arguments from 1 on, without a gap. */
-export const hasLeadingKeys = ({ keys, keysOf }: Command): boolean =>
+export const hasLeadingKeys = ({ keys, keysOf }: RedisCommand): boolean =>
   keysOf === undefined && keys?.first === 1 && keys.step === 1
 
 /** Reads `count` keys, starting at argument `first`. Default: all remaining arguments. */
-export function keysFrom(args: Args, first: number, count = args.count - first): Key[] {
+export function keyArguments(args: Args, first: number, count = args.count - first): Key[] {
   const keys: Key[] = []
-  for (let i = first; i < first + count; i++) keys.push(keyAt(args, i))
+  for (let i = first; i < first + count; i++) keys.push(keyArgument(args, i))
   return keys
 }
 
-export const ONE_KEY = { first: 1, last: 1, step: 1 }
-export const TWO_KEYS = { first: 1, last: 2, step: 1 }
-export const ALL_KEYS = { first: 1, last: -1, step: 1 }
-export const PAIRS = { first: 1, last: -1, step: 2 }
+export const KEY_SPEC_ONE = { first: 1, last: 1, step: 1 }
+export const KEY_SPEC_TWO = { first: 1, last: 2, step: 1 }
+export const KEY_SPEC_ALL = { first: 1, last: -1, step: 1 }
+export const KEY_SPEC_PAIRS = { first: 1, last: -1, step: 2 }

@@ -7,9 +7,8 @@ import { checkArity } from './command.ts'
 import { ACL_COMMANDS } from './commands/acl.ts'
 import { BITFIELD_COMMANDS } from './commands/bitfield.ts'
 import { BIT_COMMANDS } from './commands/bits.ts'
-import { CHANNEL_COMMANDS } from './commands/channels.ts'
 import { CLUSTER_COMMANDS } from './commands/cluster.ts'
-import { COMMAND_COMMANDS } from './commands/command-table.ts'
+import { INTROSPECTION_COMMANDS } from './commands/command-table.ts'
 import { CONNECTION_COMMANDS } from './commands/connection.ts'
 import { COUNTER_COMMANDS } from './commands/counters.ts'
 import { DUMP_COMMANDS } from './commands/dumps.ts'
@@ -17,6 +16,7 @@ import { HASH_COMMANDS } from './commands/hashes.ts'
 import { KEY_COMMANDS } from './commands/keys.ts'
 import { LCS_COMMANDS } from './commands/lcs.ts'
 import { LIST_COMMANDS } from './commands/lists.ts'
+import { PUB_SUB_COMMANDS } from './commands/pub-sub.ts'
 import { SCAN_COMMANDS } from './commands/scanning.ts'
 import { scriptCommands } from './commands/scripts.ts'
 import { SERVER_COMMANDS } from './commands/server.ts'
@@ -27,7 +27,7 @@ import { SORTED_SET_COMMANDS } from './commands/sorted-sets.ts'
 import { STRING_COMMANDS } from './commands/strings.ts'
 import { TRANSACTION_COMMANDS } from './commands/transactions.ts'
 import type { SessionCommand } from './connection/session.ts'
-import { LIMITS } from './listener/settings.ts'
+import { REDIS_LISTENER_LIMITS } from './listener/settings.ts'
 import { ReplyError } from './resp/reply-error.ts'
 import type { Args } from './resp/request-reader.ts'
 
@@ -50,11 +50,11 @@ export const COMMANDS: ReadonlyMap<string, SessionCommand> = new Map(
     ...TRANSACTION_COMMANDS,
     ...scriptCommands(findCommand),
     ...CONNECTION_COMMANDS,
-    ...CHANNEL_COMMANDS,
+    ...PUB_SUB_COMMANDS,
     ...SERVER_COMMANDS,
     ...ACL_COMMANDS,
     ...CLUSTER_COMMANDS,
-    ...COMMAND_COMMANDS,
+    ...INTROSPECTION_COMMANDS,
   ].map((command) => [command.name, inOneShape(command)]),
 )
 
@@ -112,14 +112,14 @@ const NAME_SHOWN = 128
  *
  * @throws {ReplyError} the command is unknown, too large, or has the wrong number of arguments.
  */
-export function commandOf(args: Args): SessionCommand {
+export function lookUpCommand(args: Args): SessionCommand {
   const command = findCommand(args)
   if (command === null) throw new ReplyError(unknown(args))
   checkArity(command, args, command.name)
-  const most = command.run === undefined ? ARGUMENTS_UNCOUNTED_MAX : LIMITS.argumentsMax
+  const most = command.run === undefined ? ARGUMENTS_UNCOUNTED_MAX : REDIS_LISTENER_LIMITS.argumentsMax
   if (args.count > most) throw new ReplyError(`ERR '${command.name}' takes at most ${most} arguments`)
-  if (args.byteLength > LIMITS.commandBytesMax)
-    throw new ReplyError(`ERR a command has at most ${LIMITS.commandBytesMax} bytes`)
+  if (args.byteLength > REDIS_LISTENER_LIMITS.commandBytesMax)
+    throw new ReplyError(`ERR a command has at most ${REDIS_LISTENER_LIMITS.commandBytesMax} bytes`)
   return command
 }
 

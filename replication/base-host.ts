@@ -21,20 +21,20 @@ import type { HostEvent, HostOptions, ReplicaHost } from '../server/hosting/repl
 import type { DeferredStore } from '../server/storage/deferred-store.ts'
 
 /** Converts a protocol's messages to and from the messages that servers exchange. */
-export interface Messages<Message> {
+export interface MessageCodec<Message> {
   pack(message: Message): ReplicaMessage
   /** @throws {CodecError} the message does not belong to this protocol. */
   unpack(message: ReplicaMessage): Message
 }
 
 /**
- * Returns the `Messages` of a protocol that has its own encoding. `decode` throws `CodecError` for invalid
- * bytes.
+ * Returns the `MessageCodec` of a protocol that has its own encoding. `decode` throws `CodecError` for
+ * invalid bytes.
  */
-export const encodedMessages = <Message>(
+export const createMessageCodec = <Message>(
   encode: (message: Message) => Uint8Array,
   decode: (payload: Uint8Array) => Message,
-): Messages<Message> => ({
+): MessageCodec<Message> => ({
   pack: (message) => ({ type: 'encoded', payload: encode(message) }),
   unpack: (message) => {
     if (message.type !== 'encoded') throw new CodecError(`${message.type} is a message of chains`)
@@ -56,7 +56,7 @@ export type ProtocolEvent<Message> =
  * Wraps a protocol's own bytes in a record of the write-ahead log. Each replica numbers its own records 1, 2,
  * 3 and so on. A `durable` event reports that number as `position.seq`.
  */
-export const encodedRecord = (number: number, payload: Uint8Array): LogRecord => ({
+export const toLogRecord = (number: number, payload: Uint8Array): LogRecord => ({
   type: 'encoded',
   to: { epoch: RECORD_EPOCH, seq: asSeq(number) },
   payload,
@@ -86,12 +86,12 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   readonly chain: ChainId
   readonly store: DeferredStore
   protected readonly server: ServerContext
-  readonly #messages: Messages<Message>
+  readonly #messages: MessageCodec<Message>
   #isTouched = false
   /** Whether background work was postponed to the next iteration. */
   #isPostponed = false
 
-  constructor(options: HostOptions, messages: Messages<Message>) {
+  constructor(options: HostOptions, messages: MessageCodec<Message>) {
     this.chain = options.chain
     this.store = options.store
     this.server = options.server

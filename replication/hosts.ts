@@ -1,7 +1,7 @@
 /** Maps each protocol listed in protocol/replication.ts to its implementation. */
 
 import type { Rng } from '../coordinator/raft/events.ts'
-import { PROTOCOLS, type Replication } from '../protocol/replication.ts'
+import { PROTOCOLS, type ReplicationName } from '../protocol/replication.ts'
 import type { HostOptions, ReplicaHost, ReplicationProtocol } from '../server/hosting/replica-host.ts'
 import { AbdHost } from './abd/host.ts'
 import { ChainHost } from './chain/host.ts'
@@ -15,7 +15,7 @@ type RngFor = (label: string) => Rng
 const quorumHost = (lease: boolean) => (options: HostOptions, rngFor: RngFor) =>
   new QuorumHost({ ...options, lease, rng: rngFor(`quorum ${options.chain}`) })
 
-const HOSTS: Record<Replication, (options: HostOptions, rngFor: RngFor) => ReplicaHost> = {
+const HOSTS: Record<ReplicationName, (options: HostOptions, rngFor: RngFor) => ReplicaHost> = {
   craq: (options) => new ChainHost(options),
   chain: (options) => new ChainHost({ ...options, tailReadsOnly: true }),
   raft: quorumHost(false),
@@ -27,7 +27,7 @@ const HOSTS: Record<Replication, (options: HostOptions, rngFor: RngFor) => Repli
   hermes: (options) => new HermesHost(options),
 }
 
-export const protocolNamed = (name: Replication, rngFor: RngFor): ReplicationProtocol => ({
+export const protocolByName = (name: ReplicationName, rngFor: RngFor): ReplicationProtocol => ({
   ...PROTOCOLS[name],
   makeHost: (options) => HOSTS[name](options, rngFor),
 })

@@ -25,23 +25,29 @@ import {
   chainId,
   count,
   epoch,
-  ifValid,
   incarnation,
+  lenientArray,
   lenientObject,
+  lenientRecord,
+  optionalIfValid,
   parseJson,
   port,
   type Schema,
   serverId,
   slotRanges,
-  validByName,
-  validItems,
 } from '../protocol/json.ts'
-import { type Fence, LEASE_MS_MAX } from '../protocol/leases.ts'
-import type { ChainNote, DrainOrder, Orders, ResetOrder, SlotOrder } from '../protocol/orders.ts'
+import { LEASE_MS_MAX, type LeaseFence } from '../protocol/leases.ts'
+import type {
+  ChainStatusNote,
+  DrainOrder,
+  OperatorOrders,
+  ResetOrder,
+  SlotMoveOrder,
+} from '../protocol/orders.ts'
 import { type Probation, probationSchema } from '../protocol/probation.ts'
-import { joinRanges } from '../protocol/slots.ts'
+import { mergeRanges } from '../protocol/slots.ts'
 
-export const TREE = '/catenary'
+export const CLUSTER_ROOT_PATH = '/catenary'
 
 export const PATHS = {
   cluster: '/catenary/cluster',
@@ -70,8 +76,8 @@ export const healthPath = (server: string) => `${PATHS.health}/${server}`
 export const leasePath = (server: string) => `${PATHS.leases}/${server}`
 export const fencePath = (server: string) => `${PATHS.fences}/${server}`
 export const chainPath = (chain: string) => `${PATHS.chains}/${chain}`
-export const syncedPath = (chain: string) => `${chainPath(chain)}/synced`
-export const reportPath = (chain: string, server: string) => `${syncedPath(chain)}/${server}`
+export const reportsParentPath = (chain: string) => `${chainPath(chain)}/synced`
+export const reportPath = (chain: string, server: string) => `${reportsParentPath(chain)}/${server}`
 export const userPath = (user: string) => `${PATHS.users}/${user}`
 export const drainPath = (server: string) => `${PATHS.drain}/${server}`
 export const slotOrderPath = (name: string) => `${PATHS.slotOrders}/${name}`
@@ -84,7 +90,7 @@ const BALANCE_ORDER = 'balance'
 export const BALANCE_ORDER_PATH = `${PATHS.orders}/${BALANCE_ORDER}`
 
 /** Parses the znodes below `/catenary/orders`, given by name. Invalid orders are skipped. */
-export function ordersFromData(znodes: ReadonlyMap<string, string>): Orders {
+export function ordersFromData(znodes: ReadonlyMap<string, string>): OperatorOrders {
   const heads = new Map<ChainId, ServerId>()
   for (const [name, data] of znodes)
     if (name.startsWith(HEAD_ORDER) && isNodeId(data))
@@ -93,7 +99,8 @@ export function ordersFromData(znodes: ReadonlyMap<string, string>): Orders {
 }
 
 /** Whether a znode belongs to the cluster, and not to an application that uses the same coordinators. */
-export const isInTree = (path: string): boolean => path === TREE || path.startsWith(`${TREE}/`)
+export const isClusterPath = (path: string): boolean =>
+  path === CLUSTER_ROOT_PATH || path.startsWith(`${CLUSTER_ROOT_PATH}/`)
 
 /**
  * The manager's explanation of a configuration change is cut to this many characters, because it appears in
@@ -116,16 +123,19 @@ export function chainFromJson(chain: ChainId, json: string): ChainConfig | null 
 }
 
 /** The fields that the manager writes beside a configuration. */
-const annotationsSchema = lenientObject({ clusterId: ifValid(v.string()), reason: ifValid(v.string()) })
+const annotationsSchema = lenientObject({
+  clusterId: optionalIfValid(v.string()),
+  reason: optionalIfValid(v.string()),
+})
 
 /**
  * Returns the id of the cluster for which a configuration was written, or null if it names none.
  */
-export const ownerFromJson = (json: string): string | null =>
+export const clusterIdFromConfigJson = (json: string): string | null =>
   parseJson(annotationsSchema, json)?.clusterId ?? null
 
 /** Returns the reason that the manager stored with a configuration, or null if there is none. */
-export const reasonFromJson = (json: string): string | null =>
+export const reasonFromConfigJson = (json: string): string | null =>
   parseJson(annotationsSchema, json)?.reason?.slice(0, REASON_SHOWN) ?? null
 
 const openPort = v.pipe(port, v.minValue(1))
@@ -133,32 +143,32 @@ const openPort = v.pipe(port, v.minValue(1))
  * Validates a server's list of the chains that it has on disk. An incomplete entry is dropped instead of
  * guessed, because the manager uses these entries to decide which server may restore a chain.
  */
-const holdsSchema = validByName(
+const holdsSchema = lenientRecord(
   v.object({ epoch, last: count, commit: count, unreadable: v.exactOptional(v.fallback(count, 0)) }),
 )
 
 const registrationSchema: Schema<ServerRegistration> = lenientObject({
   server: serverId,
-  clusterId: ifValid(v.string()),
+  clusterId: optionalIfValid(v.string()),
   incarnation,
   // Other processes connect to this address, so reject a host or port that a socket would not accept.
   host: v.pipe(v.string(), v.nonEmpty()),
   port,
   httpPort: v.fallback(count, 0),
-  redisPort: ifValid(openPort),
-  redisReplicaPort: ifValid(openPort),
+  redisPort: optionalIfValid(openPort),
+  redisReplicaPort: optionalIfValid(openPort),
   zone: v.fallback(v.string(), ''),
-  site: ifValid(v.pipe(v.string(), v.check(isNodeId))),
+  site: optionalIfValid(v.pipe(v.string(), v.check(isNodeId))),
   dataId: v.fallback(v.string(), ''),
   holds: v.fallback(holdsSchema, () => ({})),
-  seen: v.fallback(validByName(epoch), () => ({})),
-  bytes: ifValid(validByName(count)),
-  durability: ifValid(v.picklist(DURABILITIES)),
-  sessionTimeoutMs: ifValid(count),
-  followedTimeoutMs: ifValid(count),
+  seen: v.fallback(lenientRecord(epoch), () => ({})),
+  bytes: optionalIfValid(lenientRecord(count)),
+  durability: optionalIfValid(v.picklist(DURABILITIES)),
+  sessionTimeoutMs: optionalIfValid(count),
+  followedTimeoutMs: optionalIfValid(count),
   draining: v.fallback(v.boolean(), false),
-  full: ifValid(v.literal(true)),
-  protocolVersion: ifValid(count),
+  full: optionalIfValid(v.literal(true)),
+  protocolVersion: optionalIfValid(count),
 })
 
 /** Parses `/catenary/servers/<id>`. Returns null if it is not a valid registration. */
@@ -168,12 +178,12 @@ export const registrationFromJson = (json: string): ServerRegistration | null =>
 const leaseSchema = v.object({ ms: v.pipe(count, v.maxValue(LEASE_MS_MAX)) })
 
 /** Parses `/catenary/leases/<server>`. If it states no valid length, the result is the longest one. */
-export const statedMsFromJson = (json: string): number => parseJson(leaseSchema, json)?.ms ?? LEASE_MS_MAX
+export const leaseMsFromJson = (json: string): number => parseJson(leaseSchema, json)?.ms ?? LEASE_MS_MAX
 
 const fenceSchema = v.object({ isRaised: v.boolean() })
 
 /** Parses `/catenary/fences/<server>`. An invalid fence is not raised, so no drop rests on it. */
-export const fenceFromJson = (json: string): Fence => parseJson(fenceSchema, json) ?? { isRaised: false }
+export const fenceFromJson = (json: string): LeaseFence => parseJson(fenceSchema, json) ?? { isRaised: false }
 
 /** Parses `/catenary/cluster`. Returns null if it holds no valid options. */
 export const clusterOptionsFromJson = (json: string): ClusterOptions | null =>
@@ -185,9 +195,9 @@ const reportSchema: Schema<ReplicaReport> = lenientObject({
   epoch,
   state: v.picklist(['member', 'synced', 'serving', 'left', 'yielded', 'failed']),
   suspects: v.fallback(v.nullable(anyServer), null),
-  took: ifValid(lenientObject({ move: count, epoch, version: ifValid(count) })),
-  copied: ifValid(v.object({ move: count, steps: count, bytes: count })),
-  caughtUp: ifValid(count),
+  took: optionalIfValid(lenientObject({ move: count, epoch, version: optionalIfValid(count) })),
+  copied: optionalIfValid(v.object({ move: count, steps: count, bytes: count })),
+  caughtUp: optionalIfValid(count),
 })
 
 /** Parses `/catenary/chains/<id>/synced/<server>`. Returns null if it is not a valid report. */
@@ -214,15 +224,15 @@ export const resetFromJson = (json: string): ResetOrder | null => parseJson(rese
  * Encodes an order to move hash slots, for a znode below `/catenary/slots`. These znodes have sequence
  * numbers in their names, which show which order is older.
  */
-export const slotOrderToJson = ({ to, slots }: Omit<SlotOrder, 'name'>): string =>
+export const slotOrderToJson = ({ to, slots }: Omit<SlotMoveOrder, 'name'>): string =>
   JSON.stringify({ to, slots })
 
 const slotOrderSchema = v.object({ to: chainId, slots: slotRanges })
 
 /** Parses `/catenary/slots/<name>`. Returns null if it is not a valid order. */
-export function slotOrderFromJson(name: string, json: string): SlotOrder | null {
+export function slotOrderFromJson(name: string, json: string): SlotMoveOrder | null {
   const order = parseJson(slotOrderSchema, json)
-  return order === null ? null : { name, to: order.to, slots: joinRanges(order.slots) }
+  return order === null ? null : { name, to: order.to, slots: mergeRanges(order.slots) }
 }
 
 /**
@@ -231,23 +241,23 @@ export function slotOrderFromJson(name: string, json: string): SlotOrder | null 
  */
 const NOTES_MAX = 1000
 
-export const notesToJson = (notes: readonly ChainNote[]): string =>
+export const notesToJson = (notes: readonly ChainStatusNote[]): string =>
   JSON.stringify(
     notes.slice(0, NOTES_MAX).map(({ chain, reason, isProgress }) => ({ chain, reason, isProgress })),
   )
 
-const notesSchema = validItems(
-  lenientObject({ chain: anyChain, reason: v.string(), isProgress: ifValid(v.boolean()) }),
+const notesSchema = lenientArray(
+  lenientObject({ chain: anyChain, reason: v.string(), isProgress: optionalIfValid(v.boolean()) }),
 )
 
 /** Parses `/catenary/notes`, the leading manager's notes about chains. Invalid notes are skipped. */
-export const notesFromJson = (json: string): ChainNote[] => parseJson(notesSchema, json) ?? []
+export const notesFromJson = (json: string): ChainStatusNote[] => parseJson(notesSchema, json) ?? []
 
 /** Encodes `/catenary/probations`. Like the notes, they must fit into one znode. */
 export const probationsToJson = (probations: readonly Probation[]): string =>
   JSON.stringify(probations.slice(-NOTES_MAX))
 
-const probationsSchema = validItems(probationSchema)
+const probationsSchema = lenientArray(probationSchema)
 
 /** Parses `/catenary/probations`. Invalid records are skipped. */
 export const probationsFromJson = (json: string): Probation[] => parseJson(probationsSchema, json) ?? []

@@ -8,7 +8,7 @@ const SUB_BITS = 4
 const BUCKETS = 32 << SUB_BITS
 
 /** The minimum, maximum and mean of latencies, in milliseconds. */
-export class Latency {
+export class LatencyStats {
   count = 0
   maxMs = 0
   #minMs = Number.POSITIVE_INFINITY
@@ -44,8 +44,8 @@ export class Latency {
   }
 }
 
-/** Like `Latency`, but also gives percentiles. It takes 2 KiB of memory, however many samples it has. */
-export class LatencyHistogram extends Latency {
+/** Like `LatencyStats`, but also gives percentiles. It takes 2 KiB of memory, however many samples it has. */
+export class LatencyHistogram extends LatencyStats {
   readonly #buckets = new Uint32Array(BUCKETS)
 
   override add(ms: number, count = 1): void {

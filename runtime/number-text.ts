@@ -18,7 +18,7 @@ export function microsText(us: number): string {
 }
 
 /** Formats a ratio, such as `3.40×`. */
-export function timesText(ratio: number): string {
+export function factorText(ratio: number): string {
   return `${digits(ratio)}×`
 }
 

@@ -113,7 +113,7 @@ const PORTABLE_IN_NODE = ['sim/simulate.ts', 'sim/redis']
 const USES_NODE = {
   'redis/programs/sha1.ts': ['node:crypto'],
   'redis/lua/web-assembly.ts': ['node:fs', 'node:module', 'globalThis'],
-  'sim/redis/settle-promises.ts': ['process'],
+  'sim/redis/drain-microtasks.ts': ['process'],
 }
 
 /**

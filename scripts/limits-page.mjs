@@ -62,7 +62,11 @@ const SECTIONS = {
     ['server', 'READERS_MS', 'the time for which a server keeps its lease after its last reader'],
   ],
   'The health of a server': [
-    ['protocol', 'SILENCE_MS', 'the silence after which another server is reported, plus four round trips'],
+    [
+      'protocol',
+      'SILENCE_TIMEOUT_MS',
+      'the silence after which another server is reported, plus four round trips',
+    ],
     ['server', 'hungMs', 'the age of a sync at which the disk counts as hung'],
   ],
   'Slow and unreachable members': [
@@ -116,7 +120,7 @@ const SECTIONS = {
   ],
   'The coordinators': [
     ['coordinator', 'SESSIONS_MAX', 'sessions of the ensemble'],
-    ['protocol', 'PACKET_BYTES_MOST', 'the largest value of `jute.maxbuffer`'],
+    ['protocol', 'PACKET_BYTES_CEILING', 'the largest value of `jute.maxbuffer`'],
     ['coordinator', 'multiReadBytesMax', 'the answer to one `multiRead`'],
     ['coordinator', 'watchMemoryMax', 'the memory for the watches of all connections'],
     ['coordinator', 'pendingBytesPause', 'unanswered requests at which a connection is no longer read'],

@@ -1,13 +1,18 @@
 /** The configurations and addresses that this server knows, for its replicas, its links and its clients. */
-import { type ChainConfig, lastMoveOf } from '../protocol/chain-config.ts'
+import { type ChainConfig, lastMoveNumber } from '../protocol/chain-config.ts'
 import type { ClusterMap, ServerAddress, ServerRegistration } from '../protocol/cluster.ts'
 import { keysOfCommand } from '../protocol/command-keys.ts'
 import type { ChangesCommand, Failure, ReadCommand, WriteCommand } from '../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
-import { missingOperation, type ProtocolTraits, supports, unsupported } from '../protocol/replication.ts'
-import { rangesHave, SLOT_COUNT, slotOf } from '../protocol/slots.ts'
+import {
+  missingFeature,
+  type ProtocolTraits,
+  supportsFeature,
+  unsupportedMessage,
+} from '../protocol/replication.ts'
+import { rangesContain, SLOT_COUNT, slotOfKey } from '../protocol/slots.ts'
 import type { Address } from '../protocol/transport.ts'
-import type { DataServerPorts } from './ports.ts'
+import type { DataServerEnvironment } from './environment.ts'
 
 export class ClusterView {
   /**
@@ -19,7 +24,7 @@ export class ClusterView {
   /** Counts the configurations that have changed the head or the tail of a chain. */
   endChanges = 0
   readonly #clusterId: string
-  readonly #memory: DataServerPorts['memory']
+  readonly #memory: DataServerEnvironment['memory']
   readonly #chains = new Map<ChainId, ChainConfig>()
   readonly #addresses = new Map<ServerId, ServerAddress>()
   /** Addresses of the Redis listeners. */
@@ -30,7 +35,7 @@ export class ClusterView {
   /** Callbacks that wait until the new configurations of both chains of a slot move are known. */
   #waiting: (() => void)[] = []
 
-  constructor(protocol: ProtocolTraits, clusterId: string, memory?: DataServerPorts['memory']) {
+  constructor(protocol: ProtocolTraits, clusterId: string, memory?: DataServerEnvironment['memory']) {
     this.protocol = protocol
     this.#clusterId = clusterId
     this.#memory = memory
@@ -60,7 +65,7 @@ export class ClusterView {
 
   #isHalf({ moved }: ChainConfig): boolean {
     const other = moved === undefined ? undefined : this.#chains.get(moved.with)
-    return moved !== undefined && other !== undefined && lastMoveOf(other) < moved.number
+    return moved !== undefined && other !== undefined && lastMoveNumber(other) < moved.number
   }
 
   /**
@@ -145,7 +150,7 @@ export class ClusterView {
       clusterId: this.#clusterId,
       readers: this.protocol.readers,
       ...(this.protocol.writers === 'any' && { writers: 'any' }),
-      ...(supports(this.protocol, 'delegations') && { delegates: true }),
+      ...(supportsFeature(this.protocol, 'delegations') && { delegates: true }),
       chains: [...this.#shown.values()],
       addresses: Object.fromEntries(this.#addresses),
     }
@@ -154,8 +159,9 @@ export class ClusterView {
 
   /** Returns why a command must not be passed to the replica of this chain, or null if it may. */
   refusalOf(chain: ChainId, command: ReadCommand | WriteCommand | ChangesCommand): Failure | null {
-    const missing = missingOperation(this.protocol, command)
-    if (missing !== null) return { type: 'failure', code: 'BAD_ARGUMENT', message: unsupported(missing) }
+    const missing = missingFeature(this.protocol, command)
+    if (missing !== null)
+      return { type: 'failure', code: 'BAD_ARGUMENT', message: unsupportedMessage(missing) }
     if (this.#owns(chain, command.type === 'changes' ? [] : keysOfCommand(command))) return null
     return { type: 'failure', code: 'WRONG_CHAIN', message: `not all keys belong to ${chain}` }
   }
@@ -172,7 +178,7 @@ export class ClusterView {
     const ranges = moving?.to === chain ? [...config.slots, ...moving.slots] : config.slots
     const [only] = ranges
     if (ranges.length === 1 && only?.[0] === 0 && only[1] === SLOT_COUNT - 1) return true
-    return keys.every((key) => rangesHave(ranges, slotOf(key)))
+    return keys.every((key) => rangesContain(ranges, slotOfKey(key)))
   }
 }
 

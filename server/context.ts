@@ -5,22 +5,22 @@ import type { ReplicaReport } from '../protocol/cluster.ts'
 import type { HealthReport } from '../protocol/health.ts'
 import type { ChainId, Incarnation, ServerId } from '../protocol/ids.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
-import type { Ticket } from '../protocol/ticket.ts'
+import type { AdminTicket } from '../protocol/ticket.ts'
 import type { FsyncPolicy } from '../runtime/storage/wal/wal.ts'
-import type { Delegations } from './clients/delegations.ts'
+import type { DelegationRelay } from './clients/delegations.ts'
 import type { LocalCalls } from './clients/local-calls.ts'
 import type { NativeListener } from './clients/native-listener.ts'
 import type { ClusterView } from './cluster-view.ts'
+import type { DataServerEnvironment } from './environment.ts'
 import type { HealthMonitor } from './health/health-monitor.ts'
-import type { ConfigIntake } from './hosting/config-intake.ts'
+import type { ChainSendQuotas } from './hosting/chain-send-quotas.ts'
+import type { ConfigReceiver } from './hosting/config-receiver.ts'
 import type { HostedReplicas } from './hosting/hosted-replicas.ts'
-import type { LinkShares } from './hosting/link-shares.ts'
 import type { ReplicationProtocol } from './hosting/replica-host.ts'
-import type { Iteration } from './iteration.ts'
-import type { Incoming } from './network/incoming.ts'
-import type { Outgoing } from './network/outgoing.ts'
-import type { Peers } from './network/peers.ts'
-import type { DataServerPorts } from './ports.ts'
+import type { EventLoopIteration } from './iteration.ts'
+import type { IncomingMessages } from './network/incoming.ts'
+import type { OutgoingMessages } from './network/outgoing.ts'
+import type { PeerRouter } from './network/peers.ts'
 import type { Scheduler } from './scheduler.ts'
 import type { ChainLog, LogDurability } from './storage/chain-log.ts'
 
@@ -33,30 +33,30 @@ export interface ServerContext {
   readonly id: ServerId
   readonly options: DataServerOptions
   /** Clock, timers, disk and logger: real ones, or those of the simulator. */
-  readonly ports: DataServerPorts
+  readonly ports: DataServerEnvironment
   /** The configurations and addresses that this server knows. */
   readonly view: ClusterView
   /**
    * Sends the messages and writes the log at the end of each event loop iteration. It also runs the replicas'
    * timer.
    */
-  readonly iteration: Iteration
+  readonly iteration: EventLoopIteration
   /** Shares the event loop between all clients. */
   readonly scheduler: Scheduler
   /** The replicas here, by chain. */
   readonly replicas: HostedReplicas
   /** Stores each configuration before a replica obeys it. */
-  readonly configs: ConfigIntake
+  readonly configs: ConfigReceiver
   /** Measures the disk, the event loop and the links to other servers, for the manager. */
   readonly health: HealthMonitor
   /** Limits the bytes that all chains together have in flight to another server. */
-  readonly shares: LinkShares
+  readonly shares: ChainSendQuotas
   /** Decodes what servers and native clients send. */
-  readonly incoming: Incoming
+  readonly incoming: IncomingMessages
   /** Collects the messages of one event loop iteration, and sends them as one batch to each receiver. */
-  readonly outgoing: Outgoing
+  readonly outgoing: OutgoingMessages
   /** Routes the messages between servers. */
-  readonly peers: Peers
+  readonly peers: PeerRouter
   /**
    * Handles the requests of clients that use Catenary's own (native) protocol. Their request ids are
    * positive.
@@ -68,7 +68,7 @@ export interface ServerContext {
    */
   readonly local: LocalCalls
   /** Decides which clients may answer reads from their caches. */
-  readonly delegations: Delegations
+  readonly delegations: DelegationRelay
   /** The write-ahead log that all replicas share. */
   readonly log: ChainLog
   readonly durability: LogDurability
@@ -107,7 +107,7 @@ export interface DataServerOptions {
   /** Returns the client addresses of the coordinators, for the status. Default: the status names none. */
   readonly coordinators?: () => readonly string[]
   /** Returns the ticket of a user who has logged in. Default: nobody gets one. */
-  readonly ticketOf?: (principal: Principal) => Ticket | null
+  readonly ticketOf?: (principal: Principal) => AdminTicket | null
   /** Called with each report of a replica for the manager. */
   readonly onReport: (chain: ChainId, report: ReplicaReport) => void
   /**

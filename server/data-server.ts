@@ -8,26 +8,26 @@ import { CHAIN_LIMITS } from '../chain/limits.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ServerRegistration } from '../protocol/cluster.ts'
 import { asMillis, asServerId, type ChainId, type Incarnation, type ServerId } from '../protocol/ids.ts'
-import type { ChainNote } from '../protocol/orders.ts'
+import type { ChainStatusNote } from '../protocol/orders.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 import type { Address } from '../protocol/transport.ts'
-import { Delegations } from './clients/delegations.ts'
-import { requestStatusOf } from './clients/listener-times.ts'
+import { DelegationRelay } from './clients/delegations.ts'
+import { requestStatistics } from './clients/listener-times.ts'
 import { LocalCalls } from './clients/local-calls.ts'
 import { NativeListener } from './clients/native-listener.ts'
 import { ClusterView } from './cluster-view.ts'
 import type { DataServerOptions, ServerContext } from './context.ts'
+import type { DataServerEnvironment, MessageSender, ServerWal } from './environment.ts'
 import { HealthMonitor } from './health/health-monitor.ts'
-import { ConfigIntake } from './hosting/config-intake.ts'
+import { ChainSendQuotas } from './hosting/chain-send-quotas.ts'
+import { ConfigReceiver } from './hosting/config-receiver.ts'
 import { HostedReplicas } from './hosting/hosted-replicas.ts'
-import { LinkShares } from './hosting/link-shares.ts'
 import type { ReplicaHost } from './hosting/replica-host.ts'
-import { Iteration } from './iteration.ts'
-import type { Standing } from './membership/membership-ports.ts'
-import { Incoming } from './network/incoming.ts'
-import { Outgoing } from './network/outgoing.ts'
-import { Peers } from './network/peers.ts'
-import type { Carrier, DataServerPorts, ServerWal } from './ports.ts'
+import { EventLoopIteration } from './iteration.ts'
+import type { RegistrationState } from './membership/membership-ports.ts'
+import { IncomingMessages } from './network/incoming.ts'
+import { OutgoingMessages } from './network/outgoing.ts'
+import { PeerRouter } from './network/peers.ts'
 import { Scheduler } from './scheduler.ts'
 import { ChainLog, LogDurability } from './storage/chain-log.ts'
 
@@ -36,24 +36,24 @@ const DONE = Promise.resolve()
 export class DataServer implements ServerContext {
   readonly id: ServerId
   readonly options: DataServerOptions
-  readonly ports: DataServerPorts
+  readonly ports: DataServerEnvironment
   readonly view: ClusterView
-  readonly iteration: Iteration
+  readonly iteration: EventLoopIteration
   readonly scheduler: Scheduler
   readonly replicas: HostedReplicas
-  readonly configs: ConfigIntake
+  readonly configs: ConfigReceiver
   readonly health: HealthMonitor
-  readonly shares: LinkShares
-  readonly incoming: Incoming
-  readonly outgoing: Outgoing
-  readonly peers: Peers
+  readonly shares: ChainSendQuotas
+  readonly incoming: IncomingMessages
+  readonly outgoing: OutgoingMessages
+  readonly peers: PeerRouter
   readonly native: NativeListener
   readonly local: LocalCalls
-  readonly delegations: Delegations
+  readonly delegations: DelegationRelay
   readonly log: ChainLog
   readonly durability: LogDurability
   /** The manager's notes on the chains, and the zxid of their last change. Null until they have been read. */
-  managerNotes: { readonly zxid: number; readonly notes: readonly ChainNote[] } | null = null
+  managerNotes: { readonly zxid: number; readonly notes: readonly ChainStatusNote[] } | null = null
   /** Port of this server's http listener, which status pages show. 0: it has none. */
   httpPort = 0
   readonly #wal: ServerWal
@@ -68,27 +68,27 @@ export class DataServer implements ServerContext {
    *
    * @throws if the log cannot be read, or a store cannot be opened.
    */
-  constructor(options: DataServerOptions, ports: DataServerPorts) {
+  constructor(options: DataServerOptions, ports: DataServerEnvironment) {
     this.id = options.id
     this.options = options
     this.ports = ports
     this.view = new ClusterView(options.protocol, options.clusterId, ports.memory)
-    this.iteration = new Iteration(this)
+    this.iteration = new EventLoopIteration(this)
     this.scheduler = new Scheduler({
       nowMs: ports.stopwatchMs ?? (() => ports.clock.nowMs()),
       needsEnd: () => this.iteration.schedule(),
       beforeWork: () => this.tellTime(),
     })
     this.replicas = new HostedReplicas(this)
-    this.configs = new ConfigIntake(this)
+    this.configs = new ConfigReceiver(this)
     this.health = new HealthMonitor(this)
-    this.shares = new LinkShares(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)
-    this.incoming = new Incoming(this)
-    this.outgoing = new Outgoing((bytes) => this.scheduler.spendBytes(bytes))
-    this.peers = new Peers(this)
+    this.shares = new ChainSendQuotas(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)
+    this.incoming = new IncomingMessages(this)
+    this.outgoing = new OutgoingMessages((bytes) => this.scheduler.spendBytes(bytes))
+    this.peers = new PeerRouter(this)
     this.native = new NativeListener(this)
     this.local = new LocalCalls(this)
-    this.delegations = new Delegations(this)
+    this.delegations = new DelegationRelay(this)
     const { wal, writer, records } = ports.openWal({
       onDurable: () => this.replicas.confirmDurable(),
       beginSync: () => this.health.beginSync(),
@@ -107,7 +107,7 @@ export class DataServer implements ServerContext {
    * Connects the server to the network, and starts the ticks. @param address - the server's own address, or
    * null if the transport needs none.
    */
-  listen(carrier: Carrier, address: Address | null): void {
+  listen(carrier: MessageSender, address: Address | null): void {
     this.outgoing.carrier = carrier
     this.#address = address
     this.iteration.startTicks()
@@ -187,7 +187,7 @@ export class DataServer implements ServerContext {
     this.replicas.dropLease()
   }
 
-  setStanding(standing: Standing): void {
+  setStanding(standing: RegistrationState): void {
     this.replicas.standing = standing
   }
 
@@ -203,7 +203,7 @@ export class DataServer implements ServerContext {
     this.replicas.beginIncarnation(incarnation)
   }
 
-  get clock(): DataServerPorts['clock'] {
+  get clock(): DataServerEnvironment['clock'] {
     return this.ports.clock
   }
 
@@ -254,7 +254,7 @@ export class DataServer implements ServerContext {
       ...(this.options.coordinators && { coordinators: this.options.coordinators() }),
       ...this.replicas.leaseStatus,
       pendingRequests: this.native.pendingCount + this.local.count,
-      ...requestStatusOf({ redis: this.local.times, native: this.native.times }),
+      ...requestStatistics({ redis: this.local.times, native: this.native.times }),
       durability: this.durability.present,
       unsyncedRecords: this.#wal.lastPosition - this.#wal.durablePosition,
       disk: this.ports.disk?.() ?? null,

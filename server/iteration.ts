@@ -17,7 +17,7 @@ const IDLE_TICKS = 8
  */
 const RESTING_FACTOR = 4
 
-export class Iteration {
+export class EventLoopIteration {
   readonly #server: ServerContext
   /** The replicas that had events in this iteration. */
   #touched: ReplicaHost[] = []

@@ -28,7 +28,7 @@ const SLICE_MS = 5
  * The longest time that one unit of a client's work (a *piece*) may take. Each piece must limit itself,
  * because the scheduler cannot interrupt it.
  */
-export const PIECE_MS_MAX = 100
+export const WORK_UNIT_MS_MAX = 100
 /**
  * The head start of a queue that has been idle: it runs before the busy queues until it has used this much
  * time.
@@ -46,7 +46,7 @@ const SHORT_RUNS_TRUSTED = 8
  */
 const BYTES_PER_MS = 256 * 1024
 
-export interface SchedulerPorts {
+export interface SchedulerEnvironment {
   /** Reads a monotonic clock, in milliseconds. */
   readonly nowMs: () => number
   /** Asks for one call of `runWaiting` and then `endIteration`, when this iteration ends. */
@@ -75,7 +75,7 @@ export interface WorkQueue {
 }
 
 export class Scheduler {
-  readonly #ports: SchedulerPorts
+  readonly #ports: SchedulerEnvironment
   /**
    * The queues that have work to do. `#sparse` has those with priority, which were idle and whose last run
    * was short. `#waiting` has the others. In both lists, the last element runs next.
@@ -102,7 +102,7 @@ export class Scheduler {
   #budgetEndMs: number | null = null
   #isBehind = false
 
-  constructor(ports: SchedulerPorts) {
+  constructor(ports: SchedulerEnvironment) {
     this.#ports = ports
   }
 

@@ -1,19 +1,19 @@
 import type { ChainConfig } from '../protocol/chain-config.ts'
-import { SLOT_COUNT, slotOf } from '../protocol/slots.ts'
+import { SLOT_COUNT, slotOfKey } from '../protocol/slots.ts'
 import type { SimCluster } from './cluster.ts'
-import type { HarshModel } from './kernel/transport.ts'
-import { OtherCluster } from './other-cluster.ts'
+import { ForeignCluster } from './foreign-cluster.ts'
+import type { MessageFaultRates } from './kernel/transport.ts'
 
-export type FaultTarget = ReturnType<typeof faultTargetOf>
+export type ClusterFaultControls = ReturnType<typeof createClusterFaultControls>
 
 /**
  * The interface through which the fault injector (nemesis) inspects and acts on the cluster. Faults of single
  * processes, disks and links are injected directly, not through it.
  */
-export function faultTargetOf(cluster: SimCluster) {
+export function createClusterFaultControls(cluster: SimCluster) {
   const server = (name: string) => cluster.servers.find((one) => one.name === name)
   const coordinator = (name: string) => cluster.coordinators.find((one) => one.name === name)
-  let other: OtherCluster | null = null
+  let other: ForeignCluster | null = null
   return {
     scheduler: cluster.scheduler,
     network: cluster.network,
@@ -53,7 +53,7 @@ export function faultTargetOf(cluster: SimCluster) {
      * Makes the network between coordinators lose, duplicate and delay messages. Null restores the normal
      * network.
      */
-    harshRaft: (model: HarshModel | null) => cluster.harsh.set(model),
+    harshRaft: (model: MessageFaultRates | null) => cluster.harsh.set(model),
     /** Starts an additional, empty server. @returns its name, or null if the maximum is reached. */
     addServer: (): string | null => {
       if (cluster.servers.length >= cluster.shape.serversMax) return null
@@ -70,7 +70,7 @@ export function faultTargetOf(cluster: SimCluster) {
      */
     giveAddressesAway: (away: boolean): void => {
       if (!away) return other?.giveAddressesBack()
-      other ??= new OtherCluster(cluster)
+      other ??= new ForeignCluster(cluster)
       other.takeAddresses()
     },
     /** Makes a client send a burst of requests at once. */
@@ -105,11 +105,11 @@ function ordersOf(cluster: SimCluster) {
      * using. @returns a function that cancels the order.
      */
     moveSlots: ({ to, from, share }: { to: string; from: number; share: number }): (() => void) => {
-      const used = cluster.groups.inUse.map(({ counter }) => slotOf(counter))
+      const used = cluster.groups.inUse.map(({ counter }) => slotOfKey(counter))
       const middle = used[Math.floor(from * used.length)] ?? 0
       const first = Math.max(0, Math.floor(middle - (share * SLOT_COUNT) / 2))
       const last = Math.min(SLOT_COUNT - 1, Math.ceil(middle + (share * SLOT_COUNT) / 2))
-      return cluster.operator.moveSlots(presentChain(cluster, to), [[first, last]])
+      return cluster.operator.moveSlots(resolveChainForFault(cluster, to), [[first, last]])
     },
     /** Sets the number of chains. Each chain gets an equal share of the slots. */
     scaleChains: (count: number) => cluster.operator.scaleChains(count),
@@ -172,7 +172,7 @@ function override(cluster: SimCluster, chain: string): boolean {
  * Returns the chain that a fault should hit. A fault plan names only the chains that existed at the start. If
  * the named chain has been removed, the newest chain is used instead.
  */
-export const presentChain = (
+export const resolveChainForFault = (
   cluster: { readonly chains: readonly string[]; config(chain: string): ChainConfig | null },
   chain: string,
 ): string => (cluster.config(chain)?.removed ? (cluster.chains.at(-1) ?? chain) : chain)

@@ -1,10 +1,10 @@
 import { CHAIN_LIMITS } from '../chain/limits.ts'
 import type { Durability } from '../protocol/cluster.ts'
-import type { Replication } from '../protocol/replication.ts'
-import type { Environment } from './faults/plan.ts'
-import { SSD } from './kernel/disk.ts'
-import { LAN } from './kernel/network-model.ts'
-import type { Sites } from './sites.ts'
+import type { ReplicationName } from '../protocol/replication.ts'
+import type { SimEnvironment } from './faults/plan.ts'
+import { SSD_DISK_MODEL } from './kernel/disk.ts'
+import { LAN_NETWORK_MODEL } from './kernel/network-model.ts'
+import type { SiteLayout } from './sites.ts'
 
 /** The parts of a simulated cluster, and the behaviour of its clients. */
 export interface ClusterShape {
@@ -15,10 +15,10 @@ export interface ClusterShape {
   readonly chains: number
   readonly replicationFactor: number
   /** Absent: no server has a site, and all processes are near each other. */
-  readonly sites?: Sites
+  readonly sites?: SiteLayout
   readonly clients: number
   readonly durability: Durability
-  readonly replication: Replication
+  readonly replication: ReplicationName
   readonly sessionTimeoutMs: number
   /** If set, servers keep a lease of this length also without readers. Absent: as in production. */
   readonly steadyLeaseMs?: number
@@ -120,11 +120,11 @@ export const SMALL_CLUSTER: ClusterShape = {
 }
 
 /** Fast links and disks, and clocks that agree. */
-export const CALM: Environment = {
-  latencyUs: LAN.latencyUs,
-  slowMessageShare: LAN.slowShare,
-  breakAfterUs: LAN.breakAfterUs,
-  fsyncUs: SSD.fsyncUs,
-  slowSyncShare: SSD.slowShare,
+export const FAULT_FREE_ENVIRONMENT: SimEnvironment = {
+  latencyUs: LAN_NETWORK_MODEL.latencyUs,
+  slowMessageShare: LAN_NETWORK_MODEL.slowShare,
+  breakAfterUs: LAN_NETWORK_MODEL.breakAfterUs,
+  fsyncUs: SSD_DISK_MODEL.fsyncUs,
+  slowSyncShare: SSD_DISK_MODEL.slowShare,
   clockRates: {},
 }

@@ -4,46 +4,50 @@ import { CLIENT_TICK_MS } from '../client/core/limits.ts'
 import { chainIds } from '../coordinator/manager/placement.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
-import { type ClusterOptions, isWanted } from '../protocol/cluster.ts'
+import { type ClusterOptions, isChainWanted } from '../protocol/cluster.ts'
 import type { Entry } from '../protocol/entry.ts'
 import { asChainId, type ChainId } from '../protocol/ids.ts'
 import { InvariantViolation } from '../protocol/invariants.ts'
-import { isLeaderless, PROTOCOLS, type Replication } from '../protocol/replication.ts'
+import { isLeaderless, PROTOCOLS, type ReplicationName } from '../protocol/replication.ts'
 import { PATHS } from '../runtime/cluster-znodes.ts'
-import { AbdGroups } from './abd-groups.ts'
-import { SIM_VALUE_BYTES_MAX } from './client/edges.ts'
-import type { FurtherClient } from './client/further-client.ts'
+import { AbdObserver } from './abd-observer.ts'
+import { SIM_VALUE_BYTES_MAX } from './client/boundary-values.ts'
+import type { ExtraClient } from './client/extra-client.ts'
 import { HistoryRecorder } from './client/history.ts'
 import { KeyGroups } from './client/key-groups.ts'
-import { Pipelines } from './client/pipelines.ts'
+import { PipelinedWriteWorkload } from './client/pipelines.ts'
 import { SimClient } from './client/sim-client.ts'
 import { CommittedHistory, WeakReadViolation } from './client/weak-reads.ts'
 import { Workload } from './client/workload.ts'
-import { CALM, type ClusterShape, SMALL_CLUSTER } from './cluster-shape.ts'
-import type { SimSite } from './control/session-platform.ts'
+import { type ClusterShape, FAULT_FREE_ENVIRONMENT, SMALL_CLUSTER } from './cluster-shape.ts'
+import type { SimProcessContext } from './control/session-platform.ts'
 import { SimManager } from './control/sim-manager.ts'
 import { SimCoordinator } from './coordinator/sim-coordinator.ts'
-import { type CopyGroups, isFormed, type MakeSimHost } from './copy-groups.ts'
-import type { Environment } from './faults/plan.ts'
-import { HermesGroups } from './hermes-groups.ts'
+import type { SimEnvironment } from './faults/plan.ts'
+import { GenericGroupObserver } from './generic-group-observer.ts'
+import { HermesObserver } from './hermes-observer.ts'
 import type { DiskModel } from './kernel/disk.ts'
 import type { SimProcess } from './kernel/process.ts'
 import type { Rng } from './kernel/rng.ts'
 import type { Trace } from './kernel/trace.ts'
-import { HarshSwitch } from './kernel/transport.ts'
-import { World } from './kernel/world.ts'
-import { Observer } from './observer/observer.ts'
+import { AdjustableMessageFaults } from './kernel/transport.ts'
+import { SimWorld } from './kernel/world.ts'
+import { InvariantObserver } from './observer/observer.ts'
 import type { ClusterView } from './observer/view.ts'
 import { SimOperator } from './operator.ts'
-import { PlainGroups } from './plain-groups.ts'
-import { PrimaryBackupGroups } from './primary-backup-groups.ts'
-import { QuorumGroups } from './quorum-groups.ts'
+import { PrimaryBackupObserver } from './primary-backup-observer.ts'
+import { QuorumObserver } from './quorum-observer.ts'
+import {
+  isGroupFullyFormed,
+  type ReplicaGroupObserver,
+  type SimHostFactory,
+} from './replica-group-observer.ts'
 import type { SimulationFailure } from './result.ts'
 import { RuleViolation } from './rules/violation.ts'
 import type { ServerExtension } from './server/extension.ts'
 import { CLUSTER_ID, SimDataServer } from './server/sim-data-server.ts'
-import { distanceIn, isInOrder, siteOf } from './sites.ts'
-import { ZnodeRun, ZnodeWorkload } from './znode-client/znode-workload.ts'
+import { createSiteDelayFunction, isChainOrderedBySite, siteOfProcess } from './sites.ts'
+import { SharedZnodeWorkloadState, ZnodeWorkload } from './znode-client/znode-workload.ts'
 
 const TICK_MS = 50
 const ZOOKEEPER_TICK_MS = 500
@@ -56,7 +60,7 @@ const LINGER_MS = 300
 /** The longest probation. It is short, so that a run does not wait long for its chains to be whole again. */
 const PROBATION_MAX_MS = 16_000
 /** The manager's times for a stalled slot move. They are short, so that many faults outlast them. */
-export const moveLimits = (pace: number) => ({
+export const slotMoveTimeouts = (pace: number) => ({
   moveStalledMs: 3_000 * pace,
   copyDeadlineMs: 6_000 * pace,
   handoverDeadlineMs: 3_000 * pace,
@@ -79,7 +83,7 @@ interface SimClusterOptions {
   /** Missing fields default to those of `SMALL_CLUSTER`. */
   readonly shape?: Partial<ClusterShape>
   /** Default: `CALM`. */
-  readonly environment?: Environment
+  readonly environment?: SimEnvironment
   readonly trace?: Trace
   /**
    * If false, clocks may drift by more than leases allow, so lease guarantees do not apply. Default: true.
@@ -91,12 +95,12 @@ interface SimClusterOptions {
    */
   readonly slotsStay?: boolean
   /** Replaces the implementation of the replication protocol, so that tests can run mutants of it. */
-  readonly makeHost?: MakeSimHost
+  readonly makeHost?: SimHostFactory
   /**
    * Creates an extension, such as the Redis listener, for each data server. The servers then run the
    * extension's programs instead of `runSimProgram`.
    */
-  readonly extend?: (site: SimSite) => ServerExtension
+  readonly extend?: (site: SimProcessContext) => ServerExtension
   /**
    * If given, receives each violation that the observer finds, and the run continues. For runs that are meant
    * to demonstrate a violation.
@@ -115,24 +119,24 @@ interface SimClusterOptions {
 
 /**
  * The invariant checker of each replication protocol. Null means that `ChainObserver` does the checks. A
- * protocol that is not listed gets `PlainGroups`.
+ * protocol that is not listed gets `GenericGroupObserver`.
  */
 const GROUPS: {
-  readonly [Name in Replication]?:
+  readonly [Name in ReplicationName]?:
     | (new (
-        ...args: ConstructorParameters<typeof CopyGroups>
-      ) => CopyGroups)
+        ...args: ConstructorParameters<typeof ReplicaGroupObserver>
+      ) => ReplicaGroupObserver)
     | null
 } = {
   craq: null,
   chain: null,
-  raft: QuorumGroups,
-  'raft-lease': QuorumGroups,
-  abd: AbdGroups,
-  'abd-no-write-back': AbdGroups,
-  'primary-backup': PrimaryBackupGroups,
-  hermes: HermesGroups,
-  'primary-backup-local': PrimaryBackupGroups,
+  raft: QuorumObserver,
+  'raft-lease': QuorumObserver,
+  abd: AbdObserver,
+  'abd-no-write-back': AbdObserver,
+  'primary-backup': PrimaryBackupObserver,
+  hermes: HermesObserver,
+  'primary-backup-local': PrimaryBackupObserver,
 }
 
 /**
@@ -147,28 +151,28 @@ const GROUPS: {
  * cluster.cut('n1', 'n3')
  * await cluster.seconds(5)
  */
-export class SimCluster extends World {
+export class SimCluster extends SimWorld {
   readonly shape: ClusterShape
-  readonly observer: Observer
+  readonly observer: InvariantObserver
   /**
    * Checks the invariants if the cluster runs the quorum or the primary/backup protocol. Null for chain
    * replication.
    */
-  readonly copies: CopyGroups | null
+  readonly copies: ReplicaGroupObserver | null
   readonly coordinators: readonly SimCoordinator[]
   readonly managers = new Map<string, SimManager>()
   readonly servers: SimDataServer[] = []
   readonly workloads: readonly Workload[]
   readonly clients: readonly SimClient[]
   /** The clients that also send pipelined writes: the last `shape.pipeliningClients` of `clients`. */
-  readonly pipelines = new Map<SimClient, Pipelines>()
-  readonly znodes: ZnodeRun
+  readonly pipelines = new Map<SimClient, PipelinedWriteWorkload>()
+  readonly znodes: SharedZnodeWorkloadState
   readonly znodeClients: readonly ZnodeWorkload[]
-  readonly furtherClients: FurtherClient[] = []
+  readonly furtherClients: ExtraClient[] = []
   readonly operator: SimOperator
   readonly history: HistoryRecorder
   readonly groups: KeyGroups
-  readonly harsh = new HarshSwitch()
+  readonly harsh = new AdjustableMessageFaults()
   readonly view: ClusterView
   readonly diskModel: DiskModel
   /** The first failure that was detected. */
@@ -188,7 +192,8 @@ export class SimCluster extends World {
 
   constructor(options: SimClusterOptions) {
     const shape = { ...SMALL_CLUSTER, ...options.shape }
-    const { latencyUs, slowMessageShare, breakAfterUs, fsyncUs, slowSyncShare } = options.environment ?? CALM
+    const { latencyUs, slowMessageShare, breakAfterUs, fsyncUs, slowSyncShare } =
+      options.environment ?? FAULT_FREE_ENVIRONMENT
     super({
       ...options,
       iterationUs: shape.iterationUs,
@@ -197,7 +202,7 @@ export class SimCluster extends World {
         slowShare: slowMessageShare,
         breakAfterUs,
         dialTimeoutUs: 1_000_000,
-        ...(shape.sites && { distanceUs: distanceIn(shape.sites) }),
+        ...(shape.sites && { distanceUs: createSiteDelayFunction(shape.sites) }),
       },
     })
     this.shape = shape
@@ -207,7 +212,7 @@ export class SimCluster extends World {
     this.coordinators = this.coordinatorNames.map((name) => this.#makeCoordinator(name))
     this.view = { coordinators: this.coordinators, servers: this.servers }
     const { durability, clients, znodeClients } = shape
-    this.observer = new Observer(this.view, { durability, leasesHold: options.leasesHold ?? true })
+    this.observer = new InvariantObserver(this.view, { durability, leasesHold: options.leasesHold ?? true })
     this.copies = this.#makeCopies()
     for (let i = 0; i < shape.servers; i++) this.addServer()
     this.history = new HistoryRecorder(this.scheduler)
@@ -215,8 +220,8 @@ export class SimCluster extends World {
     this.clients = Array.from({ length: clients }, (_, i) => this.#makeClient(i))
     this.workloads = this.clients.map((client, i) => this.#makeWorkload(client, this.#caches(i)))
     for (const client of this.clients.filter((_, i) => this.#pipelines(i)))
-      this.pipelines.set(client, new Pipelines(client))
-    this.znodes = new ZnodeRun(new HistoryRecorder(this.scheduler), this.rng.fork('znodes'))
+      this.pipelines.set(client, new PipelinedWriteWorkload(client))
+    this.znodes = new SharedZnodeWorkloadState(new HistoryRecorder(this.scheduler), this.rng.fork('znodes'))
     this.znodeClients = Array.from({ length: znodeClients }, (_, i) => this.#makeZnodeClient(i))
     this.operator = new SimOperator(this.addProcess('operator'), this.network, this.coordinatorNames)
   }
@@ -260,8 +265,8 @@ export class SimCluster extends World {
     return (this.config(chain ?? '')?.members ?? []).map((member) => this.server(member.server))
   }
 
-  #makeCopies(): CopyGroups | null {
-    const { [this.shape.replication]: Groups = PlainGroups } = GROUPS
+  #makeCopies(): ReplicaGroupObserver | null {
+    const { [this.shape.replication]: Groups = GenericGroupObserver } = GROUPS
     return Groups === null ? null : new Groups(this.servers, this.chains)
   }
 
@@ -293,7 +298,7 @@ export class SimCluster extends World {
       steadyLeaseMs: this.shape.steadyLeaseMs,
       durability,
       codec,
-      ...(this.shape.sites && { site: siteOf(this.shape.sites, process.name) }),
+      ...(this.shape.sites && { site: siteOfProcess(this.shape.sites, process.name) }),
       extend: this.#options.extend,
       trustsClients: this.shape.cachingClients > 0 && this.shape.trustedCaches,
       ...(this.copies === null ? {} : { batchDelayMs: QUORUM_BATCH_MS }),
@@ -451,7 +456,11 @@ export class SimCluster extends World {
         name: process.name,
         options: this.options,
         clusterId: this.clusterId,
-        limits: { ...moveLimits(this.shape.pace), lingerMs: LINGER_MS, probationMaxMs: PROBATION_MAX_MS },
+        limits: {
+          ...slotMoveTimeouts(this.shape.pace),
+          lingerMs: LINGER_MS,
+          probationMaxMs: PROBATION_MAX_MS,
+        },
         roundEveryMs: MANAGER_ROUND_MS * this.shape.pace,
       },
     )
@@ -475,14 +484,16 @@ export class SimCluster extends World {
     return this.chains.every((chain) => {
       const config = this.observer.tree.config(chain)
       if (this.copies !== null) return this.copies.isWhole(chain, config, wanted)
-      return isFormed(config, wanted, (name) => this.server(name).replicas?.get(chain) ?? null)
+      return isGroupFullyFormed(config, wanted, (name) => this.server(name).replicas?.get(chain) ?? null)
     })
   }
 
   /** Whether every chain has its sites in order. */
   get hasSitesInOrder(): boolean {
     const { sites } = this.shape
-    return sites === undefined || this.chains.every((chain) => isInOrder(sites, this.config(chain)))
+    return (
+      sites === undefined || this.chains.every((chain) => isChainOrderedBySite(sites, this.config(chain)))
+    )
   }
 
   /** Whether all orders to move slots and to remove chains were carried out. */
@@ -493,7 +504,7 @@ export class SimCluster extends World {
     // After the coordinators' lost data was rebuilt, the cluster's options may name only chains that no
     // longer exist. No existing chain is then wanted, but the manager keeps them all. So `wanted === 0` also
     // counts as done.
-    const wanted = this.chains.filter((chain) => options === null || isWanted(options, chain)).length
+    const wanted = this.chains.filter((chain) => options === null || isChainWanted(options, chain)).length
     const isMoving = this.chains.some((chain) => tree.config(chain)?.moving !== undefined)
     return orders === 0 && !isMoving && (wanted === 0 || wanted === this.chains.length)
   }

@@ -1,11 +1,11 @@
-import { check } from './checker/check.ts'
+import { checkLinearizability } from './checker/check.ts'
 import { keyValueModel } from './checker/models/key-value.ts'
 import type { Operation } from './checker/operations.ts'
-import { allOf, type Verdict } from './checker/verdict.ts'
-import { operationsOf } from './client/history.ts'
+import { combineVerdicts, type Verdict } from './checker/verdict.ts'
+import { eventsToOperations } from './client/history.ts'
 import type { SimCluster } from './cluster.ts'
-import { checkParts } from './rules/parts.ts'
-import { ephemeralsOf } from './znode-client/ephemerals.ts'
+import { checkNoLeakedCollectionParts } from './rules/collection-parts.ts'
+import { sessionsOwningEphemerals } from './znode-client/ephemerals.ts'
 
 const ANSWERED_WITHIN_S = 30
 const READ_WITHIN_S = 60
@@ -16,7 +16,7 @@ const READ_WITHIN_S = 60
 const CONFIGURATIONS_MAX = 300_000
 
 /** Advances virtual time until a condition holds. If that takes too long, the run fails with `stuck`. */
-export async function mustSoon(
+export async function advanceUntilOrFail(
   cluster: SimCluster,
   what: string | (() => string),
   seconds: number,
@@ -31,10 +31,10 @@ export async function mustSoon(
  * Stops all clients. Each must receive its pending answers, and every key must be readable. Then all
  * invariants are checked once more.
  */
-export async function finish(cluster: SimCluster): Promise<void> {
+export async function finishSimulation(cluster: SimCluster): Promise<void> {
   const all = [...cluster.workloads, ...cluster.pipelines.values(), ...cluster.znodeClients]
   for (const workload of all) workload.finish()
-  await mustSoon(cluster, 'every client has its answer', ANSWERED_WITHIN_S, () =>
+  await advanceUntilOrFail(cluster, 'every client has its answer', ANSWERED_WITHIN_S, () =>
     all.every(({ open }) => open === 0),
   )
   await finishZnodes(cluster)
@@ -46,7 +46,7 @@ export async function finish(cluster: SimCluster): Promise<void> {
       read++
     })
   })
-  await mustSoon(cluster, 'every key can be read', READ_WITHIN_S, () => read === workloads.length)
+  await advanceUntilOrFail(cluster, 'every key can be read', READ_WITHIN_S, () => read === workloads.length)
   if (cluster.failure !== null) return
   try {
     cluster.observer.check()
@@ -54,7 +54,8 @@ export async function finish(cluster: SimCluster): Promise<void> {
     for (const server of cluster.servers)
       for (const chain of cluster.chains) {
         const copy = server.hosted(chain)
-        if (copy?.status.receivingSnapshot === false) checkParts(copy.store, `${server.name} ${chain}`)
+        if (copy?.status.receivingSnapshot === false)
+          checkNoLeakedCollectionParts(copy.store, `${server.name} ${chain}`)
       }
   } catch (error) {
     cluster.fail('invariant', error instanceof Error ? error.message : String(error))
@@ -69,14 +70,14 @@ async function finishZnodes(cluster: SimCluster): Promise<void> {
     client.readAtLast(() => {
       working++
     })
-  await mustSoon(
+  await advanceUntilOrFail(
     cluster,
     'every session works or is renewed',
     READ_WITHIN_S,
     () => working === znodeClients.length,
   )
-  await mustSoon(cluster, 'ephemerals of sessions that are over are gone', READ_WITHIN_S, () =>
-    ephemeralsOf(observer.tree.tree).every((owner) =>
+  await advanceUntilOrFail(cluster, 'ephemerals of sessions that are over are gone', READ_WITHIN_S, () =>
+    sessionsOwningEphemerals(observer.tree.tree).every((owner) =>
       znodeClients.some(({ sessionId }) => sessionId === owner),
     ),
   )
@@ -93,26 +94,26 @@ function describeChains(cluster: SimCluster): string {
 }
 
 /** Checks the history of the store's clients. Returns null if the run has already failed. */
-export function checkStore(cluster: SimCluster): Verdict | null {
+export function checkStoreClients(cluster: SimCluster): Verdict | null {
   if (cluster.failure !== null) return null
-  return failWhereWrong(cluster, 'keys', checkGroups(operationsOf(cluster.history.events)))
+  return failWhereWrong(cluster, 'keys', checkGroups(eventsToOperations(cluster.history.events)))
 }
 
 /** Checks the history of the coordinators' clients. Returns null if the run has already failed. */
-export function checkZnodes(cluster: SimCluster): Verdict | null {
+export function checkZnodeClients(cluster: SimCluster): Verdict | null {
   if (cluster.failure !== null) return null
   const limits = { configurationsMax: CONFIGURATIONS_MAX }
-  const operations = operationsOf(cluster.znodes.history.events)
-  return failWhereWrong(cluster, 'znodes', check(operations, { model: 'znodes', limits }))
+  const operations = eventsToOperations(cluster.znodes.history.events)
+  return failWhereWrong(cluster, 'znodes', checkLinearizability(operations, { model: 'znodes', limits }))
 }
 
 /** Checks each key group with its own search limit, so that a hard group does not starve the others. */
 function checkGroups(operations: readonly Operation[]): Verdict {
   const limits = { configurationsMax: CONFIGURATIONS_MAX }
   const groups = keyValueModel.partition(operations)
-  return allOf(
+  return combineVerdicts(
     'transactions',
-    groups.map((group) => check(group.operations, { model: 'transactions', limits })),
+    groups.map((group) => checkLinearizability(group.operations, { model: 'transactions', limits })),
   )
 }
 

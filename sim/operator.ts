@@ -1,7 +1,7 @@
 import type { CoordinatorClient } from '../client/coordinator/api.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
-import { cancelSlotOrders, orderChains } from '../coordinator/manager-process/chain-orders.ts'
-import { changeCluster } from '../coordinator/manager-process/cluster-znode.ts'
+import { cancelSlotOrders, orderChainCount } from '../coordinator/manager-process/chain-orders.ts'
+import { changeClusterOptions } from '../coordinator/manager-process/cluster-znode.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import { asChainId } from '../protocol/ids.ts'
 import type { DrainOrder } from '../protocol/orders.ts'
@@ -85,8 +85,8 @@ export class SimOperator {
   async #scale(replicas: number): Promise<void> {
     if (this.#session === null || this.#replicas !== replicas) return // a newer order has replaced this one
     try {
-      // Use the newest value, because `changeCluster` may retry after a newer order has succeeded.
-      await changeCluster(this.#session, () => ({ replicationFactor: this.#replicas ?? replicas }))
+      // Use the newest value, because `changeClusterOptions` may retry after a newer order has succeeded.
+      await changeClusterOptions(this.#session, () => ({ replicationFactor: this.#replicas ?? replicas }))
     } catch (error) {
       if (!isCoordinatorError(error)) throw error
       this.process.promiseTimers.after(AGAIN_MS, () => void this.#scale(replicas))
@@ -97,7 +97,7 @@ export class SimOperator {
   scaleChains(count: number): void {
     if (this.#session === null || this.#isRecovering) return
     this.process.kernel.scheduler.promised()
-    orderChains(this.#session, count).catch((error) => {
+    orderChainCount(this.#session, count).catch((error) => {
       if (!isCoordinatorError(error)) throw error
     })
   }

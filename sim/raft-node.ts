@@ -248,8 +248,8 @@ export class RaftNode {
    * @param options.keepsLog - if true, the log on the disk keeps the entries that the snapshot covers.
    */
   compact(snapshot: StoredSnapshot, { keepsLog = false }: { readonly keepsLog?: boolean } = {}): RaftEffects {
-    this.disk = withSnapshot(this.disk, snapshot, keepsLog)
-    this.written = withSnapshot(this.written, snapshot, false)
+    this.disk = diskWithSnapshot(this.disk, snapshot, keepsLog)
+    this.written = diskWithSnapshot(this.written, snapshot, false)
     return this.step({ type: 'compacted', meta: snapshot.meta })
   }
 
@@ -287,7 +287,7 @@ function heard(hears: NonNullable<BrokenRaft['hears']>, raft: Raft, event: RaftE
 }
 
 function afterWrite(disk: RaftDisk, write: RaftWrite): RaftDisk {
-  if (write.type === 'install') return { ...withSnapshot(disk, write.snapshot, true), entries: [] }
+  if (write.type === 'install') return { ...diskWithSnapshot(disk, write.snapshot, true), entries: [] }
   const { hardState = disk.hardState, truncateFrom, entries = [] } = write.record
   const kept =
     truncateFrom === undefined ? disk.entries : disk.entries.filter(({ index }) => index < truncateFrom)
@@ -298,7 +298,7 @@ function afterWrite(disk: RaftDisk, write: RaftWrite): RaftDisk {
  * Returns the content of the disk after this snapshot is stored. A newer snapshot on the disk is not
  * replaced.
  */
-export function withSnapshot(disk: RaftDisk, snapshot: StoredSnapshot, keepsLog: boolean): RaftDisk {
+export function diskWithSnapshot(disk: RaftDisk, snapshot: StoredSnapshot, keepsLog: boolean): RaftDisk {
   const { lastIndex } = snapshot.meta
   if (lastIndex <= disk.snapshot.meta.lastIndex) return disk
   const entries = keepsLog ? disk.entries : disk.entries.filter(({ index }) => index > lastIndex)

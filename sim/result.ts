@@ -1,7 +1,7 @@
 import type { HistoryEvent } from './checker/operations.ts'
 import type { Verdict } from './checker/verdict.ts'
 import type { FaultPlan } from './faults/plan.ts'
-import type { ReadyCounts } from './znode-client/ready-file.ts'
+import type { ConfigReadCounts } from './znode-client/ready-znode.ts'
 
 /**
  * The reason why a run failed. The kinds:
@@ -26,16 +26,16 @@ export interface SimulationFailure {
   readonly verdict: Verdict | null
 }
 
-export interface Counts {
+export interface OperationCounts {
   /** Numbers of operations: with a known result, definitely refused, and with an unknown outcome. */
   readonly ok: number
   readonly failed: number
   readonly unknown: number
 }
 
-export interface RedisResult {
+export interface RedisWorkloadResult {
   /** Commands and transactions on keys whose history was checked. */
-  readonly operations: Counts
+  readonly operations: OperationCounts
   /** Number of groups of keys whose history the checker gave up on. */
   readonly undecided: number
   /** Names of the commands that were sent. */
@@ -49,13 +49,13 @@ export interface SimulationResult {
   readonly traceHash: string
   readonly virtualSeconds: number
   readonly events: number
-  readonly operations: Counts
+  readonly operations: OperationCounts
   /** Operations on the coordinators' tree. */
-  readonly znodeOperations: Counts
+  readonly znodeOperations: OperationCounts
   /** The results of the Redis clients, or null if the run had none. */
-  readonly redis: RedisResult | null
+  readonly redis: RedisWorkloadResult | null
   /** Outcomes of the reads in ZooKeeper's "ready znode" recipe (see znode-client/ready-file.ts). */
-  readonly readings: ReadyCounts
+  readonly readings: ConfigReadCounts
   readonly plan: FaultPlan
   /** Number of the plan's faults that were injected before the run ended. */
   readonly faultsDone: number

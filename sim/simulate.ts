@@ -2,27 +2,37 @@ import {
   hasFixedMembers,
   isLeaderless,
   PROTOCOLS,
-  type Replication,
-  supports,
+  type ReplicationName,
+  supportsFeature,
 } from '../protocol/replication.ts'
 import type { Verdict } from './checker/verdict.ts'
 import { SimCluster } from './cluster.ts'
-import { faultTargetOf } from './cluster-faults.ts'
+import { createClusterFaultControls } from './cluster-faults.ts'
 import { type ClusterShape, SMALL_CLUSTER } from './cluster-shape.ts'
-import type { MakeSimHost } from './copy-groups.ts'
-import { finishExpiry, startExpiringKeys } from './expiry.ts'
-import { drawFaults } from './faults/draw.ts'
-import { CHANGES_OF_MEMBERS, DEFAULT_KINDS, type FaultKind, MOVES_OF_SLOTS } from './faults/kinds.ts'
+import { checkExpiredKeysDeleted, startExpiryWorkload } from './expiry.ts'
+import { generateElectionStorm } from './faults/election-storm.ts'
+import { generateFaultPlan } from './faults/generate-plan.ts'
+import {
+  DEFAULT_FAULT_KINDS,
+  type FaultKind,
+  MEMBERSHIP_FAULT_KINDS,
+  SLOT_MOVE_FAULT_KINDS,
+} from './faults/kinds.ts'
 import { Nemesis } from './faults/nemesis.ts'
-import { type FaultPlan, promisesOf } from './faults/plan.ts'
-import { drawStorm } from './faults/storm.ts'
-import { checkStore, checkZnodes, finish, mustSoon } from './finish.ts'
+import { type FaultPlan, guaranteesUnderPlan } from './faults/plan.ts'
+import { advanceUntilOrFail, checkStoreClients, checkZnodeClients, finishSimulation } from './finish.ts'
 import { Rng } from './kernel/rng.ts'
 import { Trace, type TraceReader } from './kernel/trace.ts'
-import { demandProgress } from './progress.ts'
-import { drawProxies, REDIS_CLIENTS, RedisRun, withRedis } from './redis/redis-run.ts'
-import type { RedisResult, SimulationFailure, SimulationResult } from './result.ts'
-import { drawSites } from './sites.ts'
+import { checkLiveness } from './liveness.ts'
+import {
+  chooseRandomProxies,
+  REDIS_CLIENT_COUNT,
+  RedisWorkload,
+  redisExtensionFactory,
+} from './redis/redis-workload.ts'
+import type { SimHostFactory } from './replica-group-observer.ts'
+import type { RedisWorkloadResult, SimulationFailure, SimulationResult } from './result.ts'
+import { generateSiteLayout } from './sites.ts'
 
 export interface SimulationOptions {
   readonly seed: number
@@ -40,11 +50,11 @@ export interface SimulationOptions {
   readonly plan?: FaultPlan
   readonly shape?: Partial<ClusterShape>
   /** The protocol that replicates the chains. Default: craq. */
-  readonly replication?: Replication
+  readonly replication?: ReplicationName
   /** Whether Redis listeners and their clients take part. Default: see `hasRedis`. */
   readonly redis?: boolean
   /** Replaces the implementation of the replication protocol, so that tests can run mutants of it. */
-  readonly makeHost?: MakeSimHost
+  readonly makeHost?: SimHostFactory
   /** Receives every event of the run. */
   readonly trace?: TraceReader
 }
@@ -75,30 +85,30 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const usesRedis = hasRedis(rng, options)
   const draw = usesRedis ? drawRedisShape : isStorm(rng, options) ? drawStormShape : drawShape
   const shape = withSites(rng.fork('sites'), draw(rng.fork('shape'), options), options)
-  const plan = options.plan ?? drawPlan(rng, shape, options, usesRedis ? REDIS_CLIENTS : 0)
-  const isProxy = drawProxies(rng.fork('proxies'))
+  const plan = options.plan ?? drawPlan(rng, shape, options, usesRedis ? REDIS_CLIENT_COUNT : 0)
+  const isProxy = chooseRandomProxies(rng.fork('proxies'))
   const cluster = new SimCluster({
     shape: {
       ...shape,
       clients: plan.clients,
       // Pipelining clients check the order of their writes by comparing versions, which works only if no
       // write is lost. So a run in which faults may lose writes has no pipelining clients.
-      pipeliningClients: promisesOf(plan).writesStay ? shape.pipeliningClients : 0,
-      znodeClients: promisesOf(plan).treeStays ? shape.znodeClients : 0,
+      pipeliningClients: guaranteesUnderPlan(plan).writesStay ? shape.pipeliningClients : 0,
+      znodeClients: guaranteesUnderPlan(plan).treeStays ? shape.znodeClients : 0,
     },
     environment: plan.environment,
     rng: rng.fork('cluster'),
     trace: new Trace(options.trace),
-    leasesHold: promisesOf(plan).leasesHold,
-    slotsStay: !plan.kinds.some((kind) => MOVES_OF_SLOTS.includes(kind)),
+    leasesHold: guaranteesUnderPlan(plan).leasesHold,
+    slotsStay: !plan.kinds.some((kind) => SLOT_MOVE_FAULT_KINDS.includes(kind)),
     ...(options.makeHost === undefined ? {} : { makeHost: options.makeHost }),
-    ...(usesRedis && { extend: withRedis(isProxy) }),
+    ...(usesRedis && { extend: redisExtensionFactory(isProxy) }),
   })
-  const redis = usesRedis ? new RedisRun(cluster, rng.fork('redis clients'), isProxy) : null
+  const redis = usesRedis ? new RedisWorkload(cluster, rng.fork('redis clients'), isProxy) : null
   const faults = await live(cluster, plan, redis)
-  const { leasesHold, writesStay } = promisesOf(plan)
+  const { leasesHold, writesStay } = guaranteesUnderPlan(plan)
   // The coordinators' history is always checked, even if the store's guarantees do not apply in this run.
-  const verdicts = [leasesHold && writesStay ? checkStore(cluster) : null, checkZnodes(cluster)]
+  const verdicts = [leasesHold && writesStay ? checkStoreClients(cluster) : null, checkZnodeClients(cluster)]
   return resultOf(cluster, plan, faults, verdicts, redis?.check(plan) ?? null)
 }
 
@@ -156,7 +166,7 @@ const SITES_SHARE = 0.15
 
 function withSites(rng: Rng, shape: ClusterShape, options: SimulationOptions): ClusterShape {
   if (isDescribed(options) || shape.servers === 0 || !rng.chance(SITES_SHARE)) return shape
-  return { ...shape, sites: drawSites(rng, shape.replicationFactor) }
+  return { ...shape, sites: generateSiteLayout(rng, shape.replicationFactor) }
 }
 
 /**
@@ -219,7 +229,7 @@ const REDIS_SHARE = 0.4
  */
 function hasRedis(rng: Rng, options: SimulationOptions): boolean {
   const { redis, replication = 'craq', plan, faults = [] } = options
-  const { leasesHold, writesStay } = promisesOf(plan ?? { kinds: faults })
+  const { leasesHold, writesStay } = guaranteesUnderPlan(plan ?? { kinds: faults })
   const isPossible = replication === 'craq' && leasesHold && writesStay
   if (redis === true && !isPossible)
     throw new RangeError('Redis clients need the replication craq, and no fault beyond the promises')
@@ -296,17 +306,17 @@ function drawPlan(
     clientsCache: shape.cachingClients > 0,
     ...drawKinds(options),
   }
-  const plan = (shape.servers === 0 ? drawStorm : drawFaults)(rng.fork('faults'), drawn)
+  const plan = (shape.servers === 0 ? generateElectionStorm : generateFaultPlan)(rng.fork('faults'), drawn)
   return { ...plan, clients: shape.clients }
 }
 
 function drawKinds({ faults, replication = 'craq' }: SimulationOptions): { kinds?: readonly FaultKind[] } {
   const lacking = [
-    ...(supports(PROTOCOLS[replication], 'slot-moves') ? [] : MOVES_OF_SLOTS),
-    ...(hasFixedMembers(replication) ? CHANGES_OF_MEMBERS : []),
+    ...(supportsFeature(PROTOCOLS[replication], 'slot-moves') ? [] : SLOT_MOVE_FAULT_KINDS),
+    ...(hasFixedMembers(replication) ? MEMBERSHIP_FAULT_KINDS : []),
   ]
   if (lacking.length === 0) return faults === undefined ? {} : { kinds: faults }
-  return { kinds: (faults ?? DEFAULT_KINDS).filter((kind) => !lacking.includes(kind)) }
+  return { kinds: (faults ?? DEFAULT_FAULT_KINDS).filter((kind) => !lacking.includes(kind)) }
 }
 
 type FaultsDone = Pick<SimulationResult, 'faultsDone' | 'faultsFromSeconds'>
@@ -315,14 +325,14 @@ type FaultsDone = Pick<SimulationResult, 'faultsDone' | 'faultsFromSeconds'>
  * Runs the phases of a simulation: the faults, the check of progress, and the recovery. @returns the faults
  * that happened.
  */
-async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisRun | null): Promise<FaultsDone> {
+async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisWorkload | null): Promise<FaultsDone> {
   cluster.boot()
-  await mustSoon(cluster, 'the chains begin', BEGIN_WITHIN_S, () => cluster.isWhole)
-  const nemesis = new Nemesis(faultTargetOf(cluster), plan)
+  await advanceUntilOrFail(cluster, 'the chains begin', BEGIN_WITHIN_S, () => cluster.isWhole)
+  const nemesis = new Nemesis(createClusterFaultControls(cluster), plan)
   cluster.startClients()
   // Start the client that tests key expiry, unless the run has Redis clients, which test expiry themselves.
   // The expiry client needs `runSimProgram`, and servers with a Redis listener do not run that.
-  const expiring = redis === null ? startExpiringKeys(cluster, plan) : null
+  const expiring = redis === null ? startExpiryWorkload(cluster, plan) : null
   const beganUs = cluster.scheduler.nowUs
   nemesis.begin()
   await cluster.seconds(plan.durationMs / 1000)
@@ -331,10 +341,10 @@ async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisRun | null
   const faultsDone = plan.actions.filter(({ atMs }) => atMs <= lastedMs).length
   for (const workload of cluster.workloads) workload.rest(REST_MS)
   // Only a manager can take a faulty member out, and it needs the tree. The members of a quorum are fixed.
-  const { treeStays, writesStay } = promisesOf(plan)
+  const { treeStays, writesStay } = guaranteesUnderPlan(plan)
   if (treeStays && writesStay && !hasFixedMembers(cluster.shape.replication)) {
     nemesis.keepFaults()
-    await demandProgress(cluster)
+    await checkLiveness(cluster)
   }
   nemesis.heal()
   redis?.onHealed()
@@ -344,7 +354,7 @@ async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisRun | null
   const orders = plan.actions.filter(
     ({ fault }) => fault.type === 'move-slots' || fault.type === 'scale-chains',
   )
-  await mustSoon(
+  await advanceUntilOrFail(
     cluster,
     'the chains are whole again',
     WHOLE_WITHIN_S + orders.length * MOVE_WITHIN_S,
@@ -352,8 +362,8 @@ async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisRun | null
   )
   expiring?.finish()
   await redis?.finish()
-  await finish(cluster)
-  if (expiring !== null) await finishExpiry(cluster)
+  await finishSimulation(cluster)
+  if (expiring !== null) await checkExpiredKeysDeleted(cluster)
   await redis?.flushAll()
   return { faultsDone, faultsFromSeconds: beganUs / 1e6 }
 }
@@ -363,7 +373,7 @@ function resultOf(
   plan: FaultPlan,
   faults: FaultsDone,
   verdicts: readonly (Verdict | null)[],
-  redis: RedisResult | null,
+  redis: RedisWorkloadResult | null,
 ): SimulationResult {
   const { scheduler, trace, history } = cluster
   const failure: SimulationFailure | null = cluster.failure

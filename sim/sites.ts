@@ -3,7 +3,7 @@ import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { Placement } from '../protocol/site-placement.ts'
 import type { Rng } from './kernel/rng.ts'
 
-export interface Sites {
+export interface SiteLayout {
   /** The sites of n1, n2 and so on, and likewise of the coordinators. The list repeats. */
   readonly homes: readonly string[]
   readonly placement: Placement
@@ -12,7 +12,7 @@ export interface Sites {
 }
 
 /** Draws two or three sites. The placement may ask for more servers than a site has. */
-export function drawSites(rng: Rng, replicationFactor: number): Sites {
+export function generateSiteLayout(rng: Rng, replicationFactor: number): SiteLayout {
   const homes = [...rng.pick(['aab', 'ab', 'abc'])]
   const members = Array.from({ length: replicationFactor }, (_, i) => homes[i % homes.length] ?? '')
   const placement = [...new Set(members)].map((site) => ({
@@ -27,17 +27,17 @@ export function drawSites(rng: Rng, replicationFactor: number): Sites {
 }
 
 /** Returns the site of a process. Clients and the operator are in the first site. */
-export function siteOf({ homes }: Sites, process: string): string {
+export function siteOfProcess({ homes }: SiteLayout, process: string): string {
   const number = Number(/^(?:n|coordinator-)(\d+)$/.exec(process)?.[1] ?? 1)
   return homes[(number - 1) % homes.length] ?? ''
 }
 
-export const distanceIn = (sites: Sites) => (a: string, b: string) =>
-  siteOf(sites, a) === siteOf(sites, b) ? 0 : sites.distanceUs
+export const createSiteDelayFunction = (sites: SiteLayout) => (a: string, b: string) =>
+  siteOfProcess(sites, a) === siteOfProcess(sites, b) ? 0 : sites.distanceUs
 
 /** Whether each site is one piece of the chain, and the head is in the placement's first site that it has. */
-export function isInOrder(sites: Sites, config: ChainConfig | null): boolean {
-  const homes = config?.members.map(({ server }) => siteOf(sites, server)) ?? []
+export function isChainOrderedBySite(sites: SiteLayout, config: ChainConfig | null): boolean {
+  const homes = config?.members.map(({ server }) => siteOfProcess(sites, server)) ?? []
   const first = sites.placement.find(({ site }) => homes.includes(site))?.site ?? homes[0]
   return homes[0] === first && homes.every((site, i) => homes.indexOf(site) === i || homes[i - 1] === site)
 }

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 /**
  * Counts the connections of each IP address, so that one address cannot use all connections of a listener.
  */
-export class AddressCounts {
+export class ConnectionsPerAddress {
   readonly #max: number
   readonly #allMax: number
   readonly #counts = new Map<string, number>()
@@ -35,7 +35,7 @@ export class AddressCounts {
    * reached.
    */
   take(address: string): boolean {
-    const network = networkOf(address)
+    const network = addressCountKey(address)
     const count = (this.#counts.get(network) ?? 0) + 1
     if (count > this.#max || this.#all >= this.#allMax) return false
     this.#counts.set(network, count)
@@ -44,7 +44,7 @@ export class AddressCounts {
   }
 
   leave(address: string): void {
-    const network = networkOf(address)
+    const network = addressCountKey(address)
     const count = (this.#counts.get(network) ?? 0) - 1
     if (count > 0) this.#counts.set(network, count)
     else this.#counts.delete(network)
@@ -56,7 +56,7 @@ export class AddressCounts {
  * Returns the key under which connections from this address are counted: the address itself for IPv4, and its
  * /64 network for IPv6.
  */
-export function networkOf(address: string): string {
+export function addressCountKey(address: string): string {
   if (address.startsWith('::ffff:')) return address.slice('::ffff:'.length)
   if (!address.includes(':')) return address
   const [front = '', back = ''] = address.split('::')

@@ -1,6 +1,6 @@
 /** Builds the `Authorization` header (RFC 7617) for requests to our http listeners. */
 
-import { MEMBER } from '../protocol/access.ts'
+import { CLUSTER_PRINCIPAL } from '../protocol/access.ts'
 import type { Credentials } from './node-scram.ts'
 
 export const basicAuthorization = ({ user, password }: Credentials): string =>
@@ -8,4 +8,4 @@ export const basicAuthorization = ({ user, password }: Credentials): string =>
 
 /** Returns the header that the cluster's processes and the operator's tools send. */
 export const memberAuthorization = ({ httpPassword }: { readonly httpPassword: string }): string =>
-  basicAuthorization({ user: MEMBER.name, password: httpPassword })
+  basicAuthorization({ user: CLUSTER_PRINCIPAL.name, password: httpPassword })

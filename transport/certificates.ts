@@ -6,16 +6,16 @@
 import { X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { type PeerCertificate, TLSSocket } from 'node:tls'
-import { MEMBER, type Principal } from '../protocol/access.ts'
+import { CLUSTER_PRINCIPAL, type Principal } from '../protocol/access.ts'
 import type { UserDirectory } from '../protocol/scram.ts'
-import { unitsOf } from './dial-socket.ts'
+import { organizationalUnits } from './dial-socket.ts'
 
 /** The organizational unit (OU) in the certificates of all processes of a cluster. */
-export const MEMBER_UNIT = 'member'
+export const MEMBER_CERTIFICATE_OU = 'member'
 
 type Subject = Partial<Record<'OU' | 'CN', string | readonly string[]>>
 
-const isMembers = (subject: Subject): boolean => unitsOf(subject).includes(MEMBER_UNIT)
+const isMembers = (subject: Subject): boolean => organizationalUnits(subject).includes(MEMBER_CERTIFICATE_OU)
 
 /**
  * Returns the subject of the peer's certificate, or null if the peer has presented no verified certificate.
@@ -27,7 +27,7 @@ const subjectShown = (socket: Socket): Subject | null =>
  * Whether the peer is a process of the cluster: it has presented a verified certificate whose organizational
  * unit (OU) is `member`.
  */
-export function isMembersSocket(socket: Socket): boolean {
+export function isClusterMemberSocket(socket: Socket): boolean {
   const subject = subjectShown(socket)
   return subject !== null && isMembers(subject)
 }
@@ -36,7 +36,7 @@ export function isMembersSocket(socket: Socket): boolean {
  * Whether a certificate, given in PEM, belongs to a process of the cluster: its organizational unit (OU) is
  * `member`.
  */
-export const isMembersCertificate = (pem: string | Uint8Array): boolean =>
+export const isClusterMemberCertificate = (pem: string | Uint8Array): boolean =>
   isMembers((new X509Certificate(pem).toLegacyObject() as PeerCertificate).subject)
 
 export class Certificates {
@@ -54,7 +54,7 @@ export class Certificates {
   principalOf(socket: Socket): Principal | string {
     const subject = subjectShown(socket)
     if (subject === null) return 'has shown no certificate'
-    if (isMembers(subject)) return MEMBER
+    if (isMembers(subject)) return CLUSTER_PRINCIPAL
     const { CN } = subject
     if (typeof CN !== 'string') return 'its certificate names nobody: neither OU=member nor one CN'
     const found = this.users?.find(CN) ?? null

@@ -19,7 +19,7 @@ const contexts = new WeakMap<TlsOptions, SecureContext>()
  *
  * @throws if the files hold no certificate or key, or the two do not belong together.
  */
-export function contextOf(options: TlsOptions): SecureContext {
+export function cachedTlsContext(options: TlsOptions): SecureContext {
   const known = contexts.get(options)
   if (known !== undefined) return known
   const { ca, cert, key } = options
@@ -44,33 +44,36 @@ export function dialSocket({ host, port }: Address, tls: TlsSource | null): Sock
   if (tls === null) return connect({ host, port, noDelay: true })
   const options = typeof tls === 'function' ? tls() : tls
   const servername = options.servername ?? (isIP(host) === 0 ? host : undefined)
-  const secureContext = contextOf(options)
+  const secureContext = cachedTlsContext(options)
   const socket = tlsConnect({
     host,
     port,
     secureContext,
-    checkServerIdentity: identityCheck(options),
+    checkServerIdentity: serverIdentityChecker(options),
     ...(servername !== undefined && { servername }),
   })
   return socket.setNoDelay(true)
 }
 
 /** Checks that a server's certificate has the right name and, if `unit` is given, the right OU. */
-export const identityCheck =
+export const serverIdentityChecker =
   ({ unit }: TlsOptions) =>
   (name: string, certificate: PeerCertificate): Error | undefined => {
     const mismatch = checkServerIdentity(name, certificate)
     if (mismatch !== undefined || unit === undefined) return mismatch
-    if (unitsOf(certificate.subject).includes(unit)) return undefined
+    if (organizationalUnits(certificate.subject).includes(unit)) return undefined
     return new Error(`the server’s certificate has no OU=${unit}`)
   }
 
 /** Returns the OUs of a certificate's subject, which may have several. */
-export const unitsOf = ({ OU = [] }: { readonly OU?: string | readonly string[] }): readonly string[] =>
-  [OU].flat()
+export const organizationalUnits = ({
+  OU = [],
+}: {
+  readonly OU?: string | readonly string[]
+}): readonly string[] => [OU].flat()
 
 /**
  * Returns the name of the event that a socket emits once it is connected and, with TLS, has verified the
  * server.
  */
-export const connectedEvent = (tls: TlsSource | null) => (tls === null ? 'connect' : 'secureConnect')
+export const connectEventName = (tls: TlsSource | null) => (tls === null ? 'connect' : 'secureConnect')

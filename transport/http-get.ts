@@ -2,7 +2,7 @@
 import { type ClientRequest, get, type IncomingMessage } from 'node:http'
 import { get as getOverTls } from 'node:https'
 import type { Address } from '../protocol/transport.ts'
-import { contextOf, identityCheck } from './dial-socket.ts'
+import { cachedTlsContext, serverIdentityChecker } from './dial-socket.ts'
 import { tlsFailureText } from './tls-mistakes.ts'
 import type { TlsOptions } from './tls-options.ts'
 
@@ -28,8 +28,8 @@ export function httpGet(
   const { servername } = tls
   const secured = {
     ...options,
-    secureContext: contextOf(tls),
-    checkServerIdentity: identityCheck(tls),
+    secureContext: cachedTlsContext(tls),
+    checkServerIdentity: serverIdentityChecker(tls),
     ...(servername !== undefined && { servername }),
   }
   return getOverTls(secured, onResponse)

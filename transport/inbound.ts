@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net'
-import { ANYBODY, type Principal } from '../protocol/access.ts'
+import { type Principal, UNRESTRICTED_PRINCIPAL } from '../protocol/access.ts'
 import type { Hello } from '../protocol/frame.ts'
 import { isNodeId } from '../protocol/ids.ts'
 import type { TransportEvents, TransportLimits } from '../protocol/transport.ts'
-import { commonVersion, mismatchText, type Versions } from '../protocol/versions.ts'
+import { commonVersion, describeVersionMismatch, type VersionRange } from '../protocol/versions.ts'
+import type { Authenticator, ConnectionLogin } from './authenticator.ts'
+import type { BufferMemoryLimit } from './buffer-memory-limit.ts'
 import type { Certificates } from './certificates.ts'
-import type { Gate, GateVisit } from './gate.ts'
-import type { HeldBytes } from './held-bytes.ts'
 import type { IterationFlusher } from './iteration-flusher.ts'
 import { TcpConnection } from './tcp-connection.ts'
 
@@ -21,11 +21,11 @@ interface InboundEvents {
    * Returns why the authenticated peer may not use the node name that it has announced, or null if it may.
    * For example, a user may not take the name of a server.
    */
-  refusalOfPrincipal(inbound: Inbound): string | null
+  refusalOfPrincipal(inbound: InboundConnection): string | null
   /** The connection was accepted, and payloads may follow. */
-  onEntered(inbound: Inbound): void
+  onEntered(inbound: InboundConnection): void
   onProtocolError(reason: string): void
-  onClosed(inbound: Inbound, reason: string): void
+  onClosed(inbound: InboundConnection, reason: string): void
 }
 
 interface InboundOptions {
@@ -33,14 +33,14 @@ interface InboundOptions {
   /** The name of the listening node. */
   readonly self: string
   readonly cluster: string
-  readonly versions: Versions
+  readonly versions: VersionRange
   readonly limits: TransportLimits
   readonly flusher: IterationFlusher
   readonly helloTimeoutMs: number
   readonly frameTimeoutMs?: number
-  readonly held: HeldBytes
+  readonly held: BufferMemoryLimit
   /** Checks the passwords of incoming connections. Null if no password is required. */
-  readonly gate: Gate | null
+  readonly gate: Authenticator | null
   /**
    * Authenticates clients by their TLS certificates, if no password is required (`gate` is null). If both are
    * null, every client is accepted.
@@ -54,11 +54,11 @@ interface InboundOptions {
  * A connection that another node or a client has opened to this node. The peer may send payloads after its
  * hello and, if the listener requires it, after authentication.
  */
-export class Inbound {
+export class InboundConnection {
   readonly connection: TcpConnection
   readonly #options: InboundOptions
-  #principal = ANYBODY
-  #visit: GateVisit | null = null
+  #principal = UNRESTRICTED_PRINCIPAL
+  #visit: ConnectionLogin | null = null
 
   constructor(options: InboundOptions) {
     const { socket, limits, flusher, helloTimeoutMs, frameTimeoutMs, held, events, receiver } = options
@@ -126,7 +126,7 @@ export class Inbound {
 
   #enterUnasked(): void {
     const { certificates, socket } = this.#options
-    const who = certificates === null ? ANYBODY : certificates.principalOf(socket)
+    const who = certificates === null ? UNRESTRICTED_PRINCIPAL : certificates.principalOf(socket)
     if (typeof who === 'string') this.connection.refuse(who)
     else this.#enter(who)
   }
@@ -145,7 +145,7 @@ export class Inbound {
 
 function mismatchOf(theirs: Hello, own: Hello): string | null {
   if (commonVersion(own.versions, theirs.versions) === null)
-    return mismatchText(own.versions, theirs.from, theirs.versions)
+    return describeVersionMismatch(own.versions, theirs.from, theirs.versions)
   if (theirs.auth === own.auth) return null
   return own.auth === 'scram'
     ? 'offers no proof of who it is: it has neither credentials nor the secret of the cluster'

@@ -1,5 +1,5 @@
 import type { Server } from 'node:net'
-import { addressText } from '../protocol/address.ts'
+import { formatAddress } from '../protocol/address.ts'
 import type { Address } from '../protocol/transport.ts'
 
 const BACKLOG = 1024
@@ -19,7 +19,7 @@ export function listen(server: Server, address: Address, onError: (error: Error)
       server.on('error', onError)
       const bound = server.address()
       if (bound === null || typeof bound === 'string')
-        reject(new Error(`${addressText(address)} is no tcp port`))
+        reject(new Error(`${formatAddress(address)} is no tcp port`))
       else resolve({ host: bound.address, port: bound.port })
     })
   })

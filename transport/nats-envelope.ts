@@ -8,7 +8,7 @@
  */
 
 import { FrameError } from '../protocol/frame.ts'
-import type { Versions } from '../protocol/versions.ts'
+import type { VersionRange } from '../protocol/versions.ts'
 
 export interface Envelope {
   readonly from: string
@@ -16,7 +16,7 @@ export interface Envelope {
    * The protocol versions that the sender supports. Every message carries them, because nats has no handshake
    * in which they could be sent once.
    */
-  readonly versions: Versions
+  readonly versions: VersionRange
   /**
    * A random number that identifies the sender's stream to this peer. It changes when the stream restarts
    * after a loss.
@@ -43,7 +43,7 @@ const FRAGMENTS_MAX = 65_536
 const NO_BYTES = new Uint8Array(0)
 
 /** Splits a payload into envelopes of at most `payloadBytesMax` bytes each, header included. */
-export function encodeMessage(head: Head, payload: Uint8Array, payloadBytesMax: number): Uint8Array[] {
+export function splitIntoEnvelopes(head: Head, payload: Uint8Array, payloadBytesMax: number): Uint8Array[] {
   const room = Math.max(1, payloadBytesMax - FIXED_BYTES - head.from.length)
   const count = Math.max(1, Math.ceil(payload.length / room))
   const envelopes: Uint8Array[] = []

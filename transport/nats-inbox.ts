@@ -1,6 +1,6 @@
 import { FrameError } from '../protocol/frame.ts'
 import { isNodeId } from '../protocol/ids.ts'
-import { commonVersion, type Versions } from '../protocol/versions.ts'
+import { commonVersion, type VersionRange } from '../protocol/versions.ts'
 import { decodeEnvelope, type Envelope } from './nats-envelope.ts'
 
 /**
@@ -54,11 +54,11 @@ interface Sender {
 export class NatsInbox {
   readonly #senders = new Map<string, Sender>()
   readonly #frameBytesMax: number
-  readonly #versions: Versions
+  readonly #versions: VersionRange
   readonly #events: InboxEvents
   #partialBytes = 0
 
-  constructor(frameBytesMax: number, versions: Versions, events: InboxEvents) {
+  constructor(frameBytesMax: number, versions: VersionRange, events: InboxEvents) {
     this.#versions = versions
     this.#frameBytesMax = frameBytesMax
     this.#events = events

@@ -1,16 +1,16 @@
 import { performance } from 'node:perf_hooks'
 import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from 'node:timers'
 import type { Msg, NatsConnection } from 'nats'
-import { ANYBODY } from '../protocol/access.ts'
+import { UNRESTRICTED_PRINCIPAL } from '../protocol/access.ts'
 import { StoreError } from '../protocol/errors.ts'
 import { isNodeId } from '../protocol/ids.ts'
 import type { Transport, TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import { checkNodeName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
-import { mismatchText, VERSIONS, type Versions } from '../protocol/versions.ts'
+import { describeVersionMismatch, PROTOCOL_VERSIONS, type VersionRange } from '../protocol/versions.ts'
 import { IterationFlusher } from './iteration-flusher.ts'
 import { inMicrotask } from './microtask.ts'
 import { connectNats } from './nats-connect.ts'
-import { type Envelope, encodeBye, encodeMessage } from './nats-envelope.ts'
+import { type Envelope, encodeBye, splitIntoEnvelopes } from './nats-envelope.ts'
 import { NatsInbox } from './nats-inbox.ts'
 import { withoutSecrets } from './nats-url.ts'
 
@@ -31,7 +31,7 @@ interface NatsOptions {
   /** Timeout of each round trip that opens a connection. Default: 2000 ms. */
   readonly connectTimeoutMs?: number
   /** The protocol versions that this node supports. Default: `VERSIONS`, those of this build. */
-  readonly versions?: Versions
+  readonly versions?: VersionRange
 }
 
 const CLOSE_GRACE_MS = 500
@@ -79,7 +79,7 @@ class NatsTransport implements Transport {
   readonly self: string
   readonly #options: NatsOptions
   readonly #limits: TransportLimits
-  readonly #versions: Versions
+  readonly #versions: VersionRange
   readonly #connection: NatsConnection
   readonly #inbox: NatsInbox
   readonly #flusher = new IterationFlusher()
@@ -104,10 +104,10 @@ class NatsTransport implements Transport {
     this.#options = options
     this.#connection = connection
     this.#limits = { ...TRANSPORT_LIMITS, ...options.limits }
-    this.#versions = options.versions ?? VERSIONS
+    this.#versions = options.versions ?? PROTOCOL_VERSIONS
     const { events } = options
     this.#inbox = new NatsInbox(this.#limits.frameBytesMax, this.#versions, {
-      onPayload: (from, payload) => events.onPayload(from, payload, ANYBODY),
+      onPayload: (from, payload) => events.onPayload(from, payload, UNRESTRICTED_PRINCIPAL),
       onUp: (from) => events.onUp?.(from),
       onDown: (from, reason, left) => {
         if (left) this.#endStream(from)
@@ -167,7 +167,7 @@ class NatsTransport implements Transport {
    * reply to each other forever.
    */
   #onIncompatible({ from, versions, bye }: Envelope): void {
-    const reason = mismatchText(this.#versions, from, versions)
+    const reason = describeVersionMismatch(this.#versions, from, versions)
     this.#onProtocolError(reason)
     if (!bye) {
       const head = { from: this.self, versions: this.#versions, incarnation: 0, id: 0 }
@@ -268,7 +268,7 @@ class NatsTransport implements Transport {
       incarnation: stream.incarnation,
       id: stream.nextId++,
     }
-    for (const envelope of encodeMessage(head, payload, this.#payloadBytesMax)) {
+    for (const envelope of splitIntoEnvelopes(head, payload, this.#payloadBytesMax)) {
       this.#unconfirmedBytes += envelope.length
       this.#connection.publish(stream.subject, envelope, { reply })
     }

@@ -4,10 +4,10 @@
  */
 import { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto'
 import { inspect, promisify } from 'node:util'
-import { MEMBER } from '../protocol/access.ts'
-import { ITERATIONS, ITERATIONS_MIN, type ScramCrypto, type ScramRecord } from '../protocol/scram.ts'
+import { CLUSTER_PRINCIPAL } from '../protocol/access.ts'
+import { DEFAULT_ITERATIONS, ITERATIONS_MIN, type ScramCrypto, type ScramRecord } from '../protocol/scram.ts'
 
-export const NODE_SCRAM: ScramCrypto = {
+export const NODE_SCRAM_CRYPTO: ScramCrypto = {
   hmac: (key, data) => createHmac('sha256', key).update(data).digest(),
   sha256: (data) => createHash('sha256').update(data).digest(),
   random: (count) => randomBytes(count),
@@ -28,7 +28,7 @@ export interface Credentials {
  * Holds credentials, and derives SCRAM's key from the password. The last key is cached, so that only the
  * first connection pays for PBKDF2. Neither password nor key appears in logs or JSON.
  */
-export class Prover {
+export class ScramCredentials {
   readonly user: string
   /**
    * The fewest PBKDF2 iterations that a server may ask for. Few are enough for the cluster's secret, because
@@ -40,7 +40,7 @@ export class Prover {
 
   constructor({ user, password }: Credentials) {
     this.user = user
-    this.iterationsMin = user === MEMBER.name ? ITERATIONS_MIN : ITERATIONS
+    this.iterationsMin = user === CLUSTER_PRINCIPAL.name ? ITERATIONS_MIN : DEFAULT_ITERATIONS
     this.#password = password
   }
 

@@ -1,6 +1,6 @@
 import { StoreError } from '../protocol/errors.ts'
 import type { Transport, TransportEvents, TransportLimits } from '../protocol/transport.ts'
-import type { Versions } from '../protocol/versions.ts'
+import type { VersionRange } from '../protocol/versions.ts'
 import { withoutSecrets } from './nats-url.ts'
 import type { Credentials } from './node-scram.ts'
 import { openTcpDial } from './tcp-dial.ts'
@@ -22,7 +22,7 @@ export interface OpenTransportOptions {
   /** True: the process may exit while tcp connections are open. Default: false. */
   readonly unref?: boolean
   /** The protocol versions that this node supports. Default: `VERSIONS`, those of this build. */
-  readonly versions?: Versions
+  readonly versions?: VersionRange
 }
 
 /**
@@ -37,7 +37,7 @@ export async function openClientTransport(options: OpenTransportOptions): Promis
   // Import nats only when it is used, so that a tcp client does not load it.
   if (transport.startsWith('nats:'))
     return (await import('./nats.ts')).openNats({ ...options, url: transport })
-  throw unknownTransport(transport)
+  throw unknownTransportError(transport)
 }
 
 /**
@@ -45,10 +45,10 @@ export async function openClientTransport(options: OpenTransportOptions): Promis
  * such transport.
  */
 export function checkTransport(transport: string): void {
-  if (transport !== 'tcp' && !transport.startsWith('nats:')) throw unknownTransport(transport)
+  if (transport !== 'tcp' && !transport.startsWith('nats:')) throw unknownTransportError(transport)
 }
 
-export const unknownTransport = (transport: string) =>
+export const unknownTransportError = (transport: string) =>
   new StoreError(
     'BAD_ARGUMENT',
     `transport ${JSON.stringify(withoutSecrets(transport))}: use "tcp" or "nats://host:port"`,

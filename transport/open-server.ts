@@ -1,7 +1,7 @@
 import type { Address, Transport } from '../protocol/transport.ts'
+import type { AuthenticatorOptions } from './authenticator.ts'
 import type { Certificates } from './certificates.ts'
-import type { GateOptions } from './gate.ts'
-import { type OpenTransportOptions, unknownTransport } from './open-client.ts'
+import { type OpenTransportOptions, unknownTransportError } from './open-client.ts'
 import { openTcp } from './tcp.ts'
 import type { ListenerTls } from './tls-options.ts'
 
@@ -9,7 +9,7 @@ interface OpenServerTransportOptions extends OpenTransportOptions {
   /** The address on which tcp listens. Port 0 selects a free port. nats does not listen. */
   readonly listen: Address
   /** Requires SCRAM authentication over tcp. Default: every peer is accepted. */
-  readonly gate?: GateOptions
+  readonly gate?: AuthenticatorOptions
   /**
    * TLS for incoming and outgoing tcp connections. Over nats, the broker's URL configures TLS. Default: none.
    */
@@ -43,5 +43,5 @@ export async function openServerTransport(options: OpenServerTransportOptions): 
     const { openNats } = await import('./nats.ts')
     return { transport: await openNats({ ...options, url: kind }), address: null }
   }
-  throw unknownTransport(kind)
+  throw unknownTransportError(kind)
 }

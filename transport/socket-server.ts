@@ -2,7 +2,7 @@
 
 import { Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls'
-import { remoteText } from '../protocol/address.ts'
+import { formatRemoteAddress } from '../protocol/address.ts'
 import type { ListenerTls } from './tls-options.ts'
 
 interface SocketServerOptions {
@@ -79,14 +79,14 @@ class Handshakes {
   constructor(tls: ListenerTls, onSocket: (socket: Socket) => void) {
     this.#tls = tls
     this.#server = createTlsServer(tls.serverOptions(), (socket) => {
-      this.#sockets.delete(remoteText(socket))
+      this.#sockets.delete(formatRemoteAddress(socket))
       onSocket(socket)
     })
     tls.tend(this.#server)
   }
 
   begin(socket: Socket): void {
-    const remote = remoteText(socket)
+    const remote = formatRemoteAddress(socket)
     const [oldest] = this.#sockets.entries()
     if (this.#sockets.size >= HANDSHAKES_MAX && oldest !== undefined) {
       this.#sockets.delete(oldest[0])

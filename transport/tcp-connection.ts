@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
-import { ANYBODY, type Principal } from '../protocol/access.ts'
+import { type Principal, UNRESTRICTED_PRINCIPAL } from '../protocol/access.ts'
 import {
   decodeHello,
   encodeFrame,
@@ -14,10 +14,10 @@ import {
   writeFrameHeader,
 } from '../protocol/frame.ts'
 import type { TransportEvents, TransportLimits } from '../protocol/transport.ts'
-import type { HeldBytes } from './held-bytes.ts'
+import type { BufferMemoryLimit } from './buffer-memory-limit.ts'
 import type { IterationFlusher } from './iteration-flusher.ts'
 import { inMicrotask } from './microtask.ts'
-import { tlsFailureText, unexpectedTlsIn } from './tls-mistakes.ts'
+import { detectUnexpectedTls, tlsFailureText } from './tls-mistakes.ts'
 
 /**
  * Payloads up to this size are copied together into one buffer before they are written. That is cheaper than
@@ -102,7 +102,7 @@ export class TcpConnection {
   readonly #frameTimeoutMs: number
   /** The timeout for the frame that is being received. */
   #frameTimer: NodeJS.Timeout | null = null
-  readonly #held: HeldBytes | null
+  readonly #held: BufferMemoryLimit | null
   /** Bytes read since reading was last paused to let other connections run. */
   #readBytes = 0
   /** The time spent on handling payloads since reading was last paused to let other connections run. */
@@ -111,7 +111,7 @@ export class TcpConnection {
   #hello: Hello | null = null
   /** The name of the peer, or null until the connection is accepted. */
   #peer: string | null = null
-  #principal = ANYBODY
+  #principal = UNRESTRICTED_PRINCIPAL
   #over = false
   /**
    * Why this side has destroyed the socket, or '' if it has not. It is reported when the socket emits
@@ -135,7 +135,7 @@ export class TcpConnection {
       limits: TransportLimits
       helloTimeoutMs: number
       frameTimeoutMs?: number
-      held?: HeldBytes
+      held?: BufferMemoryLimit
       flusher: IterationFlusher
       events: ConnectionEvents
       receiver: Pick<TransportEvents, 'onPayload'>
@@ -337,7 +337,7 @@ export class TcpConnection {
       if (this.#splitter.partialBytes !== partialBytes) this.#held?.look(this)
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
-      this.refuse((this.#hello === null ? unexpectedTlsIn(chunk) : null) ?? error.message)
+      this.refuse((this.#hello === null ? detectUnexpectedTls(chunk) : null) ?? error.message)
     }
   }
 

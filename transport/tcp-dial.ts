@@ -5,20 +5,31 @@
 
 import { performance } from 'node:perf_hooks'
 import { clearTimeout, setTimeout } from 'node:timers'
-import { ANYBODY, MEMBER } from '../protocol/access.ts'
-import { addressText } from '../protocol/address.ts'
+import { CLUSTER_PRINCIPAL, UNRESTRICTED_PRINCIPAL } from '../protocol/access.ts'
+import { formatAddress } from '../protocol/address.ts'
 import type { Hello } from '../protocol/frame.ts'
-import type { Address, Refusal, Transport, TransportEvents, TransportLimits } from '../protocol/transport.ts'
+import type {
+  Address,
+  HandshakeRefusal,
+  Transport,
+  TransportEvents,
+  TransportLimits,
+} from '../protocol/transport.ts'
 import { checkNodeName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
-import { commonVersion, mismatchText, VERSIONS, type Versions } from '../protocol/versions.ts'
+import {
+  commonVersion,
+  describeVersionMismatch,
+  PROTOCOL_VERSIONS,
+  type VersionRange,
+} from '../protocol/versions.ts'
 import { backoffMs } from './backoff.ts'
 import { dialSocket } from './dial-socket.ts'
-import { DiallerProof } from './dialler-proof.ts'
+import { DiallerLogin } from './dialler-login.ts'
 import { IterationFlusher } from './iteration-flusher.ts'
 import { inMicrotask } from './microtask.ts'
-import { type Credentials, Prover } from './node-scram.ts'
+import { type Credentials, ScramCredentials } from './node-scram.ts'
 import { TcpConnection } from './tcp-connection.ts'
-import { isTlsRefusal, tlsFailureText, unexpectedTlsIn } from './tls-mistakes.ts'
+import { detectUnexpectedTls, isTlsRefusal, tlsFailureText } from './tls-mistakes.ts'
 import type { TlsSource } from './tls-options.ts'
 
 /** Options of both tcp transports. Times are in milliseconds. */
@@ -40,7 +51,7 @@ export interface TcpOptions {
   /** True: the process may exit while connections that this node has dialled are open. Default: false. */
   readonly unref?: boolean
   /** The protocol versions that this node supports. Default: `VERSIONS`, those of this build. */
-  readonly versions?: Versions
+  readonly versions?: VersionRange
 }
 
 /** The options and helpers that all links of one node share. */
@@ -48,10 +59,10 @@ interface Dialler extends TcpOptions {
   /** Whether this node also accepts incoming connections, as a server does. */
   readonly listens: boolean
   readonly limits: TransportLimits
-  readonly versions: Versions
+  readonly versions: VersionRange
   readonly flusher: IterationFlusher
   /** Holds the name and password with which this node logs in at its peers. Null if it does not log in. */
-  readonly prover: Prover | null
+  readonly prover: ScramCredentials | null
 }
 
 const CONNECT_TIMEOUT_MS = 2000
@@ -77,9 +88,9 @@ export class TcpDialTransport implements Transport {
     this.dialler = {
       ...options,
       limits: { ...TRANSPORT_LIMITS, ...options.limits },
-      versions: options.versions ?? VERSIONS,
+      versions: options.versions ?? PROTOCOL_VERSIONS,
       flusher: new IterationFlusher(),
-      prover: options.credentials === undefined ? null : new Prover(options.credentials),
+      prover: options.credentials === undefined ? null : new ScramCredentials(options.credentials),
     }
   }
 
@@ -99,7 +110,7 @@ export class TcpDialTransport implements Transport {
   /**
    * Returns the protocol version to use with a peer. @param theirs - null until the peer's hello has arrived.
    */
-  protected agreedWith(theirs: Versions | null): number {
+  protected agreedWith(theirs: VersionRange | null): number {
     const ours = this.dialler.versions
     return (theirs === null ? null : commonVersion(ours, theirs)) ?? ours.oldest
   }
@@ -174,7 +185,7 @@ class TcpLink {
   readonly #peer: string
   readonly #dialler: Dialler
   #connection: TcpConnection | null = null
-  #proof: DiallerProof | null = null
+  #proof: DiallerLogin | null = null
   /** Whether the peer's hello has arrived and, if required, authentication has succeeded. */
   #up = false
   #upSinceMs = 0
@@ -202,7 +213,7 @@ class TcpLink {
   }
 
   /** The versions that the peer speaks; null while the link is down. */
-  get versions(): Versions | null {
+  get versions(): VersionRange | null {
     return this.#up ? (this.#connection?.hello?.versions ?? null) : null
   }
 
@@ -245,7 +256,7 @@ class TcpLink {
       versions,
       auth: prover === null ? 'none' : 'scram',
     }
-    const remote = addressText(this.address)
+    const remote = formatAddress(this.address)
     const socket = dialSocket(this.address, tls)
     if (this.#dialler.unref) socket.unref()
     let isRefused = false
@@ -255,7 +266,7 @@ class TcpLink {
         events.onRefused?.(peer, `${remote}: ${tlsFailureText(error)}`, 'UNAUTHENTICATED')
     })
     socket.once('data', (chunk: Uint8Array) => {
-      const mistake = unexpectedTlsIn(chunk)
+      const mistake = detectUnexpectedTls(chunk)
       if (mistake !== null) events.onRefused?.(peer, `${remote}: ${mistake}`, 'UNAUTHENTICATED')
     })
     const connection = new TcpConnection(socket, {
@@ -281,12 +292,12 @@ class TcpLink {
     if (own.to !== '' && hello.from !== own.to)
       return connection.refuse(`is "${hello.from}", not "${own.to}"`)
     if (commonVersion(own.versions, hello.versions) === null) {
-      const reason = mismatchText(own.versions, hello.from, hello.versions)
+      const reason = describeVersionMismatch(own.versions, hello.from, hello.versions)
       return this.#refuse(connection, reason, 'INCOMPATIBLE_VERSION')
     }
     if (hello.auth !== own.auth) return this.#refuse(connection, authMismatch(hello), 'UNAUTHENTICATED')
     if (prover === null) return this.#accept(connection)
-    this.#proof = new DiallerProof({
+    this.#proof = new DiallerLogin({
       prover,
       connection,
       hellos: { dialler: own, listener: hello },
@@ -298,7 +309,7 @@ class TcpLink {
     })
   }
 
-  #refuse(connection: TcpConnection, reason: string, code: Refusal): void {
+  #refuse(connection: TcpConnection, reason: string, code: HandshakeRefusal): void {
     this.#dialler.events.onRefused?.(this.#peer, reason, code)
     connection.refuse(reason)
   }
@@ -306,7 +317,7 @@ class TcpLink {
   #accept(connection: TcpConnection): void {
     // The login is mutual: the peer has proved that it has our password's record. Only the cluster's own
     // servers have such records. So after a login, the peer is known to be one of those servers (`MEMBER`).
-    connection.accept(this.#peer, this.#dialler.prover === null ? ANYBODY : MEMBER)
+    connection.accept(this.#peer, this.#dialler.prover === null ? UNRESTRICTED_PRINCIPAL : CLUSTER_PRINCIPAL)
     this.#proof = null
     this.#up = true
     this.#upSinceMs = performance.now()

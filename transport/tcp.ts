@@ -1,19 +1,19 @@
 import type { Server, Socket } from 'node:net'
-import { ownerOf, type Principal } from '../protocol/access.ts'
-import { remoteText } from '../protocol/address.ts'
+import { type Principal, sessionOwnerName } from '../protocol/access.ts'
+import { formatRemoteAddress } from '../protocol/address.ts'
 import type { Hello } from '../protocol/frame.ts'
 import { isNodeId } from '../protocol/ids.ts'
 import type { Address, Transport } from '../protocol/transport.ts'
-import { AddressCounts } from './address-counts.ts'
+import { ConnectionsPerAddress } from './address-counts.ts'
+import { Authenticator, type AuthenticatorOptions } from './authenticator.ts'
+import { BufferMemoryLimit } from './buffer-memory-limit.ts'
 import type { Certificates } from './certificates.ts'
-import { Gate, type GateOptions } from './gate.ts'
-import { HeldBytes } from './held-bytes.ts'
-import { Inbound } from './inbound.ts'
+import { InboundConnection } from './inbound.ts'
 import { listen } from './listen.ts'
 import { createSocketServer } from './socket-server.ts'
 import { CLOSE_GRACE_MS, TcpDialTransport, type TcpOptions } from './tcp-dial.ts'
 import type { ListenerTls } from './tls-options.ts'
-import { UserShares } from './user-shares.ts'
+import { UserQuotas } from './user-quotas.ts'
 
 export interface TcpListenOptions extends TcpOptions {
   readonly host: string
@@ -42,7 +42,7 @@ export interface TcpListenOptions extends TcpOptions {
    */
   readonly heldBytesMax?: number
   /** Requires SCRAM authentication. Default: every peer is accepted. */
-  readonly gate?: GateOptions
+  readonly gate?: AuthenticatorOptions
   /** TLS for incoming connections, and also for outgoing ones unless `tls` is set. Default: none. */
   readonly secure?: ListenerTls | null
   /**
@@ -72,16 +72,16 @@ const TOO_MANY = 'its address has too many connections'
 class TcpTransport extends TcpDialTransport implements ListeningTransport {
   readonly #options: TcpListenOptions
   readonly #server: Server
-  readonly #gate: Gate | null
+  readonly #gate: Authenticator | null
   readonly #forgetChanges: () => void
   /** The newest accepted connection of each peer. */
-  readonly #inbound = new Map<string, Inbound>()
-  readonly #unauthenticated = new Set<Inbound>()
-  readonly #addresses: AddressCounts
-  readonly #users: UserShares
+  readonly #inbound = new Map<string, InboundConnection>()
+  readonly #unauthenticated = new Set<InboundConnection>()
+  readonly #addresses: ConnectionsPerAddress
+  readonly #users: UserQuotas
   /** Whether everybody must authenticate. */
   readonly #asks: boolean
-  readonly #held: HeldBytes
+  readonly #held: BufferMemoryLimit
 
   constructor(options: TcpListenOptions) {
     super({ ...(options.secure && { tls: options.secure.dial }), ...options, listens: true })
@@ -97,10 +97,10 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
       onSocket: (socket) => this.#onConnection(socket),
     })
     const { connectionsPerAddressMax = Math.ceil(connectionsMax / 2) } = options
-    this.#addresses = new AddressCounts(connectionsPerAddressMax, connectionsMax)
-    this.#users = new UserShares(connectionsMax)
-    this.#held = new HeldBytes(options.heldBytesMax ?? HELD_BYTES_MAX)
-    this.#gate = gate === undefined ? null : new Gate(gate)
+    this.#addresses = new ConnectionsPerAddress(connectionsPerAddressMax, connectionsMax)
+    this.#users = new UserQuotas(connectionsMax)
+    this.#held = new BufferMemoryLimit(options.heldBytesMax ?? HELD_BYTES_MAX)
+    this.#gate = gate === undefined ? null : new Authenticator(gate)
     this.#forgetChanges =
       (gate?.users ?? certificates?.users)?.onChange?.((principal, change) => {
         if (change === 'gone') this.#sendAway(principal)
@@ -151,15 +151,15 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
 
   #admits(socket: Socket): boolean {
     const admits = this.#addresses.admits(socket)
-    if (!admits) this.#options.events.onProtocolError?.(remoteText(socket), TOO_MANY)
+    if (!admits) this.#options.events.onProtocolError?.(formatRemoteAddress(socket), TOO_MANY)
     return admits
   }
 
   #onConnection(socket: Socket): void {
-    const remote = remoteText(socket)
+    const remote = formatRemoteAddress(socket)
     const { cluster, events, frameTimeoutMs, helloTimeoutMs = HELLO_TIMEOUT_MS } = this.#options
     const { certificates = null } = this.#options
-    const accepted = new Inbound({
+    const accepted = new InboundConnection({
       socket,
       self: this.self,
       cluster,
@@ -202,7 +202,7 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
    * Returns why an authenticated user's connection must be refused, or null to accept it. It is refused if it
    * announces the name of a server or of another user's client, or if the user has too many connections.
    */
-  #refusalOfPrincipal({ peer, listens, principal, socket }: Inbound): string | null {
+  #refusalOfPrincipal({ peer, listens, principal, socket }: InboundConnection): string | null {
     if (principal.member) return null
     if (listens || this.links.has(peer))
       return `user "${principal.name}" comes in the name of a server: only the servers of the cluster may`
@@ -211,13 +211,13 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
       return `user "${principal.name}" takes the name of another's connection`
     if (!this.#asks) return null
     if (!this.#addresses.admits(socket)) return TOO_MANY
-    const owner = ownerOf(principal)
+    const owner = sessionOwnerName(principal)
     if (!this.#users.take(owner)) return `user "${principal.name}" has too many connections`
     socket.once('close', () => this.#users.leave(owner))
     return null
   }
 
-  #onEntered(inbound: Inbound): void {
+  #onEntered(inbound: InboundConnection): void {
     const { peer } = inbound
     const { events } = this.#options
     this.#unauthenticated.delete(inbound)
@@ -238,7 +238,7 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
         inbound.connection.refuse(`user "${principal.name}" is gone, or has another password now`)
   }
 
-  #onClosed(inbound: Inbound, reason: string): void {
+  #onClosed(inbound: InboundConnection, reason: string): void {
     this.#unauthenticated.delete(inbound)
     const { peer } = inbound
     if (this.closed || this.#inbound.get(peer) !== inbound) return

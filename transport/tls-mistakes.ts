@@ -14,7 +14,7 @@ const begins = (chunk: Uint8Array, type: number) => chunk[0] === type && chunk[1
  * Checks the first bytes that arrive on a connection without TLS. @returns advice if the peer uses TLS,
  * otherwise null.
  */
-export function unexpectedTlsIn(firstChunk: Uint8Array): string | null {
+export function detectUnexpectedTls(firstChunk: Uint8Array): string | null {
   if (begins(firstChunk, HANDSHAKE))
     return 'it speaks TLS, and here nobody does: --tls-cert and --tls-key would'
   if (begins(firstChunk, ALERT)) return 'the server speaks TLS: give --tls-ca (in programs `tls`)'
@@ -37,7 +37,10 @@ export const isTlsRefusal = (error: SocketError): boolean =>
  * Explains the handshake error of an incoming connection. @param untrusted - what is wrong with the peer's
  * certificate.
  */
-export function handshakeText(error: SocketError, untrusted: Error | string | null | undefined): string {
+export function handshakeFailureText(
+  error: SocketError,
+  untrusted: Error | string | null | undefined,
+): string {
   if (untrusted) return `its certificate is not accepted: ${String(untrusted)}`
   return withAdvice(error, LISTENED)
 }

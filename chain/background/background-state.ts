@@ -1,7 +1,7 @@
 import type { Seq } from '../../protocol/ids.ts'
 
 /** Limits how fast the head runs one kind of background work, such as the deletion of expired keys. */
-export interface Pace {
+export interface WorkThrottle {
   /** How many more steps this kind of background work may run before the next timer tick. */
   stepsLeft: number
   /** Whether the last step of this kind of background work stopped before all work was done. */
@@ -11,17 +11,17 @@ export interface Pace {
 }
 
 /** The throttles of a head's background work in one epoch (see `background.ts`). */
-export type Background = Readonly<Record<'expiry' | 'parts' | 'trims' | 'sessions', Pace>>
+export type BackgroundThrottles = Readonly<Record<'expiry' | 'parts' | 'trims' | 'sessions', WorkThrottle>>
 
 declare module '../state.ts' {
   interface Extensions {
-    background: Background
+    background: BackgroundThrottles
   }
 }
 
-const newPace = (): Pace => ({ stepsLeft: 0, isBehind: false, uncommitted: [] })
+const newPace = (): WorkThrottle => ({ stepsLeft: 0, isBehind: false, uncommitted: [] })
 
-export const newBackground = (): Background => ({
+export const newBackgroundThrottles = (): BackgroundThrottles => ({
   expiry: newPace(),
   parts: newPace(),
   trims: newPace(),

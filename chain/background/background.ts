@@ -2,30 +2,30 @@
  * The head's background work: it deletes expired keys, the parts of deleted or trimmed collections, and
  * idle client sessions (docs/architecture/chain.md).
  *
- * Each kind of work runs in steps, and each step has a `Budget`. A kind runs at most one step in an iteration
- * of the event loop, and has its own throttle, so it never waits for the backlog of another kind. Each step
- * continues where the last one ended. So it does not scan again the keys that are being deleted, or that
- * belong to another chain.
+ * Each kind of work runs in steps, and each step has a `StepBudget`. A kind runs at most one step in an
+ * iteration of the event loop, and has its own throttle, so it never waits for the backlog of another kind.
+ * Each step continues where the last one ended. So it does not scan again the keys that are being deleted, or
+ * that belong to another chain.
  */
-import { deleteDeadParts } from '../collections/collections.ts'
+import { deleteTombstonedParts } from '../collections/collections.ts'
 import { deleteTrimmedParts } from '../collections/trims.ts'
 import type { Outbox } from '../events.ts'
 import { expireKeys } from '../expiry/expiry.ts'
-import { endsItsWork } from '../leaving/leaving.ts'
-import { endIdleSessions } from '../sessions/idle-sessions.ts'
+import { isDrainingWrites } from '../leaving/leaving.ts'
+import { expireIdleSessions } from '../sessions/idle-sessions.ts'
 import { isHead, type Replica } from '../state.ts'
-import { SOONEST } from '../store/memory-store.ts'
-import { type Background, newBackground } from './background-state.ts'
+import { EXPIRY_INDEX_START } from '../store/memory-store.ts'
+import { type BackgroundThrottles, newBackgroundThrottles } from './background-state.ts'
 
 /** Runs one step of background work. @returns whether work is left. */
 type Step = (replica: Replica, out: Outbox) => boolean
 
 const STEPS = [
   ['expiry', expireKeys],
-  ['parts', deleteDeadParts],
+  ['parts', deleteTombstonedParts],
   ['trims', deleteTrimmedParts],
-  ['sessions', endIdleSessions],
-] as const satisfies readonly (readonly [keyof Background, Step])[]
+  ['sessions', expireIdleSessions],
+] as const satisfies readonly (readonly [keyof BackgroundThrottles, Step])[]
 
 const STEPS_PER_TICK = 16
 /**
@@ -35,7 +35,7 @@ const STEPS_PER_TICK = 16
 const UNCOMMITTED_STEPS_MAX = 4
 
 /** Resets the number of steps that each kind of work may run. Called at each tick. */
-export function allowBackgroundWork({ background }: Replica): void {
+export function resetBackgroundAllowance({ background }: Replica): void {
   for (const [kind] of STEPS) background[kind].stepsLeft = STEPS_PER_TICK
 }
 
@@ -46,8 +46,8 @@ export const hasBackgroundWork = ({ background }: Replica): boolean =>
  * At the head, runs one step of each kind of background work that is due. It is called at the end of each
  * event loop iteration, so the next step can start as soon as an earlier one has committed.
  */
-export function workInBackground(replica: Replica, out: Outbox): void {
-  if (!isHead(replica) || !replica.serving || endsItsWork(replica)) return
+export function runBackgroundWork(replica: Replica, out: Outbox): void {
+  if (!isHead(replica) || !replica.serving || isDrainingWrites(replica)) return
   const { log, background } = replica
   let hasBegun = false
   for (const [kind, step] of STEPS) {
@@ -71,8 +71,8 @@ export function workInBackground(replica: Replica, out: Outbox): void {
  * Restarts every kind of work from the beginning, because in a new epoch other keys may belong to this chain.
  */
 export function restartBackgroundWork(replica: Replica): void {
-  replica.background = newBackground()
-  replica.expiry.expiryFrom = SOONEST
+  replica.background = newBackgroundThrottles()
+  replica.expiry.expiryFrom = EXPIRY_INDEX_START
   replica.collections.partsFrom = null
   replica.clientSessions.searchAfter = null
 }

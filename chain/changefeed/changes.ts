@@ -4,27 +4,27 @@
  * behind only delivers them late. The client keeps its own position. So a replica stores only the waiting
  * request, and a slow client costs it nothing.
  */
-import { partIn } from '../../protocol/collections.ts'
+import { decodePartKey } from '../../protocol/collections.ts'
 import {
+  type ChangefeedSlotMove,
   type ChangeRecord,
   type ChangesCommand,
   type ChangesResult,
   type Failure,
-  type FeedMove,
   STRONG_READ,
 } from '../../protocol/commands.ts'
-import { versionOf } from '../../protocol/entry.ts'
+import { entryVersion } from '../../protocol/entry.ts'
 import { type Millis, NO_EPOCH, NO_SEQ, type Position, type RequestId, type Seq } from '../../protocol/ids.ts'
-import { failure } from '../commands/refusals.ts'
+import { failure } from '../commands/validation.ts'
 import type { Outbox } from '../events.ts'
-import { refusedForSlots } from '../slots/slot-owner.ts'
-import { feedMoveAt } from '../slots/slot-records.ts'
-import { positionAt, versionedPosition } from '../slots/version-clock.ts'
+import { refuseOrParkIfNotOwner } from '../slots/slot-owner.ts'
+import { slotMoveInEntry } from '../slots/slot-records.ts'
+import { toClientPosition, toLogPosition } from '../slots/version-clock.ts'
 import { isLeaseValid, type Replica, selfMember } from '../state.ts'
-import { shownWrites } from './shown-writes.ts'
+import { writesForChangefeed } from './visible-writes.ts'
 
 /** A changefeed request that waits for changes after the position `after`. */
-export interface WaitingChanges {
+export interface WaitingChangesRequest {
   readonly request: RequestId
   readonly command: ChangesCommand
   after: Position
@@ -32,7 +32,7 @@ export interface WaitingChanges {
 }
 
 interface Changefeed {
-  waiting: WaitingChanges[]
+  waiting: WaitingChangesRequest[]
   /** The commit point up to which all waiting requests have been checked. */
   shownUpTo: Seq
   /**
@@ -68,7 +68,7 @@ const LOOKED_AT_IN_ITERATION = 2048
  */
 const WRITES_PER_ENTRY = 8
 
-export function onChanges(
+export function onChangesRequest(
   replica: Replica,
   { request, command }: { readonly request: RequestId; readonly command: ChangesCommand },
   out: Outbox,
@@ -76,7 +76,7 @@ export function onChanges(
   const refusal = refuse(replica, command)
   if (refusal !== null) return out.reply(request, refusal)
   if (command.after === null) return begin(replica, request, command, out)
-  const waiting = { request, command, after: positionAt(replica, command.after), since: replica.nowMs }
+  const waiting = { request, command, after: toLogPosition(replica, command.after), since: replica.nowMs }
   const isLate = replica.changefeed.lookedAt >= LOOKED_AT_IN_ITERATION
   if (isLate) replica.changefeed.shownUpTo = NO_SEQ
   if (isLate || !answer(replica, waiting, out)) replica.changefeed.waiting.push(waiting)
@@ -93,7 +93,7 @@ function begin(
   // with an outdated map may not watch all chains that own keys, and would miss changes.
   const start = { type: 'scan', prefix, after: null, limit: 1 } as const
   const command = lastMove === undefined ? start : { ...start, lastMove }
-  if (refusedForSlots(replica, { request, command, options: STRONG_READ }, out)) return
+  if (refuseOrParkIfNotOwner(replica, { request, command, options: STRONG_READ }, out)) return
   reply(replica, request, { type: 'changes', changes: [], next: replica.log.commit }, out)
 }
 
@@ -103,7 +103,7 @@ function begin(
  * differ after keys have moved here from another chain.
  */
 const reply = (replica: Replica, request: RequestId, result: ChangesResult, out: Outbox): void =>
-  out.reply(request, { ...result, next: versionedPosition(replica, result.next) })
+  out.reply(request, { ...result, next: toClientPosition(replica, result.next) })
 
 function refuse(replica: Replica, command: ChangesCommand): Failure | null {
   const { limits, self, chain } = replica
@@ -125,7 +125,7 @@ function refuse(replica: Replica, command: ChangesCommand): Failure | null {
 }
 
 /** Answers a request if possible. @returns false if there are no changes for it yet. */
-function answer(replica: Replica, waiting: WaitingChanges, out: Outbox): boolean {
+function answer(replica: Replica, waiting: WaitingChangesRequest, out: Outbox): boolean {
   const { log } = replica
   if (waiting.after.seq < log.base.seq || isOfOtherLog(replica, waiting.after)) {
     out.reply(waiting.request, lost(replica, waiting.after))
@@ -169,12 +169,12 @@ const lost = ({ self, chain, log }: Replica, { seq }: Position): Failure => {
  * Builds the next page of changes for a watching client. A page holds whole entries, so a transaction is
  * never split. It ends early at an entry that moves slots to or from another chain.
  */
-function pageAfter(replica: Replica, { after, command }: WaitingChanges): ChangesResult {
+function pageAfter(replica: Replica, { after, command }: WaitingChangesRequest): ChangesResult {
   const { log, limits, changefeed } = replica
   const changes: ChangeRecord[] = []
   let bytes = 0
   let next = after
-  let move: FeedMove | null = null
+  let move: ChangefeedSlotMove | null = null
   const share = Math.max(LOOKED_AT_MIN, Math.floor(LOOKED_AT_MAX / (changefeed.waiting.length + 1)))
   let lookedAt = 0
   while (next.seq < log.commit.seq && lookedAt < share) {
@@ -182,14 +182,14 @@ function pageAfter(replica: Replica, { after, command }: WaitingChanges): Change
     const entry = log.entryAt((next.seq + 1) as Seq)
     if (entry === null) break
     const { epoch } = entry
-    move = feedMoveAt(entry)
+    move = slotMoveInEntry(entry)
     next = { epoch, seq: entry.seq }
     lookedAt += 1 + Math.floor(entry.writes.length / WRITES_PER_ENTRY)
     if (move !== null) break
     if (entry.copied !== undefined) continue
-    const seq = versionOf(entry)
-    for (const { key, value, expiresAtWallMs } of shownWrites(entry.writes)) {
-      const named = partIn(key)?.key ?? key
+    const seq = entryVersion(entry)
+    for (const { key, value, expiresAtWallMs } of writesForChangefeed(entry.writes)) {
+      const named = decodePartKey(key)?.key ?? key
       if (!named.startsWith(command.prefix)) continue
       changes.push({ key, seq, epoch, value, expiresAtWallMs })
       bytes += key.length + (value?.length ?? 0)
@@ -204,12 +204,12 @@ function pageAfter(replica: Replica, { after, command }: WaitingChanges): Change
  * each event loop iteration. If the limit on scanned entries is reached, the next iteration starts with the
  * remaining requests.
  */
-export function releaseChanges(replica: Replica, out: Outbox): void {
+export function answerChangesRequests(replica: Replica, out: Outbox): void {
   const { log } = replica
   const waitingChanges = replica.changefeed.waiting
   if (log.commit.seq !== replica.changefeed.shownUpTo) {
     // Look at the waiting requests only if new entries have committed. Otherwise they cost no time at all.
-    const left: WaitingChanges[] = []
+    const left: WaitingChangesRequest[] = []
     let looked = 0
     for (const waiting of waitingChanges) {
       if (replica.changefeed.lookedAt >= LOOKED_AT_IN_ITERATION) break
@@ -228,13 +228,14 @@ export function releaseChanges(replica: Replica, out: Outbox): void {
  * Ends the changefeed requests that have timed out: each gets an empty page and a newer position. Also drops
  * the requests of disconnected clients.
  */
-export function giveUpChanges(replica: Replica, out: Outbox): void {
+export function timeOutChangesRequests(replica: Replica, out: Outbox): void {
   const { nowMs, limits } = replica
   const waitingChanges = replica.changefeed.waiting
   if (waitingChanges.length === 0) return
-  const isLate = ({ since, command }: WaitingChanges) =>
+  const isLate = ({ since, command }: WaitingChangesRequest) =>
     nowMs - since >= Math.min(command.waitMs, limits.changesWaitMsMax)
-  const isOver = (waiting: WaitingChanges) => isLate(waiting) || out.isWanted?.(waiting.request) === false
+  const isOver = (waiting: WaitingChangesRequest) =>
+    isLate(waiting) || out.isWanted?.(waiting.request) === false
   if (!waitingChanges.some(isOver)) return
   replica.changefeed.waiting = waitingChanges.filter((waiting) => !isOver(waiting))
   for (const waiting of waitingChanges) if (isLate(waiting)) endWait(replica, waiting, out)
@@ -245,15 +246,15 @@ export function giveUpChanges(replica: Replica, out: Outbox): void {
  * has no lease and has seen no new entry, because it may have been removed from the chain. In that case it
  * sends the client to another replica, with a newer cluster map.
  */
-function endWait(replica: Replica, { request, command, after }: WaitingChanges, out: Outbox): void {
-  const hasAdvanced = command.after !== null && after.seq > positionAt(replica, command.after).seq
+function endWait(replica: Replica, { request, command, after }: WaitingChangesRequest, out: Outbox): void {
+  const hasAdvanced = command.after !== null && after.seq > toLogPosition(replica, command.after).seq
   if (hasAdvanced || isLeaseValid(replica))
     return reply(replica, request, { type: 'changes', changes: [], next: after }, out)
   const message = `${replica.self} has no lease, so it may be cut off from ${replica.chain}; ask another replica`
   out.reply(request, failure('NOT_SERVING', message))
 }
 
-export function abandonChanges(replica: Replica, reason: string, out: Outbox): void {
+export function failChangesRequests(replica: Replica, reason: string, out: Outbox): void {
   const waitingChanges = replica.changefeed.waiting
   replica.changefeed.waiting = []
   const message = `${replica.self} ${reason}; ask another replica`

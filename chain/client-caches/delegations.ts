@@ -8,19 +8,19 @@
  * no write commits while a client still answers with the old value, and the members of the chain need no
  * extra message for that.
  */
-import type { Delegation, ReadCommand, Versioned } from '../../protocol/commands.ts'
+import type { Delegation, ReadCommand, VersionedValue } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
-import type { Holder, Outbox } from '../events.ts'
-import { advance } from '../link-upstream.ts'
-import { touchesGiven } from '../slots/slot-owner.ts'
-import { GIVEN_KEY } from '../slots/slot-records.ts'
+import type { DelegationHolder, Outbox } from '../events.ts'
+import { advanceReplica } from '../link-upstream.ts'
+import { usesHandedOverSlots } from '../slots/slot-owner.ts'
+import { HANDOVER_KEY } from '../slots/slot-records.ts'
 import type { Replica } from '../state.ts'
-import type { Delegations } from './delegation-table.ts'
+import type { DelegationTable } from './delegation-table.ts'
 
 declare module '../state.ts' {
   interface Extensions {
-    readonly delegations: Delegations
+    readonly delegations: DelegationTable
   }
 }
 
@@ -40,11 +40,11 @@ const SHORTEST_MS = 50
  * @param found - the version that the read returns.
  * @returns null if no delegation is granted.
  */
-export function delegate(
+export function grantDelegation(
   replica: Replica,
   command: ReadCommand,
-  holder: Holder,
-  found: Versioned | null,
+  holder: DelegationHolder,
+  found: VersionedValue | null,
 ): Delegation | null {
   const [key] = command.type === 'get' && command.keys.length === 1 ? command.keys : []
   if (key === undefined) return null
@@ -53,8 +53,8 @@ export function delegate(
   // tail, which answers reads of dirty keys by itself.
   // Mutant: dirty-key-delegated
   if (log.isDirty(key)) return null
-  if (log.isDirty(GIVEN_KEY) || delegations.count >= limits.delegationsMax) return null
-  if (touchesGiven(replica, command)) return null // the key is moving to another chain
+  if (log.isDirty(HANDOVER_KEY) || delegations.count >= limits.delegationsMax) return null
+  if (usesHandedOverSlots(replica, command)) return null // the key is moving to another chain
   const ms = Math.floor(Math.min(limits.delegationMs, leaseUntil - nowMs))
   const expires = found !== null && found.expiresAtWallMs !== 0
   const keyMs = expires ? Math.floor(found.expiresAtWallMs - replica.wallMs) : Infinity
@@ -67,12 +67,12 @@ export function delegate(
  * Asks every client that caches a key of this new entry to stop caching it. The entry commits only after
  * that.
  */
-export function recallFor(replica: Replica, { seq, writes }: Entry, out: Outbox): void {
+export function recallDelegationsForEntry(replica: Replica, { seq, writes }: Entry, out: Outbox): void {
   const { delegations, nowMs } = replica
   if (delegations.count === 0) return
   // If this entry hands slots over to another chain, recall every cached key. The other chain does not know
   // which clients cache the keys, so its writes would not wait for them.
-  const givesUpSlots = writes.some(({ key }) => key === GIVEN_KEY)
+  const givesUpSlots = writes.some(({ key }) => key === HANDOVER_KEY)
   for (const key of givesUpSlots ? delegations.keys : writes.map((write) => write.key))
     for (const holder of delegations.waitFor(key, seq, nowMs)) out.recall?.(holder, key)
 }
@@ -81,7 +81,7 @@ export function recallFor(replica: Replica, { seq, writes }: Entry, out: Outbox)
  * Asks all clients to stop caching the keys that they got from this replica, because it stops answering
  * reads.
  */
-export function recallAll({ delegations }: Replica, out: Outbox): void {
+export function recallAllDelegations({ delegations }: Replica, out: Outbox): void {
   for (const delegation of delegations.askAll()) out.recall?.(delegation, delegation.key)
 }
 
@@ -92,10 +92,15 @@ export function recallAll({ delegations }: Replica, out: Outbox): void {
 export function expireDelegations(replica: Replica, out: Outbox): void {
   if (replica.delegations.count === 0) return
   replica.delegations.expire(replica.nowMs)
-  advance(replica, out)
+  advanceReplica(replica, out)
 }
 
-export function onReturned(replica: Replica, key: Key, holder: Holder, out: Outbox): void {
+export function onDelegationReturned(
+  replica: Replica,
+  key: Key,
+  holder: DelegationHolder,
+  out: Outbox,
+): void {
   replica.delegations.giveBack(key, holder, replica.nowMs)
-  advance(replica, out)
+  advanceReplica(replica, out)
 }

@@ -4,16 +4,16 @@
  * in the background.
  */
 
-import { isNote, isReserved } from '../../protocol/collections.ts'
+import { isChangeNoteKey, isReservedKey } from '../../protocol/collections.ts'
 import type { Entry, Write } from '../../protocol/entry.ts'
 import { asMillis } from '../../protocol/ids.ts'
-import { Budget } from '../background/budget.ts'
+import { StepBudget } from '../background/budget.ts'
 import type { Outbox } from '../events.ts'
-import type { Change } from '../hooks.ts'
-import { ownKeys } from '../slots/slot-owner.ts'
+import type { ProposedEntry } from '../hooks.ts'
+import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
-import { appendAtHead, newestOf } from '../write-path.ts'
-import { deadKeys, type TombstoneCursor, tombstonesFor } from './tombstones.ts'
+import { appendAtHead, newestVersionOfKey } from '../write-path.ts'
+import { findTombstonedKeys, type TombstoneCursor, tombstonesFor } from './tombstones.ts'
 
 interface Collections {
   /**
@@ -34,21 +34,21 @@ declare module '../state.ts' {
   }
 }
 
-export const newCollections = (): Collections => ({ hasLoggedParts: false, partsFrom: null })
+export const newCollectionsState = (): Collections => ({ hasLoggedParts: false, partsFrom: null })
 
-export function noteParts({ collections }: Replica, { writes }: Entry): void {
-  for (const { key } of writes) collections.hasLoggedParts ||= isReserved(key) && !isNote(key)
+export function detectPartsInEntry({ collections }: Replica, { writes }: Entry): void {
+  for (const { key } of writes) collections.hasLoggedParts ||= isReservedKey(key) && !isChangeNoteKey(key)
 }
 
-export function noteDirtyParts({ collections, log }: Replica): void {
-  for (const key of log.dirtyKeys()) collections.hasLoggedParts ||= isReserved(key)
+export function detectDirtyParts({ collections, log }: Replica): void {
+  for (const key of log.dirtyKeys()) collections.hasLoggedParts ||= isReservedKey(key)
 }
 
 /**
  * Returns the writes of a change, plus a tombstone for each collection (such as a hash) that they delete or
  * replace. A tombstone is a record that tells the head to delete the collection's parts later.
  */
-export function withTombstones(replica: Replica, { writes, copied }: Change): readonly Write[] {
+export function withTombstones(replica: Replica, { writes, copied }: ProposedEntry): readonly Write[] {
   // An entry that copies keys from another chain needs no new tombstones (records of deleted collections).
   // The other chain's tombstones are copied like any other key.
   // Mutant: hashes-without-tombstones
@@ -56,14 +56,14 @@ export function withTombstones(replica: Replica, { writes, copied }: Change): re
     copied === undefined &&
     (replica.store.hasParts || replica.collections.hasLoggedParts || writes.some(isInternal))
   if (!mayEndCollections) return writes
-  const tombstones = tombstonesFor(writes, (key) => newestOf(replica, key))
+  const tombstones = tombstonesFor(writes, (key) => newestVersionOfKey(replica, key))
   return tombstones.length === 0 ? writes : [...writes, ...tombstones]
 }
 
-const isInternal = ({ key }: Write): boolean => isReserved(key)
+const isInternal = ({ key }: Write): boolean => isReservedKey(key)
 
 /** Runs one step of background work. @returns whether parts of deleted collections are left. */
-export function deleteDeadParts(replica: Replica, out: Outbox): boolean {
+export function deleteTombstonedParts(replica: Replica, out: Outbox): boolean {
   const { background, collections, store, log, limits } = replica
   if (!store.hasParts) return false
   const from = collections.partsFrom
@@ -71,7 +71,10 @@ export function deleteDeadParts(replica: Replica, out: Outbox): boolean {
   // deletions of the last pass are uncommitted. The store does not show those deletions yet, so the new pass
   // would find the same keys.
   if (from === null && background.parts.uncommitted.length > 0) return false
-  const { keys, next } = deadKeys(store, new Budget(limits), { from, isOwn: ownKeys(replica) })
+  const { keys, next } = findTombstonedKeys(store, new StepBudget(limits), {
+    from,
+    isOwn: ownedKeyFilter(replica),
+  })
   collections.partsFrom = next
   const writes = keys
     .filter((key) => !log.isDirty(key)) // a previous head's deletion is already in the log

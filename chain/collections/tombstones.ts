@@ -5,18 +5,18 @@
  * deletes the parts later, a few at a time.
  */
 import {
-  isReserved,
-  noteOf,
-  partIn,
-  partsIn,
-  rootOf,
-  TOMBSTONES,
-  tombstoneOf,
+  changeNoteKey,
+  decodeCollectionRoot,
+  decodePartKey,
+  isReservedKey,
+  partPrefixOfRecord,
+  TOMBSTONE_KEYS_START,
+  tombstoneKey,
 } from '../../protocol/collections.ts'
-import type { Versioned } from '../../protocol/commands.ts'
+import type { VersionedValue } from '../../protocol/commands.ts'
 import type { Write } from '../../protocol/entry.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
-import type { Budget } from '../background/budget.ts'
+import type { StepBudget } from '../background/budget.ts'
 import type { CleanStore } from '../store/clean-store.ts'
 
 const NEVER = asMillis(0)
@@ -29,23 +29,32 @@ const EMPTY = new Uint8Array(0)
  * A packed collection has no parts, and gets only the note of a tombstone. The changefeed needs that note to
  * show the end of the collection among the changes of members.
  */
-export function tombstonesFor(writes: readonly Write[], newest: (key: Key) => Versioned | null): Write[] {
+export function tombstonesFor(
+  writes: readonly Write[],
+  newest: (key: Key) => VersionedValue | null,
+): Write[] {
   const tombstones: Write[] = []
   /** The prefixes of the parts that these writes change, with null for any other internal key. */
   let written: Set<Key | null> | undefined
   for (const { key, value } of writes) {
-    if (isReserved(key)) continue
+    if (isReservedKey(key)) continue
     const before = newest(key)
-    const root = before === null ? null : rootOf(before.value)
-    if (root === null || (value !== null && rootOf(value)?.born === root.born)) continue
-    const tombstone = tombstoneOf(key, root.born)
-    written ??= new Set(writes.flatMap(({ key }) => (isReserved(key) ? [partIn(key)?.siblings ?? null] : [])))
+    const root = before === null ? null : decodeCollectionRoot(before.value)
+    if (root === null || (value !== null && decodeCollectionRoot(value)?.born === root.born)) continue
+    const tombstone = tombstoneKey(key, root.born)
+    written ??= new Set(
+      writes.flatMap(({ key }) => (isReservedKey(key) ? [decodePartKey(key)?.siblings ?? null] : [])),
+    )
     // The same entry may have unpacked the collection before it deleted it.
     // Mutant: unpacked-without-tombstone
-    const isUnpacked = written.has(partsIn(tombstone))
+    const isUnpacked = written.has(partPrefixOfRecord(tombstone))
     const hasParts = !root.isPacked || isUnpacked
     if (hasParts || written.size > 0)
-      tombstones.push({ key: hasParts ? tombstone : noteOf(tombstone), value: EMPTY, expiresAtWallMs: NEVER })
+      tombstones.push({
+        key: hasParts ? tombstone : changeNoteKey(tombstone),
+        value: EMPTY,
+        expiresAtWallMs: NEVER,
+      })
   }
   return tombstones
 }
@@ -69,9 +78,9 @@ export interface TombstoneCursor {
  * @param options.isOwn - whether a tombstone belongs to this chain and not to a slot move. If null, all do.
  * @returns the keys, and the cursor for the next step, which is null after the last tombstone.
  */
-export function deadKeys(
+export function findTombstonedKeys(
   store: CleanStore,
-  budget: Budget,
+  budget: StepBudget,
   { from, isOwn }: { readonly from: TombstoneCursor | null; readonly isOwn: ((key: Key) => boolean) | null },
 ): { readonly keys: Key[]; readonly next: TombstoneCursor | null } {
   const keys: Key[] = []
@@ -82,7 +91,12 @@ export function deadKeys(
     const after = next?.part ?? null
     next = { tombstone, part: null }
     if (isOwn?.(tombstone) !== false) {
-      const parts = store.scan({ prefix: partsIn(tombstone), after, keysOnly: true, ...budget.scanBounds })
+      const parts = store.scan({
+        prefix: partPrefixOfRecord(tombstone),
+        after,
+        keysOnly: true,
+        ...budget.scanBounds,
+      })
       for (const { key } of parts) {
         keys.push(key)
         budget.spend(key.length)
@@ -102,4 +116,4 @@ export function deadKeys(
 const TOMBSTONE_ITEMS = 2
 
 const tombstoneAfter = (store: CleanStore, after: Key | null): Key | null =>
-  store.scan({ prefix: TOMBSTONES, after, limit: 1 })[0]?.key ?? null
+  store.scan({ prefix: TOMBSTONE_KEYS_START, after, limit: 1 })[0]?.key ?? null

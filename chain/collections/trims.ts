@@ -5,23 +5,28 @@
  *
  * A step changes nothing that a reader can see, so it does not write the root. Every step writes the record.
  */
-import { collectionOfTrim, isReserved, rootOf, TRIMS } from '../../protocol/collections.ts'
+import {
+  collectionOfTrim,
+  decodeCollectionRoot,
+  isReservedKey,
+  TRIM_KEYS_START,
+} from '../../protocol/collections.ts'
 import type { Write } from '../../protocol/entry.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
 import { invariant } from '../../protocol/invariants.ts'
-import { Budget } from '../background/budget.ts'
+import { StepBudget } from '../background/budget.ts'
 import type { Outbox } from '../events.ts'
 import type { ProgramRunner, ProgramState } from '../programs/programs.ts'
-import { newestPage } from '../scans/newest-page.ts'
-import { ownKeys } from '../slots/slot-owner.ts'
+import { scanPageWithDirty } from '../scans/newest-page.ts'
+import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
-import { appendAtHead, newestOf } from '../write-path.ts'
+import { appendAtHead, newestVersionOfKey } from '../write-path.ts'
 
 /**
  * The newest versions, as a step sees them. They must include expired keys: until its deletion is in the log,
  * a collection may still be alive for a later head whose clock is behind.
  */
-export type TrimView = Pick<ProgramState, 'newest' | 'newestFrom' | 'seq'>
+export type TrimKeyReader = Pick<ProgramState, 'newest' | 'newestFrom' | 'seq'>
 
 const NEVER = asMillis(0)
 const NO_PAYLOAD = new Uint8Array(0)
@@ -29,17 +34,22 @@ const NO_PAYLOAD = new Uint8Array(0)
 const RECORDS_LOOKED_AT = 64
 
 /** Returns the writes of the next step for one trim record. */
-export function trimStep(record: Key, keys: TrimView, programRunner: ProgramRunner, budget: Budget): Write[] {
+export function nextTrimWrites(
+  record: Key,
+  keys: TrimKeyReader,
+  programRunner: ProgramRunner,
+  budget: StepBudget,
+): Write[] {
   const { key, born } = collectionOfTrim(record)
   const found = keys.newest(key)
   // If the collection has ended, its tombstone covers all its parts.
-  if (found === null || rootOf(found.value)?.born !== born)
+  if (found === null || decodeCollectionRoot(found.value)?.born !== born)
     return [{ key: record, value: null, expiresAtWallMs: NEVER }]
   const call = { type: 'call', keys: [key], payload: NO_PAYLOAD } as const
   const { writes } = programRunner(call, { trimBudget: budget, wallMs: NEVER, ...keys })
   invariant(
     'TrimUnseen',
-    writes.every((write) => isReserved(write.key)),
+    writes.every((write) => isReservedKey(write.key)),
     () => `a step for ${JSON.stringify(key)} writes a key that clients read`,
   )
   return writes.map((write) => ({
@@ -53,22 +63,22 @@ export function trimStep(record: Key, keys: TrimView, programRunner: ProgramRunn
 export function deleteTrimmedParts(replica: Replica, out: Outbox): boolean {
   const { store, log, limits } = replica
   if (!store.hasParts) return false
-  const isOwn = ownKeys(replica)
+  const isOwn = ownedKeyFilter(replica)
   const record = store
-    .scan({ prefix: TRIMS, after: null, limit: RECORDS_LOOKED_AT })
-    .find(({ key }) => isOwn?.(key) !== false && newestOf(replica, key) !== null)
+    .scan({ prefix: TRIM_KEYS_START, after: null, limit: RECORDS_LOOKED_AT })
+    .find(({ key }) => isOwn?.(key) !== false && newestVersionOfKey(replica, key) !== null)
   if (record === undefined) return false
   // A step must see the uncommitted writes, too:
   // 1. A trim cuts off the end of a list.
   // 2. A push writes one of the trimmed parts again, and has not committed yet.
   // 3. By the committed root, the part is unreachable. Its deletion would follow the push, and lose the item.
   // Mutant: trims-see-the-clean-store
-  const keys: TrimView = {
-    newest: (key) => newestOf(replica, key),
-    newestFrom: (options) => newestPage(replica, options, (key) => log.newestDirtyVersion(key)).items,
+  const keys: TrimKeyReader = {
+    newest: (key) => newestVersionOfKey(replica, key),
+    newestFrom: (options) => scanPageWithDirty(replica, options, (key) => log.newestDirtyVersion(key)).items,
     seq: log.last,
   }
-  const writes = trimStep(record.key, keys, replica.programRunner, new Budget(limits))
+  const writes = nextTrimWrites(record.key, keys, replica.programRunner, new StepBudget(limits))
   if (writes.length > 0) appendAtHead(replica, { origin: null, writes, sessions: null }, out)
   return writes.length > 0
 }

@@ -1,10 +1,10 @@
-import { isRoot, rootOf } from '../../protocol/collections.ts'
+import { decodeCollectionRoot, isCollectionRoot } from '../../protocol/collections.ts'
 import type {
-  Call,
   Condition,
   Expiry,
   Mutation,
-  Versioned,
+  ProgramCall,
+  VersionedValue,
   WriteCommand,
   WriteResult,
 } from '../../protocol/commands.ts'
@@ -13,10 +13,10 @@ import { asMillis, type Key, type Millis, NO_SEQ, type Seq } from '../../protoco
 import { unreachable } from '../../protocol/invariants.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
 import type { ChainLimits } from '../limits.ts'
-import { refuseMutations } from './refusals.ts'
+import { validateMutations } from './validation.ts'
 
 /** The result of evaluating a command: the entry's writes, and its answer once the entry has committed. */
-export interface Outcome {
+export interface CommandOutcome {
   readonly writes: readonly Write[]
   readonly result: WriteResult
 }
@@ -24,7 +24,7 @@ export interface Outcome {
 /** The state that evaluation may read. */
 export interface EvaluationContext {
   /** Returns the newest version of a key, dirty or not, or null if the key is absent, deleted or expired. */
-  newest(key: Key): Versioned | null
+  newest(key: Key): VersionedValue | null
   /**
    * The version that the written keys will get. It is the seq of the new entry, plus an offset if keys have
    * moved here from another chain (see `shift` in `Entry`).
@@ -38,7 +38,7 @@ export interface EvaluationContext {
   /** Whether the entry will store the result, so that a retry can get it. */
   readonly keepsResult: boolean
   /** Runs a program, such as a batch of Redis commands, on this state. Returns its writes and its reply. */
-  call(call: Call): { readonly writes: readonly Mutation[]; readonly reply: Uint8Array }
+  call(call: ProgramCall): { readonly writes: readonly Mutation[]; readonly reply: Uint8Array }
 }
 
 const NEVER = asMillis(0)
@@ -47,7 +47,7 @@ const NEVER = asMillis(0)
  * Runs one command at the head against the newest versions (CRAQ §4.1). Departs: a condition may see a dirty
  * version.
  */
-export function evaluate(command: WriteCommand, context: EvaluationContext): Outcome {
+export function evaluate(command: WriteCommand, context: EvaluationContext): CommandOutcome {
   switch (command.type) {
     case 'open-session':
       return { writes: [], result: written(context.session ?? context.seq) }
@@ -90,7 +90,7 @@ export function evaluate(command: WriteCommand, context: EvaluationContext): Out
   }
 }
 
-const refused = (code: (WriteResult & { type: 'refused' })['code'], message: string): Outcome => ({
+const refused = (code: (WriteResult & { type: 'refused' })['code'], message: string): CommandOutcome => ({
   writes: [],
   result: { type: 'refused', code, message },
 })
@@ -99,9 +99,9 @@ const refused = (code: (WriteResult & { type: 'refused' })['code'], message: str
 function refuseCollection(
   { type, key }: { type: string; key: Key },
   context: EvaluationContext,
-): Outcome | null {
+): CommandOutcome | null {
   const value = context.newest(key)?.value
-  const root = value === undefined ? null : rootOf(value)
+  const root = value === undefined ? null : decodeCollectionRoot(value)
   return root === null ? null : refused('WRONG_TYPE', `${type}: the key holds a ${root.type}`)
 }
 
@@ -111,10 +111,14 @@ const written = (version: Seq, number: number | null = null): WriteResult => ({
   number,
 })
 
-function conditional(command: Mutation, condition: Condition | null, context: EvaluationContext): Outcome {
+function conditional(
+  command: Mutation,
+  condition: Condition | null,
+  context: EvaluationContext,
+): CommandOutcome {
   if (condition !== null) {
     const current = context.newest(command.key)
-    if (!holds(condition, current)) return { writes: [], result: { type: 'unmatched', current } }
+    if (!conditionHolds(condition, current)) return { writes: [], result: { type: 'unmatched', current } }
   }
   // Deleting an absent key gives an entry without writes. The client still waits for that entry to commit,
   // which confirms that the key was really absent.
@@ -136,7 +140,7 @@ function writeOf(mutation: Mutation, context: EvaluationContext): Write {
 function storing(
   { key, value }: Pick<Write, 'key' | 'value'>,
   expiry: Expiry,
-  old: Versioned | null,
+  old: VersionedValue | null,
   { wallMs }: EvaluationContext,
 ): Write {
   const expiresAtWallMs = expiryOf(expiry, old, wallMs)
@@ -146,13 +150,13 @@ function storing(
     : { key, value, expiresAtWallMs }
 }
 
-function expiryOf(expiry: Expiry, old: Versioned | null, wallMs: Millis): Millis {
+function expiryOf(expiry: Expiry, old: VersionedValue | null, wallMs: Millis): Millis {
   if (expiry.type === 'span') return asMillis(Math.min(Math.ceil(wallMs + expiry.ms), MILLIS_MAX))
   return expiry.type === 'set' ? expiry.atWallMs : (old?.expiresAtWallMs ?? NEVER)
 }
 
 /** Whether a condition holds for the newest version. */
-export function holds(condition: Condition, current: Versioned | null): boolean {
+export function conditionHolds(condition: Condition, current: VersionedValue | null): boolean {
   switch (condition.type) {
     case 'absent':
       return current === null
@@ -176,7 +180,7 @@ function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
 function concatenated(
   command: { type: 'append' | 'prepend'; key: Key; value: Uint8Array },
   context: EvaluationContext,
-): Outcome {
+): CommandOutcome {
   const old = context.newest(command.key)
   const before = old?.value ?? new Uint8Array(0)
   const length = before.length + command.value.length
@@ -188,7 +192,8 @@ function concatenated(
   const [first, second] = command.type === 'append' ? [before, command.value] : [command.value, before]
   value.set(first)
   value.set(second, first.length)
-  if (isRoot(value)) return refused('WRONG_TYPE', `${command.type}: the value would look like a collection`)
+  if (isCollectionRoot(value))
+    return refused('WRONG_TYPE', `${command.type}: the value would look like a collection`)
   const write = { key: command.key, value, expiresAtWallMs: old?.expiresAtWallMs ?? NEVER }
   return { writes: [write], result: written(context.seq, length) }
 }
@@ -209,7 +214,7 @@ function digitsOf(integer: number): Uint8Array {
   return digits
 }
 
-function incremented(key: Key, by: number, context: EvaluationContext): Outcome {
+function incremented(key: Key, by: number, context: EvaluationContext): CommandOutcome {
   const old = context.newest(key)
   const number = old === null ? 0 : integerOf(old.value)
   const sum = number + by
@@ -225,8 +230,8 @@ function incremented(key: Key, by: number, context: EvaluationContext): Outcome 
 function transaction(
   command: Extract<WriteCommand, { type: 'transaction' }>,
   context: EvaluationContext,
-): Outcome {
-  const reads: (Versioned | null)[] = []
+): CommandOutcome {
+  const reads: (VersionedValue | null)[] = []
   let bytes = 0
   for (const key of command.reads) {
     const read = context.newest(key)
@@ -238,7 +243,9 @@ function transaction(
     }
     reads.push(read)
   }
-  const applied = command.compares.every(({ key, condition }) => holds(condition, context.newest(key)))
+  const applied = command.compares.every(({ key, condition }) =>
+    conditionHolds(condition, context.newest(key)),
+  )
   if (!applied || command.writes.length === 0) {
     return { writes: [], result: { type: 'read-back', applied, version: context.seq, reads } }
   }
@@ -265,9 +272,9 @@ const AROUND_VALUE_BYTES = 16 * 1024
  * Runs a program and returns its changes as one outcome. Refuses the program if they do not fit into an
  * entry.
  */
-function called(call: Call, context: EvaluationContext): Outcome {
+function called(call: ProgramCall, context: EvaluationContext): CommandOutcome {
   const { writes, reply } = context.call(call)
-  const refusal = refuseMutations(writes, context.limits)
+  const refusal = validateMutations(writes, context.limits)
   const replyBytesMax = context.keepsResult
     ? context.limits.valueBytesMax + AROUND_VALUE_BYTES
     : context.limits.readBytesMax

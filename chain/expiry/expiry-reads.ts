@@ -11,17 +11,17 @@
  * committed state, so reads stay linearizable however wrong the clocks are.
  */
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import { isExpired, type Versioned } from '../../protocol/commands.ts'
+import { isExpired, type VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, type Key, type Millis, type ServerId } from '../../protocol/ids.ts'
-import { Budget } from '../background/budget.ts'
-import type { Answerable, Outbox, ReplicaEvent } from '../events.ts'
-import { endsItsWork } from '../leaving/leaving.ts'
-import { park } from '../parking/parked.ts'
-import { notHere, ownKeys } from '../slots/slot-owner.ts'
+import { StepBudget } from '../background/budget.ts'
+import type { AnswerableRead, Outbox, ReplicaEvent } from '../events.ts'
+import { isDrainingWrites } from '../leaving/leaving.ts'
+import { parkRequest } from '../parking/parked.ts'
+import { ownedKeyFilter, wrongChainFailure } from '../slots/slot-owner.ts'
 import { isHead, type Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
 import { appendAtHead } from '../write-path.ts'
-import { expiredAmong } from './expiry.ts'
+import { deletionsForExpiredKeys } from './expiry.ts'
 
 type ExpiryQuery = Extract<ChainMessage, { type: 'expiry-query' }>
 type ExpiryVerdict = Extract<ChainMessage, { type: 'expiry-verdict' }>
@@ -39,13 +39,13 @@ const NONE: readonly StoredItem[] = []
  * wall clock. But if the read has already asked the head about expired keys, it is the time of the head's
  * answer. Otherwise more keys could expire during each round trip, and the read could wait forever.
  */
-const timeOf = ({ wallMs }: Replica, { verdictAtWallMs = wallMs }: Answerable): Millis =>
+const timeOf = ({ wallMs }: Replica, { verdictAtWallMs = wallMs }: AnswerableRead): Millis =>
   asMillis(Math.min(wallMs, verdictAtWallMs))
 
 /** Returns the expired values with their keys. It allocates nothing if there are none. */
-export function expiredOf(
+export function findExpiredItems(
   keys: readonly Key[],
-  values: readonly (Versioned | null)[],
+  values: readonly (VersionedValue | null)[],
   wallMs: Millis,
 ): readonly StoredItem[] {
   let items: StoredItem[] | null = null
@@ -64,23 +64,27 @@ export function expiredOf(
  *
  * @returns whether the read waits. The caller must then discard its answer.
  */
-export function awaitsVerdict(replica: Replica, read: Answerable, seen: readonly StoredItem[]): boolean {
+export function holdReadIfExpired(
+  replica: Replica,
+  read: AnswerableRead,
+  seen: readonly StoredItem[],
+): boolean {
   // The rare case of expired keys is in a separate function. It has closures, which would allocate memory at
   // every call if they were written here.
   return seen.length > 0 && holdsBackForExpired(replica, read, seen)
 }
 
-function holdsBackForExpired(replica: Replica, read: Answerable, seen: readonly StoredItem[]): boolean {
+function holdsBackForExpired(replica: Replica, read: AnswerableRead, seen: readonly StoredItem[]): boolean {
   const wallMs = timeOf(replica, read)
   const expired = seen.filter((item) => isExpired(item, wallMs))
   // Mutant: expired-key-shown
   if (expired.length === 0) return false
   const { request, command, options, verdictAtWallMs } = read
-  const isOwn = verdictAtWallMs === undefined ? null : ownKeys(replica)
+  const isOwn = verdictAtWallMs === undefined ? null : ownedKeyFilter(replica)
   if (isOwn !== null && !expired.every(({ key }) => isOwn(key))) {
     // An expired key is in a slot that is moving to another chain, so only that chain can delete it. Hold the
     // read until the next configuration, and then redirect the client.
-    park(replica, request, notHere(replica))
+    parkRequest(replica, request, wrongChainFailure(replica))
     return true
   }
   replica.expiry.verdicts.add({
@@ -95,7 +99,7 @@ function holdsBackForExpired(replica: Replica, read: Answerable, seen: readonly 
  * ends before its first expired key, unless that would leave it empty. Without this, each round of deletions
  * could pull further expired keys into the page, and the scan would wait again and again.
  */
-export function pageUpToExpired(replica: Replica, read: Answerable, page: Page): Page {
+export function cutPageAtExpiredKey(replica: Replica, read: AnswerableRead, page: Page): Page {
   if (read.verdictAtWallMs === undefined) return page
   const first = page.items.findIndex((item) => isExpired(item, timeOf(replica, read)))
   return first > 0 ? { items: page.items.slice(0, first), more: true } : page
@@ -108,7 +112,7 @@ export function pageUpToExpired(replica: Replica, read: Answerable, page: Page):
  *
  * @param repeat - handles a read as if it had just arrived.
  */
-export function tendVerdicts(
+export function advanceExpiryQueries(
   replica: Replica,
   out: Outbox,
   repeat: (replica: Replica, read: ReadEvent, out: Outbox) => void,
@@ -135,7 +139,7 @@ function ask(replica: Replica, out: Outbox): void {
   const { config, limits, nowMs } = replica
   const { verdicts } = replica.expiry
   const head = config?.members[0]
-  const open = verdicts.query(new Budget(limits))
+  const open = verdicts.query(new StepBudget(limits))
   if (config === null || head === undefined || open === null) return
   const query = { type: 'expiry-query', epoch: config.epoch, query: open.id, keys: open.keys } as const
   if (isHead(replica)) {
@@ -159,15 +163,15 @@ export function onExpiryQuery(replica: Replica, from: ServerId, query: ExpiryQue
  */
 function verdictOn(replica: Replica, { epoch, query, keys }: ExpiryQuery, out: Outbox): ExpiryVerdict | null {
   if (!replica.serving) return null
-  const writes = expiredAmong(replica, new Set(keys), new Budget(replica.limits))
+  const writes = deletionsForExpiredKeys(replica, new Set(keys), new StepBudget(replica.limits))
   if (writes.length > 0) {
-    if (endsItsWork(replica)) return null
+    if (isDrainingWrites(replica)) return null
     appendAtHead(replica, { origin: null, writes, sessions: null }, out)
   }
   return { type: 'expiry-verdict', epoch, query, wallMs: replica.wallMs, upTo: replica.log.last }
 }
 
 /** Drops the reads of disconnected clients, so that they do not fill the queue while the head is down. */
-export function forgetUnwantedReads({ expiry: { verdicts } }: Replica, out: Outbox): void {
+export function dropDisconnectedReads({ expiry: { verdicts } }: Replica, out: Outbox): void {
   if (verdicts.count > 0) verdicts.keepWanted(({ request }) => out.isWanted?.(request) !== false)
 }

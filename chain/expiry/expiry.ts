@@ -1,28 +1,28 @@
 /**
  * Expiry is a delete that the head issues by its own clock, so that replicas never disagree about it
  * (docs/architecture/chain.md). The head finds expired keys in the background (`expireKeys`), in a write that
- * reads one (`withExpiredKeys`), or when a replica asks about one for a read (`expiry-reads.ts`).
+ * reads one (`withExpiryDeletions`), or when a replica asks about one for a read (`expiry-reads.ts`).
  */
 
 import { isExpired } from '../../protocol/commands.ts'
 import type { Entry, Write } from '../../protocol/entry.ts'
 import { asKey, asMillis, type Key, type Millis } from '../../protocol/ids.ts'
-import { Budget } from '../background/budget.ts'
+import { StepBudget } from '../background/budget.ts'
 import type { Outbox, WaitingRead } from '../events.ts'
-import { ownKeys } from '../slots/slot-owner.ts'
+import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import { isHead, type Replica } from '../state.ts'
-import type { Due } from '../store/clean-store.ts'
-import { SOONEST } from '../store/memory-store.ts'
-import { appendAtHead, newestOf } from '../write-path.ts'
-import { Verdicts } from './verdict-table.ts'
+import type { ExpiringKey } from '../store/clean-store.ts'
+import { EXPIRY_INDEX_START } from '../store/memory-store.ts'
+import { appendAtHead, newestVersionOfKey } from '../write-path.ts'
+import { ReadsAwaitingVerdict } from './reads-awaiting-verdict.ts'
 
 interface KeyExpiry {
-  readonly verdicts: Verdicts<WaitingRead>
+  readonly verdicts: ReadsAwaitingVerdict<WaitingRead>
   /**
    * Where the search for expired keys continues, in the index of keys by expiry time. All keys before this
    * point were deleted, or belong to other chains.
    */
-  expiryFrom: Due
+  expiryFrom: ExpiringKey
 }
 
 declare module '../state.ts' {
@@ -31,7 +31,10 @@ declare module '../state.ts' {
   }
 }
 
-export const newExpiry = (): KeyExpiry => ({ verdicts: new Verdicts(), expiryFrom: SOONEST })
+export const newExpiryState = (): KeyExpiry => ({
+  verdicts: new ReadsAwaitingVerdict(),
+  expiryFrom: EXPIRY_INDEX_START,
+})
 
 /** The index of expiries is read in pages of this many keys. */
 const DUE_PER_PAGE = 128
@@ -41,14 +44,14 @@ const DUE_PER_PAGE = 128
  * keys in slots that this chain does not own or has given up, because another chain decides about them and
  * may still return them.
  */
-export function expiredAmong(replica: Replica, keys: Iterable<Key>, budget: Budget): Write[] {
+export function deletionsForExpiredKeys(replica: Replica, keys: Iterable<Key>, budget: StepBudget): Write[] {
   const { wallMs } = replica
-  const isOwn = ownKeys(replica)
+  const isOwn = ownedKeyFilter(replica)
   const writes: Write[] = []
   for (const key of keys) {
     if (isOwn?.(key) === false) budget.skip(key.length)
     else {
-      const newest = newestOf(replica, key) // a dirty version may have changed its expiry
+      const newest = newestVersionOfKey(replica, key) // a dirty version may have changed its expiry
       budget.spend(key.length + (newest?.value.length ?? 0))
       if (isExpired(newest, wallMs)) writes.push({ key, value: null, expiresAtWallMs: wallMs })
     }
@@ -60,7 +63,7 @@ export function expiredAmong(replica: Replica, keys: Iterable<Key>, budget: Budg
 /** Runs one step of background work. @returns whether expired keys are left. */
 export function expireKeys(replica: Replica, out: Outbox): boolean {
   const { expiry, store, wallMs } = replica
-  const budget = new Budget(replica.limits)
+  const budget = new StepBudget(replica.limits)
   function* dueKeys() {
     for (;;) {
       const page = store.expired(wallMs, DUE_PER_PAGE, expiry.expiryFrom)
@@ -73,9 +76,9 @@ export function expireKeys(replica: Replica, out: Outbox): boolean {
     // Move the search cursor forward to the current time. The expiry index on disk may still have outdated
     // rows, for keys that were overwritten. The store never returns those rows, so without this move the
     // cursor would not get past them.
-    if (wallMs > expiry.expiryFrom.at) expiry.expiryFrom = { key: SOONEST.key, at: wallMs }
+    if (wallMs > expiry.expiryFrom.at) expiry.expiryFrom = { key: EXPIRY_INDEX_START.key, at: wallMs }
   }
-  const writes = expiredAmong(replica, dueKeys(), budget)
+  const writes = deletionsForExpiredKeys(replica, dueKeys(), budget)
   if (writes.length > 0) appendAtHead(replica, { origin: null, writes, sessions: null }, out)
   return budget.isSpent
 }
@@ -86,17 +89,18 @@ export function expireKeys(replica: Replica, out: Outbox): boolean {
  * miss that key. This happens if the commit took longer than the key's time to live, or if the clock was set
  * back.
  */
-export function rewindExpiry(expiry: KeyExpiry, { writes, copied }: Entry): void {
+export function rewindExpiryScan(expiry: KeyExpiry, { writes, copied }: Entry): void {
   if (copied !== undefined) return // keys of a slot move: the next epoch restarts the search
   for (const { value, expiresAtWallMs: at } of writes)
-    if (at !== 0 && value !== null && at <= expiry.expiryFrom.at) expiry.expiryFrom = { key: SOONEST.key, at }
+    if (at !== 0 && value !== null && at <= expiry.expiryFrom.at)
+      expiry.expiryFrom = { key: EXPIRY_INDEX_START.key, at }
 }
 
 /**
  * Adds deletions for the expired keys that a command has found, so that no replica returns them after this
  * entry.
  */
-export function withExpiredKeys(
+export function withExpiryDeletions(
   writes: readonly Write[],
   expired: readonly Key[] | null,
   wallMs: Millis,
@@ -111,7 +115,7 @@ export function withExpiredKeys(
  * Whether this replica is the head and a key expires soon. If so, the server must not slow down its timer as
  * it usually does when idle, or the key would be deleted late.
  */
-export function expiresSoon(replica: Replica): boolean {
+export function hasKeyExpiringSoon(replica: Replica): boolean {
   const { store, wallMs, limits, expiry } = replica
   if (!isHead(replica)) return false
   return store.expired(asMillis(wallMs + limits.stallMs), 1, expiry.expiryFrom).length > 0

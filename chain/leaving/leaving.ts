@@ -11,13 +11,19 @@
  */
 
 import type { Millis } from '../../protocol/ids.ts'
-import { recallAll } from '../client-caches/delegations.ts'
-import { failure } from '../commands/refusals.ts'
+import { recallAllDelegations } from '../client-caches/delegations.ts'
+import { failure } from '../commands/validation.ts'
 import type { ClientWrite, Outbox } from '../events.ts'
-import type { Previous } from '../hooks.ts'
-import { giveUpParked, park, parkEarly, takeEarly, takeUp } from '../parking/parked.ts'
-import { abandonReads } from '../read-path.ts'
-import { patienceMs } from '../round-trip.ts'
+import type { PreviousConfig } from '../hooks.ts'
+import {
+  parkForRetry,
+  parkRequest,
+  retryParkedRequests,
+  takeParkedForRetry,
+  timeOutParked,
+} from '../parking/parked.ts'
+import { failAllWaitingReads } from '../read-path.ts'
+import { timeoutWithRoundTripMs } from '../round-trip.ts'
 import { isHead, type Replica, selfMember } from '../state.ts'
 
 declare module '../state.ts' {
@@ -33,29 +39,30 @@ declare module '../state.ts' {
  * Whether this replica is a head that is stepping down. Its successor may already have become the head, and
  * this replica may not know that yet.
  */
-export const yields = (replica: Replica): boolean => replica.config?.yielding === true && isHead(replica)
+export const isSteppingDown = (replica: Replica): boolean =>
+  replica.config?.yielding === true && isHead(replica)
 
 /**
  * Whether this leaving replica is still draining its pending writes. A head accepts no new writes meanwhile,
  * so that every client learns the outcome of its write. Draining has a timeout, because a write cannot commit
  * while another member or a link is down.
  */
-export const endsItsWork = (replica: Replica): boolean =>
+export const isDrainingWrites = (replica: Replica): boolean =>
   replica.leavingSince !== null &&
-  replica.nowMs - replica.leavingSince < patienceMs(replica, replica.limits.retryMs * 4)
+  replica.nowMs - replica.leavingSince < timeoutWithRoundTripMs(replica, replica.limits.retryMs * 4)
 
 /**
  * Sets what a replica that steps down or leaves reports to the manager. A head that steps down reports
  * `yielded` once it has no dirty entry. A leaving replica reports `left` only when no client may cache its
  * keys any more, because such a client answers reads on the replica's behalf.
  */
-export function reportLeft(replica: Replica): void {
+export function reportLeavingProgress(replica: Replica): void {
   const { leavingSince, delegations, waiters, log } = replica
   if (leavingSince === null) return
-  if (yields(replica)) {
+  if (isSteppingDown(replica)) {
     if (replica.serving)
-      replica.reportState = endsItsWork(replica) && log.dirtyCount === 0 ? 'yielded' : 'member'
-  } else if (delegations.count === 0 && (waiters.size === 0 || !endsItsWork(replica)))
+      replica.reportState = isDrainingWrites(replica) && log.dirtyCount === 0 ? 'yielded' : 'member'
+  } else if (delegations.count === 0 && (waiters.size === 0 || !isDrainingWrites(replica)))
     replica.reportState = 'left'
 }
 
@@ -63,44 +70,45 @@ export function reportLeft(replica: Replica): void {
  * Whether a new write must wait, because this head is leaving or stepping down. If the head has resumed but
  * earlier writes are still held, the new write also waits, so that it does not overtake them.
  */
-export const holdsWritesBack = (replica: Replica): boolean =>
-  endsItsWork(replica) || (replica.parked.length > 0 && yields(replica))
+export const mustHoldWrites = (replica: Replica): boolean =>
+  isDrainingWrites(replica) || (replica.parked.length > 0 && isSteppingDown(replica))
 
 /**
  * Holds a write while this head leaves or steps down. A head that only steps down keeps the whole request,
  * because it may remain the head after all and execute the write later.
  */
-export function holdBack(replica: Replica, write: ClientWrite): void {
+export function holdWrite(replica: Replica, write: ClientWrite): void {
   const message = `${replica.self} takes no more writes of ${replica.chain}; ask the next head`
-  if (yields(replica)) parkEarly(replica, write, failure('NOT_HEAD', message))
-  else park(replica, write.request, failure('NOT_HEAD', message))
+  if (isSteppingDown(replica)) parkForRetry(replica, write, failure('NOT_HEAD', message))
+  else parkRequest(replica, write.request, failure('NOT_HEAD', message))
 }
 
 /**
  * Handles the timeouts of requests that wait for the next configuration. If this head was to step down but
  * was not replaced in time, it executes the writes that it has held.
  */
-export function tendParked(replica: Replica, out: Outbox): void {
-  if (yields(replica) && !endsItsWork(replica)) takeUp(replica, takeEarly(replica), out)
-  giveUpParked(replica, out)
+export function retryOrTimeOutParked(replica: Replica, out: Outbox): void {
+  if (isSteppingDown(replica) && !isDrainingWrites(replica))
+    retryParkedRequests(replica, takeParkedForRetry(replica), out)
+  timeOutParked(replica, out)
 }
 
-const hasYielded = ({ config, wasHead }: Previous): boolean => wasHead && config?.yielding === true
+const hasYielded = ({ config, wasHead }: PreviousConfig): boolean => wasHead && config?.yielding === true
 
 /** Whether the new configuration has replaced this head while it had dirty entries. */
-export function isOvertaken(replica: Replica, previous: Previous): boolean {
+export function isReplacedWhileDirty(replica: Replica, previous: PreviousConfig): boolean {
   // Mutant: overtaken-head-serves
   const isAhead = replica.isOvertaken || (hasYielded(previous) && replica.log.dirtyCount > 0)
   return isAhead && selfMember(replica) !== null && !isHead(replica)
 }
 
 /** Begins to leave the chain, or to step down as the head, if the new configuration says so. */
-export function beginLeaving(replica: Replica, previous: Previous, out: Outbox): void {
+export function beginLeaving(replica: Replica, previous: PreviousConfig, out: Outbox): void {
   const isLeaving = selfMember(replica)?.leaving === true
   if (hasYielded(previous)) replica.leavingSince = null // restart the timeout for a later leave
   replica.leavingSince = isLeaving ? (replica.leavingSince ?? replica.nowMs) : null
-  if (yields(replica)) replica.leavingSince = replica.nowMs
+  if (isSteppingDown(replica)) replica.leavingSince = replica.nowMs
   if (!isLeaving) return
-  abandonReads(replica, 'is leaving the chain', out)
-  recallAll(replica, out)
+  failAllWaitingReads(replica, 'is leaving the chain', out)
+  recallAllDelegations(replica, out)
 }

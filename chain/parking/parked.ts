@@ -7,7 +7,7 @@ import type { Failure } from '../../protocol/commands.ts'
 import type { Millis, RequestId } from '../../protocol/ids.ts'
 import type { ClientRead, ClientRequest, DeferredEvent, Outbox } from '../events.ts'
 import { onRead } from '../read-path.ts'
-import { patienceMs } from '../round-trip.ts'
+import { timeoutWithRoundTripMs } from '../round-trip.ts'
 import type { Replica } from '../state.ts'
 import { onWrite } from '../write-path.ts'
 
@@ -39,15 +39,15 @@ declare module '../state.ts' {
   }
 }
 
-export function park(replica: Replica, request: RequestId, answer: Failure): void {
+export function parkRequest(replica: Replica, request: RequestId, answer: Failure): void {
   replica.parked.push({ request, since: replica.nowMs, answer })
 }
 
 /**
- * Holds a request until the next configuration arrives. Unlike `park`, it keeps the whole request, because
- * this replica may then execute it instead of redirecting the client.
+ * Holds a request until the next configuration arrives. Unlike `parkRequest`, it keeps the whole request,
+ * because this replica may then execute it instead of redirecting the client.
  */
-export function parkEarly(replica: Replica, again: ClientRequest, answer: Failure): void {
+export function parkForRetry(replica: Replica, again: ClientRequest, answer: Failure): void {
   replica.parked.push({ request: again.request, since: replica.nowMs, answer, again })
 }
 
@@ -55,20 +55,22 @@ export function parkEarly(replica: Replica, again: ClientRequest, answer: Failur
  * Holds a read of keys that this chain is handing over to another chain. The read waits until that chain
  * confirms that it has not written them yet.
  */
-export function parkUnconfirmed(replica: Replica, read: ClientRead, answer: Failure): void {
+export function parkReadOfMovingSlots(replica: Replica, read: ClientRead, answer: Failure): void {
   const query = replica.slots.queries + 1
   replica.parked.push({ request: read.request, since: replica.nowMs, answer, read, query })
 }
 
-/** Removes and returns the requests that `parkEarly` has parked, in order. The caller handles them again. */
-export const takeEarly = (replica: Replica): ClientRequest[] => take(replica, ({ again }) => again)
+/**
+ * Removes and returns the requests that `parkForRetry` has parked, in order. The caller handles them again.
+ */
+export const takeParkedForRetry = (replica: Replica): ClientRequest[] => take(replica, ({ again }) => again)
 
 /**
  * Removes and returns the held reads that may now be answered. They read keys that are moving to another
  * chain, and that chain has just confirmed that it has not written the keys. Its reply to query number
  * `answered` covers the reads that arrived before that query was sent.
  */
-export const takeConfirmed = (replica: Replica, answered: number): ClientRead[] =>
+export const takeConfirmedSlotReads = (replica: Replica, answered: number): ClientRead[] =>
   take(replica, ({ read, query = 0 }) => (query <= answered ? read : undefined))
 
 function take<Taken>(replica: Replica, pick: (one: ParkedRequest) => Taken | undefined): Taken[] {
@@ -81,7 +83,7 @@ function take<Taken>(replica: Replica, pick: (one: ParkedRequest) => Taken | und
   return taken
 }
 
-export function releaseParked(replica: Replica, out: Outbox): void {
+export function redirectAllParked(replica: Replica, out: Outbox): void {
   for (const { request, answer } of replica.parked.splice(0)) out.reply(request, answer)
 }
 
@@ -90,13 +92,13 @@ export function releaseParked(replica: Replica, out: Outbox): void {
  * another chain's reply is not redirected with them, because that reply may be under way. It waits until that
  * chain has been silent for as long as a neighbour that counts as failed.
  */
-export function giveUpParked(replica: Replica, out: Outbox): void {
+export function timeOutParked(replica: Replica, out: Outbox): void {
   const { parked, nowMs, limits } = replica
   if (parked.length === 0) return
   const oldest = parked.find(({ read }) => read === undefined)
   const isLate = oldest !== undefined && nowMs - oldest.since >= limits.stallMs / 2
   const isOver = ({ read, since }: ParkedRequest) =>
-    read === undefined ? isLate : nowMs - since >= patienceMs(replica, limits.stallMs)
+    read === undefined ? isLate : nowMs - since >= timeoutWithRoundTripMs(replica, limits.stallMs)
   for (const { request, answer } of take(replica, (one) => (isOver(one) ? one : undefined)))
     out.reply(request, answer)
 }
@@ -105,13 +107,13 @@ export function giveUpParked(replica: Replica, out: Outbox): void {
  * Redirects the clients of the requests that have waited for a new configuration. Requests that this replica
  * may serve in the new epoch are kept.
  */
-export function releaseUnlessEarly(replica: Replica, out: Outbox): void {
+export function redirectParkedUnlessRetried(replica: Replica, out: Outbox): void {
   const released = take(replica, (one) => (one.again === undefined ? one : undefined))
   for (const { request, answer } of released) out.reply(request, answer)
 }
 
 /** Handles requests that have waited for a configuration, as if they had just arrived. */
-export function takeUp(replica: Replica, requests: readonly ClientRequest[], out: Outbox): void {
+export function retryParkedRequests(replica: Replica, requests: readonly ClientRequest[], out: Outbox): void {
   for (const asked of requests)
     if (out.defer !== undefined) out.defer(eventOf(asked))
     else if ('options' in asked) onRead(replica, asked, out)

@@ -4,16 +4,16 @@
  * the chain. A read-only program runs at any replica, at one commit point.
  */
 import {
-  type Call,
   type Failure,
   isExpired,
   type Mutation,
+  type ProgramCall,
   type ReadResult,
-  type Versioned,
+  type VersionedValue,
 } from '../../protocol/commands.ts'
 import { asMillis, type Key, type Millis, type Seq } from '../../protocol/ids.ts'
-import type { Budget } from '../background/budget.ts'
-import { failure } from '../commands/refusals.ts'
+import type { StepBudget } from '../background/budget.ts'
+import { failure } from '../commands/validation.ts'
 import type { ChainLimits } from '../limits.ts'
 import type { CleanStore, StoredItem } from '../store/clean-store.ts'
 
@@ -34,7 +34,7 @@ export interface UndeclaredKeys {
 /** The consistent view of the keys that a program runs on. */
 export interface ProgramState {
   /** Returns the version of a key, or null if the key is absent, deleted or expired. */
-  newest(key: Key): Versioned | null
+  newest(key: Key): VersionedValue | null
   /**
    * Returns at most `limit` items whose keys begin with `prefix` and are greater than `after`, in byte order.
    * It is meant for the parts of collections, which have no expiry of their own.
@@ -59,7 +59,7 @@ export interface ProgramState {
    * Set if no client has made the call. The runner must then delete parts that a large trim has left of the
    * call's key, within this budget (`collections/trims.ts`).
    */
-  readonly trimBudget?: Budget
+  readonly trimBudget?: StepBudget
 }
 
 export interface ProgramOutcome {
@@ -71,20 +71,20 @@ export interface ProgramOutcome {
  * Runs a program, such as a Lua script. It must not throw. If `isRepeated` is set, as with Raft, every
  * replica runs the program, so the result must be deterministic.
  */
-export type ProgramRunner = (call: Call, state: ProgramState) => ProgramOutcome
+export type ProgramRunner = (call: ProgramCall, state: ProgramState) => ProgramOutcome
 
 const NOTHING: ProgramOutcome = { writes: [], reply: new Uint8Array(0) }
 
 /** The default runner, which answers every program with an empty reply. */
-export const noPrograms = (): ProgramOutcome => NOTHING
+export const noOpProgramRunner = (): ProgramOutcome => NOTHING
 
 /**
  * Runs a read-only program on the clean store, whose commit point is `at`, and returns its reply.
  *
  * @param onExpired - called with each expired item that the program has read.
  */
-export function answerCall(
-  call: Call,
+export function runReadOnlyProgram(
+  call: ProgramCall,
   on: {
     readonly store: CleanStore
     readonly programRunner: ProgramRunner

@@ -6,10 +6,10 @@
  * the reply has not been sent.
  */
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import type { Call, Failure, ReadCommand } from '../../protocol/commands.ts'
+import type { Failure, ProgramCall, ReadCommand } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { rangesHave, SLOT_COUNT, slotOf, slotsIn } from '../../protocol/slots.ts'
-import { failure, refuseReadFields } from '../commands/refusals.ts'
+import { countSlots, rangesContain, SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
+import { failure, validateReadFields } from '../commands/validation.ts'
 import type { ChainLimits } from '../limits.ts'
 import type { UndeclaredKeys } from './programs.ts'
 
@@ -17,21 +17,21 @@ import type { UndeclaredKeys } from './programs.ts'
  * A `get` command that lists all keys that a program has really used. The replica runs its usual checks on
  * this command, because the program's own request may not list all of them.
  */
-export type AllKeys = Extract<ReadCommand, { type: 'get' }>
+export type UsedKeysCommand = Extract<ReadCommand, { type: 'get' }>
 
 /** Collects the keys that one run of a program, such as a Lua script, uses without having declared them. */
-export class UsedKeys implements UndeclaredKeys {
-  readonly #call: Call
+export class UsedKeyCollector implements UndeclaredKeys {
+  readonly #call: ProgramCall
   readonly #config: ChainConfig | null
   #keys: Set<Key> | null = null
 
-  constructor(call: Call, config: ChainConfig | null) {
+  constructor(call: ProgramCall, config: ChainConfig | null) {
     this.#call = call
     this.#config = config
   }
 
   get isOnlyChain(): boolean {
-    return slotsIn(this.#config?.slots ?? []) === SLOT_COUNT
+    return countSlots(this.#config?.slots ?? []) === SLOT_COUNT
   }
 
   // Mutant: undeclared-keys-unchecked
@@ -41,7 +41,7 @@ export class UsedKeys implements UndeclaredKeys {
   }
 
   /** All keys that the run has used, or null if it has used only declared keys. */
-  get all(): AllKeys | null {
+  get all(): UsedKeysCommand | null {
     return this.#keys === null ? null : { type: 'get', keys: [...this.#keys] }
   }
 }
@@ -53,12 +53,12 @@ export class UsedKeys implements UndeclaredKeys {
  *
  * @param areToCome - whether this chain is about to become the owner of the slots of all these keys.
  */
-export function refuseUsed(
-  all: AllKeys,
+export function validateUsedKeys(
+  all: UsedKeysCommand,
   { config, limits }: { readonly config: ChainConfig | null; readonly limits: ChainLimits },
   areToCome = false,
 ): Failure | null {
-  const isHere = areToCome || all.keys.every((key) => rangesHave(config?.slots ?? [], slotOf(key)))
+  const isHere = areToCome || all.keys.every((key) => rangesContain(config?.slots ?? [], slotOfKey(key)))
   const message = 'the script has used a key of another chain, and was undone; give all keys one {tag}'
-  return refuseReadFields(all, limits) ?? (isHere ? null : failure('CROSS_CHAIN', message))
+  return validateReadFields(all, limits) ?? (isHere ? null : failure('CROSS_CHAIN', message))
 }

@@ -11,9 +11,9 @@ import {
   samePosition,
 } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import type { LogRecord, Outbox, Unreadable } from '../events.ts'
+import type { DecodeFailure, LogRecord, Outbox } from '../events.ts'
 import type { Replica } from '../state.ts'
-import { persistRewrite } from './rewrite.ts'
+import { persistTruncateOrReset } from './rewrite.ts'
 
 const EMPTY: Position = { epoch: NO_EPOCH, seq: NO_SEQ }
 
@@ -24,7 +24,7 @@ interface Replayed {
   commit: Position
   memberEpoch: Epoch
   /** The first entry that could not be read. */
-  unreadable: Unreadable | null
+  unreadable: DecodeFailure | null
 }
 
 /**
@@ -50,7 +50,7 @@ export function restoreReplica(replica: Replica, records: Iterable<LogRecord>, o
     store.clear()
     store.setMeta({ receivingSnapshot: false, memberEpoch: NO_EPOCH })
     log.reset(EMPTY)
-    persistRewrite(replica, { type: 'reset', to: EMPTY }, out)
+    persistTruncateOrReset(replica, { type: 'reset', to: EMPTY }, out)
     return
   }
   if (!fits) log.reset(applied)
@@ -72,7 +72,7 @@ export function restoreReplica(replica: Replica, records: Iterable<LogRecord>, o
  * Returns the records from which `restoreReplica` rebuilds this replica, once its store is on the disk: the
  * dirty entries. Returns null while an entry cannot be read, because only the log has its bytes.
  */
-export function restateReplica({ log, store, unreadable }: Replica): LogRecord[] | null {
+export function checkpointRecords({ log, store, unreadable }: Replica): LogRecord[] | null {
   if (unreadable !== null || !samePosition(store.meta.applied, log.commit)) return null
   const records: LogRecord[] = []
   for (let seq = log.commit.seq + 1; seq <= log.last; seq++) {
@@ -152,7 +152,7 @@ function appendReplayed(
     // The write-ahead log may end before the last entry in the store, because a joining replica applies
     // committed entries before its own log is synced. The next entry would then leave a gap in the log. So
     // write a `reset` record, which says that the log continues at the store's position.
-    if (last.seq < applied.seq) persistRewrite(replica, { type: 'reset', to: applied }, out)
+    if (last.seq < applied.seq) persistTruncateOrReset(replica, { type: 'reset', to: applied }, out)
     return true
   }
   const known = base !== null && base.seq === first.seq - 1 ? base : first.seq === 1 ? EMPTY : null

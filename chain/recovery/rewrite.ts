@@ -6,7 +6,7 @@ import type { Replica } from '../state.ts'
  * Writes a `truncate` or `reset` record to the write-ahead log. From now on, the replica ignores the
  * completion of any disk sync that does not include this record, because such a sync describes the old log.
  */
-export function persistRewrite(
+export function persistTruncateOrReset(
   replica: Replica,
   record: Extract<LogRecord, { type: 'truncate' | 'reset' }>,
   out: Outbox,

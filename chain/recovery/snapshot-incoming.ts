@@ -6,8 +6,8 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { NO_EPOCH, NO_SEQ } from '../../protocol/ids.ts'
 import type { Outbox } from '../events.ts'
 import type { Replica } from '../state.ts'
-import { persistRewrite } from './rewrite.ts'
-import { withPart } from './snapshot-outgoing.ts'
+import { persistTruncateOrReset } from './rewrite.ts'
+import { mergeSessionPart } from './snapshot-outgoing.ts'
 import type { IncomingSnapshot } from './snapshot-state.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
@@ -17,7 +17,7 @@ type SnapshotPage = Extract<ChainMessage, { type: 'snapshot-page' }>
  * Starts to receive a snapshot, and discards this replica's own state. If the replica restarts before the
  * snapshot is complete and durable, it discards the incomplete snapshot too.
  */
-export function beginIncoming(replica: Replica, { from, transfer }: LinkAccept, out: Outbox): void {
+export function beginIncomingSnapshot(replica: Replica, { from, transfer }: LinkAccept, out: Outbox): void {
   const { upstream } = replica
   if (upstream === null) return
   replica.store.clear()
@@ -35,7 +35,7 @@ export function beginIncoming(replica: Replica, { from, transfer }: LinkAccept, 
     progressAt: replica.nowMs,
   }
   if (replica.reportState === 'synced') replica.reportState = 'member' // it is no longer caught up
-  persistRewrite(replica, { type: 'reset', to: from }, out)
+  persistTruncateOrReset(replica, { type: 'reset', to: from }, out)
 }
 
 /**
@@ -44,10 +44,10 @@ export function beginIncoming(replica: Replica, { from, transfer }: LinkAccept, 
  * committed after the page was read, and the store skips a write that is older than the stored version. So
  * pages and entries together produce the sender's state.
  */
-export function storePage(replica: Replica, incoming: IncomingSnapshot, message: SnapshotPage): void {
+export function storeSnapshotPage(replica: Replica, incoming: IncomingSnapshot, message: SnapshotPage): void {
   for (const item of message.items) replica.store.putSnapshotItem(item)
   for (const part of message.sessions)
-    replica.store.putSnapshotSession(withPart(replica.store.session(part.session), part))
+    replica.store.putSnapshotSession(mergeSessionPart(replica.store.session(part.session), part))
   incoming.nextPage++
   incoming.progressAt = replica.nowMs
   if (message.done) incoming.upTo = message.upTo
@@ -57,7 +57,7 @@ export function storePage(replica: Replica, incoming: IncomingSnapshot, message:
  * Flushes the store once the snapshot is complete: all pages have arrived, and the entries that committed
  * during the transfer have been applied.
  */
-export function advanceIncoming(replica: Replica, out: Outbox): void {
+export function flushSnapshotIfComplete(replica: Replica, out: Outbox): void {
   const { incoming, log } = replica
   if (incoming === null || incoming.upTo === null || incoming.flushing || log.commit.seq < incoming.upTo)
     return

@@ -19,7 +19,7 @@ import type { OutgoingSnapshot, SentPage, SnapshotCursor } from './snapshot-stat
 
 type SnapshotAck = Extract<ChainMessage, { type: 'snapshot-ack' }>
 
-export function beginOutgoing(replica: Replica): OutgoingSnapshot {
+export function beginOutgoingSnapshot(replica: Replica): OutgoingSnapshot {
   return {
     // This number identifies the snapshot only until the server restarts. So the receiver stores it together
     // with the server's incarnation (the number of its current run).
@@ -39,7 +39,7 @@ export function beginOutgoing(replica: Replica): OutgoingSnapshot {
 }
 
 /** Goes back to the last confirmed page after a break of the link. */
-export function rewindOutgoing(snapshot: OutgoingSnapshot): void {
+export function rewindOutgoingSnapshot(snapshot: OutgoingSnapshot): void {
   const first = snapshot.unconfirmed[0]
   if (first !== undefined) {
     snapshot.sent = first.before
@@ -50,7 +50,7 @@ export function rewindOutgoing(snapshot: OutgoingSnapshot): void {
 }
 
 /** Sends the next pages. Called when an iteration ends, after that iteration's entries were sent. */
-export function pumpSnapshot(replica: Replica, out: Outbox): void {
+export function sendSnapshotPages(replica: Replica, out: Outbox): void {
   const { downstream, config, limits } = replica
   const snapshot = downstream?.snapshot ?? null
   if (downstream === null || snapshot === null || config === null) return
@@ -94,7 +94,7 @@ function mayCopy(
   const { sentLast, isBusy, unconfirmed } = snapshot
   if (sentLast || (isBusy && (nowMs < snapshot.pausedUntil || unconfirmed.length >= snapshot.busyPagesMax)))
     return false
-  const pagesMax = limits.snapshotPagesInFlight * windowsOf(downstream)
+  const pagesMax = limits.snapshotPagesInFlight * sendWindowFactor(downstream)
   return unconfirmed.length < pagesMax && pagesBytes(unconfirmed) < limits.inFlightBytesMax
 }
 
@@ -105,14 +105,14 @@ const FAR_MS = 10
  * Returns the factor by which the limits on the data in flight to a joiner grow with its distance. With fixed
  * limits, the sender would spend most of each round trip waiting.
  */
-export const windowsOf = ({ leastHopMs }: DownstreamLink): number =>
+export const sendWindowFactor = ({ leastHopMs }: DownstreamLink): number =>
   1 + Math.floor((leastHopMs ?? 0) / (2 * FAR_MS))
 
 /**
  * Notes the round trip of an append that was sent at `sentAt`. It counts as the distance only if no page was
  * in flight then, because the append would have waited behind that page.
  */
-export function measureDistance(snapshot: OutgoingSnapshot, sentAt: Millis, hopMs: number): void {
+export function recordJoinerRoundTrip(snapshot: OutgoingSnapshot, sentAt: Millis, hopMs: number): void {
   if (sentAt <= snapshot.confirmedAt || sentAt >= (snapshot.unconfirmed[0]?.sentAt ?? Infinity)) return
   snapshot.distanceMs = Math.min(snapshot.distanceMs ?? hopMs, hopMs)
 }
@@ -161,7 +161,7 @@ const pagesBytes = (pages: OutgoingSnapshot['unconfirmed']): number =>
   pages.reduce((sum, { bytes }) => sum + bytes, 0)
 
 /** Size of the entries and pages that were sent to the successor or joiner and are not confirmed. */
-export const bytesOnWay = ({ unconfirmedBytes, snapshot }: DownstreamLink): number =>
+export const bytesInFlight = ({ unconfirmedBytes, snapshot }: DownstreamLink): number =>
   unconfirmedBytes + (snapshot === null ? 0 : pagesBytes(snapshot.unconfirmed))
 
 interface Page {
@@ -246,7 +246,7 @@ const SESSION_BYTES = 32
  * keeps the write results from earlier parts, and from entries that were applied meanwhile. It drops a result
  * if a later request says, in `answeredBelow`, that the client has received it.
  */
-export function withPart(held: SessionRecord | null, part: SnapshotSession): SessionRecord {
+export function mergeSessionPart(held: SessionRecord | null, part: SnapshotSession): SessionRecord {
   if (held === null) return part
   const bySeq = new Map([...held.origins, ...part.origins].map((kept) => [kept.seq, kept]))
   const newestFirst = [...bySeq.values()].sort((a, b) => b.seq - a.seq)

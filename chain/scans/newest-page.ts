@@ -1,9 +1,14 @@
-import { AREA_END, isReserved, partIn, trimBeside } from '../../protocol/collections.ts'
-import type { Versioned } from '../../protocol/commands.ts'
+import {
+  decodePartKey,
+  isReservedKey,
+  RESERVED_KEYS_END,
+  trimKeyForPartPrefix,
+} from '../../protocol/collections.ts'
+import type { VersionedValue } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { type DirtyVersion, type Log, versionedOf } from '../log.ts'
+import { type DirtyVersion, dirtyToVersioned, type Log } from '../log.ts'
 import { scanBounded } from '../recovery/snapshot-outgoing.ts'
-import { ownKeys } from '../slots/slot-owner.ts'
+import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
 import type { CleanStore, StoredItem } from '../store/clean-store.ts'
 
@@ -14,7 +19,7 @@ type Page = ReturnType<typeof scanBounded>
  * A scan skips stored keys that belong to other chains, and a slot move may have copied millions of them
  * here. This is the most that it skips for one page.
  */
-export const SKIPPED_MAX = 2048
+export const SKIPPED_KEYS_MAX = 2048
 /** Number of keys that are read at a time while keys of other chains are skipped. */
 const SKIPPED_AT_ONCE = 512
 
@@ -25,7 +30,7 @@ const SKIPPED_AT_ONCE = 512
  * @param options.skippedMax - after this many keys of other chains, an empty page with `skippedTo` is
  * returned. Default: no limit.
  */
-export function pageOf(
+export function scanVisiblePage(
   store: CleanStore,
   options: PageOptions & { readonly isOwn?: ((key: Key) => boolean) | null; readonly skippedMax?: number },
 ): Page & { readonly skippedTo?: Key } {
@@ -50,12 +55,12 @@ export function pageOf(
  */
 function pageWithoutParts(store: CleanStore, options: PageOptions): Page {
   const page = scanBounded(store, options)
-  const hidden = isReserved(options.prefix) ? -1 : page.items.findIndex(({ key }) => isReserved(key))
+  const hidden = isReservedKey(options.prefix) ? -1 : page.items.findIndex(({ key }) => isReservedKey(key))
   if (hidden < 0) return page
   // The internal keys share one prefix, so they are adjacent in key order. One more scan that starts after
   // them skips them all.
   return hidden === 0
-    ? pageWithoutParts(store, { ...options, after: AREA_END })
+    ? pageWithoutParts(store, { ...options, after: RESERVED_KEYS_END })
     : { items: page.items.slice(0, hidden), more: true }
 }
 
@@ -64,19 +69,19 @@ function pageWithoutParts(store: CleanStore, options: PageOptions): Page {
  *
  * @param dirtyOf - returns the dirty version to use for a key, or null to use the clean one.
  */
-export function newestPage(
+export function scanPageWithDirty(
   replica: Replica,
   options: Omit<PageOptions, 'bytesMax'> & { readonly skippedMax?: number },
   dirtyOf: (key: Key) => DirtyVersion | null,
-): ReturnType<typeof pageOf> & { readonly committed: boolean } {
+): ReturnType<typeof scanVisiblePage> & { readonly committed: boolean } {
   const { prefix, after, limit, skippedMax = Number.POSITIVE_INFINITY } = options
-  const found = new Map<Key, Versioned | null>()
-  const isOwn = ownKeys(replica)
+  const found = new Map<Key, VersionedValue | null>()
+  const isOwn = ownedKeyFilter(replica)
   for (const key of dirtyKeysNear(replica.log, prefix)) {
     if (!key.startsWith(prefix) || (after !== null && key <= after)) continue
-    if ((isReserved(key) && !isReserved(prefix)) || isOwn?.(key) === false) continue
+    if ((isReservedKey(key) && !isReservedKey(prefix)) || isOwn?.(key) === false) continue
     const dirty = dirtyOf(key)
-    if (dirty !== null) found.set(key, versionedOf(dirty))
+    if (dirty !== null) found.set(key, dirtyToVersioned(dirty))
   }
   const committed = found.size === 0
   const bytesMax = replica.limits.pageBytesMax
@@ -87,7 +92,7 @@ export function newestPage(
   // so far. The page must not be empty, because the client continues after the page's last key.
   for (let from = after; more && present.length === 0; ) {
     const range = { prefix, after: from, limit: limit + hiddenMax, bytesMax }
-    const clean = pageOf(replica.store, { isOwn, skippedMax, ...range })
+    const clean = scanVisiblePage(replica.store, { isOwn, skippedMax, ...range })
     more = clean.more
     // Keys after the last clean key that was read belong to a later page.
     const end = more ? (clean.items.at(-1)?.key ?? clean.skippedTo ?? null) : null
@@ -108,11 +113,11 @@ export function newestPage(
  * So a scan of one collection does not visit unrelated writes.
  */
 function dirtyKeysNear(log: Log, prefix: Key): Iterable<Key> {
-  const part = partIn(prefix)
+  const part = decodePartKey(prefix)
   if (part === null) return log.dirtyKeys()
   const keys = new Set<Key>()
   // An entry that changes a part of a living collection also writes the root or the trim record.
-  for (const written of [part.key, trimBeside(part.siblings)])
+  for (const written of [part.key, trimKeyForPartPrefix(part.siblings)])
     for (const { seq } of log.dirtyVersions(written) ?? [])
       for (const { key } of log.entryAt(seq)?.writes ?? []) keys.add(key)
   return keys

@@ -1,30 +1,30 @@
 import type { ReadCommand } from '../../protocol/commands.ts'
 import type { Seq } from '../../protocol/ids.ts'
-import type { Answerable, Outbox } from '../events.ts'
-import { awaitsVerdict, pageUpToExpired } from '../expiry/expiry-reads.ts'
-import { ownKeyCount, ownKeys } from '../slots/slot-owner.ts'
+import type { AnswerableRead, Outbox } from '../events.ts'
+import { cutPageAtExpiredKey, holdReadIfExpired } from '../expiry/expiry-reads.ts'
+import { countOwnedKeys, ownedKeyFilter } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
-import { pageOf, SKIPPED_MAX } from './newest-page.ts'
+import { SKIPPED_KEYS_MAX, scanVisiblePage } from './newest-page.ts'
 
 /** Answers a scan with one page of the clean store, whose commit point is `at`. */
 export function answerScan(
   replica: Replica,
-  read: Answerable,
+  read: AnswerableRead,
   { prefix, after, limit }: Extract<ReadCommand, { type: 'scan' }>,
   at: Seq,
   out: Outbox,
 ): void {
-  const page = pageOf(replica.store, {
+  const page = scanVisiblePage(replica.store, {
     prefix,
     after,
     limit,
     bytesMax: replica.limits.pageBytesMax,
-    isOwn: ownKeys(replica),
-    skippedMax: SKIPPED_MAX,
+    isOwn: ownedKeyFilter(replica),
+    skippedMax: SKIPPED_KEYS_MAX,
   })
-  const { items, more } = pageUpToExpired(replica, read, page)
-  if (awaitsVerdict(replica, read, items)) return
-  const keyCount = prefix === '' ? ownKeyCount(replica) : null
+  const { items, more } = cutPageAtExpiredKey(replica, read, page)
+  if (holdReadIfExpired(replica, read, items)) return
+  const keyCount = prefix === '' ? countOwnedKeys(replica) : null
   out.reply(read.request, {
     type: 'page',
     keys: items.map((item) => item.key),

@@ -1,4 +1,4 @@
-import { OPERATORS } from '../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import { type Entry, resultBytes } from '../../protocol/entry.ts'
 import { asSeq, asSessionId, type RequestNumber, type Seq, type SessionId } from '../../protocol/ids.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
@@ -57,7 +57,7 @@ export class DirtySessions {
 
   #add({ seq, origin, sessions }: Entry): void {
     if (sessions?.opens) {
-      const owner = sessions.owner ?? OPERATORS
+      const owner = sessions.owner ?? OPERATOR_SESSION_OWNER
       this.#openers.set(asSessionId(seq), owner)
       addTo(this.#openingCounts, owner, 1)
     }
@@ -74,7 +74,7 @@ export class DirtySessions {
     if (seq > this.#upTo) return
     if (sessions?.opens) {
       this.#openers.delete(asSessionId(seq))
-      addTo(this.#openingCounts, sessions.owner ?? OPERATORS, -1)
+      addTo(this.#openingCounts, sessions.owner ?? OPERATOR_SESSION_OWNER, -1)
     }
     if (sessions?.expired) for (const session of sessions.expired) this.#expiring.delete(session)
     if (origin === null) return

@@ -4,18 +4,18 @@
  * retry.
  */
 
-import { OPERATORS } from '../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
 import type { Failure, WriteResult } from '../../protocol/commands.ts'
-import type { Origin, SessionChange } from '../../protocol/entry.ts'
+import type { EntryOrigin, SessionChange } from '../../protocol/entry.ts'
 import { invariant } from '../../protocol/invariants.ts'
-import { failure } from '../commands/refusals.ts'
+import { failure } from '../commands/validation.ts'
 import type { ClientWrite, Outbox } from '../events.ts'
-import { holdBack, holdsWritesBack } from '../leaving/leaving.ts'
+import { holdWrite, mustHoldWrites } from '../leaving/leaving.ts'
 import type { Replica } from '../state.ts'
 import { answerOnCommit, appendAtHead } from '../write-path.ts'
-import { refuseFullSession } from './quotas.ts'
-import { dirtySessionsOf } from './session-state.ts'
+import { validateSessionNotFull } from './quotas.ts'
+import { getDirtySessions } from './session-state.ts'
 
 /**
  * Answers a write that the client has sent before, so that it is not executed twice (docs/PROTOCOL.md, trap
@@ -30,7 +30,7 @@ export function answerRetry(
 ): boolean {
   const { request, owner } = write
   const { session, requestNumber } = identity
-  const dirtySessions = dirtySessionsOf(replica)
+  const dirtySessions = getDirtySessions(replica)
   const results = replica.store.results(session)
   // Mutant: borrowed-sessions
   const sessionOwner = results?.owner ?? dirtySessions.openerOf(session)
@@ -64,7 +64,7 @@ export function answerRetry(
   // Take `answeredBelow` from the stored session. The request carries that field too, but its value is
   // outdated if the request was delayed.
   if (requestNumber >= (results?.answeredBelow ?? 0)) {
-    const refusal = refuseFullSession(replica, identity, results)
+    const refusal = validateSessionNotFull(replica, identity, results)
     if (refusal !== null) out.reply(request, refusal)
     return refusal !== null
   }
@@ -78,24 +78,24 @@ export function answerRetry(
  * this replica is still the head. A replaced head does not know newer sessions, and could refuse a valid one.
  */
 function answerBehindEntry(replica: Replica, write: ClientWrite, answer: Failure, out: Outbox): void {
-  if (holdsWritesBack(replica)) return holdBack(replica, write)
+  if (mustHoldWrites(replica)) return holdWrite(replica, write)
   appendAtHead(replica, { origin: null, writes: [], sessions: null }, out)
   answerOnCommit(replica, replica.log.last, { request: write.request, result: answer })
 }
 
 /**
- * Returns the `Origin` to store in the write's entry: the client's session, the request number and the
+ * Returns the `EntryOrigin` to store in the write's entry: the client's session, the request number and the
  * result. It is used to answer a retry. Returns null if the write has no session.
  */
-export function originOfWrite({ identity }: ClientWrite, result: WriteResult): Origin | null {
+export function entryOriginForWrite({ identity }: ClientWrite, result: WriteResult): EntryOrigin | null {
   // Mutant: forgets-never
-  return identity === null ? null : originOf(identity, result)
+  return identity === null ? null : newEntryOrigin(identity, result)
 }
 
-export const originOf = (
+export const newEntryOrigin = (
   { session, requestNumber, answeredBelow }: RequestIdentity,
   result: WriteResult,
-): Origin => ({ session, requestNumber, answeredBelow, result })
+): EntryOrigin => ({ session, requestNumber, answeredBelow, result })
 
-export const openingOf = (owner: string): SessionChange =>
-  owner === OPERATORS ? { opens: true } : { opens: true, owner }
+export const openSessionChange = (owner: string): SessionChange =>
+  owner === OPERATOR_SESSION_OWNER ? { opens: true } : { opens: true, owner }

@@ -1,9 +1,9 @@
 import { asSessionId, type Millis, type SessionId } from '../../protocol/ids.ts'
-import { Budget } from '../background/budget.ts'
+import { StepBudget } from '../background/budget.ts'
 import type { Outbox } from '../events.ts'
 import type { Replica } from '../state.ts'
 import { appendAtHead } from '../write-path.ts'
-import { sessionIdleMsOf } from './quotas.ts'
+import { sessionIdleTimeoutMs } from './quotas.ts'
 
 /**
  * The search for idle sessions has a budget in bytes, and is charged this much for each write result that a
@@ -19,7 +19,7 @@ const RESULT_BYTES = 8
  * @returns the sessions to expire, and the cursor for the next step, which is null when the search is
  * complete.
  */
-export function idleSessions(
+export function findIdleSessions(
   {
     store,
     limits,
@@ -28,7 +28,7 @@ export function idleSessions(
   }: Pick<Replica, 'store' | 'limits' | 'nowMs'> & { readonly sessionHeard: Map<SessionId, Millis> },
   after: SessionId | null,
 ): { readonly idle: SessionId[]; readonly next: SessionId | null } {
-  const budget = new Budget(limits)
+  const budget = new StepBudget(limits)
   const idle: SessionId[] = []
   let next = after ?? asSessionId(0)
   while (!budget.isSpent) {
@@ -38,7 +38,7 @@ export function idleSessions(
     next = record.session
     const heard = sessionHeard.get(next)
     if (heard === undefined) sessionHeard.set(next, nowMs)
-    else if (nowMs - heard >= sessionIdleMsOf(record.owner, store, limits)) {
+    else if (nowMs - heard >= sessionIdleTimeoutMs(record.owner, store, limits)) {
       sessionHeard.delete(next)
       idle.push(next)
     }
@@ -47,13 +47,13 @@ export function idleSessions(
 }
 
 /** Appends an entry that expires idle client sessions. @returns whether the search continues. */
-export function endIdleSessions(replica: Replica, out: Outbox): boolean {
+export function expireIdleSessions(replica: Replica, out: Outbox): boolean {
   const { clientSessions, store, limits, nowMs } = replica
   if (clientSessions.searchAfter === null) {
     if (nowMs - clientSessions.searchedAt < limits.sessionIdleMs / 60) return false
     clientSessions.searchedAt = nowMs
   }
-  const { idle, next } = idleSessions(
+  const { idle, next } = findIdleSessions(
     { store, limits, nowMs, sessionHeard: clientSessions.heard },
     clientSessions.searchAfter,
   )

@@ -4,15 +4,15 @@
  * write.
  */
 
-import { OPERATORS } from '../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
 import type { Failure, WriteCommand, WriteResult } from '../../protocol/commands.ts'
 import { resultBytes } from '../../protocol/entry.ts'
-import { failure } from '../commands/refusals.ts'
+import { failure } from '../commands/validation.ts'
 import type { ChainLimits } from '../limits.ts'
 import type { Replica } from '../state.ts'
 import type { CleanStore, SessionResults } from '../store/clean-store.ts'
-import { dirtySessionsOf } from './session-state.ts'
+import { getDirtySessions } from './session-state.ts'
 
 /**
  * A user's quota is one tenth of the capacity that the other users leave free. So some capacity always
@@ -27,9 +27,9 @@ const USERS_SHARE = 10
  * @param all - the usage of all owners.
  * @param max - the limit.
  */
-export function shareOf(owner: string, own: number, all: number, max: number): number {
+export function ownerQuota(owner: string, own: number, all: number, max: number): number {
   const left = Math.max(0, max - (all - own))
-  return owner === OPERATORS ? left : Math.ceil(left / USERS_SHARE)
+  return owner === OPERATOR_SESSION_OWNER ? left : Math.ceil(left / USERS_SHARE)
 }
 
 /**
@@ -39,24 +39,24 @@ export function shareOf(owner: string, own: number, all: number, max: number): n
  *
  * Early expiry is safe: a retry in an expired session fails, and is never executed twice.
  */
-export function sessionIdleMsOf(owner: string, store: CleanStore, limits: ChainLimits): number {
+export function sessionIdleTimeoutMs(owner: string, store: CleanStore, limits: ChainLimits): number {
   const [own, all] = [store.sessionUse(owner), store.sessionUse()]
   const isCrowded =
-    own.count * 2 > shareOf(owner, own.count, all.count, limits.sessionsMax) ||
-    own.bytes * 2 > shareOf(owner, own.bytes, all.bytes, limits.resultBytesMax)
+    own.count * 2 > ownerQuota(owner, own.count, all.count, limits.sessionsMax) ||
+    own.bytes * 2 > ownerQuota(owner, own.bytes, all.bytes, limits.resultBytesMax)
   return isCrowded ? limits.sessionIdleMs / CROWDED : limits.sessionIdleMs
 }
 
 const CROWDED = 60
 
 /** Refuses to open a session if the owner's quota is used up. */
-export function refuseSession(replica: Replica, command: WriteCommand, owner: string): Failure | null {
+export function validateSessionQuota(replica: Replica, command: WriteCommand, owner: string): Failure | null {
   if (command.type !== 'open-session') return null
   const { chain, store, limits } = replica
-  const dirty = dirtySessionsOf(replica)
+  const dirty = getDirtySessions(replica)
   const own = store.sessionUse(owner).count + dirty.openingCountOf(owner)
   const all = store.sessionCount + dirty.openingCount
-  if (own < shareOf(owner, own, all, limits.sessionsMax)) return null
+  if (own < ownerQuota(owner, own, all, limits.sessionsMax)) return null
   return failure(
     'OVERLOADED',
     `${chain}: you have ${own} client sessions open, and there is no room for one more; idle ones expire`,
@@ -70,13 +70,13 @@ export function refuseSession(replica: Replica, command: WriteCommand, owner: st
  * The client's oldest unanswered request is never refused. A client confirms results in order, and only
  * confirmed results are dropped. So the session cannot shrink until that request is answered.
  */
-export function refuseFullSession(
+export function validateSessionNotFull(
   replica: Replica,
   { session, requestNumber, answeredBelow }: RequestIdentity,
   clean: SessionResults | null,
 ): Failure | null {
   const { limits, chain } = replica
-  const dirty = dirtySessionsOf(replica).resultsOf(session)
+  const dirty = getDirtySessions(replica).resultsOf(session)
   const count = (clean?.count ?? 0) + dirty.count
   const bytes = (clean?.bytes ?? 0) + dirty.bytes
   const isFull = count >= limits.sessionResultsMax || bytes >= limits.sessionResultBytesMax
@@ -94,14 +94,14 @@ export function refuseFullSession(
  * A write is accepted if it confirms all earlier results of its session, and its own result is no larger than
  * the results that it frees.
  */
-export function refuseResult(
+export function validateResultQuota(
   { store, limits, chain }: Replica,
   owner: string,
   { session, requestNumber, answeredBelow }: RequestIdentity,
   result: WriteResult,
 ): Failure | null {
   const own = store.sessionUse(owner).bytes
-  if (own < shareOf(owner, own, store.sessionUse().bytes, limits.resultBytesMax)) return null
+  if (own < ownerQuota(owner, own, store.sessionUse().bytes, limits.resultBytesMax)) return null
   const held = store.results(session)?.bytes ?? 0
   if (requestNumber === answeredBelow && resultBytes(result) <= held) return null
   return failure(

@@ -5,7 +5,7 @@ import { DirtySessions } from './dirty-sessions.ts'
 /** What a head knows of client sessions, beyond the results in its store. */
 interface ClientSessions {
   /**
-   * What uncommitted entries do to client sessions. Read it through `dirtySessionsOf`, which first brings it
+   * What uncommitted entries do to client sessions. Read it through `getDirtySessions`, which first brings it
    * up to date.
    */
   readonly dirty: DirtySessions
@@ -32,5 +32,5 @@ export const newClientSessions = (): ClientSessions => ({
   searchAfter: null,
 })
 
-export const dirtySessionsOf = ({ clientSessions, log }: Replica): DirtySessions =>
+export const getDirtySessions = ({ clientSessions, log }: Replica): DirtySessions =>
   clientSessions.dirty.catchUp(log)

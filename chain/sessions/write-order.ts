@@ -7,18 +7,18 @@
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
 import type { Failure, WriteResult } from '../../protocol/commands.ts'
 import type { RequestNumber } from '../../protocol/ids.ts'
-import { failure } from '../commands/refusals.ts'
+import { failure } from '../commands/validation.ts'
 import type { Replica } from '../state.ts'
-import { dirtySessionsOf } from './session-state.ts'
+import { getDirtySessions } from './session-state.ts'
 
 /** Refuses a write unless this head has all writes that must precede it, committed or not. */
 // Mutant: write-overtakes
-export function refuseOutOfOrder(replica: Replica, identity: RequestIdentity | null): Failure | null {
+export function validateWriteOrder(replica: Replica, identity: RequestIdentity | null): Failure | null {
   if (identity?.after === undefined) return null
   const { log, store } = replica
   const { session } = identity
-  return refuseUnlessLogged(identity, (earlier) => {
-    const dirty = dirtySessionsOf(replica).seqOf(session, earlier)
+  return validateEarlierWritesLogged(identity, (earlier) => {
+    const dirty = getDirtySessions(replica).seqOf(session, earlier)
     const result =
       dirty === null ? store.results(session)?.result(earlier) : log.entryAt(dirty)?.origin?.result
     return result ?? null
@@ -34,7 +34,7 @@ export function refuseOutOfOrder(replica: Replica, identity: RequestIdentity | n
  *
  * @param resultOf - returns the logged result of a request of the same session, or null if there is none.
  */
-export function refuseUnlessLogged(
+export function validateEarlierWritesLogged(
   { session, requestNumber, after }: RequestIdentity,
   resultOf: (earlier: RequestNumber) => WriteResult | null,
 ): Failure | null {

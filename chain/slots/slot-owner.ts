@@ -7,16 +7,23 @@
  * names their owner. Writes wait here for that configuration. Reads continue (`slot-reads.ts`).
  */
 
-import { hasMoves, lastMoveOf } from '../../protocol/chain-config.ts'
+import { hasSlotMoves, lastMoveNumber } from '../../protocol/chain-config.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Failure, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import { asSeq, type Key, type Seq } from '../../protocol/ids.ts'
-import { rangesHave, rangesWithout, slotOf } from '../../protocol/slots.ts'
-import { failure } from '../commands/refusals.ts'
-import type { Answerable, ClientRequest, Outbox } from '../events.ts'
-import { park, parkEarly, parkUnconfirmed } from '../parking/parked.ts'
+import { rangesContain, slotOfKey, subtractRanges } from '../../protocol/slots.ts'
+import { failure } from '../commands/validation.ts'
+import type { AnswerableRead, ClientRequest, Outbox } from '../events.ts'
+import { parkForRetry, parkReadOfMovingSlots, parkRequest } from '../parking/parked.ts'
 import type { Replica } from '../state.ts'
-import { GIVEN_KEY, type GivenUp, recordOf, STATE_KEY, slotOfStored, slotStateOf } from './slot-records.ts'
+import {
+  decodeSlotRecord,
+  decodeSlotState,
+  HANDOVER_KEY,
+  SLOT_STATE_KEY,
+  type SlotHandover,
+  slotOfStoredKey,
+} from './slot-records.ts'
 import { committedVersion } from './version-clock.ts'
 
 /**
@@ -25,33 +32,33 @@ import { committedVersion } from './version-clock.ts'
  */
 function givenUp({ config, chain }: Replica, record: { readonly value: Uint8Array } | null) {
   if (record === null || config?.moving?.from !== chain) return null
-  const given = recordOf<GivenUp>(record.value)
-  return given.move > lastMoveOf(config) ? given : null
+  const given = decodeSlotRecord<SlotHandover>(record.value)
+  return given.move > lastMoveNumber(config) ? given : null
 }
 
-export const cleanGiven = (replica: Replica): GivenUp | null =>
-  replica.config?.moving?.from === replica.chain ? givenUp(replica, replica.store.get(GIVEN_KEY)) : null
+export const committedHandover = (replica: Replica): SlotHandover | null =>
+  replica.config?.moving?.from === replica.chain ? givenUp(replica, replica.store.get(HANDOVER_KEY)) : null
 
 /**
  * Returns the record which says that this chain has stopped writing the slots that move to another chain, or
  * null. It also finds a record that has not committed yet.
  */
-export function newestGiven(replica: Replica): GivenUp | null {
+export function newestHandover(replica: Replica): SlotHandover | null {
   if (replica.config?.moving?.from !== replica.chain) return null
-  const dirty = replica.log.newestDirtyVersion(GIVEN_KEY)
-  if (dirty === null) return cleanGiven(replica)
+  const dirty = replica.log.newestDirtyVersion(HANDOVER_KEY)
+  if (dirty === null) return committedHandover(replica)
   return dirty.write.value === null ? null : givenUp(replica, { value: dirty.write.value })
 }
 
 type Command = ReadCommand | WriteCommand
-const isOf = (given: GivenUp, key: Key): boolean => rangesHave(given.slots, slotOf(key))
+const isOf = (given: SlotHandover, key: Key): boolean => rangesContain(given.slots, slotOfKey(key))
 
 /**
  * Whether a command uses a key that is moving to another chain, and that this chain has already stopped
  * writing. This is true as soon as the entry that stops the writes is in the log, committed or not.
  */
-export function touchesGiven(replica: Replica, command: Command): boolean {
-  const given = newestGiven(replica)
+export function usesHandedOverSlots(replica: Replica, command: Command): boolean {
+  const given = newestHandover(replica)
   if (given === null) return false
   return command.type === 'scan' || keysOfCommand(command).some((key) => isOf(given, key))
 }
@@ -67,19 +74,19 @@ export function touchesGiven(replica: Replica, command: Command): boolean {
  * in this chain, because those keys may have changed since the entry.
  */
 function versionOfGiven(replica: Replica, command: ReadCommand): Seq | null {
-  const given = newestGiven(replica)
+  const given = newestHandover(replica)
   if (given === null || command.type === 'scan') return null
-  if (replica.log.isDirty(GIVEN_KEY)) return committedVersion(replica)
+  if (replica.log.isDirty(HANDOVER_KEY)) return committedVersion(replica)
   if (!keysOfCommand(command).every((key) => isOf(given, key))) return null
-  return asSeq(versionGiven(replica) - 1)
+  return asSeq(handoverVersion(replica) - 1)
 }
 
 /**
  * Returns the version of the entry with which this chain stopped writing the slots that move to another
  * chain. No key in those slots has a higher version here.
  */
-export const versionGiven = (replica: Replica): Seq =>
-  replica.store.get(GIVEN_KEY)?.version ?? committedVersion(replica)
+export const handoverVersion = (replica: Replica): Seq =>
+  replica.store.get(HANDOVER_KEY)?.version ?? committedVersion(replica)
 
 /**
  * Refuses or parks a request if this chain does not own all of its slots, or is giving some of them up.
@@ -87,7 +94,7 @@ export const versionGiven = (replica: Replica): Seq =>
  * @param command - names the keys. After a program has run, these are all keys that it has used.
  * @returns whether the request was refused or parked.
  */
-export function refusedForSlots(
+export function refuseOrParkIfNotOwner(
   replica: Replica,
   asked: ClientRequest,
   out: Outbox,
@@ -95,8 +102,8 @@ export function refusedForSlots(
 ): boolean {
   if (refusedAsForeign(replica, asked, out, command)) return true
   // Mutant: writes-after-giving-up
-  if (!touchesGiven(replica, command)) return false
-  park(replica, asked.request, notHere(replica))
+  if (!usesHandedOverSlots(replica, command)) return false
+  parkRequest(replica, asked.request, wrongChainFailure(replica))
   return true
 }
 
@@ -106,16 +113,16 @@ export function refusedForSlots(
 function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox, command: Command): boolean {
   const { request } = asked
   const { config } = replica
-  if (config === null || !hasMoves(config)) return false
+  if (config === null || !hasSlotMoves(config)) return false
   const keys = keysOfCommand(command)
   // Mutant: takes-early, trusts-its-log
-  const ownsKeys = command.type === 'scan' || keys.every((key) => rangesHave(config.slots, slotOf(key)))
+  const ownsKeys = command.type === 'scan' || keys.every((key) => rangesContain(config.slots, slotOfKey(key)))
   // Mutant: scan-ignores-moves
   const hasOtherMap =
-    command.type === 'scan' && command.lastMove !== undefined && command.lastMove !== lastMoveOf(config)
+    command.type === 'scan' && command.lastMove !== undefined && command.lastMove !== lastMoveNumber(config)
   if (ownsKeys && !hasOtherMap) return false
-  if (areToCome(replica, keys)) parkEarly(replica, asked, notHere(replica))
-  else out.reply(request, notHere(replica))
+  if (willOwnKeysSoon(replica, keys)) parkForRetry(replica, asked, wrongChainFailure(replica))
+  else out.reply(request, wrongChainFailure(replica))
   return true
 }
 
@@ -124,21 +131,21 @@ function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox, c
  * null result means that the read was refused or must wait. It waits if its keys are moving between chains:
  * for the end of the move, or until the new owner confirms that it has not written them yet.
  */
-export function versionToRead(
+export function readVersionIfOwner(
   replica: Replica,
-  read: Answerable,
+  read: AnswerableRead,
   out: Outbox,
   command = read.command,
 ): Seq | null {
   if (refusedAsForeign(replica, read, out, command)) return null
   // Mutant: give-up-is-clean
-  if (!touchesGiven(replica, command)) return committedVersion(replica)
+  if (!usesHandedOverSlots(replica, command)) return committedVersion(replica)
   const version = versionOfGiven(replica, command)
   // Mutant: reads-after-giving-up
   const { isConfirmed } = read
   if (version !== null && isConfirmed) return version
-  if (version === null) park(replica, read.request, notHere(replica))
-  else parkUnconfirmed(replica, read, notHere(replica))
+  if (version === null) parkRequest(replica, read.request, wrongChainFailure(replica))
+  else parkReadOfMovingSlots(replica, read, wrongChainFailure(replica))
   return null
 }
 
@@ -147,26 +154,26 @@ export function versionToRead(
  * only the new configuration is missing. A request for such keys should wait. The client may have seen the
  * new configuration first, so a redirect would only send it here again.
  */
-export function areToCome({ config, chain, slots }: Replica, keys: readonly Key[]): boolean {
+export function willOwnKeysSoon({ config, chain, slots }: Replica, keys: readonly Key[]): boolean {
   const move = config?.moving
   if (config === null || move?.to !== chain || slots.kept === null || keys.length === 0) return false
-  return keys.every((key) => rangesHave([...config.slots, ...move.slots], slotOf(key)))
+  return keys.every((key) => rangesContain([...config.slots, ...move.slots], slotOfKey(key)))
 }
 
-export const notHere = ({ chain }: Replica): Failure =>
+export const wrongChainFailure = ({ chain }: Replica): Failure =>
   failure('WRONG_CHAIN', `${chain} does not have all of these slots; ask for a newer map`)
 
 /**
  * Returns a test for whether a stored key belongs to this chain, and is not a copy or a leftover of a slot
  * move. Returns null if all keys belong to it.
  */
-export function ownKeys(replica: Replica): ((key: Key) => boolean) | null {
+export function ownedKeyFilter(replica: Replica): ((key: Key) => boolean) | null {
   const { config } = replica
-  if (config === null || !hasMoves(config)) return null
-  const slots = rangesWithout(config.slots, newestGiven(replica)?.slots ?? [])
+  if (config === null || !hasSlotMoves(config)) return null
+  const slots = subtractRanges(config.slots, newestHandover(replica)?.slots ?? [])
   return (key) => {
-    const slot = slotOfStored(key)
-    return slot === null || rangesHave(slots, slot)
+    const slot = slotOfStoredKey(key)
+    return slot === null || rangesContain(slots, slot)
   }
 }
 
@@ -174,8 +181,8 @@ export function ownKeys(replica: Replica): ((key: Key) => boolean) | null {
  * Counts the committed keys that this chain owns. Returns null while the cleanup after a slot move is
  * unfinished, because the store then holds an unknown number of other chains' keys.
  */
-export function ownKeyCount({ config, store }: Replica): number | null {
-  if (config === null || !hasMoves(config)) return store.keyCount
-  const { copy, swept } = slotStateOf(store.get(STATE_KEY))
-  return swept === lastMoveOf(config) ? store.keyCount - (copy?.keys ?? 0) : null
+export function countOwnedKeys({ config, store }: Replica): number | null {
+  if (config === null || !hasSlotMoves(config)) return store.keyCount
+  const { copy, swept } = decodeSlotState(store.get(SLOT_STATE_KEY))
+  return swept === lastMoveNumber(config) ? store.keyCount - (copy?.keys ?? 0) : null
 }

@@ -10,8 +10,8 @@
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ServerId } from '../../protocol/ids.ts'
 import type { Outbox } from '../events.ts'
-import { takeConfirmed } from '../parking/parked.ts'
-import { answerLater, isSurelyMember } from '../read-path.ts'
+import { takeConfirmedSlotReads } from '../parking/parked.ts'
+import { isSurelyMember, scheduleReadAnswer } from '../read-path.ts'
 import type { Replica } from '../state.ts'
 
 type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
@@ -21,7 +21,7 @@ type SlotsUnwritten = Extract<ChainMessage, { type: 'slots-unwritten' }>
  * If new reads are waiting for keys that are moving to another chain, asks that chain to confirm that it has
  * not written those keys yet. One query serves all reads that have arrived so far.
  */
-export function askIfUnwritten(replica: Replica, out: Outbox): void {
+export function askIfSlotsUnwritten(replica: Replica, out: Outbox): void {
   const { slots, parked } = replica
   if (!parked.some(({ query = 0 }) => query > slots.queries)) return
   slots.queries++
@@ -58,5 +58,6 @@ export function onSlotsQuery(replica: Replica, from: ServerId, asked: SlotsQuery
  */
 export function onSlotsUnwritten(replica: Replica, { epoch, query }: SlotsUnwritten, out: Outbox): void {
   if (epoch !== replica.config?.epoch) return
-  for (const read of takeConfirmed(replica, query)) answerLater(replica, { ...read, isConfirmed: true }, out)
+  for (const read of takeConfirmedSlotReads(replica, query))
+    scheduleReadAnswer(replica, { ...read, isConfirmed: true }, out)
 }

@@ -2,25 +2,32 @@
  * The records in which a chain stores the state of its slot moves. They are ordinary data under reserved
  * keys, so they are replicated, persisted and recovered like any other key.
  */
-import { asReserved, isReserved, partIn, partsIn, TOMBSTONES, TRIMS } from '../../protocol/collections.ts'
-import type { FeedMove } from '../../protocol/commands.ts'
+import {
+  decodePartKey,
+  isReservedKey,
+  partPrefixOfRecord,
+  reservedKey,
+  TOMBSTONE_KEYS_START,
+  TRIM_KEYS_START,
+} from '../../protocol/collections.ts'
+import type { ChangefeedSlotMove } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import type { ChainId, Epoch, Key, Position, Seq } from '../../protocol/ids.ts'
-import { type SlotRange, slotOf } from '../../protocol/slots.ts'
+import { type SlotRange, slotOfKey } from '../../protocol/slots.ts'
 
 /**
- * The internal key of the `GivenUp` record. That record says that this chain has stopped writing some slots,
- * because they are moving to another chain.
+ * The internal key of the `SlotHandover` record. That record says that this chain has stopped writing some
+ * slots, because they are moving to another chain.
  */
-export const GIVEN_KEY = asReserved('sg')
+export const HANDOVER_KEY = reservedKey('sg')
 /** The internal key under which a chain stores its progress in slot moves (`SlotState`). */
-export const STATE_KEY = asReserved('ss')
+export const SLOT_STATE_KEY = reservedKey('ss')
 
 /**
  * The record with which a chain stops writing slots that move to another chain. Its entry is treated like a
  * write of every key in those slots.
  */
-export interface GivenUp {
+export interface SlotHandover {
   /**
    * The number of the slot move that this record belongs to. The record is ignored once a configuration says
    * that this move has ended.
@@ -44,11 +51,11 @@ export interface SlotState {
    * `Entry`).
    */
   readonly shift: number
-  readonly copy: SlotCopy | null
+  readonly copy: SlotCopyProgress | null
 }
 
 /** How far this chain has come in copying the slots that it takes over from another chain (the source). */
-export interface SlotCopy {
+export interface SlotCopyProgress {
   readonly move: number
   readonly from: ChainId
   readonly slots: readonly SlotRange[]
@@ -75,17 +82,17 @@ export interface SlotCopy {
 const NO_STATE: SlotState = { swept: 0, shift: 0, copy: null }
 
 /** Encodes a record as JSON, with one byte for each character, as in keys. */
-export const recordToBytes = (record: GivenUp | SlotState): Uint8Array =>
+export const encodeSlotRecord = (record: SlotHandover | SlotState): Uint8Array =>
   Uint8Array.from(JSON.stringify(record), (character) => character.charCodeAt(0))
 
 /**
  * Caches decoded records, because during a slot move every request reads one, and so does every event loop
  * iteration. The cache cannot become stale, because the bytes of a stored value never change.
  */
-const decoded = new WeakMap<Uint8Array, GivenUp | SlotState>()
+const decoded = new WeakMap<Uint8Array, SlotHandover | SlotState>()
 
 /** Decodes a record without validation, because only the chain itself writes these records. */
-export function recordOf<Content extends GivenUp | SlotState>(value: Uint8Array): Content {
+export function decodeSlotRecord<Content extends SlotHandover | SlotState>(value: Uint8Array): Content {
   if (!decoded.has(value)) {
     let text = ''
     for (const byte of value) text += String.fromCharCode(byte)
@@ -94,26 +101,30 @@ export function recordOf<Content extends GivenUp | SlotState>(value: Uint8Array)
   return decoded.get(value) as Content
 }
 
-/** Reads what is stored under `STATE_KEY`. */
-export const slotStateOf = (record: { readonly value: Uint8Array } | null): SlotState =>
-  record === null ? NO_STATE : recordOf<SlotState>(record.value)
+/** Reads what is stored under `SLOT_STATE_KEY`. */
+export const decodeSlotState = (record: { readonly value: Uint8Array } | null): SlotState =>
+  record === null ? NO_STATE : decodeSlotRecord<SlotState>(record.value)
 
 /**
  * If this entry hands slots over to another chain, or finishes copying slots from another chain, returns that
  * other chain. The changefeed tells its clients about it. For any other entry, returns null.
  */
-export function feedMoveAt({ writes, copied }: Entry): FeedMove | null {
+export function slotMoveInEntry({ writes, copied }: Entry): ChangefeedSlotMove | null {
   const last = writes.at(-1)
   if (last?.value == null) return null
   if (copied === undefined)
-    return last.key === GIVEN_KEY ? { chain: recordOf<GivenUp>(last.value).to, upTo: null } : null
-  const copy = last.key === STATE_KEY ? recordOf<SlotState>(last.value).copy : null
+    return last.key === HANDOVER_KEY
+      ? { chain: decodeSlotRecord<SlotHandover>(last.value).to, upTo: null }
+      : null
+  const copy = last.key === SLOT_STATE_KEY ? decodeSlotRecord<SlotState>(last.value).copy : null
   return copy?.wholeIn == null ? null : { chain: copy.from, upTo: copy.version }
 }
 
 /** Returns the slot of any stored key, or null for a record of the chain itself, which never moves. */
-export function slotOfStored(key: Key): number | null {
-  if (!isReserved(key)) return slotOf(key)
-  const part = partIn(key.startsWith(TOMBSTONES) || key.startsWith(TRIMS) ? partsIn(key) : key)
-  return part === null ? null : slotOf(part.key)
+export function slotOfStoredKey(key: Key): number | null {
+  if (!isReservedKey(key)) return slotOfKey(key)
+  const part = decodePartKey(
+    key.startsWith(TOMBSTONE_KEYS_START) || key.startsWith(TRIM_KEYS_START) ? partPrefixOfRecord(key) : key,
+  )
+  return part === null ? null : slotOfKey(part.key)
 }

@@ -4,17 +4,17 @@
  * manager. On the manager's order it appends an entry that *gives up* the slots: it accepts no more writes to
  * them. Only a manager can end that state, so a head must not enter it while there may be no manager.
  */
-import { lastMoveOf } from '../../protocol/chain-config.ts'
+import { lastMoveNumber } from '../../protocol/chain-config.ts'
 import type { ChainMessage, MovedItem } from '../../protocol/chain-messages.ts'
 import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
 import { asKey, asMillis, asSeq, type Key, type Position, type ServerId } from '../../protocol/ids.ts'
-import { rangesHave, type SlotRange } from '../../protocol/slots.ts'
-import { Budget } from '../background/budget.ts'
+import { rangesContain, type SlotRange } from '../../protocol/slots.ts'
+import { StepBudget } from '../background/budget.ts'
 import type { Outbox } from '../events.ts'
 import { isHead, type Replica } from '../state.ts'
 import { appendAtHead } from '../write-path.ts'
-import { newestGiven, versionGiven } from './slot-owner.ts'
-import { GIVEN_KEY, recordToBytes, slotOfStored } from './slot-records.ts'
+import { handoverVersion, newestHandover } from './slot-owner.ts'
+import { encodeSlotRecord, HANDOVER_KEY, slotOfStoredKey } from './slot-records.ts'
 import { committedVersion } from './version-clock.ts'
 
 type SlotsRequest = Extract<ChainMessage, { type: 'slots-request' }>
@@ -31,7 +31,7 @@ const ITEM_BYTES = 32
 export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsRequest, out: Outbox): void {
   const move = replica.config?.moving
   if (!isHead(replica) || !replica.serving || replica.config === null) return
-  if (move === undefined && lastMoveOf(replica.config) < message.move) {
+  if (move === undefined && lastMoveNumber(replica.config) < message.move) {
     // The chain that asks for the slots has learned of the move before this head has. Hold its request until
     // the configuration that starts the move arrives here.
     replica.slots.heldRequest = { from, message }
@@ -44,9 +44,9 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
   // is repeated, keep the old position, because the other chain may still accept our first reply.
   if (message.upTo !== null || replica.slots.copied?.move !== move.number)
     replica.slots.copied = { move: move.number, upTo: (message.upTo ?? replica.log.commit).seq }
-  const given = newestGiven(replica)
+  const given = newestHandover(replica)
   // Mutant: map-first
-  if (given !== null && replica.log.isDirty(GIVEN_KEY)) {
+  if (given !== null && replica.log.isDirty(HANDOVER_KEY)) {
     // Hold the other chain's request until the entry that stops our writes to the slots has committed. The
     // reply can then be the last page of the copy.
     replica.slots.heldRequest = { from, message }
@@ -62,7 +62,8 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
   const isHeld = isUpToDate && !hasGivenUp && waitsForOrder(replica, message)
   replica.slots.heldRequest = isHeld ? { from, message, awaitsOrder: true } : null
   if (isHeld) return
-  const answer = isUpToDate && hasGivenUp ? { ...page, isLast: true, version: versionGiven(replica) } : page
+  const answer =
+    isUpToDate && hasGivenUp ? { ...page, isLast: true, version: handoverVersion(replica) } : page
   out.tellChain?.(message.chain, { server: from }, answer)
 }
 
@@ -98,17 +99,17 @@ const lastPage = (replica: Replica, { epoch, request, after }: SlotsRequest, upT
   after,
   hasAll: true,
   isLast: true,
-  version: versionGiven(replica),
+  version: handoverVersion(replica),
 })
 
 /**
  * Answers the page request of a slot move that this head had put aside. The request waited for the
  * configuration that starts the move, or for the commit of the entry that stops writes to the slots.
  */
-export function answerHeldRequest(replica: Replica, out: Outbox): void {
+export function answerHeldSlotsRequest(replica: Replica, out: Outbox): void {
   const { heldRequest } = replica.slots
-  if (heldRequest === null || replica.log.isDirty(GIVEN_KEY)) return
-  if (heldRequest.awaitsOrder && newestGiven(replica) === null) return
+  if (heldRequest === null || replica.log.isDirty(HANDOVER_KEY)) return
+  if (heldRequest.awaitsOrder && newestHandover(replica) === null) return
   replica.slots.heldRequest = null
   onSlotsRequest(replica, heldRequest.from, heldRequest.message, out)
 }
@@ -118,16 +119,16 @@ export function answerHeldRequest(replica: Replica, out: Outbox): void {
  * the slots of its move. The head obeys at once. If it waited for something, such as the target's next
  * request, the manager might be long dead by then.
  */
-export function giveUpOnOrder(replica: Replica, out: Outbox): void {
+export function handOverSlotsIfOrdered(replica: Replica, out: Outbox): void {
   const move = replica.config?.moving
   if (move?.from !== replica.chain || !isHead(replica) || !replica.serving) return
   // Mutant: gives-up-by-itself
   const isOrdered = move.handover === true
-  if (!isOrdered || newestGiven(replica) !== null) return
+  if (!isOrdered || newestHandover(replica) !== null) return
   replica.slots.caughtUp = null
   const at = { epoch: replica.config?.epoch ?? replica.log.commit.epoch, seq: asSeq(replica.log.last + 1) }
-  const value = recordToBytes({ move: move.number, to: move.to, slots: move.slots, at })
-  const writes = [{ key: GIVEN_KEY, value, expiresAtWallMs: asMillis(0) }]
+  const value = encodeSlotRecord({ move: move.number, to: move.to, slots: move.slots, at })
+  const writes = [{ key: HANDOVER_KEY, value, expiresAtWallMs: asMillis(0) }]
   appendAtHead(replica, { origin: null, writes, sessions: null }, out)
   out.note(`gives up the slots of move ${move.number}, for ${move.to}`)
 }
@@ -148,8 +149,8 @@ function pageFor(
   const { log, config } = replica
   const items = new Map<Key, MovedItem>()
   const isOf = (key: Key): boolean => {
-    const slot = slotOfStored(key)
-    return slot !== null && rangesHave(slots, slot)
+    const slot = slotOfStoredKey(key)
+    return slot !== null && rangesContain(slots, slot)
   }
   const base = {
     type: 'slots-page',
@@ -190,7 +191,7 @@ function addChanges(
 ) {
   let bytes = 0
   let seq = asSeq(from)
-  const budget = new Budget(limits)
+  const budget = new StepBudget(limits)
   while (seq < log.commit.seq && bytes < limits.snapshotPageBytes && !budget.isSpent) {
     const entry = log.entryAt(asSeq(seq + 1))
     if (entry === null) break

@@ -78,7 +78,7 @@ declare module '../state.ts' {
   }
 }
 
-export const newSlotWork = (): SlotWork => ({
+export const newSlotMoveState = (): SlotWork => ({
   heldRequest: null,
   caughtUp: null,
   progress: null,
@@ -95,6 +95,6 @@ export const newSlotWork = (): SlotWork => ({
  * Otherwise returns null. The log must keep the later entries. Without them the copy would have to restart,
  * and under steady writes it would never finish.
  */
-export function copiedUpTo({ slots: { copied }, config }: Replica): Seq | null {
+export function lastSeqCopiedByTarget({ slots: { copied }, config }: Replica): Seq | null {
   return copied !== null && copied.move === config?.moving?.number ? copied.upTo : null
 }

@@ -4,28 +4,28 @@
  * as one entry, together with the progress of the copy, so that a new head can continue after a failure.
  * Clients see none of these keys until the configuration gives the slots to this chain.
  */
-import { hasMoves, lastMoveOf } from '../../protocol/chain-config.ts'
+import { hasSlotMoves, lastMoveNumber } from '../../protocol/chain-config.ts'
 import type { ChainMessage, MovedItem } from '../../protocol/chain-messages.ts'
-import { isReserved } from '../../protocol/collections.ts'
+import { isReservedKey } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq, type Key } from '../../protocol/ids.ts'
-import { rangesHave, rangesHaveAll } from '../../protocol/slots.ts'
-import { Budget } from '../background/budget.ts'
+import { rangesContain, rangesContainAll } from '../../protocol/slots.ts'
+import { StepBudget } from '../background/budget.ts'
 import type { Outbox } from '../events.ts'
-import { endsItsWork } from '../leaving/leaving.ts'
+import { isDrainingWrites } from '../leaving/leaving.ts'
 import { isHead, type Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
-import { appendAtHead, newestOf } from '../write-path.ts'
-import { countStep } from './slot-progress.ts'
+import { appendAtHead, newestVersionOfKey } from '../write-path.ts'
+import { countCopyStep } from './slot-progress.ts'
 import {
-  GIVEN_KEY,
-  recordToBytes,
-  type SlotCopy,
+  decodeSlotState,
+  encodeSlotRecord,
+  HANDOVER_KEY,
+  SLOT_STATE_KEY,
+  type SlotCopyProgress,
   type SlotState,
-  STATE_KEY,
-  slotOfStored,
-  slotStateOf,
+  slotOfStoredKey,
 } from './slot-records.ts'
-import { newestShift } from './version-clock.ts'
+import { newestVersionShift } from './version-clock.ts'
 
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
@@ -39,13 +39,14 @@ const DIRTY_BYTES_MAX = 4 * 1024 * 1024
  */
 const SWEPT_AT_ONCE = 512
 
-const newestState = (replica: Replica): SlotState => slotStateOf(newestOf(replica, STATE_KEY))
+const newestState = (replica: Replica): SlotState =>
+  decodeSlotState(newestVersionOfKey(replica, SLOT_STATE_KEY))
 
 /**
  * At the head of a chain that takes over slots, asks their old owner for the next page of keys. Called at the
  * end of each event loop iteration.
  */
-export function askForSlots(replica: Replica, out: Outbox): void {
+export function requestSlotsPage(replica: Replica, out: Outbox): void {
   const { config, slots, log, nowMs, limits } = replica
   const move = config?.moving
   if (config === null || move?.to !== replica.chain || !isHead(replica) || !replica.serving) return
@@ -54,9 +55,9 @@ export function askForSlots(replica: Replica, out: Outbox): void {
   // After a page with new keys, wait until that page has committed. So the copy slows down when clients keep
   // the servers busy. Do not wait after a page that only updates keys which were already copied, or the copy
   // might never catch up with the other chain's writes.
-  if (slots.pageRequest?.broughtKeys === true && log.isDirty(STATE_KEY)) return
+  if (slots.pageRequest?.broughtKeys === true && log.isDirty(SLOT_STATE_KEY)) return
   const { swept, copy } = newestState(replica)
-  if (swept !== lastMoveOf(config)) return
+  if (swept !== lastMoveNumber(config)) return
   // All keys have been copied, so ask the old owner of the slots only once per `retryMs`. Its replies are
   // still needed, because they show whether it has changed its epoch since the copy was completed.
   if (copy?.wholeIn != null && waits) return
@@ -102,9 +103,9 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): voi
   }
   const wholeIn = page.isLast ? page.epoch : null
   if (state.copy !== null && state.copy.wholeIn === wholeIn && wholeIn !== null) return
-  if (broughtKeys) countStep(replica)
+  if (broughtKeys) countCopyStep(replica)
   const growth = growthBy(replica, page)
-  const copy: SlotCopy = {
+  const copy: SlotCopyProgress = {
     move: move.number,
     from: move.from,
     slots: move.slots,
@@ -119,7 +120,9 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): voi
   // After the last page, raise the offset between seqs and versions. Every new write must get a higher
   // version than the copied keys had in their old chain.
   // Mutant: versions-go-back
-  const shift = page.isLast ? Math.max(newestShift(replica), page.version) : newestShift(replica)
+  const shift = page.isLast
+    ? Math.max(newestVersionShift(replica), page.version)
+    : newestVersionShift(replica)
   writeState(replica, { ...state, shift, copy }, page.items, out)
   if (page.isLast) out.note(`holds all of move ${move.number} from ${move.from}: ${copy.keys} keys`)
 }
@@ -131,10 +134,10 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): voi
 function growthBy(replica: Replica, { items }: SlotsPage): { keys: number; bytes: number } {
   let [keys, bytes] = [0, 0]
   for (const { key, value } of items) {
-    const old = newestOf(replica, key)
+    const old = newestVersionOfKey(replica, key)
     if (old !== null) bytes -= key.length + old.value.length
     if (value !== null) bytes += key.length + value.length
-    if (!isReserved(key)) keys += Number(value !== null) - Number(old !== null)
+    if (!isReservedKey(key)) keys += Number(value !== null) - Number(old !== null)
   }
   return { keys, bytes }
 }
@@ -145,7 +148,12 @@ function growthBy(replica: Replica, { items }: SlotsPage): { keys: number; bytes
  */
 function writeState(replica: Replica, state: SlotState, items: readonly MovedItem[], out: Outbox): void {
   const version = asSeq(replica.log.last + 1 + state.shift)
-  const record = { key: STATE_KEY, value: recordToBytes(state), version, expiresAtWallMs: asMillis(0) }
+  const record = {
+    key: SLOT_STATE_KEY,
+    value: encodeSlotRecord(state),
+    version,
+    expiresAtWallMs: asMillis(0),
+  }
   appendCopies(replica, [...items, record], state.shift, out)
 }
 
@@ -159,22 +167,22 @@ function appendCopies(replica: Replica, items: readonly MovedItem[], shift: numb
  * At the head, cleans up after a move, a few keys in each step. It deletes the keys that now belong to
  * another chain, or that an aborted move has copied. A chain that has received slots has nothing to delete.
  */
-export function sweepSlots(replica: Replica, out: Outbox): void {
+export function cleanUpAfterMove(replica: Replica, out: Outbox): void {
   const { config, slots, log } = replica
-  if (config === null || !hasMoves(config) || !isHead(replica) || !replica.serving) {
+  if (config === null || !hasSlotMoves(config) || !isHead(replica) || !replica.serving) {
     slots.sweep = null
     return
   }
-  if (endsItsWork(replica)) return
+  if (isDrainingWrites(replica)) return
   // The cleanup scans only committed keys. So wait until the uncommitted entries of the move have committed:
   // the pages of copied keys, or the entry that stopped writes to the slots and all writes before it.
-  if (log.isDirty(STATE_KEY) || log.isDirty(GIVEN_KEY)) return
+  if (log.isDirty(SLOT_STATE_KEY) || log.isDirty(HANDOVER_KEY)) return
   const state = newestState(replica)
-  const ended = lastMoveOf(config)
+  const ended = lastMoveNumber(config)
   if (state.swept === ended) return
   const sweep = slots.sweep?.ended === ended ? slots.sweep : { upTo: null, isOver: false, last: null }
   const { copy } = state
-  const isTaken = copy?.move === ended && rangesHaveAll(config.slots, copy.slots)
+  const isTaken = copy?.move === ended && rangesContainAll(config.slots, copy.slots)
   if (isTaken || sweep.isOver) {
     slots.sweep = null
     return writeState(replica, { ...state, swept: ended, copy: null }, [], out)
@@ -185,19 +193,19 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
   // Mutant: deleted-before-moved
   const owned = config.slots
   const isForeign = ({ key }: StoredItem) => {
-    const slot = slotOfStored(key)
-    return slot !== null && !rangesHave(owned, slot)
+    const slot = slotOfStoredKey(key)
+    return slot !== null && !rangesContain(owned, slot)
   }
   const { gone, upTo } = search(replica, sweep.upTo, log.last === sweep.last, isForeign)
-  countStep(replica) // the next copy to this chain waits for the cleanup, which may take long
-  const own = log.last + 1 + newestShift(replica)
+  countCopyStep(replica) // the next copy to this chain waits for the cleanup, which may take long
+  const own = log.last + 1 + newestVersionShift(replica)
   const deletes = gone.map(({ key, version }) => ({
     key,
     value: null,
     version: asSeq(Math.max(version, own)),
     expiresAtWallMs: asMillis(0),
   }))
-  if (deletes.length > 0) appendCopies(replica, deletes, newestShift(replica), out)
+  if (deletes.length > 0) appendCopies(replica, deletes, newestVersionShift(replica), out)
   slots.sweep = { ended, upTo, isOver: upTo === null, last: log.last, hasDeleted: deletes.length > 0 }
 }
 
@@ -212,7 +220,7 @@ function search(
   isIdle: boolean,
   isForeign: (item: StoredItem) => boolean,
 ) {
-  const budget = new Budget(replica.limits)
+  const budget = new StepBudget(replica.limits)
   for (let upTo = after; ; ) {
     const { limit, bytesMax } = budget.scanBounds
     const bounds = { limit: Math.min(limit, SWEPT_AT_ONCE), bytesMax, keysOnly: true }
@@ -229,19 +237,22 @@ function search(
  * waiting for the timer, if the last step has committed and no client has written since. Larger steps would
  * be faster too, but they would delay the server's other chains.
  */
-export function sweepWhileIdle(replica: Replica, out: Outbox): void {
+export function cleanUpWhileIdle(replica: Replica, out: Outbox): void {
   const { slots, log } = replica
   if (slots.sweep?.hasDeleted && slots.sweep.last === log.last && log.dirtyCount === 0)
-    sweepSlots(replica, out)
+    cleanUpAfterMove(replica, out)
 }
 
 /**
  * Describes the stored keys of other chains' slots: how many a move has copied here, and whether there are
  * any at all, including leftovers of an earlier move.
  */
-export function foreignKeys({ config, store }: Replica): { readonly copied: number; readonly any: boolean } {
-  if (config === null || !hasMoves(config)) return { copied: 0, any: false }
-  const { copy, swept } = slotStateOf(store.get(STATE_KEY))
-  const isTaken = copy !== null && rangesHaveAll(config.slots, copy.slots)
-  return { copied: isTaken ? 0 : (copy?.keys ?? 0), any: copy !== null || swept !== lastMoveOf(config) }
+export function countForeignKeys({ config, store }: Replica): {
+  readonly copied: number
+  readonly any: boolean
+} {
+  if (config === null || !hasSlotMoves(config)) return { copied: 0, any: false }
+  const { copy, swept } = decodeSlotState(store.get(SLOT_STATE_KEY))
+  const isTaken = copy !== null && rangesContainAll(config.slots, copy.slots)
+  return { copied: isTaken ? 0 : (copy?.keys ?? 0), any: copy !== null || swept !== lastMoveNumber(config) }
 }

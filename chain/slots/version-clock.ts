@@ -4,15 +4,15 @@
  * version of a key never decreases. Clients see only versions, also in session tokens and changefeed
  * positions.
  */
-import { versionOf } from '../../protocol/entry.ts'
+import { entryVersion } from '../../protocol/entry.ts'
 import { asSeq, type Position, type Seq } from '../../protocol/ids.ts'
 import type { Replica } from '../state.ts'
-import { STATE_KEY, slotStateOf } from './slot-records.ts'
+import { decodeSlotState, SLOT_STATE_KEY } from './slot-records.ts'
 
 /** Returns the *shift* at the commit point: the offset that is added to an entry's seq to get its version. */
 function cleanShift({ slots, store }: Replica): number {
   if (slots.cleanShift !== null) return slots.cleanShift
-  slots.cleanShift = slotStateOf(store.hasParts ? store.get(STATE_KEY) : null).shift
+  slots.cleanShift = decodeSlotState(store.hasParts ? store.get(SLOT_STATE_KEY) : null).shift
   return slots.cleanShift
 }
 
@@ -20,7 +20,7 @@ function cleanShift({ slots, store }: Replica): number {
  * Updates the cached offset between seqs and versions from the entry at the commit point. If the log no
  * longer has that entry, the offset is read from the store when it is next needed.
  */
-export function resetCleanShift({ slots, log }: Replica): void {
+export function refreshCleanVersionShift({ slots, log }: Replica): void {
   const entry = log.entryAt(log.commit.seq)
   slots.cleanShift = entry === null ? null : (entry.shift ?? 0)
 }
@@ -29,7 +29,7 @@ export function resetCleanShift({ slots, log }: Replica): void {
  * Returns the offset between seq and version (the *shift*) of the newest entry, dirty or not. The next entry
  * gets the same offset.
  */
-export function newestShift(replica: Replica): number {
+export function newestVersionShift(replica: Replica): number {
   const { log } = replica
   if (log.dirtyCount === 0) return cleanShift(replica)
   return log.entryAt(log.last)?.shift ?? 0
@@ -38,16 +38,16 @@ export function newestShift(replica: Replica): number {
 /** Returns the commit point as a version. */
 export const committedVersion = (replica: Replica): Seq => asSeq(replica.log.commit.seq + cleanShift(replica))
 
-export const lastVersion = (replica: Replica): Seq => asSeq(replica.log.last + newestShift(replica))
+export const lastVersion = (replica: Replica): Seq => asSeq(replica.log.last + newestVersionShift(replica))
 
 /**
  * Converts a client's position, which is a version, to a position in the log, which is a seq. The result is
  * the newest entry whose version is not higher than the client's. If the log has already dropped entries that
  * follow that one, the returned seq is below `log.base`.
  */
-export function positionAt(replica: Replica, { epoch, seq: version }: Position): Position {
+export function toLogPosition(replica: Replica, { epoch, seq: version }: Position): Position {
   const { log } = replica
-  const shift = newestShift(replica)
+  const shift = newestVersionShift(replica)
   const direct = asSeq(version - shift)
   if (shift === 0 || direct >= log.last || log.entryAt(direct)?.shift === shift) return { epoch, seq: direct }
   let [low, high] = [log.base.seq as number, log.last as number]
@@ -61,16 +61,16 @@ export function positionAt(replica: Replica, { epoch, seq: version }: Position):
 }
 
 /** Converts a log position to the version that clients see. */
-export function versionedPosition(replica: Replica, { epoch, seq }: Position): Position {
+export function toClientPosition(replica: Replica, { epoch, seq }: Position): Position {
   const { log } = replica
-  const shift = newestShift(replica)
+  const shift = newestVersionShift(replica)
   if (shift === 0 || seq >= log.last) return { epoch, seq: asSeq(seq + shift) }
   const entry = log.entryAt(seq)
-  const version = entry === null ? versionAt(replica, seq + 1) - 1 : versionOf(entry)
+  const version = entry === null ? versionAt(replica, seq + 1) - 1 : entryVersion(entry)
   return { epoch, seq: asSeq(Number.isFinite(version) ? version : seq) }
 }
 
 function versionAt({ log }: Replica, seq: number): number {
   const entry = log.entryAt(asSeq(seq))
-  return entry === null ? Number.POSITIVE_INFINITY : versionOf(entry)
+  return entry === null ? Number.POSITIVE_INFINITY : entryVersion(entry)
 }

@@ -1,24 +1,24 @@
-import { memberOf } from '../../protocol/chain-config.ts'
+import { findMember } from '../../protocol/chain-config.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import { hasBackgroundWork } from '../background/background.ts'
-import { roleOf } from '../configuration.ts'
-import { unreadableText } from '../recovery/unreadable.ts'
-import { newestGiven } from '../slots/slot-owner.ts'
-import { foreignKeys } from '../slots/slot-target.ts'
+import { describeChainRole } from '../configuration.ts'
+import { describeDecodeFailure } from '../recovery/decode-failures.ts'
+import { newestHandover } from '../slots/slot-owner.ts'
+import { countForeignKeys } from '../slots/slot-target.ts'
 import { isLeaseValid, type Replica } from '../state.ts'
 
 /** Describes one replica for status pages. */
 export function replicaStatus(replica: Replica): ReplicaStatus {
   const { log, config, downstream, upstream } = replica
-  const foreign = foreignKeys(replica)
+  const foreign = countForeignKeys(replica)
   return {
     chain: replica.chain,
-    role: roleOf(replica),
+    role: describeChainRole(replica),
     epoch: config?.epoch ?? 0,
     members: config?.members ?? [],
     joining: config?.joining ?? null,
     serving: replica.serving,
-    leaving: config !== null && memberOf(config, replica.self)?.leaving === true,
+    leaving: config !== null && findMember(config, replica.self)?.leaving === true,
     last: log.last,
     durable: replica.incoming === null ? replica.walDurable : 0,
     upstreamDurable: replica.upstreamDurable,
@@ -26,7 +26,7 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
     dirty: log.dirtyCount,
     keys: replica.store.keyCount - foreign.copied,
     holdsForeign: foreign.any,
-    hasGivenSlotsUp: newestGiven(replica) !== null,
+    hasGivenSlotsUp: newestHandover(replica) !== null,
     sessions: replica.store.sessionCount,
     isLeaseValid: isLeaseValid(replica),
     leaseMs: Math.max(0, Math.round(replica.leaseUntil - replica.nowMs)),
@@ -48,7 +48,7 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
     unreadable:
       replica.unreadable === null
         ? null
-        : { seq: replica.unreadable.seq, text: unreadableText(replica) ?? '' },
+        : { seq: replica.unreadable.seq, text: describeDecodeFailure(replica) ?? '' },
     counters: { ...replica.counters },
   }
 }
@@ -57,7 +57,7 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
  * Whether nothing in this replica waits for a retry or a timeout. Ticks may then be less frequent, unless a
  * key expires soon.
  */
-export const waitsForNothing = (replica: Replica): boolean =>
+export const isReplicaIdle = (replica: Replica): boolean =>
   replica.log.dirtyCount === 0 &&
   replica.query === null &&
   replica.behindReads.length + replica.changefeed.waiting.length + replica.parked.length === 0 &&

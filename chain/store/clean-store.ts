@@ -1,18 +1,18 @@
-import type { Versioned } from '../../protocol/commands.ts'
-import type { Entry, Origin } from '../../protocol/entry.ts'
+import type { VersionedValue } from '../../protocol/commands.ts'
+import type { Entry, EntryOrigin } from '../../protocol/entry.ts'
 import type { Epoch, Key, Millis, Position, RequestNumber, Seq, SessionId } from '../../protocol/ids.ts'
 
 /** The newest results of one client session, as replicated state. */
 export interface SessionRecord {
   readonly session: SessionId
-  /** The owner of the session, as `ownerOf` names it. */
+  /** The owner of the session, as `sessionOwnerName` names it. */
   readonly owner: string
   /**
    * The seq of the newest entry that belongs to this session. It shows which of two copies of this record is
    * newer.
    */
   readonly lastSeq: Seq
-  readonly origins: readonly { readonly seq: Seq; readonly origin: Origin }[]
+  readonly origins: readonly { readonly seq: Seq; readonly origin: EntryOrigin }[]
 }
 
 /** The write results stored for one client session. A lookup takes constant time. */
@@ -23,17 +23,17 @@ export interface SessionResults {
   readonly bytes: number
   /** The results of all requests below this number were dropped, because the client has confirmed them. */
   readonly answeredBelow: number
-  result(request: RequestNumber): Origin['result'] | null
+  result(request: RequestNumber): EntryOrigin['result'] | null
 }
 
-export interface SessionUse {
+export interface SessionUsage {
   readonly count: number
   /** Size of the results that are kept for these sessions. */
   readonly bytes: number
 }
 
 /** A clean version with its key, as snapshots and scans carry it. */
-export interface StoredItem extends Versioned {
+export interface StoredItem extends VersionedValue {
   readonly key: Key
 }
 
@@ -53,7 +53,7 @@ export interface ScanOptions {
 }
 
 /** A key and when it expires. Such pairs are ordered by time, and then by key. */
-export interface Due {
+export interface ExpiringKey {
   readonly key: Key
   readonly at: Millis
 }
@@ -77,7 +77,7 @@ export interface StoreMeta {
  * `server/storage/lmdb-store.ts`). The LMDB and the in-memory implementation pass the same tests.
  */
 export interface CleanStore {
-  get(key: Key): Versioned | null
+  get(key: Key): VersionedValue | null
   /** Returns items in byte order. The cost does not depend on how many other keys share their prefix. */
   scan(options: ScanOptions): StoredItem[]
   /**
@@ -103,7 +103,7 @@ export interface CleanStore {
    *
    * @param from - the first pair that may be returned. Default: the soonest one.
    */
-  expired(wallMs: Millis, limit: number, from?: Due): Due[]
+  expired(wallMs: Millis, limit: number, from?: ExpiringKey): ExpiringKey[]
   session(session: SessionId): SessionRecord | null
   /** Returns a live view of a session's results. It is valid only until the next entry is applied. */
   results(session: SessionId): SessionResults | null
@@ -115,5 +115,5 @@ export interface CleanStore {
   readonly hasParts: boolean
   readonly sessionCount: number
   /** Counts all sessions, or those of one owner. */
-  sessionUse(owner?: string): SessionUse
+  sessionUse(owner?: string): SessionUsage
 }

@@ -1,9 +1,9 @@
 // A clean store that keeps everything in memory, for the simulator, the teaching page and clusters without a
 // disk. The LMDB store reuses its helper classes (ordered keys, expiry index, session table) for the changes
 // that it has not written to the disk yet.
-import { OPERATORS } from '../../protocol/access.ts'
-import { isNote, isReserved } from '../../protocol/collections.ts'
-import type { Versioned } from '../../protocol/commands.ts'
+import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { isChangeNoteKey, isReservedKey } from '../../protocol/collections.ts'
+import type { VersionedValue } from '../../protocol/commands.ts'
 import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
 import {
   asKey,
@@ -18,15 +18,15 @@ import {
 } from '../../protocol/ids.ts'
 import type {
   CleanStore,
-  Due,
+  ExpiringKey,
   ScanOptions,
   SessionRecord,
   SessionResults,
-  SessionUse,
+  SessionUsage,
   StoredItem,
   StoreMeta,
 } from './clean-store.ts'
-import { LiveSession } from './live-session.ts'
+import { SessionResultBuffer } from './session-result-buffer.ts'
 import { SortedList } from './sorted-list.ts'
 
 /** The position before the first entry. */
@@ -42,21 +42,21 @@ export const EMPTY_META: StoreMeta = {
 const NEVER = asMillis(0)
 
 /** A position before all keys in the expiry index. */
-export const SOONEST: Due = { key: asKey(''), at: NEVER }
+export const EXPIRY_INDEX_START: ExpiringKey = { key: asKey(''), at: NEVER }
 
 /** A scan with `keysOnly` has this in place of each value. */
 export const NO_VALUE = new Uint8Array(0)
 
 /** Keeps a {@link CleanStore} in memory. Nothing survives the process. */
 export class MemoryStore implements CleanStore {
-  readonly #items = new Map<Key, Versioned>()
+  readonly #items = new Map<Key, VersionedValue>()
   readonly #keys = new OrderedKeys()
   readonly #expiries = new ExpiryIndex()
   readonly #sessions = new SessionTable()
   #meta = EMPTY_META
   #partCount = 0
 
-  get(key: Key): Versioned | null {
+  get(key: Key): VersionedValue | null {
     return this.#items.get(key) ?? null
   }
 
@@ -82,7 +82,7 @@ export class MemoryStore implements CleanStore {
     for (const { key, value, expiresAtWallMs } of entry.writes) {
       const stored = this.#items.get(key)
       const version = versionOfWrite(entry, i++)
-      if (isNote(key) || (stored !== undefined && stored.version > version)) continue
+      if (isChangeNoteKey(key) || (stored !== undefined && stored.version > version)) continue
       if (value === null) this.#delete(key)
       else this.#put(key, { value, version, expiresAtWallMs })
     }
@@ -118,8 +118,8 @@ export class MemoryStore implements CleanStore {
     return this.#meta
   }
 
-  expired(wallMs: Millis, limit: number, from = SOONEST): Due[] {
-    return firstOf(this.#expiries.until(wallMs, from), limit)
+  expired(wallMs: Millis, limit: number, from = EXPIRY_INDEX_START): ExpiringKey[] {
+    return takeFirstMatching(this.#expiries.until(wallMs, from), limit)
   }
 
   session(session: SessionId): SessionRecord | null {
@@ -146,21 +146,21 @@ export class MemoryStore implements CleanStore {
     return this.#sessions.count
   }
 
-  sessionUse(owner?: string): SessionUse {
+  sessionUse(owner?: string): SessionUsage {
     return this.#sessions.use(owner)
   }
 
-  #put(key: Key, item: Versioned): void {
+  #put(key: Key, item: VersionedValue): void {
     if (!this.#items.has(key)) {
       this.#keys.add(key)
-      if (isReserved(key)) this.#partCount++
+      if (isReservedKey(key)) this.#partCount++
     }
     this.#items.set(key, item)
     this.#expiries.set(key, item.expiresAtWallMs)
   }
 
   #delete(key: Key): void {
-    if (this.#items.delete(key) && isReserved(key)) this.#partCount--
+    if (this.#items.delete(key) && isReservedKey(key)) this.#partCount--
     this.#keys.delete(key)
     this.#expiries.set(key, NEVER)
   }
@@ -200,8 +200,8 @@ export class OrderedKeys {
 
 /** Keys by time of expiry. */
 export class ExpiryIndex {
-  readonly #current = new Map<Key, Due>()
-  readonly #sorted = new SortedList(isSooner)
+  readonly #current = new Map<Key, ExpiringKey>()
+  readonly #sorted = new SortedList(expiresBefore)
 
   /** Sets when `key` expires; 0: never. */
   set(key: Key, at: Millis): void {
@@ -223,7 +223,7 @@ export class ExpiryIndex {
   }
 
   /** Yields the keys that have expired at `wallMs`, in the order of their expiry, starting at `from`. */
-  *until(wallMs: Millis, from: Due): Generator<Due, void> {
+  *until(wallMs: Millis, from: ExpiringKey): Generator<ExpiringKey, void> {
     for (const due of this.#sorted.from(from)) {
       if (due.at > wallMs) return
       yield due
@@ -232,20 +232,25 @@ export class ExpiryIndex {
 }
 
 /** Takes the first items, at most `limit`. */
-export function firstOf<Item>(items: Iterable<Item>, limit: number, isWanted = (_: Item) => true): Item[] {
+export function takeFirstMatching<Item>(
+  items: Iterable<Item>,
+  limit: number,
+  isWanted = (_: Item) => true,
+): Item[] {
   const found: Item[] = []
   if (limit <= 0) return found
   for (const item of items) if (isWanted(item) && found.push(item) >= limit) break
   return found
 }
 
-export const isSooner = (a: Due, b: Due) => a.at < b.at || (a.at === b.at && a.key < b.key)
+export const expiresBefore = (a: ExpiringKey, b: ExpiringKey) =>
+  a.at < b.at || (a.at === b.at && a.key < b.key)
 
-const NOTHING: SessionUse = { count: 0, bytes: 0 }
+const NOTHING: SessionUsage = { count: 0, bytes: 0 }
 
 /** The client sessions of one chain, with the write results that answer retries. */
 export class SessionTable {
-  readonly #sessions = new Map<SessionId, LiveSession>()
+  readonly #sessions = new Map<SessionId, SessionResultBuffer>()
   readonly #used = new Map<string, { count: number; bytes: number }>()
   #bytes = 0
   readonly #ids = new SortedList<SessionId>((a, b) => a < b)
@@ -255,7 +260,7 @@ export class SessionTable {
   }
 
   /** Counts the sessions of one owner or, without an owner, all of them. */
-  use(owner?: string): SessionUse {
+  use(owner?: string): SessionUsage {
     return owner === undefined
       ? { count: this.count, bytes: this.#bytes }
       : (this.#used.get(owner) ?? NOTHING)
@@ -272,14 +277,16 @@ export class SessionTable {
   }
 
   after(after: SessionId, limit: number): SessionRecord[] {
-    return firstOf(this.#ids.from(asSessionId(after + 1)), limit).flatMap((id) => this.copy(id) ?? [])
+    return takeFirstMatching(this.#ids.from(asSessionId(after + 1)), limit).flatMap(
+      (id) => this.copy(id) ?? [],
+    )
   }
 
   /** Stores the record unless the stored one is newer. */
   put(record: SessionRecord): void {
     const live = this.#sessions.get(record.session)
     if (live !== undefined && live.lastSeq > record.lastSeq) return
-    this.#set(LiveSession.of(record))
+    this.#set(SessionResultBuffer.of(record))
   }
 
   /**
@@ -317,13 +324,13 @@ export class SessionTable {
   }
 
   /** Opens a session. While a snapshot is received, the owner may be unknown until a later page names it. */
-  #open(session: SessionId, owner = OPERATORS): LiveSession {
-    const live = new LiveSession(session, owner)
+  #open(session: SessionId, owner = OPERATOR_SESSION_OWNER): SessionResultBuffer {
+    const live = new SessionResultBuffer(session, owner)
     this.#set(live)
     return live
   }
 
-  #set(live: LiveSession): void {
+  #set(live: SessionResultBuffer): void {
     const old = this.#sessions.get(live.session)
     if (old === undefined) this.#ids.add(live.session)
     else this.#use(old.owner, -1, -old.weight)

@@ -7,16 +7,27 @@
  * `bounded-age` read limits for how long.
  */
 
-import { type Consistency, isExpired, type ReadOptions, type Versioned } from '../../protocol/commands.ts'
+import {
+  type Consistency,
+  isExpired,
+  type ReadOptions,
+  type VersionedValue,
+} from '../../protocol/commands.ts'
 import { asMillis, type Key, type Seq } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { ClientRead, Outbox, WaitingRead } from '../events.ts'
-import { yields } from '../leaving/leaving.ts'
-import { type DirtyVersion, versionedOf } from '../log.ts'
-import { failReads, strongRead, tooLarge, valuesOf, waitingReadOf } from '../read-path.ts'
-import { patienceMs } from '../round-trip.ts'
-import { newestPage, SKIPPED_MAX } from '../scans/newest-page.ts'
-import { refusedForSlots, touchesGiven } from '../slots/slot-owner.ts'
+import { isSteppingDown } from '../leaving/leaving.ts'
+import { type DirtyVersion, dirtyToVersioned } from '../log.ts'
+import {
+  failReads,
+  readValuesWithinLimit,
+  replyTooLargeFailure,
+  serveStrongRead,
+  toWaitingRead,
+} from '../read-path.ts'
+import { timeoutWithRoundTripMs } from '../round-trip.ts'
+import { SKIPPED_KEYS_MAX, scanPageWithDirty } from '../scans/newest-page.ts'
+import { refuseOrParkIfNotOwner, usesHandedOverSlots } from '../slots/slot-owner.ts'
 import { committedVersion, lastVersion } from '../slots/version-clock.ts'
 import { isHead, isLeaseValid, type Replica, selfMember } from '../state.ts'
 
@@ -35,8 +46,8 @@ declare module '../state.ts' {
  * the read waits until the replica has caught up.
  */
 export function onWeakRead(replica: Replica, read: ClientRead, out: Outbox): void {
-  const waiting = waitingReadOf(replica, read)
-  if (holdsToken(replica, read.options.atLeast)) weakRead(replica, waiting, out)
+  const waiting = toWaitingRead(replica, read)
+  if (hasVersionSeenByClient(replica, read.options.atLeast)) answerWeakRead(replica, waiting, out)
   else replica.behindReads.push(waiting)
 }
 
@@ -48,9 +59,9 @@ export function onWeakRead(replica: Replica, read: ClientRead, out: Outbox): voi
  * given to another write (docs/PROTOCOL.md, trap 6). So a removed replica could have a dirty entry with the
  * right number but the wrong content.
  */
-export function holdsToken(replica: Replica, atLeast: Seq): boolean {
+export function hasVersionSeenByClient(replica: Replica, atLeast: Seq): boolean {
   if (atLeast <= committedVersion(replica)) return true
-  if (yields(replica)) return false
+  if (isSteppingDown(replica)) return false
   return atLeast <= lastVersion(replica) && isLeaseValid(replica) && selfMember(replica)?.serving === true
 }
 
@@ -58,26 +69,26 @@ export function holdsToken(replica: Replica, atLeast: Seq): boolean {
  * Answers an eventual or bounded read with the newest versions that its bound allows, committed or not (CRAQ
  * §2.4).
  */
-export function weakRead(replica: Replica, read: WaitingRead, out: Outbox): void {
+export function answerWeakRead(replica: Replica, read: WaitingRead, out: Outbox): void {
   const { command, options } = read
   const { consistency } = options
   if (consistency.type === 'bounded-age' && !heardWithin(replica, consistency.maxAgeMs))
     return readStrongly(replica, read, out)
   // If the keys are moving to another chain, use a strong read. That chain may already have written them, and
   // only the strong read checks this, so only it can report a correct version.
-  if (touchesGiven(replica, command) && options.atLeast <= committedVersion(replica))
-    return strongRead(replica, read, out)
-  if (refusedForSlots(replica, read, out)) return
+  if (usesHandedOverSlots(replica, command) && options.atLeast <= committedVersion(replica))
+    return serveStrongRead(replica, read, out)
+  if (refuseOrParkIfNotOwner(replica, read, out)) return
   if (command.type === 'scan') return weakScan(replica, read, out)
-  if (command.type === 'call') return strongRead(replica, read, out)
+  if (command.type === 'call') return serveStrongRead(replica, read, out)
   let committed = true
-  const values = valuesOf(replica, command.keys, (key) => {
+  const values = readValuesWithinLimit(replica, command.keys, (key) => {
     const dirty = visibleDirty(replica, key, options)
     if (dirty === null) return replica.store.get(key)
     committed = false
-    return versionedOf(dirty)
+    return dirtyToVersioned(dirty)
   })
-  if (values === null) return out.reply(read.request, tooLarge(replica))
+  if (values === null) return out.reply(read.request, replyTooLargeFailure(replica))
   if (isTooOld(replica, consistency, values)) return readStrongly(replica, read, out)
   const at = committed ? committedVersion(replica) : lastVersion(replica)
   out.reply(read.request, { type: 'values', values, committed, at })
@@ -88,7 +99,7 @@ export function weakRead(replica: Replica, read: WaitingRead, out: Outbox): void
  * the read requires.
  */
 function readStrongly(replica: Replica, read: WaitingRead, out: Outbox): void {
-  if (read.options.atLeast <= committedVersion(replica)) return strongRead(replica, read, out)
+  if (read.options.atLeast <= committedVersion(replica)) return serveStrongRead(replica, read, out)
   // A strong read returns only committed data, but the client has already seen a newer version. Wait until
   // that version has committed here.
   replica.behindReads.push(read)
@@ -98,7 +109,7 @@ function readStrongly(replica: Replica, read: WaitingRead, out: Outbox): void {
 const isTooOld = (
   replica: Replica,
   consistency: Consistency,
-  values: readonly (Versioned | null)[],
+  values: readonly (VersionedValue | null)[],
 ): boolean =>
   consistency.type === 'bounded-age' &&
   values.some((value) => isExpired(value, asMillis(replica.wallMs - consistency.maxAgeMs)))
@@ -155,8 +166,8 @@ function heardWithin(replica: Replica, maxAgeMs: number): boolean {
 
 function weakScan(replica: Replica, read: WaitingRead, out: Outbox): void {
   if (read.command.type !== 'scan') return
-  const range = { skippedMax: SKIPPED_MAX, ...read.command }
-  const { items, more, committed, skippedTo } = newestPage(replica, range, (key) =>
+  const range = { skippedMax: SKIPPED_KEYS_MAX, ...read.command }
+  const { items, more, committed, skippedTo } = scanPageWithDirty(replica, range, (key) =>
     visibleDirty(replica, key, read.options),
   )
   if (isTooOld(replica, read.options.consistency, items)) return readStrongly(replica, read, out)
@@ -172,21 +183,21 @@ function weakScan(replica: Replica, read: WaitingRead, out: Outbox): void {
 }
 
 /** Answers weak reads that waited for entries which have now arrived. */
-export function releaseBehindReads(replica: Replica, out: Outbox): void {
+export function answerCaughtUpReads(replica: Replica, out: Outbox): void {
   if (replica.behindReads.length === 0) return
   const ready = replica.behindReads.filter((read) => !isBehind(replica, read.options))
   if (ready.length === 0) return
   replica.behindReads = replica.behindReads.filter((read) => isBehind(replica, read.options))
   for (const read of ready) {
     const { request, command, options } = read
-    if (out.defer === undefined) weakRead(replica, read, out)
+    if (out.defer === undefined) answerWeakRead(replica, read, out)
     else out.defer({ type: 'read', request, command, options })
   }
 }
 
 /** Whether a weak read still has to wait for entries, or for their commit. */
 function isBehind(replica: Replica, { consistency, atLeast }: ReadOptions): boolean {
-  if (!holdsToken(replica, atLeast)) return true
+  if (!hasVersionSeenByClient(replica, atLeast)) return true
   const mustBeStrong = consistency.type === 'bounded-age' && !heardWithin(replica, consistency.maxAgeMs)
   return mustBeStrong && atLeast > committedVersion(replica)
 }
@@ -196,9 +207,10 @@ function isBehind(replica: Replica, { consistency, atLeast }: ReadOptions): bool
  * seen. There are two possible causes. This replica may lag, and then another replica may have the version.
  * Or the client saw an uncommitted write that was later lost (docs/PROTOCOL.md, trap 19).
  */
-export function giveUpBehindReads(replica: Replica, out: Outbox): void {
+export function timeOutWeakReads(replica: Replica, out: Outbox): void {
   const isLate = ({ since, request }: WaitingRead) =>
-    replica.nowMs - since >= patienceMs(replica, replica.limits.stallMs) || out.isWanted?.(request) === false
+    replica.nowMs - since >= timeoutWithRoundTripMs(replica, replica.limits.stallMs) ||
+    out.isWanted?.(request) === false
   const late = replica.behindReads.filter(isLate)
   if (late.length === 0) return
   replica.behindReads = replica.behindReads.filter((read) => !isLate(read))

@@ -6,21 +6,21 @@ import { type FileHandle, link, open, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import * as v from 'valibot'
 import {
+  BACKUP_FORMAT_VERSION,
   BackupDamagedError,
-  type BackupEnd,
-  type BackupHead,
+  type BackupHeader,
+  type BackupTrailer,
   type Block,
-  backupEndSchema,
-  backupHeadSchema,
-  type ChainEnd,
-  type ChainHead,
-  chainEndSchema,
-  chainHeadSchema,
+  backupHeaderSchema,
+  backupTrailerSchema,
+  type ChainHeader,
+  type ChainTrailer,
+  chainHeaderSchema,
+  chainTrailerSchema,
   countItems,
-  encodeJson,
-  FORMAT,
-  jsonOf,
+  encodeJsonBlock,
   MAGIC,
+  parseJsonBlock,
   readBlocks,
   savedZnodesSchema,
 } from '../../server/backup/format.ts'
@@ -29,7 +29,7 @@ import {
  * Returns the path of the backup file: `path` itself or, if that is a directory, a file in it that is named
  * after the current time.
  */
-export function targetOf(path: string, now: Date): string {
+export function resolveBackupPath(path: string, now: Date): string {
   const isDirectory = existsSync(path) && statSync(path).isDirectory()
   const stamp = now.toISOString().replace(/[-:]|\.\d+/g, '')
   return isDirectory ? join(path, `catenary-${stamp}.backup`) : path
@@ -56,12 +56,12 @@ export class BackupWriter {
   readonly #onExit = () => rmSync(this.#partial, { force: true })
 
   /** @throws if the file already exists. */
-  static async create(path: string, head: BackupHead): Promise<BackupWriter> {
+  static async create(path: string, head: BackupHeader): Promise<BackupWriter> {
     if (existsSync(path)) throw new Error(`${path} exists: name another file, or move that one away`)
     const partial = join(dirname(path), `.${basename(path)}.${process.pid}.partial`)
     const writer = new BackupWriter(path, partial, await open(partial, 'w'))
     await writer.write(MAGIC)
-    await writer.write(encodeJson('head', head))
+    await writer.write(encodeJsonBlock('head', head))
     return writer
   }
 
@@ -92,9 +92,9 @@ export class BackupWriter {
   }
 
   /** Writes the end of the file, syncs it, and gives it its name. */
-  async finish(): Promise<BackupEnd> {
-    const end: BackupEnd = { items: this.#items, sha256: this.#hash.copy().digest('hex') }
-    await this.write(encodeJson('end', end))
+  async finish(): Promise<BackupTrailer> {
+    const end: BackupTrailer = { items: this.#items, sha256: this.#hash.copy().digest('hex') }
+    await this.write(encodeJsonBlock('end', end))
     await this.#file.truncate(this.#at)
     await this.#file.sync()
     await this.#file.close()
@@ -119,14 +119,14 @@ export class BackupWriter {
 }
 
 export interface BackupSummary {
-  readonly head: BackupHead
-  readonly chains: readonly ChainHead[]
-  readonly end: BackupEnd
+  readonly head: BackupHeader
+  readonly chains: readonly ChainHeader[]
+  readonly end: BackupTrailer
   readonly bytes: number
 }
 
 /** Sums the key counts of all chains in a backup. A collection, such as a hash, counts as one key. */
-export const keysIn = (chains: readonly ChainHead[]): number =>
+export const countBackupKeys = (chains: readonly ChainHeader[]): number =>
   chains.reduce((sum, { keys }) => sum + keys, 0)
 
 interface BackupVisitor {
@@ -178,14 +178,14 @@ export async function readBackup(
  * its content.
  */
 class Order {
-  #head: BackupHead | null = null
-  #chain: ChainHead | null = null
-  #chains: ChainHead[] = []
+  #head: BackupHeader | null = null
+  #chain: ChainHeader | null = null
+  #chains: ChainHeader[] = []
   /** Number of items and keys of the current chain that have been read so far. */
   #came = { items: 0, keys: 0 }
   #items = 0
   #znodes = 0
-  #end: BackupEnd | null = null
+  #end: BackupTrailer | null = null
 
   /** @returns the number of keys in the block. */
   take(block: Block, sha256: () => string): number {
@@ -200,10 +200,10 @@ class Order {
         return 0
       case 'znodes':
         if (this.#chains.length > 0) throw new BackupDamagedError('znodes stand behind a chain')
-        this.#znodes += jsonOf(savedZnodesSchema, block).length
+        this.#znodes += parseJsonBlock(savedZnodesSchema, block).length
         return 0
       case 'chain':
-        this.#chain = jsonOf(chainHeadSchema, block)
+        this.#chain = parseJsonBlock(chainHeaderSchema, block)
         this.#chains.push(this.#chain)
         this.#came = { items: 0, keys: 0 }
         return 0
@@ -213,17 +213,17 @@ class Order {
         return keys
       }
       case 'chain-end':
-        this.#endChain(jsonOf(chainEndSchema, block))
+        this.#endChain(parseJsonBlock(chainTrailerSchema, block))
         return 0
       case 'end':
-        this.#end = jsonOf(backupEndSchema, block)
+        this.#end = parseJsonBlock(backupTrailerSchema, block)
         if (this.#end.sha256 !== sha256() || this.#end.items !== this.#items)
           throw new BackupDamagedError('its SHA-256, or the number of its items, is not what was written')
         return 0
     }
   }
 
-  #endChain({ chain, items }: ChainEnd): void {
+  #endChain({ chain, items }: ChainTrailer): void {
     const came = this.#came
     if (chain !== this.#chain?.chain || items !== came.items || this.#chain.keys !== came.keys)
       throw new BackupDamagedError(`${chain} has ${came.items} items; it should have ${items}`)
@@ -245,9 +245,11 @@ class Order {
  * Parses the backup's header. It checks the format number first, because a newer format may have other
  * fields.
  */
-function headOf(block: Block): BackupHead {
-  const { format } = jsonOf(v.object({ format: v.number() }), block)
-  if (format < 1 || format > FORMAT)
-    throw new BackupDamagedError(`it has format ${format}, and this program reads formats 1 to ${FORMAT}`)
-  return jsonOf(backupHeadSchema, block)
+function headOf(block: Block): BackupHeader {
+  const { format } = parseJsonBlock(v.object({ format: v.number() }), block)
+  if (format < 1 || format > BACKUP_FORMAT_VERSION)
+    throw new BackupDamagedError(
+      `it has format ${format}, and this program reads formats 1 to ${BACKUP_FORMAT_VERSION}`,
+    )
+  return parseJsonBlock(backupHeaderSchema, block)
 }

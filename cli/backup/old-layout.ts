@@ -3,10 +3,10 @@
  * for each member of a sorted set. Backups of formats 1 and 2 have this layout, and only `restore` reads it.
  * These constants must not follow changes of `collections.ts`.
  */
-import { type CollectionType, isRoot, RESERVED } from '../../protocol/collections.ts'
+import { type CollectionType, isCollectionRoot, RESERVED_KEYS_START } from '../../protocol/collections.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
 
-const PART = `${RESERVED}p`
+const PART = `${RESERVED_KEYS_START}p`
 const BORN_BYTES = 7
 const POSITION_BYTES = 4
 /** A root's type is the byte at this offset. It is an index into `TYPES`. */
@@ -54,4 +54,4 @@ export function oldPartIn(key: Key): OldPart | null {
 
 /** Returns the type of a root that an earlier build wrote, or null for a plain value. */
 export const oldTypeOf = (value: Uint8Array): CollectionType | null =>
-  isRoot(value) ? (TYPES[value[TYPE_AT] ?? 0] ?? null) : null
+  isCollectionRoot(value) ? (TYPES[value[TYPE_AT] ?? 0] ?? null) : null

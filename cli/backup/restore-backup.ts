@@ -1,12 +1,12 @@
 import type { Client } from '../../client/index.ts'
-import { isReserved } from '../../protocol/collections.ts'
-import { chainHeadSchema, decodeItems, jsonOf } from '../../server/backup/format.ts'
-import { Importer, storeOver } from '../records/importer.ts'
-import type { Progress } from '../records/progress.ts'
+import { isReservedKey } from '../../protocol/collections.ts'
+import { chainHeaderSchema, decodeItemBlock, parseJsonBlock } from '../../server/backup/format.ts'
+import { createImportDestination, Importer } from '../records/importer.ts'
+import type { ProgressIndicator } from '../records/progress.ts'
 import type { ImportRecord } from '../records/record.ts'
 import { readBackup } from './backup-file.ts'
-import { SavedMembers } from './saved-members.ts'
-import { SavedParts } from './saved-parts.ts'
+import { BackupItemConverter } from './item-converter.ts'
+import { LegacyBackupItemConverter } from './legacy-item-converter.ts'
 
 interface Restored {
   readonly stored: number
@@ -24,16 +24,16 @@ interface Restored {
 export async function restoreBackup(
   path: string,
   client: Client,
-  options: { readonly outstandingMax: number; readonly progress?: Progress },
+  options: { readonly outstandingMax: number; readonly progress?: ProgressIndicator },
 ): Promise<Restored> {
   const { outstandingMax, progress } = options
-  const importer = new Importer(storeOver(client), { outstandingMax, unit: 'record' })
+  const importer = new Importer(createImportDestination(client), { outstandingMax, unit: 'record' })
   let [records, keys, expired] = [0, 0, 0]
   const put = async (made: readonly ImportRecord[]) => {
     for (const record of made) await importer.put(++records, record)
     if (importer.error !== null) throw importer.error
   }
-  let collections: SavedMembers | SavedParts = new SavedMembers()
+  let collections: BackupItemConverter | LegacyBackupItemConverter = new BackupItemConverter()
   try {
     await readBackup(path, {
       onBytes: (count) => progress?.addBytes(count),
@@ -41,12 +41,14 @@ export async function restoreBackup(
         const { type, payload } = block
         if (type === 'chain')
           collections =
-            jsonOf(chainHeadSchema, block).format === undefined ? new SavedParts() : new SavedMembers()
+            parseJsonBlock(chainHeaderSchema, block).format === undefined
+              ? new LegacyBackupItemConverter()
+              : new BackupItemConverter()
         if (type === 'chain-end') await put(collections.end())
         if (type !== 'items') return
-        for (const item of decodeItems(payload)) {
+        for (const item of decodeItemBlock(payload)) {
           const { key, expiresAtWallMs } = item
-          if (!isReserved(key)) keys++
+          if (!isReservedKey(key)) keys++
           if (expiresAtWallMs > 0 && expiresAtWallMs <= Date.now()) expired++
           await put(collections.take(item))
         }

@@ -5,25 +5,25 @@
 
 import type { IncomingMessage } from 'node:http'
 import { servingMembers } from '../../protocol/chain-config.ts'
-import { joinRanges, SLOT_COUNT, slotsIn } from '../../protocol/slots.ts'
+import { countSlots, mergeRanges, SLOT_COUNT } from '../../protocol/slots.ts'
 import {
+  BACKUP_FORMAT_VERSION,
   BackupDamagedError,
-  type BackupEnd,
-  type BackupHead,
-  type ChainHead,
-  chainEndSchema,
-  chainHeadSchema,
+  type BackupHeader,
+  type BackupTrailer,
+  type ChainHeader,
+  chainHeaderSchema,
+  chainTrailerSchema,
   countItems,
-  encodeJson,
-  FORMAT,
-  jsonOf,
+  encodeJsonBlock,
+  parseJsonBlock,
   readBlocks,
 } from '../../server/backup/format.ts'
 import { httpFailureText, httpGet } from '../../transport/http-get.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
-import type { ClusterTree } from '../cluster/cluster-tree.ts'
+import type { ClusterMetadata } from '../cluster/cluster-tree.ts'
 import { BackupWriter } from './backup-file.ts'
-import type { SavedTree } from './saved-znodes.ts'
+import type { ZnodeBackup } from './znode-backup.ts'
 
 /** A server that sends nothing for this long counts as failed. */
 const SILENT_MS = 30_000
@@ -44,11 +44,11 @@ interface TakeOptions {
   /** Default: null, no TLS. */
   readonly tls?: TlsOptions | null
   /** The coordinators' znodes. Default: null, the backup has none. */
-  readonly znodes?: Pick<SavedTree, 'blocks' | 'count'> | null
-  readonly told?: Told
+  readonly znodes?: Pick<ZnodeBackup, 'blocks' | 'count'> | null
+  readonly told?: BackupProgressCallbacks
 }
 
-export interface Told {
+export interface BackupProgressCallbacks {
   onBegun?(keys: number): void
   onKeys?(count: number): void
   /** Called when a server fails during the copy. Its chain is then copied again. */
@@ -56,19 +56,19 @@ export interface Told {
 }
 
 /** The facts about the cluster that a backup needs. */
-export interface BackedUp {
-  readonly options: Pick<ClusterTree['options'], 'clusterId'>
-  readonly chains: readonly Pick<ClusterTree['chains'][number], 'chain' | 'config'>[]
+export interface BackupClusterInfo {
+  readonly options: Pick<ClusterMetadata['options'], 'clusterId'>
+  readonly chains: readonly Pick<ClusterMetadata['chains'][number], 'chain' | 'config'>[]
   readonly servers: ReadonlyMap<string, { readonly host: string; readonly httpPort: number }>
 }
 
-export interface TakenBackup {
+export interface BackupResult {
   readonly path: string
   readonly bytes: number
-  readonly chains: readonly ChainHead[]
+  readonly chains: readonly ChainHeader[]
   /** Number of the coordinators' znodes. */
   readonly znodes: number
-  readonly end: BackupEnd
+  readonly end: BackupTrailer
 }
 
 /**
@@ -77,9 +77,9 @@ export interface TakenBackup {
  */
 export async function takeBackup(
   path: string,
-  look: () => Promise<BackedUp>,
+  look: () => Promise<BackupClusterInfo>,
   options: TakeOptions = {},
-): Promise<TakenBackup> {
+): Promise<BackupResult> {
   for (let tries = 1; ; tries++) {
     try {
       return await takeOnce(path, look, options)
@@ -92,19 +92,19 @@ export async function takeBackup(
 
 async function takeOnce(
   path: string,
-  look: () => Promise<BackedUp>,
+  look: () => Promise<BackupClusterInfo>,
   { authorization = null, tls = null, znodes = null, told = {} }: TakeOptions,
-): Promise<TakenBackup> {
+): Promise<BackupResult> {
   const tree = await look()
   const chains = tree.chains.map(({ chain }) => chain)
   if (chains.length === 0) throw new Error('the cluster has no chains yet: there is nothing to back up')
   const { clusterId } = tree.options
   const begunAt = new Date().toISOString()
-  const head: BackupHead = { format: FORMAT, clusterId, begunAt, chains }
+  const head: BackupHeader = { format: BACKUP_FORMAT_VERSION, clusterId, begunAt, chains }
   const writer = await BackupWriter.create(path, znodes === null ? head : { ...head, znodes: znodes.count })
   try {
-    for (const block of znodes?.blocks ?? []) await writer.write(encodeJson('znodes', block))
-    const heads: ChainHead[] = []
+    for (const block of znodes?.blocks ?? []) await writer.write(encodeJsonBlock('znodes', block))
+    const heads: ChainHeader[] = []
     for (const chain of chains)
       heads.push(await copyChain(writer, { chain, clusterId, look, authorization, tls, told }))
     checkSlots(heads)
@@ -117,23 +117,23 @@ async function takeOnce(
 }
 
 /** @throws if slots moved between two chains during the backup, so that keys may be missing or duplicated. */
-function checkSlots(heads: readonly ChainHead[]): void {
+function checkSlots(heads: readonly ChainHeader[]): void {
   if (heads.some(({ slots }) => slots === undefined)) return
   const all = heads.flatMap(({ slots = [] }) => slots)
-  if (slotsIn(all) !== SLOT_COUNT || slotsIn(joinRanges(all)) !== SLOT_COUNT)
+  if (countSlots(all) !== SLOT_COUNT || countSlots(mergeRanges(all)) !== SLOT_COUNT)
     throw new SlotsMovedError('slots were moved between chains while they were copied')
 }
 
 interface Copy {
   readonly chain: string
   readonly clusterId: string
-  readonly look: () => Promise<BackedUp>
+  readonly look: () => Promise<BackupClusterInfo>
   readonly authorization: string | null
   readonly tls: TlsOptions | null
-  readonly told: Told
+  readonly told: BackupProgressCallbacks
 }
 
-async function copyChain(writer: BackupWriter, copy: Copy): Promise<ChainHead> {
+async function copyChain(writer: BackupWriter, copy: Copy): Promise<ChainHeader> {
   const { chain, look, told } = copy
   writer.beginChain()
   let problem = 'no member of it serves'
@@ -141,7 +141,7 @@ async function copyChain(writer: BackupWriter, copy: Copy): Promise<ChainHead> {
     if (tries > 0) await new Promise((resolve) => setTimeout(resolve, PAUSE_MS * 2 ** (tries - 1)))
     const tree = await look()
     if (!tree.chains.some((one) => one.chain === chain)) throw new SlotsMovedError(`${chain} was removed`)
-    for (const server of sourcesOf(tree, chain)) {
+    for (const server of listBackupSources(tree, chain)) {
       try {
         return await copyFrom(writer, server, copy)
       } catch (error) {
@@ -166,7 +166,7 @@ interface Source {
  * Lists the servers from which a chain can be copied. The tail comes first, because writes reach the tail
  * last, so no other member waits for it.
  */
-export function sourcesOf({ chains, servers }: BackedUp, chain: string): Source[] {
+export function listBackupSources({ chains, servers }: BackupClusterInfo, chain: string): Source[] {
   const config = chains.find((found) => found.chain === chain)?.config ?? null
   const members = config === null ? [] : servingMembers(config).toReversed()
   return members.flatMap(({ server }): Source[] => {
@@ -176,18 +176,18 @@ export function sourcesOf({ chains, servers }: BackedUp, chain: string): Source[
   })
 }
 
-async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promise<ChainHead> {
+async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promise<ChainHeader> {
   const { chain, clusterId, told } = copy
-  const response = await askServer(
+  const response = await requestFromServer(
     source,
-    `/backup?chain=${encodeURIComponent(chain)}&format=${FORMAT}`,
+    `/backup?chain=${encodeURIComponent(chain)}&format=${BACKUP_FORMAT_VERSION}`,
     copy,
   )
-  let head: ChainHead | null = null
+  let head: ChainHeader | null = null
   let [items, keys] = [0, 0]
   for await (const block of readBlocks(response)) {
     if (block.type === 'chain') {
-      head = jsonOf(chainHeadSchema, block)
+      head = parseJsonBlock(chainHeaderSchema, block)
       if (head.chain !== chain || head.clusterId !== clusterId)
         throw new BackupDamagedError(`it sent ${head.chain} of the cluster ${head.clusterId}`)
       told.onBegun?.(head.keys)
@@ -200,7 +200,7 @@ async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promi
     }
     await writer.write(block.bytes)
     if (block.type !== 'chain-end') continue
-    const end = jsonOf(chainEndSchema, block)
+    const end = parseJsonBlock(chainTrailerSchema, block)
     if (head === null || end.items !== items || head.keys !== keys)
       throw new BackupDamagedError(`${items} items came, of ${end.items}`)
     writer.addItems(items)
@@ -210,7 +210,7 @@ async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promi
 }
 
 /** @throws if the server refuses. The message is the server's reason. */
-export async function askServer(
+export async function requestFromServer(
   { host, httpPort: port }: Omit<Source, 'name'>,
   path: string,
   { authorization, tls }: Pick<Copy, 'authorization' | 'tls'>,

@@ -1,16 +1,16 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { text as textOf } from 'node:stream/consumers'
-import { check } from '../../sim/checker/check.ts'
-import { type History, HistoryError } from '../../sim/checker/formats/history.ts'
-import type { NilRead } from '../../sim/checker/formats/jepsen.ts'
+import { checkLinearizability } from '../../sim/checker/check.ts'
+import { HistoryError, type ParsedHistory } from '../../sim/checker/formats/history.ts'
+import type { NilReadMeaning } from '../../sim/checker/formats/jepsen.ts'
 import { readHistory } from '../../sim/checker/formats/read-history.ts'
 import type { ModelName } from '../../sim/checker/operations.ts'
 import type { Conclusion, Verdict } from '../../sim/checker/verdict.ts'
 import { renderPage } from '../../sim/verdict-page/render.ts'
-import { note, say, sayJson } from '../output/print.ts'
+import { printJson, printToStderr, printToStdout } from '../output/print.ts'
 import { SearchProgress } from './search-progress.ts'
-import { jsonOf, verdictLines } from './verdict-text.ts'
+import { formatVerdictLines, verdictToJson } from './verdict-text.ts'
 
 interface CheckFilesOptions {
   /** The consistency model to check the histories against, or null to use the model that each file names. */
@@ -19,7 +19,7 @@ interface CheckFilesOptions {
   readonly html: string | null
   readonly timeoutMs: number | null
   readonly cacheBytesMax: number
-  readonly nil: NilRead
+  readonly nil: NilReadMeaning
   readonly json: boolean
 }
 
@@ -33,7 +33,10 @@ const STATUS: Readonly<Record<Conclusion | 'unreadable', number>> = {
 const WORST_FIRST = [1, 2, 3, 0]
 
 /** Checks each file and prints the result. Returns the exit status. */
-export async function checkFiles(files: readonly string[], options: CheckFilesOptions): Promise<number> {
+export async function checkHistoryFiles(
+  files: readonly string[],
+  options: CheckFilesOptions,
+): Promise<number> {
   const statuses = new Set<number>()
   for (const file of files) statuses.add(STATUS[await checkFile(file, options)])
   return WORST_FIRST.find((status) => statuses.has(status)) ?? 0
@@ -41,7 +44,7 @@ export async function checkFiles(files: readonly string[], options: CheckFilesOp
 
 async function checkFile(file: string, options: CheckFilesOptions): Promise<Conclusion | 'unreadable'> {
   const name = file === '-' ? 'standard input' : file
-  let history: History
+  let history: ParsedHistory
   try {
     history = readHistory(
       file === '-' ? await textOf(process.stdin) : await readFile(file, 'utf8'),
@@ -49,25 +52,25 @@ async function checkFile(file: string, options: CheckFilesOptions): Promise<Conc
     )
     refuseOtherModel(history.model, options.model)
   } catch (error) {
-    note(`catenary: ${name}: ${whyUnreadable(error)}`)
+    printToStderr(`catenary: ${name}: ${whyUnreadable(error)}`)
     return 'unreadable'
   }
   if (history.isTruncated)
-    note(`${name}: the last line is cut off and was left out: the recording ended early`)
+    printToStderr(`${name}: the last line is cut off and was left out: the recording ended early`)
   const began = performance.now()
   const verdict = verdictOn(history, options)
   const seconds = (performance.now() - began) / 1000
-  if (options.json) sayJson(jsonOf(name, verdict, history.nilReads, seconds))
-  else for (const line of verdictLines(name, verdict, history.nilReads, seconds)) say(line)
+  if (options.json) printJson(verdictToJson(name, verdict, history.nilReads, seconds))
+  else for (const line of formatVerdictLines(name, verdict, history.nilReads, seconds)) printToStdout(line)
   if (options.html !== null) await writePage(options.html, name, verdict, history)
   return verdict.conclusion
 }
 
-function verdictOn(history: History, options: CheckFilesOptions): Verdict {
+function verdictOn(history: ParsedHistory, options: CheckFilesOptions): Verdict {
   const progress = new SearchProgress()
   const end = options.timeoutMs === null ? null : performance.now() + options.timeoutMs
   try {
-    return check(history.operations, {
+    return checkLinearizability(history.operations, {
       model: options.model ?? history.model,
       partition: options.partition,
       initial: history.initial,
@@ -82,11 +85,16 @@ function verdictOn(history: History, options: CheckFilesOptions): Verdict {
   }
 }
 
-async function writePage(path: string, name: string, verdict: Verdict, history: History): Promise<void> {
+async function writePage(
+  path: string,
+  name: string,
+  verdict: Verdict,
+  history: ParsedHistory,
+): Promise<void> {
   const about = Object.entries(history.about).map(([key, value]) => `${key} ${value}`)
   const source = about.length === 0 ? {} : { source: about.join(', ') }
   await writeFile(path, renderPage(verdict, { title: basename(name), ...source }))
-  note(`wrote ${path}`)
+  printToStderr(`wrote ${path}`)
 }
 
 /**

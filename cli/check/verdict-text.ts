@@ -1,8 +1,8 @@
-import { labelOf } from '../../sim/checker/explain/labels.ts'
+import { operationLabel } from '../../sim/checker/explain/labels.ts'
 import { cutLongWords } from '../../sim/checker/explain/text.ts'
-import type { History } from '../../sim/checker/formats/history.ts'
+import type { ParsedHistory } from '../../sim/checker/formats/history.ts'
 import type { ModelName, Operation } from '../../sim/checker/operations.ts'
-import { NOT_CHECKED, type PartVerdict, type Verdict } from '../../sim/checker/verdict.ts'
+import { NOT_CHECKED_REASON, type PartitionVerdict, type Verdict } from '../../sim/checker/verdict.ts'
 
 /**
  * A history is checked in independent parts. If some parts were not found linearizable, at most this many of
@@ -20,16 +20,18 @@ const CONCLUSIONS = {
 } as const
 
 /** Formats the result of a check for the terminal. */
-export function verdictLines(
+export function formatVerdictLines(
   name: string,
   verdict: Verdict,
-  nilReads: History['nilReads'],
+  nilReads: ParsedHistory['nilReads'],
   seconds: number,
 ): readonly string[] {
   const { conclusion, model, operations, parts } = verdict
   const size = `${model}, ${counted(operations, 'operation')} in ${counted(parts.length, 'part')}, ${seconds.toFixed(2)} s`
-  const notChecked = parts.filter(({ reason }) => reason === NOT_CHECKED).length
-  const troubled = parts.filter((part) => part.conclusion !== 'linearizable' && part.reason !== NOT_CHECKED)
+  const notChecked = parts.filter(({ reason }) => reason === NOT_CHECKED_REASON).length
+  const troubled = parts.filter(
+    (part) => part.conclusion !== 'linearizable' && part.reason !== NOT_CHECKED_REASON,
+  )
   const wrongFirst = [...troubled].sort((a, b) => rank(a) - rank(b))
   const lines = [`${name}: ${CONCLUSIONS[conclusion]} (${size})`]
   if (nilReads !== null) lines.push(`  ${nilWords(nilReads)}`)
@@ -40,14 +42,14 @@ export function verdictLines(
       ...partLines(part),
     )
   if (troubled.length > PARTS_MAX) lines.push('', `  and ${troubled.length - PARTS_MAX} more like these`)
-  if (notChecked > 0) lines.push('', `  ${counted(notChecked, 'other part')}: ${NOT_CHECKED}`)
+  if (notChecked > 0) lines.push('', `  ${counted(notChecked, 'other part')}: ${NOT_CHECKED_REASON}`)
   return lines
 }
 
-export function jsonOf(
+export function verdictToJson(
   file: string,
   verdict: Verdict,
-  nilReads: History['nilReads'],
+  nilReads: ParsedHistory['nilReads'],
   seconds: number,
 ): Record<string, unknown> {
   return {
@@ -61,15 +63,15 @@ export function jsonOf(
   }
 }
 
-function nilWords({ count, taken }: NonNullable<History['nilReads']>): string {
+function nilWords({ count, taken }: NonNullable<ParsedHistory['nilReads']>): string {
   const other = taken === 'absent' ? 'unknown' : 'absent'
   const means = taken === 'absent' ? 'nothing was there' : 'nobody knows what was there'
   return `${counted(count, 'read')} returned nil, taken to mean that ${means}; see --nil ${other}`
 }
 
-const rank = ({ conclusion }: PartVerdict) => (conclusion === 'not-linearizable' ? 0 : 1)
+const rank = ({ conclusion }: PartitionVerdict) => (conclusion === 'not-linearizable' ? 0 : 1)
 
-function partLines(part: PartVerdict): readonly string[] {
+function partLines(part: PartitionVerdict): readonly string[] {
   const lines = []
   const explained = `the longest order found has ${part.longestPrefix.length} of ${counted(part.operations.length, 'operation')}`
   const state = cutLongWords(part.stateAfter)
@@ -86,7 +88,7 @@ function partLines(part: PartVerdict): readonly string[] {
   return lines
 }
 
-function shownName({ name }: PartVerdict, model: ModelName): string {
+function shownName({ name }: PartitionVerdict, model: ModelName): string {
   if (name === 'all') return 'all together'
   return `${model === 'znodes' ? 'below' : 'key'} ${JSON.stringify(name)}`
 }
@@ -96,7 +98,7 @@ function operationLines(operations: readonly Operation[]): readonly string[] {
     time(operation.call),
     operation.return === Number.POSITIVE_INFINITY ? 'open' : time(operation.return),
     operation.process,
-    labelOf(operation),
+    operationLabel(operation),
   ])
   const table = [['from', 'to', 'who', ''], ...rows]
   const widths = [0, 1, 2].map((column) => Math.max(...table.map((row) => row[column]?.length ?? 0)))

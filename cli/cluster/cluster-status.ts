@@ -1,13 +1,13 @@
 /** Combines the statuses of all servers into one view of the cluster. */
 
 import type { ServerStatus } from '../../client/index.ts'
-import type { Joiner } from '../../protocol/chain-config.ts'
-import { membersWanted, newestOptions } from '../../protocol/cluster.ts'
-import type { ChainNote } from '../../protocol/orders.ts'
+import type { ServerIncarnation } from '../../protocol/chain-config.ts'
+import { newestOptions, wantedMemberCount } from '../../protocol/cluster.ts'
+import type { ChainStatusNote } from '../../protocol/orders.ts'
 import type { DataServerStatus, HostedReplicaStatus, ReplicaStatus } from '../../protocol/status.ts'
 import { sizeText } from '../../runtime/number-text.ts'
-import { unreadyReason } from '../../server/status/readiness.ts'
-import { table } from '../output/print.ts'
+import { whyServerNotReady } from '../../server/status/readiness.ts'
+import { formatTable } from '../output/print.ts'
 
 interface ReplicaRow {
   readonly server: string
@@ -15,11 +15,11 @@ interface ReplicaRow {
 }
 
 /** One chain as its members report it, in the newest epoch that any of them knows. */
-export interface ChainPicture {
+export interface ReportedChain {
   readonly chain: string
   readonly epoch: number
   readonly members: ReplicaStatus['members']
-  readonly joining: Joiner | null
+  readonly joining: ServerIncarnation | null
   /** Number of members that the chain should have, or null if the servers do not report it. */
   readonly wanted: number | null
   /** Members in chain order, then the joiner, then other servers that have a replica. */
@@ -29,22 +29,22 @@ export interface ChainPicture {
 }
 
 /** The statuses of the servers that have answered. */
-export const statusesOf = (servers: readonly ServerStatus[]): DataServerStatus[] =>
+export const receivedStatuses = (servers: readonly ServerStatus[]): DataServerStatus[] =>
   servers.flatMap(({ status }) => status ?? [])
 
-export function chainsOf(servers: readonly ServerStatus[]): ChainPicture[] {
-  const statuses = statusesOf(servers)
+export function collectReportedChains(servers: readonly ServerStatus[]): ReportedChain[] {
+  const statuses = receivedStatuses(servers)
   const rows = statuses.flatMap(({ server, replicas }) => replicas.map((replica) => ({ server, replica })))
-  const names = [...new Set(rows.map(({ replica }) => replica.chain))].sort(byNumber)
+  const names = [...new Set(rows.map(({ replica }) => replica.chain))].sort(compareNumberedNames)
   const options = newestOptions(statuses.flatMap(({ cluster }) => cluster ?? []))
   return names.map((chain) => {
-    const wanted = options === null ? null : membersWanted(options, chain)
+    const wanted = options === null ? null : wantedMemberCount(options, chain)
     const own = rows.filter(({ replica }) => replica.chain === chain)
     return { ...pictureOf(chain, own), wanted }
   })
 }
 
-function pictureOf(chain: string, rows: readonly ReplicaRow[]): Omit<ChainPicture, 'wanted'> {
+function pictureOf(chain: string, rows: readonly ReplicaRow[]): Omit<ReportedChain, 'wanted'> {
   const newest = rows.reduce<ReplicaStatus | null>(
     (best, { replica }) => (best === null || replica.epoch > best.epoch ? replica : best),
     null,
@@ -71,15 +71,15 @@ function pictureOf(chain: string, rows: readonly ReplicaRow[]): Omit<ChainPictur
 }
 
 /** Number of entries that a replica lacks; 0 if its protocol has no ordered log. */
-export const lagOf = ({ last }: ChainPicture, replica: ReplicaStatus): number =>
+export const replicaLagEntries = ({ last }: ReportedChain, replica: ReplicaStatus): number =>
   Math.max(0, last - (replica.last ?? last))
 
 /**
  * Returns the chain manager's notes, which explain what each chain is waiting for. Servers report copies of
  * the notes, and the newest copy is used.
  */
-export function notesOf(servers: readonly ServerStatus[]): readonly ChainNote[] {
-  const heard = statusesOf(servers).flatMap(({ managerNotes }) => managerNotes ?? [])
+export function newestManagerNotes(servers: readonly ServerStatus[]): readonly ChainStatusNote[] {
+  const heard = receivedStatuses(servers).flatMap(({ managerNotes }) => managerNotes ?? [])
   return heard.sort((a, b) => b.zxid - a.zxid)[0]?.notes ?? []
 }
 
@@ -87,11 +87,11 @@ export function notesOf(servers: readonly ServerStatus[]): readonly ChainNote[] 
  * Formats the chain manager's notes for the terminal, one line each. The text of a note already names its
  * chain. Problems are marked with `!`.
  */
-export const noteLines = (notes: readonly ChainNote[]): string[] =>
+export const formatManagerNotes = (notes: readonly ChainStatusNote[]): string[] =>
   notes.map(({ reason, isProgress }) => (isProgress ? reason : `! ${reason}`))
 
 /** Sorts c2 before c10. */
-export const byNumber = (a: string, b: string): number =>
+export const compareNumberedNames = (a: string, b: string): number =>
   Number(/\d+$/.exec(a)?.[0] ?? 0) - Number(/\d+$/.exec(b)?.[0] ?? 0) || (a < b ? -1 : a > b ? 1 : 0)
 
 interface Marked {
@@ -101,7 +101,10 @@ interface Marked {
 }
 
 /** Formats a chain's members: `n1 -> n2 (not serving) -> n3 (leaving)  <- n4 joining`. */
-export function membersText(members: readonly Marked[], joining: { readonly server: string } | null): string {
+export function formatChainMembers(
+  members: readonly Marked[],
+  joining: { readonly server: string } | null,
+): string {
   const names = members.map(({ server, serving, leaving }) => {
     const marks = [...(serving ? [] : ['not serving']), ...(leaving ? ['leaving'] : [])]
     return marks.length === 0 ? server : `${server} (${marks.join(', ')})`
@@ -110,10 +113,10 @@ export function membersText(members: readonly Marked[], joining: { readonly serv
   return joining === null ? chain : `${chain}  <- ${joining.server} joining`
 }
 
-export const chainLine = ({ chain, epoch, members, joining, wanted }: ChainPicture): string =>
+export const formatChainLine = ({ chain, epoch, members, joining, wanted }: ReportedChain): string =>
   epoch === 0
     ? `${chain}: these servers do not know its members yet`
-    : `${chain}, epoch ${epoch}: ${membersText(members, joining)}${progressText(members, wanted)}`
+    : `${chain}, epoch ${epoch}: ${formatChainMembers(members, joining)}${progressText(members, wanted)}`
 
 /** Describes how the number of members differs from the wanted number. Empty if they are equal. */
 function progressText(members: readonly Marked[], wanted: number | null): string {
@@ -136,7 +139,10 @@ const HEAD = [
   'remarks',
 ]
 
-export function replicaTable(chains: readonly ChainPicture[], servers: readonly ServerStatus[]): string {
+export function formatReplicaTable(
+  chains: readonly ReportedChain[],
+  servers: readonly ServerStatus[],
+): string {
   const rows = chains.flatMap((picture) => [
     ...picture.rows.map((row) => replicaRow(picture, row, servers)),
     ...silentMembers(picture).map((server) => silentRow(picture.chain, server, servers)),
@@ -146,7 +152,7 @@ export function replicaTable(chains: readonly ChainPicture[], servers: readonly 
   const idle = others.map(({ server, error }) =>
     blankRow('', server, error === null ? 'in no chain' : 'does not answer'),
   )
-  return table(HEAD, [...rows, ...idle])
+  return formatTable(HEAD, [...rows, ...idle])
 }
 
 type Row = readonly (string | number)[]
@@ -162,7 +168,7 @@ const blankRow = (chain: string, server: string, remark: string): Row => [
 /**
  * Returns the servers that the chain's configuration lists, but that have reported no status for this chain.
  */
-const silentMembers = ({ members, rows }: ChainPicture): string[] =>
+const silentMembers = ({ members, rows }: ReportedChain): string[] =>
   members.map(({ server }) => server as string).filter((server) => !rows.some((row) => row.server === server))
 
 function silentRow(chain: string, server: string, servers: readonly ServerStatus[]): Row {
@@ -172,12 +178,12 @@ function silentRow(chain: string, server: string, servers: readonly ServerStatus
 }
 
 function replicaRow(
-  picture: ChainPicture,
+  picture: ReportedChain,
   { server, replica }: ReplicaRow,
   servers: readonly ServerStatus[],
 ): Row {
   const { role, epoch, commit = '', dirty = '', keys, file, leaseMs = 0 } = replica
-  const lag = lagOf(picture, replica)
+  const lag = replicaLagEntries(picture, replica)
   const storage = servers.find((other) => other.server === server)?.status?.storage
   const remarks = remarksOf(picture, server, replica)
   if (storage !== undefined && storage !== 'ok') remarks.push(`storage: ${storage}`)
@@ -198,7 +204,7 @@ function replicaRow(
   ]
 }
 
-function remarksOf(picture: ChainPicture, server: string, replica: HostedReplicaStatus): string[] {
+function remarksOf(picture: ReportedChain, server: string, replica: HostedReplicaStatus): string[] {
   const compactedShare = replica.file?.compactedShare ?? null
   const member = picture.members.find((other) => other.server === server)
   const isJoining = picture.joining?.server === server
@@ -221,12 +227,15 @@ const leaseText = (ms: number) => (ms > 0 ? `${(ms / 1000).toFixed(1)} s` : 'non
 export const MIB = 1024 * 1024
 
 /** Lists the cluster's problems that an operator has to solve. */
-export function alarmsOf(chains: readonly ChainPicture[], servers: readonly ServerStatus[]): string[] {
-  const running = statusesOf(servers)
+export function listClusterAlarms(
+  chains: readonly ReportedChain[],
+  servers: readonly ServerStatus[],
+): string[] {
+  const running = receivedStatuses(servers)
   const alarms = withoutCoordinators(chains, running)
   for (const status of running) {
     const { server, isFull, disk } = status
-    const unready = unreadyReason({ ...status, cluster: null })
+    const unready = whyServerNotReady({ ...status, cluster: null })
     if (unready !== null) alarms.push(`${server} is not ready: ${unready}`)
     if (isFull)
       alarms.push(
@@ -251,7 +260,7 @@ export function alarmsOf(chains: readonly ChainPicture[], servers: readonly Serv
  * writes to that chain are blocked.
  */
 function withoutCoordinators(
-  chains: readonly ChainPicture[],
+  chains: readonly ReportedChain[],
   running: readonly DataServerStatus[],
 ): string[] {
   if (running.length === 0 || running.some(({ hearsCoordinators }) => hearsCoordinators)) return []
@@ -273,22 +282,22 @@ function withoutCoordinators(
 }
 
 /** Formats the line for a server that did not answer, with the reason. */
-export const serverLine = ({ server, error }: ServerStatus): string =>
+export const formatUnreachableServer = ({ server, error }: ServerStatus): string =>
   `${server} does not answer: ${error?.message ?? 'unknown'}`
 
-export function statusJson(chains: readonly ChainPicture[], servers: readonly ServerStatus[]): object {
+export function statusJson(chains: readonly ReportedChain[], servers: readonly ServerStatus[]): object {
   return {
     chains: chains.map((picture) => {
       const { chain, epoch, wanted, members, joining, rows } = picture
       const replicas = rows.map(({ server, replica }) => ({
         server,
-        lag: lagOf(picture, replica),
+        lag: replicaLagEntries(picture, replica),
         ...replica,
       }))
       return { chain, epoch, wanted, members, joining, replicas }
     }),
-    notes: notesOf(servers),
-    alarms: alarmsOf(chains, servers),
+    notes: newestManagerNotes(servers),
+    alarms: listClusterAlarms(chains, servers),
     servers: servers.map(({ server, status, error }) => ({
       server,
       answers: error === null,

@@ -3,9 +3,9 @@
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { type ChainZnode, readChain } from '../../coordinator/manager-process/chain-znode.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { type ClusterOptions, membersWanted, type ServerRegistration } from '../../protocol/cluster.ts'
+import { type ClusterOptions, type ServerRegistration, wantedMemberCount } from '../../protocol/cluster.ts'
 import { asChainId } from '../../protocol/ids.ts'
-import type { ChainNote, Orders, SlotOrder } from '../../protocol/orders.ts'
+import type { ChainStatusNote, OperatorOrders, SlotMoveOrder } from '../../protocol/orders.ts'
 import type { Probation } from '../../protocol/probation.ts'
 import {
   clusterOptionsFromJson,
@@ -18,28 +18,28 @@ import {
   slotOrderFromJson,
   slotOrderPath,
 } from '../../runtime/cluster-znodes.ts'
-import { unlessAbsent } from '../coordinators/znodes.ts'
-import { byNumber, membersText } from './cluster-status.ts'
+import { nullIfNoNode } from '../coordinators/znodes.ts'
+import { compareNumberedNames, formatChainMembers } from './cluster-status.ts'
 
-export interface ClusterTree {
+export interface ClusterMetadata {
   readonly options: ClusterOptions
   readonly chains: readonly ChainZnode[]
   /** Names of chains that have been removed. They are not among `chains`. */
   readonly removed: readonly string[]
-  readonly slotOrders: readonly SlotOrder[]
+  readonly slotOrders: readonly SlotMoveOrder[]
   /** Registered servers by id. */
   readonly servers: ReadonlyMap<string, ServerRegistration>
   /** The servers that an operator has marked for draining, which removes them from their chains. */
   readonly drains: readonly string[]
-  readonly orders: Orders
+  readonly orders: OperatorOrders
   /** The chain manager's explanations of what each chain is waiting for. */
-  readonly notes: readonly ChainNote[]
+  readonly notes: readonly ChainStatusNote[]
   /** The last demotion of each server from each chain. */
   readonly probations: readonly Probation[]
 }
 
 /** @throws if the coordinators have no cluster. */
-export async function readClusterTree(client: CoordinatorClient): Promise<ClusterTree> {
+export async function readClusterMetadata(client: CoordinatorClient): Promise<ClusterMetadata> {
   await client.sync(PATHS.chains)
   const options = clusterOptionsFromJson((await textAt(client, PATHS.cluster)) ?? '')
   if (options === null) {
@@ -51,16 +51,16 @@ export async function readClusterTree(client: CoordinatorClient): Promise<Cluste
   // request only after it has carried it out. So if a request is already gone, the chains that we read next
   // show its result.
   const slotOrders = await readSlotOrders(client)
-  const names = (await childrenOf(client, PATHS.chains)).sort(byNumber)
+  const names = (await childrenOf(client, PATHS.chains)).sort(compareNumberedNames)
   const chains = (await Promise.all(names.map((chain) => readChain(client, chain)))).filter(
     (chain) => chain !== null,
   )
   const servers = new Map<string, ServerRegistration>()
-  for (const id of (await childrenOf(client, PATHS.servers)).sort(byNumber)) {
+  for (const id of (await childrenOf(client, PATHS.servers)).sort(compareNumberedNames)) {
     const registration = registrationFromJson((await textAt(client, serverPath(id))) ?? '')
     if (registration !== null) servers.set(id, registration)
   }
-  const drains = (await childrenOf(client, PATHS.drain)).sort(byNumber)
+  const drains = (await childrenOf(client, PATHS.drain)).sort(compareNumberedNames)
   const orders = new Map<string, string>()
   for (const name of await childrenOf(client, PATHS.orders)) {
     const order = await textAt(client, `${PATHS.orders}/${name}`)
@@ -80,23 +80,23 @@ export async function readClusterTree(client: CoordinatorClient): Promise<Cluste
   }
 }
 
-async function readSlotOrders(client: CoordinatorClient): Promise<SlotOrder[]> {
+async function readSlotOrders(client: CoordinatorClient): Promise<SlotMoveOrder[]> {
   const names = (await childrenOf(client, PATHS.slotOrders)).sort()
   const texts = await Promise.all(names.map((name) => textAt(client, slotOrderPath(name))))
   return names.flatMap((name, i) => slotOrderFromJson(name, texts[i] ?? '') ?? [])
 }
 
 async function textAt(client: CoordinatorClient, path: string): Promise<string | null> {
-  const znode = await unlessAbsent(client.getData(path))
+  const znode = await nullIfNoNode(client.getData(path))
   return znode === null ? null : new TextDecoder().decode(znode.data)
 }
 
 const childrenOf = async (client: CoordinatorClient, path: string): Promise<string[]> => [
-  ...((await unlessAbsent(client.getChildren(path))) ?? []),
+  ...((await nullIfNoNode(client.getChildren(path))) ?? []),
 ]
 
 /** Chains that a server belongs to or is joining. */
-export const chainsWith = ({ chains }: ClusterTree, server: string): ChainConfig[] =>
+export const chainsWithServer = ({ chains }: ClusterMetadata, server: string): ChainConfig[] =>
   chains.flatMap(({ config }) =>
     config !== null &&
     (config.members.some((member) => member.server === server) || config.joining?.server === server)
@@ -105,16 +105,16 @@ export const chainsWith = ({ chains }: ClusterTree, server: string): ChainConfig
   )
 
 /** Chains with too few serving members. */
-export const incompleteChains = ({ chains, options }: ClusterTree): string[] =>
+export const incompleteChains = ({ chains, options }: ClusterMetadata): string[] =>
   chains
     .filter(({ chain, config }) => {
       const serving = config?.members.filter((member) => member.serving && !member.leaving) ?? []
-      return serving.length < membersWanted(options, asChainId(chain))
+      return serving.length < wantedMemberCount(options, asChainId(chain))
     })
     .map(({ chain }) => chain)
 
 /** @throws if there is no such chain. */
-export function chainNamed({ chains }: ClusterTree, name: string): ChainZnode {
+export function requireChainByName({ chains }: ClusterMetadata, name: string): ChainZnode {
   const found = chains.find(({ chain }) => chain === name)
   if (found !== undefined) return found
   throw new Error(`there is no chain ${name}; there are ${chains.map(({ chain }) => chain).join(', ')}`)
@@ -123,10 +123,13 @@ export function chainNamed({ chains }: ClusterTree, name: string): ChainZnode {
 /**
  * Returns a text that lists a chain's members, and says what the chain manager is waiting for in this chain.
  */
-export const chainStory = ({ notes }: ClusterTree, { chain, members, joining }: ChainConfig): string => {
+export const describeChainProgress = (
+  { notes }: ClusterMetadata,
+  { chain, members, joining }: ChainConfig,
+): string => {
   const why = notes.filter((note) => note.chain === chain).map(({ reason }) => `; ${reason}`)
-  return `${chain}: ${membersText(members, joining)}${why.join('')}`
+  return `${chain}: ${formatChainMembers(members, joining)}${why.join('')}`
 }
 
-export const knownServers = (tree: ClusterTree): string =>
+export const describeRegisteredServers = (tree: ClusterMetadata): string =>
   tree.servers.size === 0 ? 'none is' : `registered are ${[...tree.servers.keys()].join(', ')}`

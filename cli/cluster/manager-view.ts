@@ -1,19 +1,19 @@
 import type { ChainView, ManagerView } from '../../coordinator/manager/view.ts'
 import { asChainId, asMillis, asServerId } from '../../protocol/ids.ts'
-import type { ClusterTree } from './cluster-tree.ts'
+import type { ClusterMetadata } from './cluster-tree.ts'
 
 /**
  * Builds the manager's view of the cluster, so that a command can run the manager's rules to predict what it
  * will do. The view lacks short-lived data, such as the replicas' reports.
  */
-export const managerView = ({
+export const buildManagerView = ({
   options,
   servers,
   chains,
   drains,
   orders,
   probations,
-}: ClusterTree): ManagerView => ({
+}: ClusterMetadata): ManagerView => ({
   nowMs: asMillis(0),
   electedAtMs: asMillis(0),
   options,

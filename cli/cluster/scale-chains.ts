@@ -5,18 +5,18 @@
 
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { whySlotsStay } from '../../coordinator/manager/slot-moves.ts'
-import { orderChains } from '../../coordinator/manager-process/chain-orders.ts'
+import { whySlotsCannotMove } from '../../coordinator/manager/slot-moves.ts'
+import { orderChainCount } from '../../coordinator/manager-process/chain-orders.ts'
 import { OPEN_ACL } from '../../coordinator/znodes/acl.ts'
-import { isWanted } from '../../protocol/cluster.ts'
+import { isChainWanted } from '../../protocol/cluster.ts'
 import { asChainId, type ChainId } from '../../protocol/ids.ts'
-import { rangesText, rangesWithout, SLOT_COUNT } from '../../protocol/slots.ts'
+import { formatSlotRanges, SLOT_COUNT, subtractRanges } from '../../protocol/slots.ts'
 import { PACKET_BYTES_MAX } from '../../protocol/zookeeper/frames.ts'
 import { encodeRequest } from '../../protocol/zookeeper/packets.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import { slotOrderPath, slotOrderToJson } from '../../runtime/cluster-znodes.ts'
-import { type ClusterTree, readClusterTree } from './cluster-tree.ts'
-import { managerView } from './manager-view.ts'
+import { type ClusterMetadata, readClusterMetadata } from './cluster-tree.ts'
+import { buildManagerView } from './manager-view.ts'
 
 /**
  * Asks the chain manager to change the number of chains to `count`.
@@ -26,12 +26,12 @@ import { managerView } from './manager-view.ts'
  * @throws if the cluster cannot have that many chains, or cannot add them all at once. The message names the
  * limit.
  */
-export async function orderChainCount(
+export async function requestChainCount(
   client: CoordinatorClient,
   count: number,
   acl: readonly Acl[] = OPEN_ACL,
 ): Promise<ChainId[]> {
-  const tree = await readClusterTree(client)
+  const tree = await readClusterMetadata(client)
   checkSlotsMayMove(tree)
   const countMax = SLOT_COUNT - tree.removed.length
   if (count > countMax)
@@ -39,7 +39,7 @@ export async function orderChainCount(
       `a cluster has ${SLOT_COUNT} names for chains, and those of removed chains are not used again, so this one can have at most ${countMax} chains: nothing was changed`,
     )
   try {
-    return await orderChains(client, count)
+    return await orderChainCount(client, count)
   } catch (error) {
     // Check the size of our request here. The coordinators do not report their size limit, and just close the
     // connection if a request exceeds it.
@@ -56,7 +56,7 @@ export async function orderChainCount(
  * Returns how many chains can be added at once. The new options and one znode per new chain must fit into one
  * request to the coordinators.
  */
-function addedAtOnceMax({ options }: ClusterTree, acl: readonly Acl[]): number {
+function addedAtOnceMax({ options }: ClusterMetadata, acl: readonly Acl[]): number {
   const longest = { to: asChainId(`c${SLOT_COUNT}`), slots: [[SLOT_COUNT, SLOT_COUNT]] } as const
   const order = { path: slotOrderPath('order-'), data: Buffer.from(slotOrderToJson(longest)), acl, flags: 0 }
   const orderBytes = encodeRequest(0, { type: 'create', ...order }).length
@@ -64,12 +64,12 @@ function addedAtOnceMax({ options }: ClusterTree, acl: readonly Acl[]): number {
 }
 
 /** @throws if slots cannot be redistributed now. The message says why. */
-export function checkSlotsMayMove(tree: ClusterTree): void {
-  const obstacle = whySlotsStay(managerView(tree)) ?? workUnderWay(tree)
+export function checkSlotsMayMove(tree: ClusterMetadata): void {
+  const obstacle = whySlotsCannotMove(buildManagerView(tree)) ?? workUnderWay(tree)
   if (obstacle !== null) throw new Error(`${obstacle}: nothing was changed`)
 }
 
-function workUnderWay({ options, chains, removed, slotOrders }: ClusterTree): string | null {
+function workUnderWay({ options, chains, removed, slotOrders }: ClusterMetadata): string | null {
   if (slotOrders.length > 0) return 'slots are moving (catenary slots list): wait until they have arrived'
   if (chains.length + removed.length < options.chainCount || chains.some(({ config }) => config === null))
     return 'not all chains have been created yet'
@@ -77,30 +77,37 @@ function workUnderWay({ options, chains, removed, slotOrders }: ClusterTree): st
 }
 
 /** Describes the chains that still wait for slots or for their removal, or returns null if there are none. */
-export function chainsUnderWay({ options, chains, slotOrders, notes }: ClusterTree): string | null {
+export function describePendingChains({
+  options,
+  chains,
+  slotOrders,
+  notes,
+}: ClusterMetadata): string | null {
   const growing = [...new Set(slotOrders.map(({ to }) => to))]
   const late =
     growing.length > 0
       ? growing
-      : chains.map(({ chain }) => asChainId(chain)).filter((chain) => !isWanted(options, chain))
+      : chains.map(({ chain }) => asChainId(chain)).filter((chain) => !isChainWanted(options, chain))
   if (late.length === 0) return null
   const why = notes.filter(({ chain }) => late.includes(chain)).map(({ reason }) => `; ${reason}`)
   return `${late.join(', ')} will ${growing.length > 0 ? 'get more slots' : 'be removed'}${why.join('')}`
 }
 
 /**
- * Returns a function for `waitFor` that waits for the orders to move slots that it sees at its first call.
- * That function throws if the orders have ended although slots have not arrived, as after `slots cancel`.
+ * Returns a function for `waitForClusterState` that waits for the orders to move slots that it sees at its
+ * first call. That function throws if the orders have ended although slots have not arrived, as after
+ * `slots cancel`.
  */
-export function ordersUnderWay(): (tree: ClusterTree) => string | null {
-  let orders: ClusterTree['slotOrders'] | null = null
+export function trackPendingSlotMoves(): (tree: ClusterMetadata) => string | null {
+  let orders: ClusterMetadata['slotOrders'] | null = null
   return (tree) => {
     orders ??= tree.slotOrders
-    const story = chainsUnderWay(tree)
+    const story = describePendingChains(tree)
     if (story !== null) return story
     for (const { to, slots } of orders) {
-      const left = rangesWithout(slots, tree.chains.find(({ chain }) => chain === to)?.config?.slots ?? [])
-      if (left.length > 0) throw new Error(`the order was cancelled: ${to} lacks slots ${rangesText(left)}`)
+      const left = subtractRanges(slots, tree.chains.find(({ chain }) => chain === to)?.config?.slots ?? [])
+      if (left.length > 0)
+        throw new Error(`the order was cancelled: ${to} lacks slots ${formatSlotRanges(left)}`)
     }
     return null
   }

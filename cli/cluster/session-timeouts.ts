@@ -1,7 +1,10 @@
-import type { ClusterTree } from './cluster-tree.ts'
+import type { ClusterMetadata } from './cluster-tree.ts'
 
 /** Lists the servers whose session timeout differs from the cluster's setting, and says why. */
-export function timeoutRemarks({ options, servers }: Pick<ClusterTree, 'options' | 'servers'>): string {
+export function describeTimeoutMismatches({
+  options,
+  servers,
+}: Pick<ClusterMetadata, 'options' | 'servers'>): string {
   const wantedMs = options.sessionTimeoutMs
   const remarks = [...servers.values()].flatMap(({ server, sessionTimeoutMs, followedTimeoutMs }) => {
     if (sessionTimeoutMs === undefined || sessionTimeoutMs === wantedMs) return []

@@ -2,27 +2,31 @@
 
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { type Grant, grantFromText, textOfGrant } from '../../protocol/access.ts'
+import { type Grant, grantFromText, grantToText } from '../../protocol/access.ts'
 import { PATHS, userPath } from '../../runtime/cluster-znodes.ts'
 import {
   GRANTS_MAX,
-  problemOfName,
   type UserZnode,
   userFromJson,
   userToJson,
+  whyInvalidUserName,
 } from '../../runtime/security/user-znode.ts'
-import { required, several } from '../options/option-kinds.ts'
+import { requiredString, requiredStringList } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
-import { accessOf, type EnsembleArguments, withSession } from '../target/connect-coordinators.ts'
-import { locate } from '../target/locate.ts'
-import { targetOf } from '../target/target.ts'
+import {
+  chooseCoordinatorAccess,
+  type EnsembleArguments,
+  withCoordinatorSession,
+} from '../target/connect-coordinators.ts'
+import { discoverCluster } from '../target/discover-cluster.ts'
+import { resolveClusterTarget } from '../target/target.ts'
 
 export const userPositional = {
-  user: required('Name of the user, such as ann'),
+  user: requiredString('Name of the user, such as ann'),
 } as const
 
 export const grantsPositional = {
-  grants: several('role:prefix, such as write:users/; an empty prefix means all keys'),
+  grants: requiredStringList('role:prefix, such as write:users/; an empty prefix means all keys'),
 } as const
 
 export const GRANTS_HELP = [
@@ -35,13 +39,15 @@ export const GRANTS_HELP = [
  * @throws if we have neither the cluster's secret, the certificate of a cluster process, nor an admin's
  * login.
  */
-export async function withUsers<Result>(
+export async function withUserAdminSession<Result>(
   args: EnsembleArguments,
   work: (client: CoordinatorClient) => Promise<Result>,
 ): Promise<Result> {
   // In these commands, `user` and `password-file` describe the user who is changed, and not our own login.
-  const target = await locate(targetOf({ ...args, user: undefined, 'password-file': undefined }))
-  if (accessOf(target).acl !== undefined) return withSession(target, args, work)
+  const target = await discoverCluster(
+    resolveClusterTarget({ ...args, user: undefined, 'password-file': undefined }),
+  )
+  if (chooseCoordinatorAccess(target).acl !== undefined) return withCoordinatorSession(target, args, work)
   if (target.silence !== null) throw new Error(target.silence)
   if (target.user !== null)
     throw new Error(`the user ${target.user.user} may not see or change users: that needs the grant admin:`)
@@ -50,13 +56,13 @@ export async function withUsers<Result>(
   )
 }
 
-export function toUserName(text: string): string {
-  const problem = problemOfName(text)
+export function parseUserName(text: string): string {
+  const problem = whyInvalidUserName(text)
   if (problem === null) return text
   throw new UsageError(`user ${JSON.stringify(text)}: ${problem}`)
 }
 
-export const toGrants = (texts: readonly string[]): Grant[] =>
+export const parseGrants = (texts: readonly string[]): Grant[] =>
   texts.map((text) => {
     const grant = grantFromText(text)
     if (grant !== null) return grant
@@ -78,13 +84,13 @@ export function withoutGrants(had: readonly Grant[], removed: readonly Grant[]):
   const unknown = removed.find((grant) => !had.some(isSame(grant)))
   if (unknown !== undefined)
     throw new UsageError(
-      `there is no grant ${textOfGrant(unknown)}: there ${had.length === 0 ? 'is none' : `are ${grantsText(had)}`}`,
+      `there is no grant ${grantToText(unknown)}: there ${had.length === 0 ? 'is none' : `are ${formatGrants(had)}`}`,
     )
   return had.filter((grant) => !removed.some(isSame(grant)))
 }
 
-export const grantsText = (grants: readonly Grant[]): string =>
-  grants.length === 0 ? '(nothing)' : grants.map(textOfGrant).join(', ')
+export const formatGrants = (grants: readonly Grant[]): string =>
+  grants.length === 0 ? '(nothing)' : grants.map(grantToText).join(', ')
 
 /** A user in the list. `znode` is null if the znode's content is invalid. */
 interface ListedUser {

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { exitAfter, interrupted, note } from '../output/print.ts'
-import { type ClusterTree, readClusterTree } from './cluster-tree.ts'
+import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
+import { type ClusterMetadata, readClusterMetadata } from './cluster-tree.ts'
 
 const LOOK_EVERY_MS = 250
 
@@ -10,20 +10,20 @@ const LOOK_EVERY_MS = 250
  * Polls the cluster's state until `reason` returns null. Until then, `reason` says what we are waiting for,
  * and each new text is printed. Ctrl-C prints `ifInterrupted` and ends the process.
  */
-export async function waitFor(
+export async function waitForClusterState(
   client: CoordinatorClient,
-  reason: (tree: ClusterTree) => string | null,
+  reason: (tree: ClusterMetadata) => string | null,
   ifInterrupted: string,
 ): Promise<void> {
-  interrupted().then((signal) => {
-    note(ifInterrupted)
-    exitAfter(signal)
+  waitForInterrupt().then((signal) => {
+    printToStderr(ifInterrupted)
+    exitWithSignalStatus(signal)
   })
   let told: string | null = null
   for (;;) {
     const now = await look(client, reason)
     if (now === null) return
-    if (now !== told) note(`${new Date().toISOString()}  waiting: ${now}`)
+    if (now !== told) printToStderr(`${new Date().toISOString()}  waiting: ${now}`)
     told = now
     await sleep(LOOK_EVERY_MS)
   }
@@ -31,10 +31,10 @@ export async function waitFor(
 
 async function look(
   client: CoordinatorClient,
-  reason: (tree: ClusterTree) => string | null,
+  reason: (tree: ClusterMetadata) => string | null,
 ): Promise<string | null> {
   try {
-    return reason(await readClusterTree(client))
+    return reason(await readClusterMetadata(client))
   } catch (error) {
     // Retry: this coordinator is gone, and another one will answer.
     if (isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_EXPIRED', 'SESSION_MOVED')) return error.message

@@ -1,8 +1,8 @@
-import { command } from '../command.ts'
+import { defineCommand } from '../command.ts'
 import { takeBackupCommand } from './backup/take.ts'
 import { verifyBackupCommand } from './backup/verify.ts'
 
-export const backupCommand = command({
+export const backupCommand = defineCommand({
   command: 'backup',
   describe: 'Copy everything into one file while the cluster serves; or check such a file',
   commands: [takeBackupCommand, verifyBackupCommand],

@@ -1,19 +1,19 @@
-import { command } from '../command.ts'
-import { required, text } from '../options/option-kinds.ts'
-import { toWhole, UsageError } from '../options/parse-values.ts'
-import { jsonOption, storeOptions, withStore } from '../target/connect-store.ts'
-import { tellOutcome } from './put.ts'
+import { defineCommand } from '../command.ts'
+import { requiredString, stringOption } from '../options/option-kinds.ts'
+import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
+import { jsonOption, storeOptions, withStoreClient } from '../target/connect-store.ts'
+import { printConditionalWriteResult } from './put.ts'
 
-export const casCommand = command({
+export const casCommand = defineCommand({
   command: 'cas <key> <expected> [next]',
   describe: 'Compare and set: replace the expected value, or do nothing and exit with status 1',
   positionals: {
-    key: required('Key'),
-    expected: required('The expected value; with --version: NEXT'),
+    key: requiredString('Key'),
+    expected: requiredString('The expected value; with --version: NEXT'),
     next: { type: 'string', describe: 'The new value' },
   },
   options: {
-    version: text('Expect this version instead of a value; then only give KEY and NEXT'),
+    version: stringOption('Expect this version instead of a value; then only give KEY and NEXT'),
     ...jsonOption,
     ...storeOptions,
   },
@@ -28,9 +28,9 @@ export const casCommand = command({
       throw new UsageError('cas KEY EXPECTED NEXT: NEXT is missing')
     if (version !== undefined && args.next !== undefined)
       throw new UsageError('cas KEY NEXT --version N: the version stands for EXPECTED')
-    const expected = version === undefined ? args.expected : toWhole(version, '--version', 1)
+    const expected = version === undefined ? args.expected : parseWholeNumber(version, '--version', 1)
     const next = args.next ?? args.expected
-    const outcome = await withStore(args, (client) => client.compareAndSet(key, expected, next))
-    tellOutcome('stored', args, outcome)
+    const outcome = await withStoreClient(args, (client) => client.compareAndSet(key, expected, next))
+    printConditionalWriteResult('stored', args, outcome)
   },
 })

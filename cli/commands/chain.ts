@@ -1,15 +1,22 @@
-import { command } from '../command.ts'
-import { addCommand } from './chain/add.ts'
+import { defineCommand } from '../command.ts'
+import { chainAddCommand } from './chain/add.ts'
 import { drainCommand } from './chain/drain.ts'
-import { listCommand } from './chain/list.ts'
+import { listChainsCommand } from './chain/list.ts'
 import { moveHeadCommand } from './chain/move-head.ts'
-import { removeCommand } from './chain/remove.ts'
-import { resetCommand } from './chain/reset.ts'
+import { removeChainCommand } from './chain/remove.ts'
+import { resetChainCommand } from './chain/reset.ts'
 
-export const chainCommand = command({
+export const chainCommand = defineCommand({
   command: 'chain',
   describe: 'See the chains as the coordinators have them; move servers out of them, and back',
-  commands: [listCommand, drainCommand, addCommand, moveHeadCommand, removeCommand, resetCommand],
+  commands: [
+    listChainsCommand,
+    drainCommand,
+    chainAddCommand,
+    moveHeadCommand,
+    removeChainCommand,
+    resetChainCommand,
+  ],
   examples: {
     '$0 chain list': 'members of every chain, and servers that stand by',
     '$0 chain drain n1': 'before n1 is stopped for good',

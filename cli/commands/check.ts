@@ -1,29 +1,37 @@
 import { MODEL_NAMES } from '../../sim/checker/formats/ndjson.ts'
-import { command } from '../command.ts'
-import { flag, flagOn, numberOr, several, text } from '../options/option-kinds.ts'
-import { toDuration, UsageError } from '../options/parse-values.ts'
+import { defineCommand } from '../command.ts'
+import {
+  flagOption,
+  flagOptionDefaultOn,
+  numberOptionWithDefault,
+  requiredStringList,
+  stringOption,
+} from '../options/option-kinds.ts'
+import { parseDurationMs, UsageError } from '../options/parse-values.ts'
 
-export const checkCommand = command({
+export const checkCommand = defineCommand({
   command: 'check <files..>',
   describe: 'Check a recorded history: is it linearizable?',
   positionals: {
-    files: several('Histories; - is standard input'),
+    files: requiredStringList('Histories; - is standard input'),
   },
   options: {
     model: {
       choices: MODEL_NAMES,
       describe: 'Model of the store. Default: that of the file or its format',
     },
-    partition: flagOn('Check independent keys separately; --no-partition gives the same verdict more slowly'),
-    html: text('Write a page that shows the operations on a time line'),
-    timeout: text('Give up after this long: seconds, or 500ms, 10s, 5m. Default: never'),
-    memory: numberOr(1024, 'Memory limit in MiB, after which the search gives up'),
+    partition: flagOptionDefaultOn(
+      'Check independent keys separately; --no-partition gives the same verdict more slowly',
+    ),
+    html: stringOption('Write a page that shows the operations on a time line'),
+    timeout: stringOption('Give up after this long: seconds, or 500ms, 10s, 5m. Default: never'),
+    memory: numberOptionWithDefault(1024, 'Memory limit in MiB, after which the search gives up'),
     nil: {
       choices: ['absent', 'unknown'] as const,
       default: 'absent' as const,
       describe: 'Meaning of a read that returned nil in Jepsen’s histories; Knossos takes it as unknown',
     },
-    json: flag('Print one JSON object a file'),
+    json: flagOption('Print one JSON object a file'),
   },
   examples: {
     '$0 check history.ndjson': 'the verdict, and what is wrong where something is',
@@ -40,8 +48,8 @@ export const checkCommand = command({
     if (html !== undefined && files.length > 1)
       throw new UsageError('--html shows one history: name one file')
     if (!(memory >= 1)) throw new UsageError('--memory: use a number of MiB from 1 on')
-    const { checkFiles } = await import('../check/check-files.ts')
-    process.exitCode = await checkFiles(files, {
+    const { checkHistoryFiles } = await import('../check/check-files.ts')
+    process.exitCode = await checkHistoryFiles(files, {
       model: model ?? null,
       partition,
       html: html ?? null,
@@ -55,5 +63,5 @@ export const checkCommand = command({
 
 /** Reads a duration; a number without a unit is seconds. */
 function secondsOrDuration(text: string): number {
-  return toDuration(/^\d+(\.\d+)?$/.test(text) ? `${text}s` : text, '--timeout')
+  return parseDurationMs(/^\d+(\.\d+)?$/.test(text) ? `${text}s` : text, '--timeout')
 }

@@ -9,12 +9,25 @@ import {
   compactionReportFromJson,
 } from '../../runtime/compaction-znodes.ts'
 import { sizeText } from '../../runtime/number-text.ts'
-import { type ClusterTree, chainNamed, knownServers, readClusterTree } from '../cluster/cluster-tree.ts'
-import { command } from '../command.ts'
-import { unlessAbsent } from '../coordinators/znodes.ts'
-import { text } from '../options/option-kinds.ts'
-import { toDuration } from '../options/parse-values.ts'
-import { exitAfter, fail, interrupted, msText, note, say, sayJson } from '../output/print.ts'
+import {
+  type ClusterMetadata,
+  describeRegisteredServers,
+  readClusterMetadata,
+  requireChainByName,
+} from '../cluster/cluster-tree.ts'
+import { defineCommand } from '../command.ts'
+import { nullIfNoNode } from '../coordinators/znodes.ts'
+import { stringOption } from '../options/option-kinds.ts'
+import { parseDurationMs } from '../options/parse-values.ts'
+import {
+  exitWithSignalStatus,
+  formatShortDuration,
+  printJson,
+  printToStderr,
+  printToStdout,
+  reportFailure,
+  waitForInterrupt,
+} from '../output/print.ts'
 import { ensembleOptions, withEnsemble } from '../target/connect-coordinators.ts'
 import { jsonOption } from '../target/connect-store.ts'
 
@@ -30,12 +43,12 @@ const LOOK_EVERY_MS = 100
 /** A server reports once a second, so a shorter `--timeout` would not be fair to it. */
 const ANSWER_MS_MIN = 3000
 
-export const compactCommand = command({
+export const compactCommand = defineCommand({
   command: 'compact',
   describe: 'Give the free space in the files of the stores back to the disks, while they serve',
   options: {
-    chain: text('Only the stores of this chain, such as c0'),
-    server: text('Only the stores of this server, such as n1'),
+    chain: stringOption('Only the stores of this chain, such as c0'),
+    server: stringOption('Only the stores of this server, such as n1'),
     ...jsonOption,
     ...ensembleOptions,
   },
@@ -51,13 +64,17 @@ export const compactCommand = command({
   ].join('\n'),
   handler: (args) =>
     withEnsemble({ ...args, endless: true }, async (client) => {
-      const patienceMs = Math.max(toDuration(args.timeout, '--timeout'), ANSWER_MS_MIN)
-      const stores = storesOf(await readClusterTree(client), args)
-      const ended = await Promise.race([interrupted(), compactAll(client, stores, patienceMs, args.json)])
-      if (typeof ended !== 'string') return args.json ? sayJson({ stores: ended }) : say(summaryOf(ended))
-      note('cancelled: a store that was not finished keeps its file')
+      const patienceMs = Math.max(parseDurationMs(args.timeout, '--timeout'), ANSWER_MS_MIN)
+      const stores = storesOf(await readClusterMetadata(client), args)
+      const ended = await Promise.race([
+        waitForInterrupt(),
+        compactAll(client, stores, patienceMs, args.json),
+      ])
+      if (typeof ended !== 'string')
+        return args.json ? printJson({ stores: ended }) : printToStdout(summaryOf(ended))
+      printToStderr('cancelled: a store that was not finished keeps its file')
       await client.close()
-      exitAfter(ended)
+      exitWithSignalStatus(ended)
     }),
 })
 
@@ -68,8 +85,9 @@ async function compactAll(client: CoordinatorClient, stores: Store[], patienceMs
   for (const store of stores) {
     const outcome = await compactStore(client, store, patienceMs)
     results.push({ ...store, ...outcome })
-    if (outcome.state === 'failed') fail(`${nameOf(store)} was not compacted: ${outcome.reason}`)
-    else if (!isQuiet) say(`${nameOf(store)}: ${changeText(outcome)} in ${msText(outcome.tookMs)}`)
+    if (outcome.state === 'failed') reportFailure(`${nameOf(store)} was not compacted: ${outcome.reason}`)
+    else if (!isQuiet)
+      printToStdout(`${nameOf(store)}: ${changeText(outcome)} in ${formatShortDuration(outcome.tookMs)}`)
   }
   return results
 }
@@ -92,12 +110,12 @@ function summaryOf(results: readonly Outcome[]): string {
  * @throws if the options select none.
  */
 function storesOf(
-  tree: ClusterTree,
+  tree: ClusterMetadata,
   only: { chain: string | undefined; server: string | undefined },
 ): Store[] {
   if (only.server !== undefined && !tree.servers.has(only.server))
-    throw new Error(`no server ${only.server} is registered; ${knownServers(tree)}`)
-  const chains = only.chain === undefined ? tree.chains : [chainNamed(tree, only.chain)]
+    throw new Error(`no server ${only.server} is registered; ${describeRegisteredServers(tree)}`)
+  const chains = only.chain === undefined ? tree.chains : [requireChainByName(tree, only.chain)]
   const stores = chains.flatMap(({ chain, config }) => {
     const keeps = ({ bytes = {} }: ServerRegistration) => Object.hasOwn(bytes, chain)
     const holders = [...(config?.members ?? []), ...[...tree.servers.values()].filter(keeps)]
@@ -110,7 +128,7 @@ function storesOf(
 
 /** Orders the compaction of one store, and shows its progress until it has ended. */
 async function compactStore(client: CoordinatorClient, store: Store, patienceMs: number): Promise<Outcome> {
-  const registration = (await readClusterTree(client)).servers.get(store.server)
+  const registration = (await readClusterMetadata(client)).servers.get(store.server)
   if (registration === undefined) return { state: 'failed', reason: `${store.server} does not run` }
   const path = await client.create(compactionOrderPrefix(store), null, { ephemeral: true, sequential: true })
   const begunMs = performance.now()
@@ -121,7 +139,7 @@ async function compactStore(client: CoordinatorClient, store: Store, patienceMs:
       if (performance.now() - heardMs < patienceMs) continue
       const who = client.state === 'connected' ? store.server : 'a majority of the coordinators'
       void client.delete(path).catch(() => {}) // the order also ends with our session
-      return { state: 'failed', reason: `${who} has not answered in ${msText(patienceMs)}` }
+      return { state: 'failed', reason: `${who} has not answered in ${formatShortDuration(patienceMs)}` }
     }
     heardMs = performance.now()
     if (report.state === 'done' || report.state === 'failed') {
@@ -129,7 +147,7 @@ async function compactStore(client: CoordinatorClient, store: Store, patienceMs:
       return report
     }
     const now = report.state === 'waiting' ? `waiting: ${report.reason}` : `${report.percent} % copied`
-    if (now !== told) note(`${new Date().toISOString()}  ${nameOf(store)}: ${now}`)
+    if (now !== told) printToStderr(`${new Date().toISOString()}  ${nameOf(store)}: ${now}`)
     told = now
   }
 }
@@ -142,7 +160,7 @@ async function reportOf(
 ): Promise<CompactionReport | null> {
   try {
     const isAlive = (await client.exists(incarnationPath(server, incarnation))) !== null
-    const order = await unlessAbsent(client.getData(path))
+    const order = await nullIfNoNode(client.getData(path))
     if (order === null)
       return { state: 'failed', reason: 'the order has ended with our session, or was deleted; repeat' }
     const report = compactionReportFromJson(new TextDecoder().decode(order.data))

@@ -1,16 +1,16 @@
-import { DURABILITIES, KEY_DISTRIBUTIONS, ROUTES } from '../../compare/description/description.ts'
+import { DURABILITIES, KEY_DISTRIBUTIONS, REQUEST_ROUTINGS } from '../../compare/description/description.ts'
 import { METRIC_NAMES } from '../../compare/description/metrics.ts'
-import { command } from '../command.ts'
-import { flag, number, text, textOr } from '../options/option-kinds.ts'
-import { splitList } from '../options/shared-options.ts'
-import { refuseOptions, refuseOtherOptions, writtenOptions } from '../options/unused-options.ts'
-import { connectOptionsOf, storeOptions } from '../target/connect-store.ts'
-import { targetOf } from '../target/target.ts'
+import { defineCommand } from '../command.ts'
+import { flagOption, numberOption, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
+import { splitCommaList } from '../options/shared-options.ts'
+import { optionsOnCommandLine, refuseOptions, refuseOtherOptions } from '../options/unused-options.ts'
+import { storeOptions, toConnectOptions } from '../target/connect-store.ts'
+import { resolveClusterTarget } from '../target/target.ts'
 
 const DEFAULT_EXPERIMENT = 'chain-or-quorum'
 
 /** An option that may be given several times. */
-const repeated = (describe: string) => ({ ...text(describe), array: true, nargs: 1 }) as const
+const repeated = (describe: string) => ({ ...stringOption(describe), array: true, nargs: 1 }) as const
 
 function grouped<Options extends Record<string, object>>(group: string, options: Options): Options {
   return Object.fromEntries(
@@ -21,29 +21,35 @@ function grouped<Options extends Record<string, object>>(group: string, options:
 /** The options that say what is measured. Without any, the default experiment runs. */
 const CONDITIONS = {
   ...grouped('Cluster:', {
-    replicas: text('Number of replicas. Default: 3'),
-    chains: text('Number of chains or groups, all on the same servers. Default: 1'),
-    durability: text(`One of ${DURABILITIES.join(', ')}. Default: durable, which syncs before it answers`),
-    cpu: text('Share of a core for each replica, such as 10%. Real processes need control groups for it'),
+    replicas: stringOption('Number of replicas. Default: 3'),
+    chains: stringOption('Number of chains or groups, all on the same servers. Default: 1'),
+    durability: stringOption(
+      `One of ${DURABILITIES.join(', ')}. Default: durable, which syncs before it answers`,
+    ),
+    cpu: stringOption(
+      'Share of a core for each replica, such as 10%. Real processes need control groups for it',
+    ),
   }),
   ...grouped('Workload:', {
-    reads: text('Share of reads, in percent; the rest are writes. Default: 95'),
-    ycsb: text('A workload of YCSB, A to F, instead of --reads'),
-    keys: text(`How keys are chosen: ${KEY_DISTRIBUTIONS.join(', ')}. Default: uniform, or that of --ycsb`),
-    records: text('Number of keys. Default: 10,000, or fewer if the values are large'),
-    values: text('Size of a value, such as 100 or 10kB. Default: 100, or 1kB with --ycsb'),
+    reads: stringOption('Share of reads, in percent; the rest are writes. Default: 95'),
+    ycsb: stringOption('A workload of YCSB, A to F, instead of --reads'),
+    keys: stringOption(
+      `How keys are chosen: ${KEY_DISTRIBUTIONS.join(', ')}. Default: uniform, or that of --ycsb`,
+    ),
+    records: stringOption('Number of keys. Default: 10,000, or fewer if the values are large'),
+    values: stringOption('Size of a value, such as 100 or 10kB. Default: 100, or 1kB with --ycsb'),
   }),
   ...grouped('Load:', {
-    outstanding: text('Requests in flight (a closed loop). Default: 64'),
-    rate: text('Offered requests a second (an open loop), instead of --outstanding'),
-    clients: text('Number of clients, which share the load. Default: 1'),
-    route: text(
-      `Which replica a client asks: ${ROUTES.join(', ')}. Default: spread; nearest if --link delays`,
+    outstanding: stringOption('Requests in flight (a closed loop). Default: 64'),
+    rate: stringOption('Offered requests a second (an open loop), instead of --outstanding'),
+    clients: stringOption('Number of clients, which share the load. Default: 1'),
+    route: stringOption(
+      `Which replica a client asks: ${REQUEST_ROUTINGS.join(', ')}. Default: spread; nearest if --link delays`,
     ),
   }),
   ...grouped('Network and faults (n1 is the head, leader or primary):', {
-    delay: text('Delay of every link, one way, such as 1ms'),
-    bandwidth: text('Bandwidth of each replica, such as 100Mbit'),
+    delay: stringOption('Delay of every link, one way, such as 1ms'),
+    bandwidth: stringOption('Bandwidth of each replica, such as 100Mbit'),
     site: repeated('A group of hosts, such as east=n1,n2,client1'),
     link: repeated('A delayed or narrow link, such as n5=20ms, n1-n2=5ms,10Mbit or east-west=40ms'),
     slow: repeated('A replica that turns slow, such as last=10x@2s'),
@@ -52,28 +58,28 @@ const CONDITIONS = {
 }
 
 const METHOD = grouped('Measurement:', {
-  protocols: text(
+  protocols: stringOption(
     'Protocols or stores, comma-separated; --list names them. The first also runs as the control',
   ),
   simulate: { type: 'boolean', describe: 'Run in the simulator instead of on real processes' } as const,
-  vary: text('The parameter of the horizontal axis, if two have several values'),
-  show: text(`Figures, comma-separated: ${METRIC_NAMES.join(', ')}`),
-  starts: number('How often each system is started anew. Default: 3, or 2 seeds in the simulator'),
-  rounds: number(
+  vary: stringOption('The parameter of the horizontal axis, if two have several values'),
+  show: stringOption(`Figures, comma-separated: ${METRIC_NAMES.join(', ')}`),
+  starts: numberOption('How often each system is started anew. Default: 3, or 2 seeds in the simulator'),
+  rounds: numberOption(
     'Slices of each system at each point in one start. Default: 1 to 5, fewer if there are many points',
   ),
-  seconds: number('Length of one slice. Default: 0.4, and longer with delays or faults'),
-  'warm-up': number('Seconds for which each system works before it is measured. Default: 4'),
-  seed: number('Seed of the workload and of the simulator. Default: 1'),
+  seconds: numberOption('Length of one slice. Default: 0.4, and longer with delays or faults'),
+  'warm-up': numberOption('Seconds for which each system works before it is measured. Default: 4'),
+  seed: numberOption('Seed of the workload and of the simulator. Default: 1'),
 })
 
 const { timeout: _, ...CONNECTION } = storeOptions
 const EXISTING = grouped('A cluster that is already running:', {
   ...CONNECTION,
-  url: text('Run the load against the store with this URL, under a key prefix of its own'),
+  url: stringOption('Run the load against the store with this URL, under a key prefix of its own'),
 })
 
-export const compareCommand = command({
+export const compareCommand = defineCommand({
   command: 'compare [experiments..]',
   describe: 'Compare chain and quorum replication on your own workload, or with other stores',
   positionals: {
@@ -83,10 +89,15 @@ export const compareCommand = command({
     ...METHOD,
     ...CONDITIONS,
     ...grouped('Output:', {
-      out: textOr('catenary-comparison', 'Folder for the charts, the tables and the raw results'),
-      data: text('Folder for the data of all systems, on the disk to measure. Default: that of --out'),
-      list: flag('List the protocols and the experiments that come with Catenary'),
-      redraw: flag('Make charts and tables again from .results.json files; measure nothing'),
+      out: stringOptionWithDefault(
+        'catenary-comparison',
+        'Folder for the charts, the tables and the raw results',
+      ),
+      data: stringOption(
+        'Folder for the data of all systems, on the disk to measure. Default: that of --out',
+      ),
+      list: flagOption('List the protocols and the experiments that come with Catenary'),
+      redraw: flagOption('Make charts and tables again from .results.json files; measure nothing'),
     }),
     ...EXISTING,
   },
@@ -100,18 +111,18 @@ export const compareCommand = command({
   epilogue:
     'A number can be a list (3,5,7) or a range (1k..50k), which becomes the horizontal axis. A flag overrides the field of the same name in a file. docs/EXPERIMENTS.md explains all of them.\nExit status 0: everything was measured. 1: something was not, and the report says why. 130: interrupted; what was measured is kept.',
   handler: async (args) => {
-    const { list, redraw, runCompare } = await import('../compare/run-compare.ts')
+    const { printExperimentList, regenerateReports, runCompare } = await import('../compare/run-compare.ts')
     const { experiments: given = [], out } = args
     if (args.list) {
       refuseOtherOptions(['list'], 'does nothing beside --list')
-      return list()
+      return printExperimentList()
     }
     if (args.redraw) {
       refuseOtherOptions(['redraw', 'out'], 'does nothing beside --redraw')
-      return redraw(given, out)
+      return regenerateReports(given, out)
     }
     // CATENARY_URL and the profile are meant for other commands, and must not direct a load at a cluster.
-    const named = writtenOptions().find((name) => name === 'url' || name === 'servers')
+    const named = optionsOnCommandLine().find((name) => name === 'url' || name === 'servers')
     const isExisting = named !== undefined
     if (isExisting) refuseOptions(['simulate'], `cannot be combined with --${named}`)
     else refuseOptions(Object.keys(EXISTING), 'needs --servers or --url')
@@ -120,8 +131,8 @@ export const compareCommand = command({
     const flags = {
       ...settings,
       warmUp,
-      protocols: args.protocols === undefined ? undefined : splitList(args.protocols),
-      show: args.show === undefined ? undefined : splitList(args.show),
+      protocols: args.protocols === undefined ? undefined : splitCommaList(args.protocols),
+      show: args.show === undefined ? undefined : splitCommaList(args.show),
       ycsb: args.ycsb?.toUpperCase(),
     }
     const isOwn = given.length > 0 || isExisting || Object.keys(pick(args, CONDITIONS)).length > 0
@@ -129,7 +140,7 @@ export const compareCommand = command({
       files: isOwn ? given : [DEFAULT_EXPERIMENT],
       flags,
       cluster: isExisting
-        ? connectOptionsOf(targetOf({ ...args, timeout: storeOptions.timeout.default }))
+        ? toConnectOptions(resolveClusterTarget({ ...args, timeout: storeOptions.timeout.default }))
         : null,
       out,
       data: args.data ?? out,

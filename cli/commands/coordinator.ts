@@ -1,4 +1,4 @@
-import { command } from '../command.ts'
+import { defineCommand } from '../command.ts'
 import {
   addCoordinatorCommand,
   removeCoordinatorCommand,
@@ -8,7 +8,7 @@ import { listCoordinatorsCommand } from './coordinator/list.ts'
 import { recoverCoordinatorsCommand } from './coordinator/recover.ts'
 import { runCoordinatorCommand } from './coordinator/run.ts'
 
-export const coordinatorCommand = command({
+export const coordinatorCommand = defineCommand({
   command: 'coordinator',
   describe: 'Run a member of the coordinator ensemble: Raft, znodes, ZooKeeper’s client protocol',
   commands: [

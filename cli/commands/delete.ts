@@ -1,21 +1,21 @@
 import type { Client } from '../../client/index.ts'
-import { command } from '../command.ts'
-import { several, text } from '../options/option-kinds.ts'
-import { toWhole, UsageError } from '../options/parse-values.ts'
-import { showLine } from '../output/bytes-as-text.ts'
-import { Lines } from '../output/print.ts'
-import { jsonOption, storeOptions, withStore } from '../target/connect-store.ts'
-import { tellOutcome } from './put.ts'
+import { defineCommand } from '../command.ts'
+import { requiredStringList, stringOption } from '../options/option-kinds.ts'
+import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
+import { escapeToOneLine } from '../output/bytes-as-text.ts'
+import { BufferedLineWriter } from '../output/print.ts'
+import { jsonOption, storeOptions, withStoreClient } from '../target/connect-store.ts'
+import { printConditionalWriteResult } from './put.ts'
 
 const OUTSTANDING = 256
 
-export const deleteCommand = command({
+export const deleteCommand = defineCommand({
   command: 'delete <keys..>',
   aliases: ['del'],
   describe: 'Delete keys; a missing key is no error',
-  positionals: { keys: several('Keys to delete') },
+  positionals: { keys: requiredStringList('Keys to delete') },
   options: {
-    'if-version': text('Only delete this version; for one key'),
+    'if-version': stringOption('Only delete this version; for one key'),
     ...jsonOption,
     ...storeOptions,
   },
@@ -28,16 +28,16 @@ export const deleteCommand = command({
     const ifVersion = args['if-version']
     const [key = ''] = args.keys
     if (ifVersion === undefined)
-      return await withStore(args, (client) => deleteAll(client, args.keys, args.json))
+      return await withStoreClient(args, (client) => deleteAll(client, args.keys, args.json))
     if (args.keys.length > 1) throw new UsageError('--if-version speaks of one key: name one')
-    const version = toWhole(ifVersion, '--if-version', 1)
-    const outcome = await withStore(args, (client) => client.delete(key, { ifVersion: version }))
-    tellOutcome('deleted', { key, json: args.json }, outcome)
+    const version = parseWholeNumber(ifVersion, '--if-version', 1)
+    const outcome = await withStoreClient(args, (client) => client.delete(key, { ifVersion: version }))
+    printConditionalWriteResult('deleted', { key, json: args.json }, outcome)
   },
 })
 
 async function deleteAll(client: Client, keys: readonly string[], json: boolean): Promise<void> {
-  const lines = new Lines()
+  const lines = new BufferedLineWriter()
   for (let i = 0; i < keys.length; i += OUTSTANDING) {
     const some = keys.slice(i, i + OUTSTANDING)
     const outcomes = await Promise.all(some.map((key) => client.delete(key)))
@@ -46,7 +46,7 @@ async function deleteAll(client: Client, keys: readonly string[], json: boolean)
       const version = outcome?.applied ? outcome.version : 0
       const deleted = version > 0
       if (json) await lines.line(JSON.stringify({ key, deleted, version }))
-      else await lines.line(`${deleted ? 'deleted' : 'absent'}\t${showLine(Buffer.from(key))}`)
+      else await lines.line(`${deleted ? 'deleted' : 'absent'}\t${escapeToOneLine(Buffer.from(key))}`)
     }
   }
   await lines.flush()

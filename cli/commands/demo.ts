@@ -1,20 +1,20 @@
 import { DURABILITIES } from '../../protocol/cluster.ts'
-import { command } from '../command.ts'
-import { flag, text, textOr } from '../options/option-kinds.ts'
+import { defineCommand } from '../command.ts'
+import { flagOption, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 
-export const demoCommand = command({
+export const demoCommand = defineCommand({
   command: 'demo',
   describe:
     'Start a cluster on this machine, load real data, kill or slow its parts, and count what was lost',
   options: {
-    data: text('Keep the data in this new directory. Default: a temporary one, removed at the end'),
-    exit: flag('Exit at the end; the status says whether anything was lost'),
+    data: stringOption('Keep the data in this new directory. Default: a temporary one, removed at the end'),
+    exit: flagOption('Exit at the end; the status says whether anything was lost'),
     durability: {
       choices: DURABILITIES,
       default: 'sync' as const,
       describe: 'When a write counts as durable',
     },
-    transport: textOr('tcp', 'tcp, or nats://host:port'),
+    transport: stringOptionWithDefault('tcp', 'tcp, or nats://host:port'),
     cities: {
       type: 'number',
       default: Number.POSITIVE_INFINITY,

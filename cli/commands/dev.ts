@@ -3,29 +3,36 @@ import { resolve } from 'node:path'
 import type { DevStore } from '../../launcher/dev-store.ts'
 import { LOOPBACK } from '../../launcher/forwarder.ts'
 import { REPLICAS_MAX } from '../../launcher/test-store-messages.ts'
-import { command } from '../command.ts'
+import { defineCommand } from '../command.ts'
 import { openLazyPage } from '../dev/lazy-page.ts'
-import { choosePorts, USUAL_PORTS } from '../dev/ports.ts'
+import { choosePorts, DEFAULT_DEV_PORTS } from '../dev/ports.ts'
 import { QuietLog } from '../dev/quiet-log.ts'
-import { wholeWithin } from '../options/number-ranges.ts'
-import { number, textOr } from '../options/option-kinds.ts'
+import { requireIntegerInRange } from '../options/number-ranges.ts'
+import { numberOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { logOption } from '../options/shared-options.ts'
-import { note, say } from '../output/print.ts'
+import { printToStderr, printToStdout } from '../output/print.ts'
 import { runUntilSignal } from '../run-until-signal.ts'
 import { profilePath } from '../target/profile.ts'
 
-export const devCommand = command({
+export const devCommand = defineCommand({
   command: 'dev',
   describe: 'Run a whole, durable store in one process on this machine',
   options: {
-    data: textOr('./catenary-data', 'Folder for the data. A store that is in it starts again'),
-    replicas: number(`Members of the chain, 1 to ${REPLICAS_MAX}. Default: as at the last start, or 1`),
-    port: number(`Port for the client and the commands. Default: ${USUAL_PORTS.port}`),
-    'redis-port': number(`Port for any Redis client. Default: ${USUAL_PORTS['redis-port']}`),
-    'page-port': number(`Port of the live page. Default: ${USUAL_PORTS['page-port']}`),
-    'http-port': number(`Port of /readyz, /metrics and /status. Default: ${USUAL_PORTS['http-port']}`),
-    'coordinator-port': number(`Port for ZooKeeper clients. Default: ${USUAL_PORTS['coordinator-port']}`),
+    data: stringOptionWithDefault(
+      './catenary-data',
+      'Folder for the data. A store that is in it starts again',
+    ),
+    replicas: numberOption(`Members of the chain, 1 to ${REPLICAS_MAX}. Default: as at the last start, or 1`),
+    port: numberOption(`Port for the client and the commands. Default: ${DEFAULT_DEV_PORTS.port}`),
+    'redis-port': numberOption(`Port for any Redis client. Default: ${DEFAULT_DEV_PORTS['redis-port']}`),
+    'page-port': numberOption(`Port of the live page. Default: ${DEFAULT_DEV_PORTS['page-port']}`),
+    'http-port': numberOption(
+      `Port of /readyz, /metrics and /status. Default: ${DEFAULT_DEV_PORTS['http-port']}`,
+    ),
+    'coordinator-port': numberOption(
+      `Port for ZooKeeper clients. Default: ${DEFAULT_DEV_PORTS['coordinator-port']}`,
+    ),
     'log-level': {
       choices: logOption['log-level'].choices,
       describe: 'Log JSON lines on standard error',
@@ -43,7 +50,7 @@ export const devCommand = command({
   ].join('\n'),
   handler: async (args) => {
     if (args.data === '') throw new UsageError('--data: name a folder')
-    if (args.replicas !== undefined) wholeWithin(args.replicas, '--replicas', 1, REPLICAS_MAX)
+    if (args.replicas !== undefined) requireIntegerInRange(args.replicas, '--replicas', 1, REPLICAS_MAX)
     const ports = await choosePorts(args)
     const log = new QuietLog()
     const start: Parameters<typeof runUntilSignal>[1] = async (logger) => {
@@ -61,8 +68,8 @@ export const devCommand = command({
       })
       const page = await openLazyPage(ports['page-port'], store, logger)
       log.onReady()
-      for (const remark of [...remarksOn(args, store), ...otherTarget(store)]) note(remark)
-      say(readyText(store, args.data, page.port))
+      for (const remark of [...remarksOn(args, store), ...otherTarget(store)]) printToStderr(remark)
+      printToStdout(readyText(store, args.data, page.port))
       return {
         async stop() {
           log.onStop()
@@ -87,8 +94,8 @@ function remarksOn(
     ['coordinator-port', ports.coordinator, `ZooKeeper clients need port ${ports.coordinator}`],
   ] as const
   return taken
-    .filter(([option, port]) => given[option] === undefined && port !== USUAL_PORTS[option])
-    .map(([option, , advice]) => `Port ${USUAL_PORTS[option]} is taken, so ${advice}.`)
+    .filter(([option, port]) => given[option] === undefined && port !== DEFAULT_DEV_PORTS[option])
+    .map(([option, , advice]) => `Port ${DEFAULT_DEV_PORTS[option]} is taken, so ${advice}.`)
 }
 
 /** Warns if commands without an address go to another store, which may be one with real data. */

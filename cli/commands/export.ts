@@ -1,21 +1,21 @@
 import { createWriteStream, fchmodSync, fstatSync, type WriteStream } from 'node:fs'
 import { finished } from 'node:stream/promises'
 import type { Client } from '../../client/index.ts'
-import { command } from '../command.ts'
-import { flag, textOr } from '../options/option-kinds.ts'
+import { defineCommand } from '../command.ts'
+import { flagOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { prefixOption } from '../options/shared-options.ts'
-import { exitAfter, interrupted, Lines, note } from '../output/print.ts'
-import { Progress } from '../records/progress.ts'
-import { type ImportRecord, recordLine } from '../records/record.ts'
-import { RESP_FAILURE, RespCommands } from '../records/resp.ts'
-import { recordsOf } from '../records/store-records.ts'
-import { storeOptions, withStore } from '../target/connect-store.ts'
+import { BufferedLineWriter, exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
+import { ProgressIndicator } from '../records/progress.ts'
+import { type ImportRecord, recordToJsonLine } from '../records/record.ts'
+import { INCOMPLETE_EXPORT_COMMAND, RespRecordEncoder } from '../records/resp.ts'
+import { readItemRecords } from '../records/store-records.ts'
+import { storeOptions, withStoreClient } from '../target/connect-store.ts'
 
-export const exportCommand = command({
+export const exportCommand = defineCommand({
   command: 'export [file]',
   describe: 'Write all keys and values as JSON lines, for import, or as commands for a Redis',
-  positionals: { file: textOr('-', 'File to write, or - for standard output') },
+  positionals: { file: stringOptionWithDefault('-', 'File to write, or - for standard output') },
   options: {
     ...prefixOption,
     format: {
@@ -24,7 +24,7 @@ export const exportCommand = command({
       requiresArg: true,
       describe: 'JSON lines, or commands for `redis-cli --pipe`',
     },
-    overwrite: flag('Replace the file if there is one'),
+    overwrite: flagOption('Replace the file if there is one'),
     ...storeOptions,
   },
   examples: {
@@ -47,7 +47,7 @@ export const exportCommand = command({
     const open = () => (file === '-' ? null : openTarget(file, args.overwrite))
     let isConnected = false
     try {
-      await withStore(args, async (client) => {
+      await withStoreClient(args, async (client) => {
         isConnected = true
         await exportAll(client, { file, prefix, format, target: await open() })
       })
@@ -69,11 +69,15 @@ interface Format {
   readonly failure: string
 }
 
-const JSON_FORMAT: Format = { encoding: 'utf8', textOf: (record) => `${recordLine(record)}\n`, failure: '' }
+const JSON_FORMAT: Format = {
+  encoding: 'utf8',
+  textOf: (record) => `${recordToJsonLine(record)}\n`,
+  failure: '',
+}
 
 function respFormat(): Format {
-  const commands = new RespCommands()
-  return { encoding: 'latin1', textOf: (record) => commands.of(record), failure: RESP_FAILURE }
+  const commands = new RespRecordEncoder()
+  return { encoding: 'latin1', textOf: (record) => commands.of(record), failure: INCOMPLETE_EXPORT_COMMAND }
 }
 
 interface Run {
@@ -85,8 +89,8 @@ interface Run {
 }
 
 async function exportAll(client: Client, { file, prefix, format, target }: Run): Promise<void> {
-  const lines = new Lines(target ?? process.stdout, format.encoding)
-  const progress = new Progress('exporting', null)
+  const lines = new BufferedLineWriter(target ?? process.stdout, format.encoding)
+  const progress = new ProgressIndicator('exporting', null)
   const close = async (last: string) => {
     await lines.write(last)
     await lines.flush()
@@ -98,7 +102,7 @@ async function exportAll(client: Client, { file, prefix, format, target }: Run):
   let isInterrupted = false
   const copy = async () => {
     for await (const item of client.scan({ prefix })) {
-      for await (const record of recordsOf(client, item)) {
+      for await (const record of readItemRecords(client, item)) {
         if (isInterrupted) return
         await lines.write(format.textOf(record))
       }
@@ -106,12 +110,12 @@ async function exportAll(client: Client, { file, prefix, format, target }: Run):
     }
   }
   try {
-    const signal = await Promise.race([copy(), interrupted()])
+    const signal = await Promise.race([copy(), waitForInterrupt()])
     isInterrupted = signal !== undefined
     await close(isInterrupted ? format.failure : '')
     if (signal !== undefined) {
-      note(`\n${incomplete()}`)
-      exitAfter(signal)
+      printToStderr(`\n${incomplete()}`)
+      exitWithSignalStatus(signal)
     }
   } catch (error) {
     await close(format.failure).catch(() => {}) // the output itself may be what has failed
@@ -119,7 +123,7 @@ async function exportAll(client: Client, { file, prefix, format, target }: Run):
   } finally {
     progress.stop()
   }
-  note(`exported ${progress.summary}`)
+  printToStderr(`exported ${progress.summary}`)
 }
 
 /** Opens the file. An existing one is only replaced if `overwrite` is set. */

@@ -1,20 +1,23 @@
 import { READ_POLICIES } from '../../client/core/events.ts'
 import type { StoredValue } from '../../client/index.ts'
 import { COMMAND_KEY_BYTES_MAX, KEY_BYTES_MAX } from '../../protocol/limits.ts'
-import { command } from '../command.ts'
-import { flag, several, textOr } from '../options/option-kinds.ts'
-import { toConsistency, UsageError } from '../options/parse-values.ts'
-import { quoted, showLine, showText } from '../output/bytes-as-text.ts'
-import { fail, Lines } from '../output/print.ts'
-import { jsonBytes } from '../records/json-records.ts'
-import { jsonOption, storeOptions, withStore } from '../target/connect-store.ts'
+import { defineCommand } from '../command.ts'
+import { flagOption, requiredStringList, stringOptionWithDefault } from '../options/option-kinds.ts'
+import { parseConsistencyOption, UsageError } from '../options/parse-values.ts'
+import { escapeForTerminal, escapeToOneLine, quoteForMessage } from '../output/bytes-as-text.ts'
+import { BufferedLineWriter, reportFailure } from '../output/print.ts'
+import { bytesToJsonField } from '../records/json-records.ts'
+import { jsonOption, storeOptions, withStoreClient } from '../target/connect-store.ts'
 
 /** The number of keys that fit into one command, even if every key has the maximum length. */
 const KEYS_AT_ONCE = COMMAND_KEY_BYTES_MAX / KEY_BYTES_MAX
 
 /** Options for the freshness of a read, and for the replica that answers it. */
 export const readOptions = {
-  consistency: textOr('strong', 'How fresh the value must be: strong, eventual, age:MS or versions:N'),
+  consistency: stringOptionWithDefault(
+    'strong',
+    'How fresh the value must be: strong, eventual, age:MS or versions:N',
+  ),
   'read-policy': {
     choices: READ_POLICIES,
     default: 'spread' as const,
@@ -22,12 +25,12 @@ export const readOptions = {
   },
 } as const
 
-export const getCommand = command({
+export const getCommand = defineCommand({
   command: 'get <keys..>',
   describe: 'Read keys, from any replica; status 1 if one is missing',
-  positionals: { keys: several('Keys to read') },
+  positionals: { keys: requiredStringList('Keys to read') },
   options: {
-    raw: flag('Print the bytes of the value and nothing else, not even a line end; for one key'),
+    raw: flagOption('Print the bytes of the value and nothing else, not even a line end; for one key'),
     ...readOptions,
     ...jsonOption,
     ...storeOptions,
@@ -43,19 +46,20 @@ export const getCommand = command({
     const { keys, raw, json } = args
     if (raw && keys.length > 1) throw new UsageError('--raw prints one value: name one key')
     if (raw && json) throw new UsageError('use --raw or --json, not both')
-    const how = { consistency: toConsistency(args.consistency), readPolicy: args['read-policy'] }
-    await withStore(args, async (client) => {
-      const lines = new Lines()
+    const how = { consistency: parseConsistencyOption(args.consistency), readPolicy: args['read-policy'] }
+    await withStoreClient(args, async (client) => {
+      const lines = new BufferedLineWriter()
       for (let i = 0; i < keys.length; i += KEYS_AT_ONCE) {
         const some = keys.slice(i, i + KEYS_AT_ONCE)
         const values = await client.getMany(some, how)
         for (const [j, key] of some.entries()) {
           const value = values[j] ?? null
-          if (json) await lines.line(JSON.stringify(itemJson(Buffer.from(key), value)))
+          if (json) await lines.line(JSON.stringify(keyValueToJson(Buffer.from(key), value)))
           else if (value !== null && raw) process.stdout.write(value.value)
-          else if (value !== null && keys.length === 1) await lines.line(showText(value.value))
-          else if (value !== null) await lines.line(`${showLine(Buffer.from(key))}\t${showLine(value.value)}`)
-          if (value === null) fail(`no such key: ${quoted(key)}`)
+          else if (value !== null && keys.length === 1) await lines.line(escapeForTerminal(value.value))
+          else if (value !== null)
+            await lines.line(`${escapeToOneLine(Buffer.from(key))}\t${escapeToOneLine(value.value)}`)
+          if (value === null) reportFailure(`no such key: ${quoteForMessage(key)}`)
         }
       }
       await lines.flush()
@@ -66,11 +70,11 @@ export const getCommand = command({
 /**
  * An item in JSON, as all commands print it. `export` leaves out the version, which an import cannot keep.
  */
-export function itemJson(key: Uint8Array, value: StoredValue | null): Record<string, unknown> {
-  if (value === null) return { ...jsonBytes('key', key), value: null }
+export function keyValueToJson(key: Uint8Array, value: StoredValue | null): Record<string, unknown> {
+  if (value === null) return { ...bytesToJsonField('key', key), value: null }
   return {
-    ...jsonBytes('key', key),
-    ...(value.type === 'string' ? jsonBytes('value', value.value) : { type: value.type }),
+    ...bytesToJsonField('key', key),
+    ...(value.type === 'string' ? bytesToJsonField('value', value.value) : { type: value.type }),
     version: value.version,
     committed: value.committed,
     ...(value.expiresAt === null ? {} : { expiresAt: value.expiresAt.toISOString() }),

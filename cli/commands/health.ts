@@ -1,14 +1,14 @@
 import type { LiveHealth } from '../../learn/live/snapshot.ts'
 import { MIB } from '../cluster/cluster-status.ts'
-import { command } from '../command.ts'
-import { lookAtAll } from '../health/look.ts'
-import { type Findings, problemsOf, progressOf } from '../health/problems.ts'
-import { say, sayJson, table } from '../output/print.ts'
+import { defineCommand } from '../command.ts'
+import { collectHealthFindings } from '../health/collect-findings.ts'
+import { describeHealthProblems, describeOngoingWork, type HealthFindings } from '../health/problems.ts'
+import { formatTable, printJson, printToStdout } from '../output/print.ts'
 import { ensembleOptions } from '../target/connect-coordinators.ts'
 import { jsonOption } from '../target/connect-store.ts'
-import { type Target, targetOf } from '../target/target.ts'
+import { type ClusterTarget, resolveClusterTarget } from '../target/target.ts'
 
-export const healthCommand = command({
+export const healthCommand = defineCommand({
   command: 'health',
   describe: 'Look at all processes, and say what is wrong and what to do about it',
   options: {
@@ -25,28 +25,28 @@ export const healthCommand = command({
     'same conditions as alerts, and `catenary lab --connect` shows them on a page. `catenary status` shows more about the chains.',
   ].join(' '),
   handler: async (args) => {
-    const findings = await lookAtAll(targetOf(args))
-    const problems = problemsOf(findings)
+    const findings = await collectHealthFindings(resolveClusterTarget(args))
+    const problems = describeHealthProblems(findings)
     if (problems.length > 0) process.exitCode = 1
-    const progress = progressOf(findings)
+    const progress = describeOngoingWork(findings)
     if (args.json)
-      sayJson({ healthy: problems.length === 0, problems, progress, processes: rowsOf(findings) })
-    else say(healthText(findings, problems))
+      printJson({ healthy: problems.length === 0, problems, progress, processes: rowsOf(findings) })
+    else printToStdout(formatHealthReport(findings, problems))
   },
 })
 
 /** Runs the checks of `catenary health` for the health page of the live view. */
-export async function healthPage(target: Target): Promise<LiveHealth> {
-  const findings = await lookAtAll(target)
+export async function collectLiveHealth(target: ClusterTarget): Promise<LiveHealth> {
+  const findings = await collectHealthFindings(target)
   return {
     command: `catenary health --servers ${target.servers}`,
-    problems: problemsOf(findings),
+    problems: describeHealthProblems(findings),
     head: HEAD,
     rows: cellsOf(findings),
   }
 }
 
-function rowsOf({ coordinators, servers, certificates, tree }: Findings) {
+function rowsOf({ coordinators, servers, certificates, tree }: HealthFindings) {
   const ofCoordinators = coordinators.map(({ client, state, version, freeMiB }) => ({
     process: `coordinator ${client}`,
     state,
@@ -71,7 +71,7 @@ function rowsOf({ coordinators, servers, certificates, tree }: Findings) {
 
 const HEAD = ['process', 'state', 'version', 'MiB free', 'MiB memory', 'ms session', 'certificate']
 
-const cellsOf = (findings: Findings) =>
+const cellsOf = (findings: HealthFindings) =>
   rowsOf(findings).map(({ process, state, version, freeMiB, memoryMiB, sessionMs, certificateDays }) => [
     process,
     state,
@@ -82,10 +82,10 @@ const cellsOf = (findings: Findings) =>
     certificateDays === null ? '' : `${certificateDays} days`,
   ])
 
-export function healthText(findings: Findings, problems: readonly string[]): string {
+export function formatHealthReport(findings: HealthFindings, problems: readonly string[]): string {
   return [
-    table(HEAD, cellsOf(findings)),
-    ...progressOf(findings),
+    formatTable(HEAD, cellsOf(findings)),
+    ...describeOngoingWork(findings),
     ...problems.map((problem) => `! ${problem}`),
     problems.length === 0 ? 'all is well' : `${problems.length} to look at`,
   ].join('\n')

@@ -1,31 +1,33 @@
 import type { Client } from '../../client/index.ts'
-import { DATABASES } from '../../redis/keys/databases.ts'
+import { DATABASE_COUNT } from '../../redis/keys/databases.ts'
 import { HEADER_BYTES, isRdb } from '../../redis/rdb/items.ts'
-import { command } from '../command.ts'
+import { defineCommand } from '../command.ts'
 import { checkRdb, importRdb } from '../migration/from-rdb.ts'
-import { keepInFile } from '../migration/rdb-file.ts'
-import { flag, required, text, textOr } from '../options/option-kinds.ts'
-import { toWhole, UsageError } from '../options/parse-values.ts'
-import { outstandingOption } from '../options/shared-options.ts'
-import { exitAfter, interrupted, note } from '../output/print.ts'
-import { Importer, storeOver } from '../records/importer.ts'
-import { type Input, openInput } from '../records/input.ts'
-import { linesOf, type NumberedLine } from '../records/ndjson.ts'
-import { Progress } from '../records/progress.ts'
+import { spoolToTempFile } from '../migration/rdb-file.ts'
+import { flagOption, requiredString, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
+import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
+import { outstandingRecordsOption } from '../options/shared-options.ts'
+import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
+import { createImportDestination, Importer } from '../records/importer.ts'
+import { type ImportInput, openInput } from '../records/input.ts'
+import { type NumberedLine, readNumberedLines } from '../records/ndjson.ts'
+import { ProgressIndicator } from '../records/progress.ts'
 import { type ImportRecord, parseRecord, RECORD_BYTES_MAX } from '../records/record.ts'
-import { storeOptions, withStore } from '../target/connect-store.ts'
+import { storeOptions, withStoreClient } from '../target/connect-store.ts'
 
-export const importCommand = command({
+export const importCommand = defineCommand({
   command: 'import <file>',
   describe: 'Store what a file of JSON lines, or an RDB file of Redis or Valkey holds',
-  positionals: { file: required('File to read, or - for standard input') },
+  positionals: { file: requiredString('File to read, or - for standard input') },
   options: {
-    ...outstandingOption,
-    'skip-bad': flag(
+    ...outstandingRecordsOption,
+    'skip-bad': flagOption(
       'Report wrong lines, or keys of an RDB file that cannot be stored here, and do not fail',
     ),
-    'from-line': textOr('1', 'Begin with this line, or key of an RDB file'),
-    db: text('For an RDB file: import only this database. Default: all, each into the one of its number'),
+    'from-line': stringOptionWithDefault('1', 'Begin with this line, or key of an RDB file'),
+    db: stringOption(
+      'For an RDB file: import only this database. Default: all, each into the one of its number',
+    ),
     follow: { type: 'boolean', hidden: true },
     ...storeOptions,
   },
@@ -44,8 +46,8 @@ export const importCommand = command({
     'An RDB file is checked as a whole before anything is stored. Keys that cannot be stored here are named, and the exit status is 1.',
   ].join(' '),
   handler: async (args) => {
-    const outstandingMax = toWhole(args.outstanding, '--outstanding', 1)
-    const fromLine = toWhole(args['from-line'], '--from-line', 1)
+    const outstandingMax = parseWholeNumber(args.outstanding, '--outstanding', 1)
+    const fromLine = parseWholeNumber(args['from-line'], '--from-line', 1)
     const database = args.db === undefined ? null : toDatabase(args.db)
     refuseLiveImport(args)
     const source = await openInput(args.file, HEADER_BYTES)
@@ -55,12 +57,12 @@ export const importCommand = command({
       // header, and would otherwise be read as an empty text file.
       if (isRdb(source.first) || args.file.endsWith('.rdb')) {
         const { name } = source
-        const fd = source.file?.fd ?? (await keepInFile(source.chunks))
+        const fd = source.file?.fd ?? (await spoolToTempFile(source.chunks))
         // Check the file before connecting. The check may block this process for minutes, and during that
         // time an open connection could not answer the servers.
         const records = checkRdb({ fd, name }, { database, fromKey: fromLine })
-        await withStore(args, (client) => importRdb(client, records, { name, ...run }))
-      } else if (database === null) await withStore(args, (client) => importAll(client, run))
+        await withStoreClient(args, (client) => importRdb(client, records, { name, ...run }))
+      } else if (database === null) await withStoreClient(args, (client) => importAll(client, run))
       else throw new UsageError(`--db is for RDB files, and ${source.name} is not one`)
     } finally {
       source.close()
@@ -69,9 +71,9 @@ export const importCommand = command({
 })
 
 function toDatabase(given: string): number {
-  const database = toWhole(given, '--db', 0)
-  if (database < DATABASES) return database
-  throw new UsageError(`--db ${database}: this store has only the databases 0 to ${DATABASES - 1}`)
+  const database = parseWholeNumber(given, '--db', 0)
+  if (database < DATABASE_COUNT) return database
+  throw new UsageError(`--db ${database}: this store has only the databases 0 to ${DATABASE_COUNT - 1}`)
 }
 
 /** @throws {UsageError} the command line asks for a copy of a running store. */
@@ -86,7 +88,7 @@ function refuseLiveImport({ file, follow }: { file: string; follow: boolean | un
 }
 
 interface Run {
-  readonly source: Input
+  readonly source: ImportInput
   readonly outstandingMax: number
   readonly fromLine: number
   readonly skipBad: boolean
@@ -94,10 +96,10 @@ interface Run {
 
 async function importAll(client: Client, run: Run): Promise<void> {
   const { source, outstandingMax } = run
-  const progress = new Progress('importing', source.file?.bytes ?? null)
-  const importer = new Importer(storeOver(client), { outstandingMax })
+  const progress = new ProgressIndicator('importing', source.file?.bytes ?? null)
+  const importer = new Importer(createImportDestination(client), { outstandingMax })
   let signal: NodeJS.Signals | null = null
-  interrupted().then((received) => {
+  waitForInterrupt().then((received) => {
     signal = received
     source.close()
   })
@@ -112,31 +114,33 @@ async function importAll(client: Client, run: Run): Promise<void> {
   await importer.drain()
   progress.records(importer.stored)
   progress.stop()
-  note(`imported ${progress.summary}${bad === 0 ? '' : `; bad lines passed over: ${bad}`}`)
+  printToStderr(`imported ${progress.summary}${bad === 0 ? '' : `; bad lines passed over: ${bad}`}`)
   if (importer.error !== null) problem = `${source.name}: ${importer.error.message}`
   const { storedBelow } = importer
   const goOn = `All lines before ${storedBelow} are stored; go on with --from-line ${storedBelow}`
   if (problem !== null) throw new Error(`${problem}\n${goOn}`)
   if (signal === null) return
-  note(goOn)
-  exitAfter(signal)
+  printToStderr(goOn)
+  exitWithSignalStatus(signal)
 }
 
 /** Starts a put for each line, until a put fails. Returns the number of invalid lines that were skipped. */
 async function importLines(
   { source, fromLine, skipBad }: Run,
   importer: Importer,
-  progress: Progress,
+  progress: ProgressIndicator,
 ): Promise<number> {
   let bad = 0
-  for await (const line of linesOf(source.chunks, RECORD_BYTES_MAX, (count) => progress.addBytes(count))) {
+  for await (const line of readNumberedLines(source.chunks, RECORD_BYTES_MAX, (count) =>
+    progress.addBytes(count),
+  )) {
     importer.reach(line.number)
     if (importer.error !== null) break
     const record = line.number < fromLine ? null : recordOf(line)
     if (typeof record === 'string') {
       const complaint = `${source.name}:${line.number}: ${record}`
       if (!skipBad) throw new Error(complaint)
-      note(`catenary: passed over ${complaint}`)
+      printToStderr(`catenary: passed over ${complaint}`)
       bad++
     } else if (record !== null) await importer.put(line.number, record)
     progress.records(importer.stored)

@@ -1,15 +1,15 @@
-import { command } from '../command.ts'
-import { required, textOr } from '../options/option-kinds.ts'
-import { toWhole } from '../options/parse-values.ts'
-import { say, sayJson } from '../output/print.ts'
-import { jsonOption, storeOptions, withStore } from '../target/connect-store.ts'
+import { defineCommand } from '../command.ts'
+import { requiredString, stringOptionWithDefault } from '../options/option-kinds.ts'
+import { parseWholeNumber } from '../options/parse-values.ts'
+import { printJson, printToStdout } from '../output/print.ts'
+import { jsonOption, storeOptions, withStoreClient } from '../target/connect-store.ts'
 
-export const incrCommand = command({
+export const incrCommand = defineCommand({
   command: 'incr <key> [by]',
   describe: 'Add to a number, once, and print the sum',
   positionals: {
-    key: required('Key of a whole number; absent counts as 0'),
-    by: textOr('1', 'Number to add; a negative one subtracts'),
+    key: requiredString('Key of a whole number; absent counts as 0'),
+    by: stringOptionWithDefault('1', 'Number to add; a negative one subtracts'),
   },
   options: { ...jsonOption, ...storeOptions },
   examples: {
@@ -17,9 +17,9 @@ export const incrCommand = command({
     '$0 incr stock -5': 'takes 5 away',
   },
   handler: async (args) => {
-    const by = toWhole(args.by, 'by')
-    const value = await withStore(args, (client) => client.increment(args.key, by))
-    if (args.json) sayJson({ key: args.key, value })
-    else say(String(value))
+    const by = parseWholeNumber(args.by, 'by')
+    const value = await withStoreClient(args, (client) => client.increment(args.key, by))
+    if (args.json) printJson({ key: args.key, value })
+    else printToStdout(String(value))
   },
 })

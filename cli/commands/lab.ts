@@ -1,20 +1,20 @@
 import type { InferredOptionTypes } from 'yargs'
-import type { ClientAddresses, WatchOptions } from '../../learn/live/watch-cluster.ts'
+import type { ClientAddresses, ClusterWatchOptions } from '../../learn/live/watch-cluster.ts'
 import { restoreUmask } from '../../runtime/storage/private-files.ts'
 import { basicAuthorization } from '../../transport/basic-authorization.ts'
-import { httpAddressesOf } from '../cluster/http-addresses.ts'
-import { command } from '../command.ts'
-import { text } from '../options/option-kinds.ts'
+import { findHttpAddresses } from '../cluster/http-addresses.ts'
+import { defineCommand } from '../command.ts'
+import { stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
-import { parseAddress, splitList } from '../options/shared-options.ts'
-import { refuseOptions, refuseOtherOptions, writtenOptions } from '../options/unused-options.ts'
-import { note, say } from '../output/print.ts'
+import { parseAddress, splitCommaList } from '../options/shared-options.ts'
+import { optionsOnCommandLine, refuseOptions, refuseOtherOptions } from '../options/unused-options.ts'
+import { printToStderr, printToStdout } from '../output/print.ts'
 import { ensembleOptions } from '../target/connect-coordinators.ts'
-import { type HttpAccess, httpAccessOf, locate } from '../target/locate.ts'
-import { settingsOfUrl } from '../target/settings.ts'
-import { credentialsOf, type Target, targetOf } from '../target/target.ts'
-import { healthPage } from './health.ts'
-import { boardCommand } from './lab/board.ts'
+import { discoverCluster, type HttpCredentials, toHttpCredentials } from '../target/discover-cluster.ts'
+import { connectionSettingsFromUrl } from '../target/settings.ts'
+import { type ClusterTarget, nativePortCredentials, resolveClusterTarget } from '../target/target.ts'
+import { collectLiveHealth } from './health.ts'
+import { labBoardCommand } from './lab/board.ts'
 import { gradeCommand } from './lab/grade.ts'
 import { portOption, servePage } from './lab/serve.ts'
 
@@ -25,17 +25,17 @@ const options = {
     describe:
       'Also show a running cluster. Without a value: the one that all commands use. Or its URL, or the http ports of its processes, host:port,...',
   },
-  export: text('Folder to write the page and the guide into, as a site that any web server can host'),
+  export: stringOption('Folder to write the page and the guide into, as a site that any web server can host'),
   ...ensembleOptions,
   timeout: { ...ensembleOptions.timeout, default: '3s' },
 } as const
 
 type Arguments = InferredOptionTypes<typeof options>
 
-export const labCommand = command({
+export const labCommand = defineCommand({
   command: 'lab',
   describe: 'Serve the teaching page; show a running cluster on it; grade a student’s replica',
-  commands: [gradeCommand, boardCommand],
+  commands: [gradeCommand, labBoardCommand],
   options,
   examples: {
     '$0 lab': 'the page, with the real code in the browser',
@@ -52,23 +52,26 @@ async function writeSite(directory: string, { connect }: Arguments): Promise<voi
     throw new UsageError('--export writes files, which cannot show a cluster; leave out --connect')
   refuseOtherOptions(['export'], 'does nothing beside --export')
   const { exportSite } = await import('../../learn/page/serve/export-site.ts')
-  say(`Wrote ${await exportSite(directory, { umask: restoreUmask() })} files to ${directory}.`)
-  note('index.html is the page. guide/index.html is the guide, which needs no JavaScript.')
+  printToStdout(`Wrote ${await exportSite(directory, { umask: restoreUmask() })} files to ${directory}.`)
+  printToStderr('index.html is the page. guide/index.html is the guide, which needs no JavaScript.')
 }
 
 async function serve(args: Arguments): Promise<void> {
-  const { port, connect = writtenOptions().includes('url') ? '' : undefined } = args
+  const { port, connect = optionsOnCommandLine().includes('url') ? '' : undefined } = args
   if (connect === undefined) {
     refuseOtherOptions(['port'], 'is for --connect')
     return servePage({ port })
   }
   if (connect !== '') refuseOptions(['url', 'servers'], 'and --connect both name a store: give one of them')
-  if (connect !== '' && !connect.includes('://')) return serveNamed(args, splitList(connect))
-  const given = connect === '' ? targetOf(args) : targetOf(args, settingsOfUrl(args, connect))
-  const target = await locate(given)
-  const watch = watchOf(target, httpAccessOf(target), await httpAddressesOf(target))
+  if (connect !== '' && !connect.includes('://')) return serveNamed(args, splitCommaList(connect))
+  const given =
+    connect === ''
+      ? resolveClusterTarget(args)
+      : resolveClusterTarget(args, connectionSettingsFromUrl(args, connect))
+  const target = await discoverCluster(given)
+  const watch = watchOf(target, toHttpCredentials(target), await findHttpAddresses(target))
   const health = ({ servers }: ClientAddresses) =>
-    healthPage({
+    collectLiveHealth({
       ...given,
       servers: servers.length > 0 ? servers : target.servers,
       likelyCoordinators: target.coordinators,
@@ -80,19 +83,23 @@ async function serve(args: Arguments): Promise<void> {
 async function serveNamed(args: Arguments, addresses: readonly string[]): Promise<void> {
   if (addresses.length === 0) throw new UsageError('--connect: name at least one host:port')
   for (const address of addresses) checkAddress(address)
-  const target = targetOf({ ...args, url: undefined, servers: addresses.join(',') })
+  const target = resolveClusterTarget({ ...args, url: undefined, servers: addresses.join(',') })
   // No native port may be known, so there is no ticket. The http listeners get the password itself.
   const access = target.user
     ? { authorization: basicAuthorization(target.user), tls: target.tls }
-    : httpAccessOf({ ...target, ticket: null, silence: null })
+    : toHttpCredentials({ ...target, ticket: null, silence: null })
   const health = ({ servers, coordinators }: ClientAddresses) =>
-    healthPage({ ...target, servers, likelyCoordinators: coordinators })
+    collectLiveHealth({ ...target, servers, likelyCoordinators: coordinators })
   await servePage({ port: args.port, watch: watchOf(target, access, addresses), health })
 }
 
-function watchOf(target: Target, access: HttpAccess, addresses: readonly string[]): WatchOptions {
+function watchOf(
+  target: ClusterTarget,
+  access: HttpCredentials,
+  addresses: readonly string[],
+): ClusterWatchOptions {
   const { cluster, transport } = target
-  return { addresses, cluster, transport, credentials: credentialsOf(target) ?? {}, ...access }
+  return { addresses, cluster, transport, credentials: nativePortCredentials(target) ?? {}, ...access }
 }
 
 function checkAddress(address: string): void {

@@ -1,23 +1,23 @@
 import { existsSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { formatStoreUrl, type UrlTls } from '../../client/url.ts'
-import { command } from '../command.ts'
-import { required } from '../options/option-kinds.ts'
+import { defineCommand } from '../command.ts'
+import { requiredString } from '../options/option-kinds.ts'
 import { askPassword, passwordFileOption } from '../options/read-password.ts'
 import { secretOption } from '../options/secret-option.ts'
 import { clientTlsOptions } from '../options/tls-options.ts'
-import { note, say } from '../output/print.ts'
-import { locateByServer } from '../target/locate.ts'
+import { printToStderr, printToStdout } from '../output/print.ts'
+import { discoverClusterViaServer } from '../target/discover-cluster.ts'
 import { targetOptions } from '../target/options.ts'
 import { profilePath, writeProfile } from '../target/profile.ts'
-import { type Settings, settingsOfUrl } from '../target/settings.ts'
-import { targetOf } from '../target/target.ts'
+import { type ConnectionSettings, connectionSettingsFromUrl } from '../target/settings.ts'
+import { resolveClusterTarget } from '../target/target.ts'
 
-export const loginCommand = command({
+export const loginCommand = defineCommand({
   command: 'login <address>',
   describe: 'Check the address and the login of a store, and save them for all later commands',
   positionals: {
-    address: required('URL of any data server: catenary://[user[:password]@]host[:port]'),
+    address: requiredString('URL of any data server: catenary://[user[:password]@]host[:port]'),
   },
   options: {
     user: targetOptions.user,
@@ -36,9 +36,9 @@ export const loginCommand = command({
     'It also remembers the other processes, so commands work while this server is down. --url and CATENARY_URL come first.',
   ].join(' '),
   handler: async (args) => {
-    const settings = await withPassword(settingsOfUrl(args, args.address))
-    const { silence, clusterId, servers, coordinators, ticket } = await locateByServer(
-      targetOf(args, settings),
+    const settings = await withPassword(connectionSettingsFromUrl(args, args.address))
+    const { silence, clusterId, servers, coordinators, ticket } = await discoverClusterViaServer(
+      resolveClusterTarget(args, settings),
     )
     if (silence !== null || clusterId === undefined) throw new Error(`${silence}. Nothing was saved`)
     const { tls, secretFile, user } = settings
@@ -50,13 +50,16 @@ export const loginCommand = command({
       ticket,
     })
     const who = user === undefined ? '' : ` as ${user}`
-    say(`Commands now use the store at ${settings.servers.join(',')}${who}. Saved in ${profilePath()}.`)
+    printToStdout(
+      `Commands now use the store at ${settings.servers.join(',')}${who}. Saved in ${profilePath()}.`,
+    )
     for (const name of ['CATENARY_URL', 'CATENARY_SERVERS', 'CATENARY_COORDINATOR'])
-      if (process.env[name]) note(`catenary: ${name} is set, and comes first: unset it to use the profile`)
+      if (process.env[name])
+        printToStderr(`catenary: ${name} is set, and comes first: unset it to use the profile`)
   },
 })
 
-const withPassword = async (settings: Settings): Promise<Settings> =>
+const withPassword = async (settings: ConnectionSettings): Promise<ConnectionSettings> =>
   settings.user === undefined || settings.password !== undefined
     ? settings
     : { ...settings, password: await askPassword(settings.user) }
@@ -66,14 +69,14 @@ const withAbsolutePaths = ({ servername, ...paths }: UrlTls): UrlTls => ({
   ...(servername !== undefined && { servername }),
 })
 
-export const logoutCommand = command({
+export const logoutCommand = defineCommand({
   command: 'logout',
   describe: 'Delete the profile that `catenary login` has saved',
   examples: { '$0 logout': 'commands use the store of `catenary dev` again' },
   handler: () => {
     const path = profilePath()
-    if (!existsSync(path)) return say(`There is no profile at ${path}.`)
+    if (!existsSync(path)) return printToStdout(`There is no profile at ${path}.`)
     rmSync(path)
-    say(`Deleted ${path}.`)
+    printToStdout(`Deleted ${path}.`)
   },
 })

@@ -1,18 +1,23 @@
-import { command } from '../command.ts'
-import { insecureOption, refuseOpenBind } from '../options/open-binds.ts'
-import { formerSecretOf, formerSecretOption, secretOf, secretOption } from '../options/secret-option.ts'
+import { defineCommand } from '../command.ts'
+import { insecureOption, refuseInsecureBind } from '../options/open-binds.ts'
 import {
-  clusterShapeOf,
-  clusterShapeOptions,
+  formerSecretOption,
+  readFormerSecretOption,
+  readSecretOption,
+  secretOption,
+} from '../options/secret-option.ts'
+import {
   coordinatorOption,
   httpOptions,
   logOption,
-  splitList,
+  newClusterOptions,
+  parseNewClusterOptions,
+  splitCommaList,
 } from '../options/shared-options.ts'
-import { serverTlsOptions, tlsFilesOf } from '../options/tls-options.ts'
+import { parseTlsFileOptions, serverTlsOptions } from '../options/tls-options.ts'
 import { runUntilSignal } from '../run-until-signal.ts'
 
-export const managerCommand = command({
+export const managerCommand = defineCommand({
   command: 'manager',
   describe: 'Run a separate manager (each coordinator has one already; Apache ZooKeeper has none)',
   options: {
@@ -24,7 +29,7 @@ export const managerCommand = command({
     },
     ...httpOptions,
     ...coordinatorOption,
-    ...clusterShapeOptions,
+    ...newClusterOptions,
     ...secretOption,
     ...formerSecretOption,
     ...serverTlsOptions,
@@ -35,15 +40,15 @@ export const managerCommand = command({
     '$0 manager --coordinator zk1:2181,zk2:2181,zk3:2181 --chains 4': 'with Apache ZooKeeper as the ensemble',
   },
   handler: async (args) => {
-    const options = clusterShapeOf(args)
-    await refuseOpenBind(args, args['http-host'], '--http-host')
+    const options = parseNewClusterOptions(args)
+    await refuseInsecureBind(args, args['http-host'], '--http-host')
     return runUntilSignal(args['log-level'], async (logger) =>
       (await import('../../coordinator/manager-process/manager-process.ts')).startManagerProcess({
-        coordinator: splitList(args.coordinator),
+        coordinator: splitCommaList(args.coordinator),
         name: args.name,
-        secret: secretOf(args),
-        tls: tlsFilesOf(args),
-        formerSecret: formerSecretOf(args),
+        secret: readSecretOption(args),
+        tls: parseTlsFileOptions(args),
+        formerSecret: readFormerSecretOption(args),
         http: { host: args['http-host'], port: args['http-port'] },
         options,
         logger,

@@ -1,26 +1,28 @@
 import { packageVersion } from '../../runtime/package-version.ts'
-import { MEMBER_UNIT } from '../../transport/certificates.ts'
-import { command } from '../command.ts'
-import { flag, text } from '../options/option-kinds.ts'
+import { MEMBER_CERTIFICATE_OU } from '../../transport/certificates.ts'
+import { defineCommand } from '../command.ts'
+import { flagOption, stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { httpOptions, logOption } from '../options/shared-options.ts'
 import { runUntilSignal } from '../run-until-signal.ts'
 import { connectStore, storeOptions } from '../target/connect-store.ts'
-import { type Target, targetOf } from '../target/target.ts'
+import { type ClusterTarget, resolveClusterTarget } from '../target/target.ts'
 
 const options = {
-  broker: text(
+  broker: stringOption(
     'Where plain NATS clients are: nats://host:port, with ?creds=FILE&ca=FILE. Default: that of --transport',
   ),
-  feed: flag('Also publish every change on catenary.<cluster>.feed.<chain>; use it at one gateway only'),
+  feed: flagOption(
+    'Also publish every change on catenary.<cluster>.feed.<chain>; use it at one gateway only',
+  ),
   ...httpOptions,
-  insecure: flag('Let every client of the broker do everything, although the cluster has logins'),
+  insecure: flagOption('Let every client of the broker do everything, although the cluster has logins'),
   ...storeOptions,
   timeout: { ...storeOptions.timeout, default: '4s' },
   ...logOption,
 } as const
 
-export const natsGatewayCommand = command({
+export const natsGatewayCommand = defineCommand({
   command: 'nats-gateway',
   describe: 'Serve plain NATS clients in any language: JSON subjects, as a NATS micro service',
   options,
@@ -35,7 +37,7 @@ export const natsGatewayCommand = command({
     const url = args.broker ?? args.transport
     if (!url.startsWith('nats:'))
       throw new UsageError('which broker? Name it by --broker nats://host:port, or by --transport')
-    const target = targetOf(args)
+    const target = resolveClusterTarget(args)
     const rights = rightsOfAskers(target, args.insecure)
     return runUntilSignal(args['log-level'], async (logger) => {
       const client = await connectStore(target)
@@ -71,14 +73,14 @@ const EVERYTHING = 'read and write all keys'
  * same, because the gateway cannot tell them apart and uses one login for all.
  * @throws {UsageError} if they would get the operator's permissions without `--insecure`.
  */
-function rightsOfAskers({ transport, user, secret, tls, profile }: Target, insecure: boolean): string {
+function rightsOfAskers({ transport, user, secret, tls, profile }: ClusterTarget, insecure: boolean): string {
   // Over nats the servers have no logins, because the broker's accounts control access.
   if (transport.startsWith('nats:')) return EVERYTHING
   // An admin's profile was saved for that person's commands, and not for everybody at the broker.
   const isSavedAdmin = Boolean(profile?.ticket?.treeId) && profile?.ticket?.user === user?.user
   if (user !== null && !isSavedAdmin)
     return `do what the user ${user.user} may: \`catenary user list\` shows it`
-  const isOperator = isSavedAdmin || secret !== null || tls?.unit === MEMBER_UNIT
+  const isOperator = isSavedAdmin || secret !== null || tls?.unit === MEMBER_CERTIFICATE_OU
   if (isOperator && !insecure)
     throw new UsageError(
       'everybody at the broker could read, change and delete everything in the name of the operator. Give --user NAME --password-file FILE instead: ' +

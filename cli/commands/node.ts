@@ -1,8 +1,8 @@
-import { command } from '../command.ts'
+import { defineCommand } from '../command.ts'
 import { runNodeCommand } from './node/run.ts'
 import { tokenCommand } from './node/token.ts'
 
-export const nodeCommand = command({
+export const nodeCommand = defineCommand({
   command: 'node',
   describe: 'Run one machine of a cluster: a data server and, on three machines, a coordinator',
   commands: [runNodeCommand, tokenCommand],

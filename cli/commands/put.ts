@@ -1,27 +1,27 @@
 import type { PutOptions, WriteOutcome } from '../../client/index.ts'
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { command } from '../command.ts'
-import { flag, required, text } from '../options/option-kinds.ts'
-import { toDuration, toWhole, UsageError } from '../options/parse-values.ts'
-import { quoted } from '../output/bytes-as-text.ts'
-import { fail, say, sayJson } from '../output/print.ts'
-import { jsonOption, storeOptions, withStore } from '../target/connect-store.ts'
-import { itemJson } from './get.ts'
+import { defineCommand } from '../command.ts'
+import { flagOption, requiredString, stringOption } from '../options/option-kinds.ts'
+import { parseDurationMs, parseWholeNumber, UsageError } from '../options/parse-values.ts'
+import { quoteForMessage } from '../output/bytes-as-text.ts'
+import { printJson, printToStdout, reportFailure } from '../output/print.ts'
+import { jsonOption, storeOptions, withStoreClient } from '../target/connect-store.ts'
+import { keyValueToJson } from './get.ts'
 
-export const putCommand = command({
+export const putCommand = defineCommand({
   command: 'put <key> <value>',
   aliases: ['set'],
   describe: 'Store a value; status 1 if a condition does not hold',
   positionals: {
-    key: required('Key, 1 to 4096 bytes'),
-    value: required('Value, up to 8 MiB; - reads it from standard input'),
+    key: requiredString('Key, 1 to 4096 bytes'),
+    value: requiredString('Value, up to 8 MiB; - reads it from standard input'),
   },
   options: {
-    'if-absent': flag('Only if the key has no value'),
-    'if-present': flag('Only if the key has a value'),
-    'if-version': text('Only if this is the key’s version, as get --json shows it'),
-    'expires-in': text('Time after which the key expires, for example 10s'),
-    'keep-expiry': flag('Keep the present expiry of the key'),
+    'if-absent': flagOption('Only if the key has no value'),
+    'if-present': flagOption('Only if the key has a value'),
+    'if-version': stringOption('Only if this is the key’s version, as get --json shows it'),
+    'expires-in': stringOption('Time after which the key expires, for example 10s'),
+    'keep-expiry': flagOption('Keep the present expiry of the key'),
     ...jsonOption,
     ...storeOptions,
   },
@@ -42,13 +42,13 @@ export const putCommand = command({
     const how: PutOptions = {
       ifAbsent: args['if-absent'],
       ifPresent: args['if-present'],
-      ...(ifVersion === undefined ? {} : { ifVersion: toWhole(ifVersion, '--if-version', 1) }),
-      ...(expiresIn === undefined ? {} : { expiresInMs: toDuration(expiresIn, '--expires-in') }),
+      ...(ifVersion === undefined ? {} : { ifVersion: parseWholeNumber(ifVersion, '--if-version', 1) }),
+      ...(expiresIn === undefined ? {} : { expiresInMs: parseDurationMs(expiresIn, '--expires-in') }),
       keepExpiry: args['keep-expiry'],
     }
     const value = args.value === '-' ? await readAll(process.stdin) : args.value
-    const outcome = await withStore(args, (client) => client.put(args.key, value, how))
-    tellOutcome('stored', args, outcome)
+    const outcome = await withStoreClient(args, (client) => client.put(args.key, value, how))
+    printConditionalWriteResult('stored', args, outcome)
   },
 })
 
@@ -68,22 +68,23 @@ async function readAll(stream: AsyncIterable<Buffer>): Promise<Buffer> {
 }
 
 /** Prints the result of a conditional write. The status is 1 if the condition did not hold. */
-export function tellOutcome(
+export function printConditionalWriteResult(
   done: 'stored' | 'deleted',
   { key, json }: { readonly key: string; readonly json: boolean },
   outcome: WriteOutcome,
 ): void {
   const { applied } = outcome
   if (applied) {
-    if (json) sayJson({ applied, version: outcome.version })
-    else say(`${done}, version ${outcome.version}`)
+    if (json) printJson({ applied, version: outcome.version })
+    else printToStdout(`${done}, version ${outcome.version}`)
     return
   }
   const { current } = outcome
-  if (json) sayJson({ applied, current: current === null ? null : itemJson(Buffer.from(key), current) })
+  if (json)
+    printJson({ applied, current: current === null ? null : keyValueToJson(Buffer.from(key), current) })
   const met =
     current === null
       ? 'there is no such key'
-      : `it has version ${current.version}, value ${quoted(current.value)}`
-  fail(`not ${done}: ${quoted(key)}: ${met}`)
+      : `it has version ${current.version}, value ${quoteForMessage(current.value)}`
+  reportFailure(`not ${done}: ${quoteForMessage(key)}: ${met}`)
 }

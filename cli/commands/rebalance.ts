@@ -1,29 +1,29 @@
-import { allMoves } from '../../coordinator/manager/balance.ts'
+import { predictBalancingMoves } from '../../coordinator/manager/balance.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { BALANCE_ORDER_PATH, PATHS } from '../../runtime/cluster-znodes.ts'
-import { type ClusterTree, readClusterTree } from '../cluster/cluster-tree.ts'
-import { writeOrder } from '../cluster/manager-orders.ts'
-import { managerView } from '../cluster/manager-view.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../cluster/cluster-tree.ts'
+import { submitManagerOrder } from '../cluster/manager-orders.ts'
+import { buildManagerView } from '../cluster/manager-view.ts'
 import { rebalanceSlots } from '../cluster/rebalance-slots.ts'
-import { waitFor } from '../cluster/wait-for.ts'
-import { command } from '../command.ts'
-import { flag } from '../options/option-kinds.ts'
+import { waitForClusterState } from '../cluster/wait-for.ts'
+import { defineCommand } from '../command.ts'
+import { flagOption } from '../options/option-kinds.ts'
 import { refuseOptions } from '../options/unused-options.ts'
-import { say } from '../output/print.ts'
+import { printToStdout } from '../output/print.ts'
 import { ensembleOptions, withEnsemble } from '../target/connect-coordinators.ts'
-import { outOfShape } from './scale.ts'
+import { describeUnfinishedScaling } from './scale.ts'
 
-export const rebalanceCommand = command({
+export const rebalanceCommand = defineCommand({
   command: 'rebalance',
   describe:
     'Even out members, bytes, heads and tails over servers and zones, or slots over chains, while they serve',
   options: {
-    plan: flag('Only show what would be moved, and why'),
+    plan: flagOption('Only show what would be moved, and why'),
     by: {
       choices: ['bytes', 'load'] as const,
       describe: 'Move slots instead of members, until the chains have about equally many bytes, or requests',
     },
-    wait: flag('Wait until everything is moved'),
+    wait: flagOption('Wait until everything is moved'),
     ...ensembleOptions,
   },
   examples: {
@@ -39,15 +39,15 @@ export const rebalanceCommand = command({
     if (plan) refuseOptions(['wait'], 'does nothing beside --plan, which changes nothing')
     await withEnsemble({ ...args, endless: wait }, async (client, target) => {
       if (by !== undefined) return rebalanceSlots(client, target, by, args)
-      const tree = await readClusterTree(client)
+      const tree = await readClusterMetadata(client)
       if (hasFixedMembers(tree.options.replication))
         throw new Error('the members of a quorum are fixed when the cluster is created: nothing can be moved')
-      if (plan) return say(planText(tree))
+      if (plan) return printToStdout(formatRebalancePlan(tree))
       await client.ensurePath(PATHS.orders)
-      await writeOrder(client, BALANCE_ORDER_PATH, null)
-      if (!wait) return say('the manager does it; `catenary chain list` shows how far it is')
-      await waitFor(client, stillUneven, 'The manager goes on by itself')
-      say('the work of the servers is as even as it can be')
+      await submitManagerOrder(client, BALANCE_ORDER_PATH, null)
+      if (!wait) return printToStdout('the manager does it; `catenary chain list` shows how far it is')
+      await waitForClusterState(client, stillUneven, 'The manager goes on by itself')
+      printToStdout('the work of the servers is as even as it can be')
     })
   },
 })
@@ -56,18 +56,20 @@ export const rebalanceCommand = command({
  * Returns a progress message while the request to rebalance is pending, or null once the chain manager has
  * finished with it.
  */
-function stillUneven(tree: ClusterTree): string | null {
+function stillUneven(tree: ClusterMetadata): string | null {
   if (!tree.orders.balance) return null
-  return outOfShape(tree, undefined) ?? movesOf(tree)[0]?.reason ?? 'the manager looks once more'
+  return (
+    describeUnfinishedScaling(tree, undefined) ?? movesOf(tree)[0]?.reason ?? 'the manager looks once more'
+  )
 }
 
 /** Predicts all changes that the chain manager would make if it were asked to rebalance the cluster now. */
-const movesOf = (tree: ClusterTree) =>
-  allMoves(managerView({ ...tree, orders: { ...tree.orders, balance: true } }))
+const movesOf = (tree: ClusterMetadata) =>
+  predictBalancingMoves(buildManagerView({ ...tree, orders: { ...tree.orders, balance: true } }))
 
-export function planText(tree: ClusterTree): string {
+export function formatRebalancePlan(tree: ClusterMetadata): string {
   const moves = movesOf(tree).map(({ reason }, i) => `${i + 1}. ${reason}`)
-  const first = outOfShape(tree, undefined)
+  const first = describeUnfinishedScaling(tree, undefined)
   return [
     ...(first === null ? [] : [`nothing is moved before all chains are well: ${first}`]),
     ...(moves.length === 0 ? ['nothing to move: the work of the servers is as even as it can be'] : moves),

@@ -1,41 +1,41 @@
 import { statSync } from 'node:fs'
 import type { InferredOptionTypes } from 'yargs'
 import type { Client } from '../../client/index.ts'
-import { jsonOf, type SavedZnode, savedZnodesSchema } from '../../server/backup/format.ts'
-import { keysIn, readBackup } from '../backup/backup-file.ts'
+import { parseJsonBlock, type SavedZnode, savedZnodesSchema } from '../../server/backup/format.ts'
+import { countBackupKeys, readBackup } from '../backup/backup-file.ts'
 import { restoreBackup } from '../backup/restore-backup.ts'
-import { restoreZnodes } from '../backup/saved-znodes.ts'
-import { withServers } from '../cluster/server-statuses.ts'
-import { command } from '../command.ts'
+import { restoreZnodes } from '../backup/znode-backup.ts'
+import { addRegisteredServers } from '../cluster/server-statuses.ts'
+import { defineCommand } from '../command.ts'
 import { znodeOptions } from '../coordinators/znodes.ts'
-import { flag, required } from '../options/option-kinds.ts'
-import { toWhole } from '../options/parse-values.ts'
-import { outstandingOption } from '../options/shared-options.ts'
+import { flagOption, requiredString } from '../options/option-kinds.ts'
+import { parseWholeNumber } from '../options/parse-values.ts'
+import { outstandingRecordsOption } from '../options/shared-options.ts'
 import { refuseOptions } from '../options/unused-options.ts'
-import { fail, note } from '../output/print.ts'
-import { Progress } from '../records/progress.ts'
+import { printToStderr, reportFailure } from '../output/print.ts'
+import { ProgressIndicator } from '../records/progress.ts'
 import { ensembleOptions, withEnsemble } from '../target/connect-coordinators.ts'
-import { withClient } from '../target/connect-store.ts'
-import { targetOf } from '../target/target.ts'
-import { checkedBackup } from './backup/verify.ts'
+import { withClientForTarget } from '../target/connect-store.ts'
+import { resolveClusterTarget } from '../target/target.ts'
+import { verifyBackupFile } from './backup/verify.ts'
 
 const options = {
-  overwrite: flag('Restore into a cluster that is not empty; keys that are not in the backup stay'),
-  tree: flag(
+  overwrite: flagOption('Restore into a cluster that is not empty; keys that are not in the backup stay'),
+  tree: flagOption(
     'Restore missing znodes of the coordinators instead of keys: users, and data of applications. With --overwrite, also replace existing ones',
   ),
   auth: znodeOptions.auth,
-  ...outstandingOption,
+  ...outstandingRecordsOption,
   ...ensembleOptions,
 } as const
 
 const positionals = {
-  file: required('A file that `catenary backup` has written'),
+  file: requiredString('A file that `catenary backup` has written'),
 } as const
 
 type Arguments = InferredOptionTypes<typeof options & typeof positionals>
 
-export const restoreCommand = command({
+export const restoreCommand = defineCommand({
   command: 'restore <file>',
   describe: 'Store everything of a backup in an empty cluster',
   positionals,
@@ -52,12 +52,14 @@ export const restoreCommand = command({
   handler: async (args) => {
     if (args.tree) refuseOptions(['outstanding'], 'is for keys, and --tree restores znodes')
     else refuseOptions(['auth'], 'is for --tree')
-    const outstandingMax = toWhole(args.outstanding, '--outstanding', 1)
-    const { chains, head } = await checkedBackup(args.file)
+    const outstandingMax = parseWholeNumber(args.outstanding, '--outstanding', 1)
+    const { chains, head } = await verifyBackupFile(args.file)
     const { znodes = 0 } = head
-    note(`${args.file} is whole: ${keysIn(chains)} keys, ${znodes} znodes`)
+    printToStderr(`${args.file} is whole: ${countBackupKeys(chains)} keys, ${znodes} znodes`)
     if (args.tree) return restoreTree(args)
-    await withClient(await withServers(targetOf(args)), (client) => restore(client, args, outstandingMax))
+    await withClientForTarget(await addRegisteredServers(resolveClusterTarget(args)), (client) =>
+      restore(client, args, outstandingMax),
+    )
   },
 })
 
@@ -66,16 +68,20 @@ async function restoreTree(args: Arguments): Promise<void> {
   const znodes: SavedZnode[] = []
   await readBackup(args.file, {
     onBlock: async (block) => {
-      if (block.type === 'znodes') znodes.push(...jsonOf(savedZnodesSchema, block))
+      if (block.type === 'znodes') znodes.push(...parseJsonBlock(savedZnodesSchema, block))
     },
   })
   const restored = await withEnsemble({ ...args, endless: true }, (client) =>
     restoreZnodes(client, znodes, args.overwrite),
   )
   const { created, replaced, kept, refused } = restored
-  note(`restored ${created} znodes${replaced > 0 ? `, replaced ${replaced}` : ''}; ${kept} were there`)
+  printToStderr(
+    `restored ${created} znodes${replaced > 0 ? `, replaced ${replaced}` : ''}; ${kept} were there`,
+  )
   if (refused.length > 0)
-    fail(`${refused.join(', ')}: their access lists do not let us write. Name who may, by --auth, and repeat`)
+    reportFailure(
+      `${refused.join(', ')}: their access lists do not let us write. Name who may, by --auth, and repeat`,
+    )
 }
 
 async function restore(
@@ -90,11 +96,11 @@ async function restore(
           '--overwrite stores over what is there',
       )
   }
-  const progress = new Progress('restoring', statSync(file).size)
+  const progress = new ProgressIndicator('restoring', statSync(file).size)
   try {
     const { stored, expired } = await restoreBackup(file, client, { outstandingMax, progress })
     progress.stop()
-    note(`restored ${stored} keys${expired > 0 ? `; ${expired} had expired` : ''}`)
+    printToStderr(`restored ${stored} keys${expired > 0 ? `; ${expired} had expired` : ''}`)
   } catch (error) {
     throw new Error(
       `${(error as Error).message}\nA part of it is stored; to go on, restore again with --overwrite`,

@@ -1,28 +1,35 @@
 import type { InferredOptionTypes } from 'yargs'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
-import { changeCluster } from '../../coordinator/manager-process/cluster-znode.ts'
-import { type ClusterOptions, membersWanted } from '../../protocol/cluster.ts'
+import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
+import { type ClusterOptions, wantedMemberCount } from '../../protocol/cluster.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
-import { type ClusterTree, chainNamed, chainStory, readClusterTree } from '../cluster/cluster-tree.ts'
-import { orderChainCount, ordersUnderWay } from '../cluster/scale-chains.ts'
-import { waitFor } from '../cluster/wait-for.ts'
-import { command } from '../command.ts'
-import { flag, number, text } from '../options/option-kinds.ts'
+import {
+  type ClusterMetadata,
+  describeChainProgress,
+  readClusterMetadata,
+  requireChainByName,
+} from '../cluster/cluster-tree.ts'
+import { requestChainCount, trackPendingSlotMoves } from '../cluster/scale-chains.ts'
+import { waitForClusterState } from '../cluster/wait-for.ts'
+import { defineCommand } from '../command.ts'
+import { flagOption, numberOption, stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { checkPlacement, parsePlacement } from '../options/placement.ts'
-import { refuseWeaker, yesOption } from '../options/weaker-durability.ts'
-import { note, say } from '../output/print.ts'
-import { accessOf, ensembleOptions, withEnsemble } from '../target/connect-coordinators.ts'
-import type { Located } from '../target/locate.ts'
+import { confirmLessSafetyOption, refuseUnconfirmedSafetyReduction } from '../options/weaker-durability.ts'
+import { printToStderr, printToStdout } from '../output/print.ts'
+import { chooseCoordinatorAccess, ensembleOptions, withEnsemble } from '../target/connect-coordinators.ts'
+import type { DiscoveredTarget } from '../target/discover-cluster.ts'
 
 const options = {
-  replicas: number('Number of members that each chain is to have'),
-  chain: text('Change the members of this chain only, such as c2'),
-  placement: text('In a cluster with sites: how the new number is shared among them, such as a:3,b:2'),
-  chains: number('Number of chains that the cluster is to have; each gets its share of the slots'),
-  wait: flag('Wait until it is done'),
-  ...yesOption,
+  replicas: numberOption('Number of members that each chain is to have'),
+  chain: stringOption('Change the members of this chain only, such as c2'),
+  placement: stringOption(
+    'In a cluster with sites: how the new number is shared among them, such as a:3,b:2',
+  ),
+  chains: numberOption('Number of chains that the cluster is to have; each gets its share of the slots'),
+  wait: flagOption('Wait until it is done'),
+  ...confirmLessSafetyOption,
   ...ensembleOptions,
 } as const
 
@@ -31,7 +38,7 @@ type Arguments = InferredOptionTypes<typeof options>
 const COMMON_TAG =
   'warning: keys that share a chain now may be in different chains afterwards. Commands, transactions and scripts over several keys will then need a common {tag} in their keys, as in {user:1}.name and {user:1}.mail. A script also has to name one of its keys in KEYS.'
 
-export const scaleCommand = command({
+export const scaleCommand = defineCommand({
   command: 'scale',
   describe: 'Change how many members the chains have, or how many chains there are, while they serve',
   options,
@@ -67,18 +74,18 @@ export const scaleCommand = command({
 
 async function scaleChains(
   client: CoordinatorClient,
-  target: Located,
+  target: DiscoveredTarget,
   args: Arguments & { readonly chains: number },
 ): Promise<void> {
   const { chains, wait } = args
-  const before = await readClusterTree(client)
-  const names = await orderChainCount(client, chains, accessOf(target).acl)
+  const before = await readClusterMetadata(client)
+  const names = await requestChainCount(client, chains, chooseCoordinatorAccess(target).acl)
   const counted = `${chains} ${chains === 1 ? 'chain' : 'chains'}`
-  say(`the cluster is to have ${counted}: the slots are shared out among ${names.join(', ')}`)
-  if (chains > 1 && chains !== before.chains.length) note(COMMON_TAG)
-  if (!wait) return say('the manager does it; `catenary slots list` shows how far it is')
-  await waitFor(client, ordersUnderWay(), 'The manager goes on by itself')
-  say(`the cluster has ${counted}`)
+  printToStdout(`the cluster is to have ${counted}: the slots are shared out among ${names.join(', ')}`)
+  if (chains > 1 && chains !== before.chains.length) printToStderr(COMMON_TAG)
+  if (!wait) return printToStdout('the manager does it; `catenary slots list` shows how far it is')
+  await waitForClusterState(client, trackPendingSlotMoves(), 'The manager goes on by itself')
+  printToStdout(`the cluster has ${counted}`)
 }
 
 async function scaleMembers(
@@ -86,29 +93,33 @@ async function scaleMembers(
   { replicas, chain, wait, yes }: Arguments & { readonly replicas: number },
   placed: Pick<ClusterOptions, 'placement'>,
 ): Promise<void> {
-  const tree = await readClusterTree(client)
+  const tree = await readClusterMetadata(client)
   if (hasFixedMembers(tree.options.replication))
     throw new Error(
       `the members of a quorum (--replication ${tree.options.replication}) are fixed when the cluster is created: nothing was changed`,
     )
-  if (chain !== undefined) chainNamed(tree, chain)
-  const after = { ...tree.options, ...withReplicas(tree.options, replicas, chain), ...placed }
+  if (chain !== undefined) requireChainByName(tree, chain)
+  const after = { ...tree.options, ...withReplicationFactor(tree.options, replicas, chain), ...placed }
   checkPlacement(after)
-  refuseWeaker(tree.options, after, yes)
-  await changeCluster(client, (now) => ({ ...withReplicas(now, replicas, chain), ...placed }))
-  say(`${chain ?? 'every chain'} is to have ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
+  refuseUnconfirmedSafetyReduction(tree.options, after, yes)
+  await changeClusterOptions(client, (now) => ({ ...withReplicationFactor(now, replicas, chain), ...placed }))
+  printToStdout(`${chain ?? 'every chain'} is to have ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
   const usable = [...tree.servers.keys()].filter((server) => !tree.drains.includes(server)).length
   if (usable < replicas)
-    note(
+    printToStderr(
       `only ${usable} ${usable === 1 ? 'server runs' : 'servers run'}: the manager goes on when others are started, with catenary server`,
     )
-  if (!wait) return say('the manager does it; `catenary status` shows how far it is')
-  await waitFor(client, (now) => outOfShape(now, chain), 'The manager goes on by itself')
-  say(`${chain ?? 'every chain'} has ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
+  if (!wait) return printToStdout('the manager does it; `catenary status` shows how far it is')
+  await waitForClusterState(
+    client,
+    (now) => describeUnfinishedScaling(now, chain),
+    'The manager goes on by itself',
+  )
+  printToStdout(`${chain ?? 'every chain'} has ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
 }
 
 /** Returns the cluster options with a new replication factor, either for one chain or for all chains. */
-export function withReplicas(
+export function withReplicationFactor(
   { replicationFactor, chainReplicas }: ClusterOptions,
   replicas: number,
   chain: string | undefined,
@@ -119,14 +130,16 @@ export function withReplicas(
 }
 
 /** Describes the chains that do not have their wanted members yet, or returns null if all do. */
-export function outOfShape(tree: ClusterTree, only: string | undefined): string | null {
+export function describeUnfinishedScaling(tree: ClusterMetadata, only: string | undefined): string | null {
   const stories = tree.chains.flatMap(({ chain, config }) => {
     if (only !== undefined && chain !== only) return []
     if (config === null) return [`${chain}: its znode holds no configuration`]
     const { members, joining } = config
     const isWell = joining === null && members.every(({ serving, leaving }) => serving && !leaving)
-    const wanted = membersWanted(tree.options, config.chain)
-    return isWell && members.length === wanted ? [] : [`${chainStory(tree, config)} (${wanted} are wanted)`]
+    const wanted = wantedMemberCount(tree.options, config.chain)
+    return isWell && members.length === wanted
+      ? []
+      : [`${describeChainProgress(tree, config)} (${wanted} are wanted)`]
   })
   return stories.length === 0 ? null : stories.join('; ')
 }

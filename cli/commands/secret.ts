@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto'
 import { closeSync, fchmodSync, fstatSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
-import { command } from '../command.ts'
-import { say } from '../output/print.ts'
+import { defineCommand } from '../command.ts'
+import { printToStdout } from '../output/print.ts'
 
 const SECRET_BYTES = 32
 /** The file mode that lets only the owner read and write. */
 const PRIVATE = 0o600
 
-export const secretCommand = command({
+export const secretCommand = defineCommand({
   command: 'secret [file]',
   describe: 'Make a secret for a cluster, or a password',
   positionals: {
@@ -32,7 +32,7 @@ export const secretCommand = command({
 /** Prints the secret. If the shell has redirected the output to a file, that file is made private first. */
 function print(secret: string): void {
   if (fstatSync(process.stdout.fd).isFile()) fchmodSync(process.stdout.fd, PRIVATE)
-  say(secret)
+  printToStdout(secret)
 }
 
 function writeNewFile(file: string, secret: string): void {

@@ -1,54 +1,66 @@
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
-import { command } from '../command.ts'
-import { insecureOption, refuseOpenBind } from '../options/open-binds.ts'
-import { flag, number, numberOr, required, text, textOr } from '../options/option-kinds.ts'
-import { secretOf, secretOption } from '../options/secret-option.ts'
+import { defineCommand } from '../command.ts'
+import { insecureOption, refuseInsecureBind } from '../options/open-binds.ts'
+import {
+  flagOption,
+  numberOption,
+  numberOptionWithDefault,
+  requiredString,
+  stringOption,
+  stringOptionWithDefault,
+} from '../options/option-kinds.ts'
+import { readSecretOption, secretOption } from '../options/secret-option.ts'
 import {
   clusterOption,
   coordinatorOption,
   logOption,
-  splitList,
+  splitCommaList,
   transportOption,
 } from '../options/shared-options.ts'
-import { serverTlsOptions, tlsFilesOf } from '../options/tls-options.ts'
+import { parseTlsFileOptions, serverTlsOptions } from '../options/tls-options.ts'
 import { refuseOptions } from '../options/unused-options.ts'
 import { runUntilSignal } from '../run-until-signal.ts'
 
-export const serverCommand = command({
+export const serverCommand = defineCommand({
   command: 'server',
   describe: 'Run a data server: replicas of one or more chains',
   options: {
-    id: required('Name of this server, stable across restarts, for example n1'),
-    data: required('Data directory, which no other process uses'),
-    host: textOr('127.0.0.1', 'Address to listen on, under which others reach this server'),
-    port: numberOr(7001, 'Port for clients and for the other servers; 0 takes a free one'),
-    'http-port': numberOr(8001, 'Port of /healthz, /readyz, /metrics and /status; 0 takes a free one'),
-    'redis-port': number('Port for clients of Redis Cluster; 0 takes a free one. Default: no such port'),
-    'redis-replica-port': number(
+    id: requiredString('Name of this server, stable across restarts, for example n1'),
+    data: requiredString('Data directory, which no other process uses'),
+    host: stringOptionWithDefault('127.0.0.1', 'Address to listen on, under which others reach this server'),
+    port: numberOptionWithDefault(7001, 'Port for clients and for the other servers; 0 takes a free one'),
+    'http-port': numberOptionWithDefault(
+      8001,
+      'Port of /healthz, /readyz, /metrics and /status; 0 takes a free one',
+    ),
+    'redis-port': numberOption(
+      'Port for clients of Redis Cluster; 0 takes a free one. Default: no such port',
+    ),
+    'redis-replica-port': numberOption(
       'Second port of the Redis listener, only in a cluster of several chains: there clients read the chains that this server follows. Default: 10000 above --redis-port',
     ),
-    'redis-proxy': flag(
+    'redis-proxy': flagOption(
       'Let the Redis port also answer for other servers, instead of MOVED, for clients without cluster support',
     ),
-    zone: textOr('', 'Failure domain: a chain is spread over zones'),
-    site: text('Data centre or region: a chain keeps the members of one site next to each other'),
-    'session-timeout': number(
+    zone: stringOptionWithDefault('', 'Failure domain: a chain is spread over zones'),
+    site: stringOption('Data centre or region: a chain keeps the members of one site next to each other'),
+    'session-timeout': numberOption(
       'Milliseconds without contact to the coordinators after which this server leaves its chains. Default: as the cluster has it when this server starts (catenary settings)',
     ),
-    'delegation-time': numberOr(
+    'delegation-time': numberOptionWithDefault(
       CHAIN_LIMITS.delegationMs,
       'Milliseconds for which a client may answer reads from its cache. While clients cache, a failover takes up to this much longer',
     ),
-    'group-commit-ms': numberOr(
+    'group-commit-ms': numberOptionWithDefault(
       CHAIN_LIMITS.batchIntervalMsMax,
       'Milliseconds for which the head of a chain that is busy with reads may collect writes; 0 sends each write at once. Only craq and chain collect writes. Give all servers the same',
     ),
-    'store-delay-ms': numberOr(
+    'store-delay-ms': numberOptionWithDefault(
       5000,
       'Milliseconds after which changes are copied from memory to the store at the latest. They are in the log already, so a longer time loses nothing, but a restart takes longer',
     ),
-    'join-rate': numberOr(
+    'join-rate': numberOptionWithDefault(
       10,
       'Percent of its time that this server uses to copy data to a new member while clients ask it, too',
     ),
@@ -68,10 +80,10 @@ export const serverCommand = command({
   handler: async (args) => {
     if (args['redis-port'] === undefined)
       refuseOptions(['redis-proxy', 'redis-replica-port'], 'needs --redis-port')
-    await refuseOpenBind(args, args.host, '--host')
+    await refuseInsecureBind(args, args.host, '--host')
     return runUntilSignal(args['log-level'], async (logger) => {
       const { startServerProcess } = await import('../../launcher/server-process.ts')
-      const { protocolNamed } = await import('../../replication/hosts.ts')
+      const { protocolByName } = await import('../../replication/hosts.ts')
       return startServerProcess({
         id: args.id,
         dataPath: args.data,
@@ -84,18 +96,18 @@ export const serverCommand = command({
         delegationMs: args['delegation-time'],
         groupCommitMs: args['group-commit-ms'],
         storeDelayMs: args['store-delay-ms'],
-        coordinators: splitList(args.coordinator),
+        coordinators: splitCommaList(args.coordinator),
         clusterName: args.cluster,
         transport: args.transport,
         joinRate: args['join-rate'] / 100,
         redisPort: args['redis-port'] ?? null,
         redisReplicaPort: args['redis-replica-port'] ?? null,
         redisProxy: args['redis-proxy'],
-        secret: secretOf(args),
-        tls: tlsFilesOf(args),
+        secret: readSecretOption(args),
+        tls: parseTlsFileOptions(args),
         version: packageVersion(),
         logger,
-        protocolNamed: (name) => protocolNamed(name, () => ({ next: Math.random })),
+        protocolNamed: (name) => protocolByName(name, () => ({ next: Math.random })),
       })
     })
   },

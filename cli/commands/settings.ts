@@ -1,22 +1,22 @@
-import { shortSites } from '../../coordinator/manager/sites.ts'
-import { changeCluster } from '../../coordinator/manager-process/cluster-znode.ts'
-import { serversOf } from '../../protocol/chain-config.ts'
-import { type ClusterOptions, DURABILITIES, silenceOf } from '../../protocol/cluster.ts'
+import { underfilledSites } from '../../coordinator/manager/sites.ts'
+import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
+import { toServerIds } from '../../protocol/chain-config.ts'
+import { type ClusterOptions, DURABILITIES, silenceTimeoutMs } from '../../protocol/cluster.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { placementToText } from '../../protocol/site-placement.ts'
-import { type ClusterTree, readClusterTree } from '../cluster/cluster-tree.ts'
-import { managerView } from '../cluster/manager-view.ts'
-import { timeoutRemarks } from '../cluster/session-timeouts.ts'
-import { waitFor } from '../cluster/wait-for.ts'
-import { command } from '../command.ts'
-import { number, text } from '../options/option-kinds.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../cluster/cluster-tree.ts'
+import { buildManagerView } from '../cluster/manager-view.ts'
+import { describeTimeoutMismatches } from '../cluster/session-timeouts.ts'
+import { waitForClusterState } from '../cluster/wait-for.ts'
+import { defineCommand } from '../command.ts'
+import { numberOption, stringOption } from '../options/option-kinds.ts'
 import { checkPlacement, parsePlacement } from '../options/placement.ts'
-import { refuseWeaker, yesOption } from '../options/weaker-durability.ts'
-import { say, sayJson, table } from '../output/print.ts'
+import { confirmLessSafetyOption, refuseUnconfirmedSafetyReduction } from '../options/weaker-durability.ts'
+import { formatTable, printJson, printToStdout } from '../output/print.ts'
 import { ensembleOptions, withEnsemble } from '../target/connect-coordinators.ts'
 import { jsonOption } from '../target/connect-store.ts'
 
-export const settingsCommand = command({
+export const settingsCommand = defineCommand({
   command: 'settings',
   describe: 'Show the settings of the cluster, or change them while it serves',
   options: {
@@ -24,9 +24,11 @@ export const settingsCommand = command({
       choices: DURABILITIES,
       describe: 'Where a write has to be at each member before it is acknowledged',
     },
-    'session-timeout': number('Milliseconds after which a server that reaches no coordinator leaves'),
-    'silence-timeout': number('Milliseconds after which a member that does not answer the others leaves'),
-    placement: text(
+    'session-timeout': numberOption('Milliseconds after which a server that reaches no coordinator leaves'),
+    'silence-timeout': numberOption(
+      'Milliseconds after which a member that does not answer the others leaves',
+    ),
+    placement: stringOption(
       'Members of a chain in each site, such as a:2,b:1, or none. The head is in the first site',
     ),
     'auto-balance': {
@@ -42,7 +44,7 @@ export const settingsCommand = command({
       choices: ['on', 'off'] as const,
       describe: 'Whether a server compacts a store by itself when most of its file is free',
     },
-    ...yesOption,
+    ...confirmLessSafetyOption,
     ...jsonOption,
     ...ensembleOptions,
   },
@@ -63,7 +65,7 @@ export const settingsCommand = command({
     const { durability, 'session-timeout': sessionTimeoutMs, 'auto-balance': balance } = args
     const placement = args.placement === undefined ? undefined : parsePlacement(args.placement)
     await withEnsemble({ ...args, endless: true }, async (client) => {
-      const before = await readClusterTree(client)
+      const before = await readClusterMetadata(client)
       const change: Partial<ClusterOptions> = {
         ...(durability !== undefined && { durability }),
         ...(sessionTimeoutMs !== undefined && { sessionTimeoutMs }),
@@ -75,20 +77,24 @@ export const settingsCommand = command({
       }
       if (Object.keys(change).length > 0) {
         checkChange(before, change)
-        refuseWeaker(before.options, { ...before.options, ...change }, args.yes)
-        await changeCluster(client, () => change)
+        refuseUnconfirmedSafetyReduction(before.options, { ...before.options, ...change }, args.yes)
+        await changeClusterOptions(client, () => change)
         if (durability !== undefined)
-          await waitFor(client, notYetDurable, 'The servers that run follow by themselves')
+          await waitForClusterState(
+            client,
+            describePendingDurability,
+            'The servers that run follow by themselves',
+          )
       }
-      const tree = await readClusterTree(client)
-      if (args.json) sayJson(tree.options)
-      else say(settingsText(tree))
+      const tree = await readClusterMetadata(client)
+      if (args.json) printJson(tree.options)
+      else printToStdout(formatClusterSettings(tree))
     })
   },
 })
 
 /** @throws if the cluster's replication protocol or its placement does not allow this change. */
-function checkChange({ options: now }: ClusterTree, change: Partial<ClusterOptions>): void {
+function checkChange({ options: now }: ClusterMetadata, change: Partial<ClusterOptions>): void {
   const ofMembers = change.placement ?? change.autoBalance ?? change.demoteSlow
   if (hasFixedMembers(now.replication) && ofMembers !== undefined)
     throw new Error('the members of a quorum are fixed when the cluster is created: nothing was changed')
@@ -99,7 +105,7 @@ function checkChange({ options: now }: ClusterTree, change: Partial<ClusterOptio
  * Describes the servers that do not use the cluster's durability setting yet, or returns null if all running
  * servers do.
  */
-export function notYetDurable(tree: ClusterTree): string | null {
+export function describePendingDurability(tree: ClusterMetadata): string | null {
   const others = [...tree.servers.values()].flatMap(({ server, durability }) =>
     durability === undefined || durability === tree.options.durability ? [] : [`${server} has ${durability}`],
   )
@@ -107,12 +113,12 @@ export function notYetDurable(tree: ClusterTree): string | null {
 }
 
 /** Names the sites that have too few servers for the placement, so that a misspelt site is seen at once. */
-const placementRemarks = (tree: ClusterTree): string =>
-  shortSites(managerView(tree), serversOf([...tree.servers.values()]))
+const placementRemarks = (tree: ClusterMetadata): string =>
+  underfilledSites(buildManagerView(tree), toServerIds([...tree.servers.values()]))
     .map(({ site, wanted, count }) => `site ${site} has ${count} of ${wanted} servers`)
     .join(', ')
 
-export function settingsText(tree: ClusterTree): string {
+export function formatClusterSettings(tree: ClusterMetadata): string {
   const {
     replicationFactor,
     chainReplicas = {},
@@ -121,7 +127,7 @@ export function settingsText(tree: ClusterTree): string {
     durability,
   } = tree.options
   const single = Object.entries(chainReplicas).map(([chain, count]) => `${chain} has ${count}`)
-  return table(
+  return formatTable(
     ['setting', 'value', 'remarks'],
     [
       ['replicas', replicationFactor, single.join(', ')],
@@ -129,9 +135,9 @@ export function settingsText(tree: ClusterTree): string {
       ['auto-balance', autoBalance ? 'on' : 'off', ''],
       ['demote-slow', tree.options.demoteSlow === false ? 'off' : 'on', ''],
       ['auto-compact', tree.options.autoCompact === false ? 'off' : 'on', ''],
-      ['durability', durability, notYetDurable(tree) ?? ''],
-      ['session-timeout', `${tree.options.sessionTimeoutMs} ms`, timeoutRemarks(tree)],
-      ['silence-timeout', `${silenceOf(tree.options)} ms`, ''],
+      ['durability', durability, describePendingDurability(tree) ?? ''],
+      ['session-timeout', `${tree.options.sessionTimeoutMs} ms`, describeTimeoutMismatches(tree)],
+      ['silence-timeout', `${silenceTimeoutMs(tree.options)} ms`, ''],
     ],
   )
 }

@@ -1,28 +1,28 @@
 import { readFileSync } from 'node:fs'
 import type { InferredOptionTypes } from 'yargs'
-import { REPLICATIONS } from '../../protocol/replication.ts'
-import { ALL_KINDS, BEYOND_PROMISES, parseFaults } from '../../sim/faults/kinds.ts'
+import { REPLICATION_NAMES } from '../../protocol/replication.ts'
+import { ALL_FAULT_KINDS, parseFaults, UNTOLERATED_FAULT_KINDS } from '../../sim/faults/kinds.ts'
 import { planFromJson } from '../../sim/faults/plan-json.ts'
-import { command } from '../command.ts'
-import { wholeWithin } from '../options/number-ranges.ts'
-import { flag, number, numberOr, text } from '../options/option-kinds.ts'
+import { defineCommand } from '../command.ts'
+import { requireIntegerInRange } from '../options/number-ranges.ts'
+import { flagOption, numberOption, numberOptionWithDefault, stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { refuseOptions } from '../options/unused-options.ts'
-import type { SimChoice } from '../sim/one.ts'
+import type { SimCommandOptions } from '../sim/one-seed.ts'
 
 const options = {
-  seed: number('Run this seed alone'),
-  seeds: number('Number of seeds to run'),
-  from: numberOr(1, 'First seed'),
-  minutes: number('Run seeds for this number of minutes'),
-  faults: text(
-    `Kinds of faults, comma-separated, or none; -kind means all but this one. Known: ${ALL_KINDS.join(', ')}`,
+  seed: numberOption('Run this seed alone'),
+  seeds: numberOption('Number of seeds to run'),
+  from: numberOptionWithDefault(1, 'First seed'),
+  minutes: numberOption('Run seeds for this number of minutes'),
+  faults: stringOption(
+    `Kinds of faults, comma-separated, or none; -kind means all but this one. Known: ${ALL_FAULT_KINDS.join(', ')}`,
   ),
-  servers: number('Data servers. Default: random for each seed'),
-  clients: number('Clients of the store. Default: 8'),
-  chains: number('Chains that share the keys. Default: 2'),
+  servers: numberOption('Data servers. Default: random for each seed'),
+  clients: numberOption('Clients of the store. Default: 8'),
+  chains: numberOption('Chains that share the keys. Default: 2'),
   replication: {
-    choices: REPLICATIONS,
+    choices: REPLICATION_NAMES,
     describe:
       'Replication protocol; abd-no-write-back is NOT linearizable, and its seeds show that. Default: craq',
   },
@@ -30,14 +30,14 @@ const options = {
     type: 'boolean',
     describe: 'Add Redis listeners, proxies and their clients; --no-redis: never. Default: in some seeds',
   },
-  duration: number('Virtual seconds with faults. Default: random for each seed'),
-  plan: text('File with the faults, instead of those of the seed'),
-  workers: numberOr(1, 'Threads'),
-  trace: flag('Print every event of the run, up to the failure'),
-  shrink: flag('Find the fewest faults with which a failing seed still fails'),
-  'go-on': flag('Do not stop at the first failure'),
-  out: text('Folder for files that explain a failure'),
-  json: flag('Print one JSON object'),
+  duration: numberOption('Virtual seconds with faults. Default: random for each seed'),
+  plan: stringOption('File with the faults, instead of those of the seed'),
+  workers: numberOptionWithDefault(1, 'Threads'),
+  trace: flagOption('Print every event of the run, up to the failure'),
+  shrink: flagOption('Find the fewest faults with which a failing seed still fails'),
+  'go-on': flagOption('Do not stop at the first failure'),
+  out: stringOption('Folder for files that explain a failure'),
+  json: flagOption('Print one JSON object'),
 } as const
 
 type SimArguments = InferredOptionTypes<typeof options>
@@ -45,7 +45,7 @@ type SimArguments = InferredOptionTypes<typeof options>
 /** Largest seed: seeds have 32 bits. */
 const SEED_MAX = 2 ** 32 - 1
 
-export const simCommand = command({
+export const simCommand = defineCommand({
   command: 'sim',
   describe: 'Run whole clusters with faults in a simulator, and check the answers to clients',
   options,
@@ -63,15 +63,15 @@ export const simCommand = command({
     // Load the simulator only when it is needed, because data servers are started with the same `catenary`
     // program and do not need it.
     if (argv.seed === undefined) {
-      const { simulateMany } = await import('../sim/many.ts')
-      return simulateMany(toAmount(argv), choice)
+      const { simulateManySeeds } = await import('../sim/many-seeds.ts')
+      return simulateManySeeds(toAmount(argv), choice)
     }
-    const { simulateOne } = await import('../sim/one.ts')
-    return simulateOne(wholeWithin(argv.seed, '--seed', 0, SEED_MAX), choice)
+    const { simulateOneSeed } = await import('../sim/one-seed.ts')
+    return simulateOneSeed(requireIntegerInRange(argv.seed, '--seed', 0, SEED_MAX), choice)
   },
 })
 
-function toChoice(argv: SimArguments): SimChoice {
+function toChoice(argv: SimArguments): SimCommandOptions {
   if (argv.seed !== undefined && (argv.seeds !== undefined || argv.minutes !== undefined))
     throw new UsageError('--seed runs one seed; --seeds and --minutes run many: give one of them')
   if (argv.seed === undefined) refuseOptions(['trace', 'shrink', 'plan'], 'is for one run: name its --seed')
@@ -79,14 +79,18 @@ function toChoice(argv: SimArguments): SimChoice {
   if (argv.plan !== undefined) refuseOptions(['faults'], 'does nothing beside --plan, which names the faults')
   return {
     options: {
-      ...(argv.clients === undefined ? {} : { clients: wholeWithin(argv.clients, '--clients', 1, 64) }),
-      ...(argv.chains === undefined ? {} : { chains: wholeWithin(argv.chains, '--chains', 1, 16) }),
-      ...(argv.servers === undefined ? {} : { servers: wholeWithin(argv.servers, '--servers', 1, 16) }),
+      ...(argv.clients === undefined
+        ? {}
+        : { clients: requireIntegerInRange(argv.clients, '--clients', 1, 64) }),
+      ...(argv.chains === undefined ? {} : { chains: requireIntegerInRange(argv.chains, '--chains', 1, 16) }),
+      ...(argv.servers === undefined
+        ? {}
+        : { servers: requireIntegerInRange(argv.servers, '--servers', 1, 16) }),
       ...(argv.replication === undefined ? {} : { replication: argv.replication }),
       ...(argv.redis === undefined ? {} : { redis: argv.redis }),
       ...(argv.duration === undefined
         ? {}
-        : { faultSeconds: wholeWithin(argv.duration, '--duration', 1, 100_000) }),
+        : { faultSeconds: requireIntegerInRange(argv.duration, '--duration', 1, 100_000) }),
       ...(argv.faults === undefined ? {} : { faults: readAs(() => parseFaults(argv.faults ?? ''), '--') }),
       ...(argv.plan === undefined
         ? {}
@@ -98,14 +102,19 @@ function toChoice(argv: SimArguments): SimChoice {
     trace: argv.trace,
     shrink: argv.shrink,
     goOn: argv['go-on'],
-    workers: wholeWithin(argv.workers, '--workers', 1, 64),
+    workers: requireIntegerInRange(argv.workers, '--workers', 1, 64),
     out: argv.out ?? null,
     json: argv.json,
   }
 }
 
-function refuseRedisWithoutChecks({ redis, replication = 'craq', faults, plan }: SimChoice['options']): void {
-  const beyond = (plan?.kinds ?? faults)?.find((kind) => BEYOND_PROMISES.includes(kind))
+function refuseRedisWithoutChecks({
+  redis,
+  replication = 'craq',
+  faults,
+  plan,
+}: SimCommandOptions['options']): void {
+  const beyond = (plan?.kinds ?? faults)?.find((kind) => UNTOLERATED_FAULT_KINDS.includes(kind))
   if (redis !== true) return
   if (replication !== 'craq') throw new UsageError('--redis needs --replication craq')
   if (beyond !== undefined) throw new UsageError(`--redis cannot check anything under the fault ${beyond}`)
@@ -113,14 +122,17 @@ function refuseRedisWithoutChecks({ redis, replication = 'craq', faults, plan }:
 
 function toAmount(argv: SimArguments) {
   const { seeds, minutes } = argv
-  const from = wholeWithin(argv.from, '--from', 0, SEED_MAX)
+  const from = requireIntegerInRange(argv.from, '--from', 0, SEED_MAX)
   if (seeds === undefined && minutes === undefined)
     throw new UsageError('how much? --seed N, --seeds COUNT or --minutes MINUTES')
   if (minutes !== undefined && !(minutes > 0))
     throw new UsageError('--minutes: use a number above 0, such as 10 or 0.5')
   return {
     from,
-    seeds: seeds === undefined ? SEED_MAX - from + 1 : wholeWithin(seeds, '--seeds', 1, SEED_MAX - from + 1),
+    seeds:
+      seeds === undefined
+        ? SEED_MAX - from + 1
+        : requireIntegerInRange(seeds, '--seeds', 1, SEED_MAX - from + 1),
     minutes: minutes ?? Number.POSITIVE_INFINITY,
   }
 }

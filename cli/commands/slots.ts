@@ -1,12 +1,12 @@
-import { command } from '../command.ts'
-import { cancelCommand } from './slots/cancel.ts'
-import { listCommand } from './slots/list.ts'
-import { moveCommand } from './slots/move.ts'
+import { defineCommand } from '../command.ts'
+import { cancelSlotMoveCommand } from './slots/cancel.ts'
+import { listSlotsCommand } from './slots/list.ts'
+import { moveSlotsCommand } from './slots/move.ts'
 
-export const slotsCommand = command({
+export const slotsCommand = defineCommand({
   command: 'slots',
   describe: 'See which chain has which slots; move slots between chains while the cluster serves',
-  commands: [listCommand, moveCommand, cancelCommand],
+  commands: [listSlotsCommand, moveSlotsCommand, cancelSlotMoveCommand],
   examples: {
     '$0 slots list': 'slots and keys of every chain',
     '$0 slots move 0-4095 --to c3': 'a quarter of all keys',

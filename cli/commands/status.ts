@@ -1,25 +1,25 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { InferredOptionTypes } from 'yargs'
 import {
-  alarmsOf,
-  chainLine,
-  chainsOf,
-  noteLines,
-  notesOf,
-  replicaTable,
-  serverLine,
+  collectReportedChains,
+  formatChainLine,
+  formatManagerNotes,
+  formatReplicaTable,
+  formatUnreachableServer,
+  listClusterAlarms,
+  newestManagerNotes,
   statusJson,
 } from '../cluster/cluster-status.ts'
-import { isForGood, serverStatuses } from '../cluster/server-statuses.ts'
-import { command } from '../command.ts'
-import { flag } from '../options/option-kinds.ts'
-import { interrupted, note, say } from '../output/print.ts'
+import { fetchServerStatuses, isPermanentError } from '../cluster/server-statuses.ts'
+import { defineCommand } from '../command.ts'
+import { flagOption } from '../options/option-kinds.ts'
+import { printToStderr, printToStdout, waitForInterrupt } from '../output/print.ts'
 import { ensembleOptions } from '../target/connect-coordinators.ts'
 import { jsonOption } from '../target/connect-store.ts'
-import { targetOf } from '../target/target.ts'
+import { resolveClusterTarget } from '../target/target.ts'
 
 const options = {
-  watch: flag('Show it again every second until Ctrl-C'),
+  watch: flagOption('Show it again every second until Ctrl-C'),
   ...jsonOption,
   ...ensembleOptions,
   timeout: { ...ensembleOptions.timeout, default: '3s' },
@@ -30,7 +30,7 @@ type Arguments = InferredOptionTypes<typeof options>
 const EVERY_MS = 1_000
 const HOME_AND_CLEAR = '\x1b[H\x1b[J'
 
-export const statusCommand = command({
+export const statusCommand = defineCommand({
   command: 'status',
   describe: 'Show the chains: members from head to tail, epochs, commits, lags, leases',
   options,
@@ -47,37 +47,39 @@ export const statusCommand = command({
     '! before a line: what a chain or a server waits for, or lacks.',
     'Servers that do not answer are listed. If none answers, the exit status is 1, and the coordinators are asked, if they are known.',
   ].join('\n'),
-  handler: async (args) => (args.watch ? watch(args) : say(await statusText(args, args.json))),
+  handler: async (args) => (args.watch ? watch(args) : printToStdout(await statusText(args, args.json))),
 })
 
 /** Shows the status repeatedly. It reconnects each time, as a new client would. */
 async function watch(args: Arguments): Promise<void> {
   const onTerminal = process.stdout.isTTY && !args.json
   let stopped = false
-  const stop = interrupted().then(() => {
+  const stop = waitForInterrupt().then(() => {
     stopped = true
   })
   while (!stopped) {
     const shown = await Promise.race([stop, statusText(args, args.json).catch((error: Error) => error)])
-    if (shown instanceof Error && isForGood(shown)) throw shown
-    if (shown instanceof Error) note(`catenary: ${shown.message}`)
+    if (shown instanceof Error && isPermanentError(shown)) throw shown
+    if (shown instanceof Error) printToStderr(`catenary: ${shown.message}`)
     else if (shown !== undefined)
-      say(`${onTerminal ? HOME_AND_CLEAR : ''}${args.json ? '' : `${new Date().toISOString()}\n`}${shown}`)
+      printToStdout(
+        `${onTerminal ? HOME_AND_CLEAR : ''}${args.json ? '' : `${new Date().toISOString()}\n`}${shown}`,
+      )
     await Promise.race([stop, sleep(EVERY_MS, undefined, { ref: true })])
   }
   process.exit(0) // do not wait for a pending status request
 }
 
 async function statusText(args: Arguments, json: boolean): Promise<string> {
-  const servers = await serverStatuses(targetOf(args))
+  const servers = await fetchServerStatuses(resolveClusterTarget(args))
   if (servers.every(({ error }) => error !== null)) process.exitCode = 1
-  const chains = chainsOf(servers)
+  const chains = collectReportedChains(servers)
   if (json) return JSON.stringify(statusJson(chains, servers))
   return [
-    ...chains.map(chainLine),
-    ...noteLines(notesOf(servers)),
-    replicaTable(chains, servers),
-    ...servers.filter(({ error }) => error !== null).map(serverLine),
-    ...alarmsOf(chains, servers).map((alarm) => `! ${alarm}`),
+    ...chains.map(formatChainLine),
+    ...formatManagerNotes(newestManagerNotes(servers)),
+    formatReplicaTable(chains, servers),
+    ...servers.filter(({ error }) => error !== null).map(formatUnreachableServer),
+    ...listClusterAlarms(chains, servers).map((alarm) => `! ${alarm}`),
   ].join('\n')
 }

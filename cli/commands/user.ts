@@ -1,31 +1,31 @@
 import type { InferredOptionTypes } from 'yargs'
-import { type Grant, textOfGrant } from '../../protocol/access.ts'
-import { newRecord } from '../../runtime/security/passwords.ts'
+import { type Grant, grantToText } from '../../protocol/access.ts'
+import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import {
   addUser,
   changeUser,
+  formatGrants,
   GRANTS_HELP,
   grantsPositional,
-  grantsText,
   listUsers,
+  parseGrants,
+  parseUserName,
   removeUser,
-  toGrants,
-  toUserName,
   userPositional,
   withGrants,
   withoutGrants,
-  withUsers,
+  withUserAdminSession,
 } from '../cluster/users.ts'
-import { command } from '../command.ts'
-import { newPassword, passwordFileOption } from '../options/read-password.ts'
-import { say, sayJson, table } from '../output/print.ts'
+import { defineCommand } from '../command.ts'
+import { passwordFileOption, readNewPassword } from '../options/read-password.ts'
+import { formatTable, printJson, printToStdout } from '../output/print.ts'
 import { ensembleOptions } from '../target/connect-coordinators.ts'
 import { jsonOption } from '../target/connect-store.ts'
 
 /** These commands take their own login from the URL or the profile, because `user` is the user to change. */
 const { user: _user, 'password-file': _passwordFile, ...loginOptions } = ensembleOptions
 
-const addUserCommand = command({
+const addUserCommand = defineCommand({
   command: 'add <user> [grants..]',
   describe: 'Add a user with a password and grants',
   positionals: {
@@ -40,16 +40,16 @@ const addUserCommand = command({
   },
   epilogue: `${GRANTS_HELP} The user named default is the one that Redis's AUTH uses without a name.`,
   handler: async (args) => {
-    const name = toUserName(args.user)
-    const had = withGrants([], toGrants(args.grants))
-    const password = await newPassword({ user: name, file: args['password-file'] ?? null })
-    const record = await newRecord(password)
-    await withUsers(args, (client) => addUser(client, name, { grants: had, record }))
-    say(`${name}: ${grantsText(had)}`)
+    const name = parseUserName(args.user)
+    const had = withGrants([], parseGrants(args.grants))
+    const password = await readNewPassword({ user: name, file: args['password-file'] ?? null })
+    const record = await newPasswordRecord(password)
+    await withUserAdminSession(args, (client) => addUser(client, name, { grants: had, record }))
+    printToStdout(`${name}: ${formatGrants(had)}`)
   },
 })
 
-const passwdUserCommand = command({
+const passwdUserCommand = defineCommand({
   command: 'passwd <user>',
   describe: 'Change the password of a user, and close connections that used the old one',
   positionals: userPositional,
@@ -59,18 +59,18 @@ const passwdUserCommand = command({
     '$0 user passwd app --password-file app.password': 'takes it from a file',
   },
   handler: async (args) => {
-    const name = toUserName(args.user)
-    const password = await newPassword({ user: name, file: args['password-file'] ?? null })
-    const record = await newRecord(password)
-    await withUsers(args, (client) => changeUser(client, name, (znode) => ({ ...znode, record })))
-    say(`${name} has another password`)
+    const name = parseUserName(args.user)
+    const password = await readNewPassword({ user: name, file: args['password-file'] ?? null })
+    const record = await newPasswordRecord(password)
+    await withUserAdminSession(args, (client) => changeUser(client, name, (znode) => ({ ...znode, record })))
+    printToStdout(`${name} has another password`)
   },
 })
 
 const grantPositionals = { ...userPositional, ...grantsPositional } as const
 type Arguments = InferredOptionTypes<typeof loginOptions & typeof grantPositionals>
 
-const grantUserCommand = command({
+const grantUserCommand = defineCommand({
   command: 'grant <user> <grants..>',
   describe: 'Add grants to a user; they apply at once',
   positionals: grantPositionals,
@@ -82,7 +82,7 @@ const grantUserCommand = command({
   handler: (args) => changeGrants(args, withGrants),
 })
 
-const revokeUserCommand = command({
+const revokeUserCommand = defineCommand({
   command: 'revoke <user> <grants..>',
   describe: 'Remove grants from a user; they end at once',
   positionals: grantPositionals,
@@ -97,15 +97,15 @@ async function changeGrants(
   args: Arguments,
   changed: (had: readonly Grant[], named: readonly Grant[]) => readonly Grant[],
 ): Promise<void> {
-  const name = toUserName(args.user)
-  const named = toGrants(args.grants)
-  const { grants } = await withUsers(args, (client) =>
+  const name = parseUserName(args.user)
+  const named = parseGrants(args.grants)
+  const { grants } = await withUserAdminSession(args, (client) =>
     changeUser(client, name, (znode) => ({ ...znode, grants: changed(znode.grants, named) })),
   )
-  say(`${name}: ${grantsText(grants)}`)
+  printToStdout(`${name}: ${formatGrants(grants)}`)
 }
 
-const removeUserCommand = command({
+const removeUserCommand = defineCommand({
   command: 'remove <user>',
   describe: 'Remove a user, and close all connections of this user',
   positionals: userPositional,
@@ -114,12 +114,12 @@ const removeUserCommand = command({
     '$0 user remove ann': '',
   },
   handler: async (args) => {
-    await withUsers(args, (client) => removeUser(client, args.user))
-    say(`${args.user} is removed`)
+    await withUserAdminSession(args, (client) => removeUser(client, args.user))
+    printToStdout(`${args.user} is removed`)
   },
 })
 
-const listUsersCommand = command({
+const listUsersCommand = defineCommand({
   command: 'list',
   describe: 'List the users and their grants',
   options: { ...jsonOption, ...loginOptions },
@@ -128,21 +128,21 @@ const listUsersCommand = command({
     "$0 user list --json | jq '.[].name'": 'for other programs',
   },
   handler: async (args) => {
-    const users = await withUsers(args, listUsers)
+    const users = await withUserAdminSession(args, listUsers)
     if (args.json)
-      return sayJson(
-        users.map(({ name, znode }) => ({ name, grants: znode?.grants.map(textOfGrant) ?? null })),
+      return printJson(
+        users.map(({ name, znode }) => ({ name, grants: znode?.grants.map(grantToText) ?? null })),
       )
-    if (users.length === 0) return say('There are no users yet: `catenary user add` adds one.')
+    if (users.length === 0) return printToStdout('There are no users yet: `catenary user add` adds one.')
     const rows = users.map(({ name, znode }) => [
       name,
-      znode === null ? 'its znode holds no user: remove it' : grantsText(znode.grants),
+      znode === null ? 'its znode holds no user: remove it' : formatGrants(znode.grants),
     ])
-    say(table(['user', 'grants'], rows))
+    printToStdout(formatTable(['user', 'grants'], rows))
   },
 })
 
-export const userCommand = command({
+export const userCommand = defineCommand({
   command: 'user',
   describe: 'Users of a cluster that has a secret, and what they may do',
   commands: [

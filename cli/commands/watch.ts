@@ -1,23 +1,23 @@
 import type { Change } from '../../client/index.ts'
-import { command } from '../command.ts'
-import { flag, text, textOr } from '../options/option-kinds.ts'
-import { toWhole, UsageError } from '../options/parse-values.ts'
-import { showLine } from '../output/bytes-as-text.ts'
-import { interrupted, Lines, note } from '../output/print.ts'
-import { changeJson, isNewExpiry } from '../records/json-records.ts'
-import { jsonOption, storeOptions, withStore } from '../target/connect-store.ts'
+import { defineCommand } from '../command.ts'
+import { flagOption, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
+import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
+import { escapeToOneLine } from '../output/bytes-as-text.ts'
+import { BufferedLineWriter, printToStderr, waitForInterrupt } from '../output/print.ts'
+import { changeToJson, isExpiryOnlyChange } from '../records/json-records.ts'
+import { jsonOption, storeOptions, withStoreClient } from '../target/connect-store.ts'
 
-export const watchCommand = command({
+export const watchCommand = defineCommand({
   command: 'watch [prefix]',
   describe: 'Show changes as they are committed, until Ctrl-C',
-  positionals: { prefix: textOr('', 'Only keys with this prefix') },
+  positionals: { prefix: stringOptionWithDefault('', 'Only keys with this prefix') },
   options: {
-    snapshot: flag('First show all present keys, then the changes'),
-    'from-seq': text(
+    snapshot: flagOption('First show all present keys, then the changes'),
+    'from-seq': stringOption(
       'Continue from here: a number for all chains, or c0=17,c1=4 as this command prints at its end',
     ),
-    limit: text('Stop after this number of changes'),
-    'keys-only': flag('Print keys without values'),
+    limit: stringOption('Stop after this number of changes'),
+    'keys-only': flagOption('Print keys without values'),
     ...jsonOption,
     ...storeOptions,
   },
@@ -32,45 +32,46 @@ export const watchCommand = command({
     const { prefix, snapshot, json, 'from-seq': fromSeq, 'keys-only': keysOnly } = args
     if (snapshot && fromSeq !== undefined) throw new UsageError('use --snapshot or --from-seq, not both')
     const how = { snapshot, ...(fromSeq !== undefined && { fromSeq: toPositions(fromSeq) }) }
-    const most = args.limit === undefined ? Number.POSITIVE_INFINITY : toWhole(args.limit, '--limit', 1)
-    await withStore(args, async (client) => {
-      const lines = new Lines()
+    const most =
+      args.limit === undefined ? Number.POSITIVE_INFINITY : parseWholeNumber(args.limit, '--limit', 1)
+    await withStoreClient(args, async (client) => {
+      const lines = new BufferedLineWriter()
       const watch = client.watch(prefix, how)
-      void interrupted().then(() => watch.close())
+      void waitForInterrupt().then(() => watch.close())
       let count = 0
       for await (const change of watch) {
         await lines.line(
-          json ? JSON.stringify(changeJson(change, { keysOnly })) : changeLine(change, keysOnly),
+          json ? JSON.stringify(changeToJson(change, { keysOnly })) : changeLine(change, keysOnly),
         )
         if (++count >= most) break
       }
       await lines.flush()
       const positions = Object.entries(watch.positions).map(([chain, seq]) => `${chain}=${seq}`)
-      if (positions.length > 0) note(`to go on from here: --from-seq ${positions.join(',')}`)
+      if (positions.length > 0) printToStderr(`to go on from here: --from-seq ${positions.join(',')}`)
     })
   },
 })
 
 function changeLine(change: Change, keysOnly: boolean): string {
   const { chain, seq, keyBytes, fieldBytes, value } = change
-  const names = [keyBytes, ...(fieldBytes === null ? [] : [fieldBytes])].map(showLine)
+  const names = [keyBytes, ...(fieldBytes === null ? [] : [fieldBytes])].map(escapeToOneLine)
   const columns = [chain, seq, actionOf(change), ...names]
-  if (!keysOnly && value !== null && !isNewExpiry(change)) columns.push(showLine(value))
+  if (!keysOnly && value !== null && !isExpiryOnlyChange(change)) columns.push(escapeToOneLine(value))
   return columns.join('\t')
 }
 
 function actionOf(change: Change): string {
-  if (isNewExpiry(change)) return 'expire'
+  if (isExpiryOnlyChange(change)) return 'expire'
   return `${change.deleted ? 'delete' : 'put'}${change.field === null ? '' : '-field'}`
 }
 
 function toPositions(text: string): number | Record<string, number> {
-  if (/^\d+$/.test(text)) return toWhole(text, '--from-seq', 1)
+  if (/^\d+$/.test(text)) return parseWholeNumber(text, '--from-seq', 1)
   const pairs = text.split(',').map((pair) => {
     const match = /^([^=]+)=(\d+)$/.exec(pair)
     if (match?.[1] === undefined || match[2] === undefined)
       throw new UsageError(`--from-seq ${JSON.stringify(text)}: use a number, or chain=number,chain=number`)
-    return [match[1], toWhole(match[2], '--from-seq', 1)] as const
+    return [match[1], parseWholeNumber(match[2], '--from-seq', 1)] as const
   })
   return Object.fromEntries(pairs)
 }

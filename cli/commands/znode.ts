@@ -1,11 +1,11 @@
-import { command } from '../command.ts'
+import { defineCommand } from '../command.ts'
 import { aclZnodeCommand, createZnodeCommand, deleteZnodeCommand, setZnodeCommand } from './znode/change.ts'
 import { copyZnodeCommand } from './znode/copy.ts'
 import { getZnodeCommand, lsZnodeCommand, statZnodeCommand } from './znode/read.ts'
 import { treeZnodeCommand } from './znode/tree.ts'
 import { watchZnodeCommand } from './znode/watch.ts'
 
-export const znodeCommand = command({
+export const znodeCommand = defineCommand({
   command: 'znode',
   describe: 'Look at and change znodes of the coordinators (ours, or Apache ZooKeeper)',
   commands: [

@@ -1,7 +1,7 @@
 /** Finds and reads the files of experiments: the user's own, and those that come with Catenary. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, join, sep } from 'node:path'
-import { type Description, parseDescription } from '../../compare/description/description.ts'
+import { type ExperimentDescription, parseDescription } from '../../compare/description/description.ts'
 import { ExperimentError } from '../../compare/description/experiment-error.ts'
 import { packageFile } from '../../launcher/package-file.ts'
 
@@ -9,7 +9,7 @@ export const PACKAGE_FOLDER = packageFile('.')
 const BUILT_IN = join(PACKAGE_FOLDER, 'compare/experiments')
 
 /** Lists the experiments that come with Catenary, such as `read-scaling` and `papers/craq-4`. */
-export const builtInNames = (): string[] =>
+export const listBuiltInExperiments = (): string[] =>
   readdirSync(BUILT_IN, { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('.json'))
     .map((path) => path.slice(0, -'.json'.length).replaceAll(sep, '/'))
@@ -19,7 +19,7 @@ export const builtInNames = (): string[] =>
     )
 
 /** Returns the beginning of the names of an experiment's output files. */
-export const outputNameOf = (nameOrPath: string): string =>
+export const outputFilePrefix = (nameOrPath: string): string =>
   basename(nameOrPath).replace(/(\.results)?\.json$/, '')
 
 /**
@@ -27,8 +27,10 @@ export const outputNameOf = (nameOrPath: string): string =>
  *
  * @throws {ExperimentError} there is no such experiment, or its file is invalid.
  */
-export function readExperiment(nameOrPath: string): Description {
-  const path = builtInNames().includes(nameOrPath) ? join(BUILT_IN, `${nameOrPath}.json`) : nameOrPath
+export function readExperiment(nameOrPath: string): ExperimentDescription {
+  const path = listBuiltInExperiments().includes(nameOrPath)
+    ? join(BUILT_IN, `${nameOrPath}.json`)
+    : nameOrPath
   if (!existsSync(path))
     throw new ExperimentError(
       'there is no such file, and no such experiment; `catenary compare --list` names them',

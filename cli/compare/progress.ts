@@ -2,13 +2,13 @@
  * Shows the progress of a comparison on standard error: a bar in a terminal, otherwise a line now and then.
  */
 import cliProgress from 'cli-progress'
-import { note } from '../output/print.ts'
+import { printToStderr } from '../output/print.ts'
 
 const LINE_EVERY_MS = 15_000
 /** Before this share of the work is done, its pace says too little about the time that is left. */
 const SHARE_MIN = 0.01
 
-export class Progress {
+export class ComparisonProgressBar {
   readonly #beganMs = performance.now()
   readonly #bar: cliProgress.SingleBar | null
   #lineMs = Number.NEGATIVE_INFINITY
@@ -38,12 +38,12 @@ export class Progress {
     this.#bar?.update(Math.round(1000 * share), { left, doing })
     if (this.#bar !== null || nowMs - this.#lineMs < LINE_EVERY_MS) return
     this.#lineMs = nowMs
-    note(`${Math.round(100 * share)} %, ${left}: ${doing}`)
+    printToStderr(`${Math.round(100 * share)} %, ${left}: ${doing}`)
   }
 
   /** Prints a line that stays, above the bar. */
   say(text: string): void {
-    note(`${this.#bar === null ? '' : '\r\x1b[2K'}${text}`)
+    printToStderr(`${this.#bar === null ? '' : '\r\x1b[2K'}${text}`)
   }
 
   end(): void {

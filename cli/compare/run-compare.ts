@@ -4,34 +4,52 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { CONTENDERS } from '../../compare/description/contenders.ts'
-import { type Description, parseDescription, withFlags } from '../../compare/description/description.ts'
-import { type Experiment, experimentOf } from '../../compare/description/experiment.ts'
-import { ExperimentError } from '../../compare/description/experiment-error.ts'
-import { commitOf, describeMachine } from '../../compare/machine.ts'
-import { descriptionFor, type ExistingCluster } from '../../compare/measure/existing-cluster.ts'
-import { measure } from '../../compare/measure/measure.ts'
-import { reportOf } from '../../compare/report/report.ts'
 import {
-  type Problem,
+  type ExperimentDescription,
+  overrideWithFlags,
+  parseDescription,
+} from '../../compare/description/description.ts'
+import { buildExperiment, type Experiment } from '../../compare/description/experiment.ts'
+import { ExperimentError } from '../../compare/description/experiment-error.ts'
+import { describeMachine, readGitCommit } from '../../compare/machine.ts'
+import {
+  adaptDescriptionToCluster,
+  type ExistingClusterOptions,
+} from '../../compare/measure/existing-cluster.ts'
+import { measureExperiment } from '../../compare/measure/measure.ts'
+import { buildComparisonReport } from '../../compare/report/report.ts'
+import {
+  type ContenderProblem,
   RESULTS_VERSION,
-  type Recorder,
   type Results,
-  type Slice,
-  type SystemRecord,
+  type ResultsRecorder,
+  type SystemDescription,
+  type TimeSliceResult,
 } from '../../compare/results.ts'
-import { parseResults, resultsText } from '../../compare/results-file.ts'
-import { simulate } from '../../compare/simulate/simulate.ts'
+import { parseResults, serializeResults } from '../../compare/results-file.ts'
+import { simulateExperiment } from '../../compare/simulate/simulate.ts'
 import { UsageError } from '../options/parse-values.ts'
-import { abortOnSignal, INTERRUPTED, note, say, table } from '../output/print.ts'
-import { builtInNames, outputNameOf, PACKAGE_FOLDER, readExperiment } from './experiment-files.ts'
-import { Progress } from './progress.ts'
+import {
+  abortOnSignal,
+  EXIT_CODE_INTERRUPTED,
+  formatTable,
+  printToStderr,
+  printToStdout,
+} from '../output/print.ts'
+import {
+  listBuiltInExperiments,
+  outputFilePrefix,
+  PACKAGE_FOLDER,
+  readExperiment,
+} from './experiment-files.ts'
+import { ComparisonProgressBar } from './progress.ts'
 
 interface CompareOptions {
   /** The names or paths of experiments. If there is none, the flags alone describe one. */
   readonly files: readonly string[]
   /** The fields of a description that the command line sets. */
   readonly flags: Readonly<Record<string, unknown>>
-  readonly cluster: ExistingCluster | null
+  readonly cluster: ExistingClusterOptions | null
   readonly out: string
   readonly data: string
   /** The command line, as the report shows it. */
@@ -48,7 +66,7 @@ export async function runCompare(options: CompareOptions): Promise<number> {
   const flags = await explained('', () => parseDescription(options.flags))
   const planned = new Map<string, Experiment>()
   for (const file of options.files.length > 0 ? options.files : ['']) {
-    const name = file === '' ? 'experiment' : outputNameOf(file)
+    const name = file === '' ? 'experiment' : outputFilePrefix(file)
     if (planned.has(name)) throw new UsageError(`two experiments would write the files ${name}.*`)
     planned.set(name, await explained(file, () => experimentFrom(file, flags, options.cluster)))
   }
@@ -58,32 +76,38 @@ export async function runCompare(options: CompareOptions): Promise<number> {
   for (const [name, experiment] of planned) {
     const results = await explained('', () => run(experiment, options, signal))
     // The report is made from the saved text, so that --redraw makes the same one.
-    const [path, text] = [join(options.out, `${name}.results.json`), resultsText(results)]
+    const [path, text] = [join(options.out, `${name}.results.json`), serializeResults(results)]
     if (results.slices.length > 0) {
       writeFileSync(path, text)
       report(parseResults(text), { name, out: options.out })
-      say(`Raw results: ${path}`)
-    } else note('Nothing was measured.')
-    if (signal.aborted) return INTERRUPTED
+      printToStdout(`Raw results: ${path}`)
+    } else printToStderr('Nothing was measured.')
+    if (signal.aborted) return EXIT_CODE_INTERRUPTED
     if (results.problems.length > 0) status = 1
   }
   return status
 }
 
-async function experimentFrom(file: string, flags: Description, cluster: ExistingCluster | null) {
-  const description = file === '' ? flags : withFlags(readExperiment(file), flags)
-  return experimentOf(cluster === null ? description : await descriptionFor(cluster, description))
+async function experimentFrom(
+  file: string,
+  flags: ExperimentDescription,
+  cluster: ExistingClusterOptions | null,
+) {
+  const description = file === '' ? flags : overrideWithFlags(readExperiment(file), flags)
+  return buildExperiment(
+    cluster === null ? description : await adaptDescriptionToCluster(cluster, description),
+  )
 }
 
 async function run(experiment: Experiment, options: CompareOptions, signal: AbortSignal): Promise<Results> {
   const { cluster, command, data } = options
   const began = new Date()
-  const systems = new Map<string, SystemRecord>()
-  const slices: Slice[] = []
-  const problems: Problem[] = []
+  const systems = new Map<string, SystemDescription>()
+  const slices: TimeSliceResult[] = []
+  const problems: ContenderProblem[] = []
   let machine: Results['machine'] = null
-  const progress = new Progress()
-  const recorder: Recorder = {
+  const progress = new ComparisonProgressBar()
+  const recorder: ResultsRecorder = {
     system: (record) => systems.set(record.id, record),
     slice: (slice) => slices.push(slice),
     problem(problem) {
@@ -99,8 +123,8 @@ async function run(experiment: Experiment, options: CompareOptions, signal: Abor
       // The path is absolute, because other stores run in working directories of their own.
       directory = mkdtempSync(resolve(data, 'data-'))
       machine = describeMachine(directory)
-      await measure(experiment, { directory, recorder, signal, cluster })
-    } else await simulate(experiment, { recorder, signal })
+      await measureExperiment(experiment, { directory, recorder, signal, cluster })
+    } else await simulateExperiment(experiment, { recorder, signal })
   } catch (error) {
     if (!signal.aborted && slices.length === 0) throw error
     if (!signal.aborted) recorder.problem({ contender: 'all', what: `the run ended early: ${error}` })
@@ -115,7 +139,7 @@ async function run(experiment: Experiment, options: CompareOptions, signal: Abor
     command,
     began: began.toISOString(),
     seconds: Math.round((Date.now() - began.getTime()) / 1000),
-    commit: commitOf(PACKAGE_FOLDER),
+    commit: readGitCommit(PACKAGE_FOLDER),
     machine,
     servers: cluster?.servers ?? null,
     systems: [...systems.values()],
@@ -126,12 +150,12 @@ async function run(experiment: Experiment, options: CompareOptions, signal: Abor
 
 /** Prints the tables, and writes the charts, the CSV and the Markdown. */
 function report(results: Results, { name, out }: { name: string; out: string }): void {
-  const { tables, remarks, files } = reportOf(results, name)
+  const { tables, remarks, files } = buildComparisonReport(results, name)
   for (const [file, text] of Object.entries(files)) writeFileSync(join(out, file), text)
-  if (results.description.title !== undefined) say(`\n${results.description.title}`)
-  for (const { title, head, rows } of tables) say(`\n${title}\n${compactTable(head, rows)}`)
-  say(`\n${remarks.join('\n')}`)
-  say(
+  if (results.description.title !== undefined) printToStdout(`\n${results.description.title}`)
+  for (const { title, head, rows } of tables) printToStdout(`\n${title}\n${compactTable(head, rows)}`)
+  printToStdout(`\n${remarks.join('\n')}`)
+  printToStdout(
     `\nCharts and tables: ${Object.keys(files)
       .map((file) => join(out, file))
       .join(' ')}`,
@@ -141,32 +165,32 @@ function report(results: Results, { name, out }: { name: string; out: string }):
 /** Formats a table without lines between its rows. A long cell continues in the next row. */
 function compactTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const folded = rows.map((row) => row.map((cell) => cell.replace(/(?=.{61})(.{1,60}) /g, '$1\n')))
-  const lines = table(head, folded).split('\n')
+  const lines = formatTable(head, folded).split('\n')
   return lines.filter((line, i) => i === 2 || !line.startsWith('├')).join('\n')
 }
 
 /** Makes the reports of earlier runs again. @throws {UsageError} a file has no valid results. */
-export async function redraw(paths: readonly string[], out: string): Promise<void> {
+export async function regenerateReports(paths: readonly string[], out: string): Promise<void> {
   if (paths.length === 0) throw new UsageError('--redraw needs the path of a .results.json file')
   mkdirSync(out, { recursive: true })
   for (const path of paths)
     await explained(path, () =>
-      report(parseResults(readFileSync(path, 'utf8')), { name: outputNameOf(path), out }),
+      report(parseResults(readFileSync(path, 'utf8')), { name: outputFilePrefix(path), out }),
     )
 }
 
-export function list(): void {
+export function printExperimentList(): void {
   const contenders = CONTENDERS.map(({ name, title, kind, isLinearizable }) => [
     name,
     kind === 'peer' ? `${title} (must be installed)` : title,
     isLinearizable ? 'yes' : 'no',
   ])
-  say(compactTable(['--protocols', 'what it is', 'linearizable reads'], contenders))
-  const experiments = builtInNames().map((name) => {
+  printToStdout(compactTable(['--protocols', 'what it is', 'linearizable reads'], contenders))
+  const experiments = listBuiltInExperiments().map((name) => {
     const { title = '', simulate: isSimulated } = readExperiment(name)
     return [name, title, isSimulated ? 'simulated' : 'measured']
   })
-  say(compactTable(['experiment', 'title', ''], experiments))
+  printToStdout(compactTable(['experiment', 'title', ''], experiments))
 }
 
 /** Turns the error of an experiment into a usage error that names its file. */

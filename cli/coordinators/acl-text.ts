@@ -12,17 +12,17 @@ const LETTERS = [
 ] as const
 
 /** Permissions as letters, such as `cdrwa`, or `none`. */
-export const permsText = (perms: number): string =>
+export const formatPermissions = (perms: number): string =>
   LETTERS.flatMap(([letter, bit]) => ((perms & bit) === 0 ? [] : [letter])).join('') || 'none'
 
-export const aclText = (acl: readonly Acl[]): string =>
-  acl.map(({ perms, id }) => `${id.scheme}:${id.id}:${permsText(perms)}`).join(',')
+export const formatAcl = (acl: readonly Acl[]): string =>
+  acl.map(({ perms, id }) => `${id.scheme}:${id.id}:${formatPermissions(perms)}`).join(',')
 
 /**
  * Parses an ACL.
  * @throws {UsageError} if an entry is invalid.
  */
-export const toAcl = (text: string): Acl[] => text.split(',').map(toEntry)
+export const parseAclText = (text: string): Acl[] => text.split(',').map(toEntry)
 
 function toEntry(text: string): Acl {
   // An id may contain colons, as the id of a digest does.

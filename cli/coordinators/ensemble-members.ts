@@ -3,29 +3,29 @@
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import type { EnsembleMember } from '../../coordinator/process/options.ts'
 import {
-  configOf,
   type EnsembleConfig,
   type EnsembleRow,
-  electionPortBeside,
-  textOfRow,
+  formatEnsembleRow,
+  parseEnsembleConfig,
+  placeholderElectionPort,
 } from '../../coordinator/znodes/ensemble-rows.ts'
-import { hostText, plainHost } from '../../protocol/address.ts'
+import { bracketedHost, unbracketedHost } from '../../protocol/address.ts'
 import { UsageError } from '../options/parse-values.ts'
-import { parseAddress, splitList } from '../options/shared-options.ts'
-import { table } from '../output/print.ts'
+import { parseAddress, splitCommaList } from '../options/shared-options.ts'
+import { formatTable } from '../output/print.ts'
 import { ensembleOptions } from '../target/connect-coordinators.ts'
 import { znodeOptions } from './znodes.ts'
 
 const CONFIG = '/zookeeper/config'
 
-export const memberOptions = {
+export const ensembleMemberOptions = {
   ...znodeOptions,
   timeout: { ...ensembleOptions.timeout, default: '60s' },
 } as const
 
 /** Reads `id=host:peerPort:clientPort`, comma-separated. */
-export function parseMembers(text: string, what: string): EnsembleMember[] {
-  return splitList(text).map((part) => {
+export function parseEnsembleMembers(text: string, what: string): EnsembleMember[] {
+  return splitCommaList(text).map((part) => {
     const match = /^([A-Za-z0-9_-]+)=(.+):(\d{1,5}):(\d{1,5})$/.exec(part)
     const [, id, host, peer, client] = match ?? []
     if (id === undefined || host === undefined) {
@@ -44,7 +44,7 @@ export function parseMembers(text: string, what: string): EnsembleMember[] {
 }
 
 /** Parses a coordinator's number from `coordinator-4` or `4`. */
-export function numberOf(text: string): number {
+export function parseCoordinatorNumber(text: string): number {
   const number = Number(/^(?:[A-Za-z0-9_-]+-)?(\d{1,3})$/.exec(text)?.[1] ?? 0)
   if (number >= 1 && number <= 127) return number
   throw new UsageError(
@@ -53,24 +53,24 @@ export function numberOf(text: string): number {
 }
 
 /** Formats a coordinator that is to be added, in the notation of ZooKeeper's `reconfig` command. */
-export function joiningText(text: string, role: EnsembleRow['role']): string {
-  const [member, ...others] = parseMembers(text, 'member')
+export function formatReconfigMember(text: string, role: EnsembleRow['role']): string {
+  const [member, ...others] = parseEnsembleMembers(text, 'member')
   if (member === undefined || others.length > 0) throw new UsageError('one member at a time')
-  return textOfRow({
-    number: numberOf(member.id),
-    host: hostText(member.host),
+  return formatEnsembleRow({
+    number: parseCoordinatorNumber(member.id),
+    host: bracketedHost(member.host),
     peerPort: member.peerPort,
-    electionPort: electionPortBeside(member.peerPort),
+    electionPort: placeholderElectionPort(member.peerPort),
     role,
-    clientHost: hostText(member.host),
+    clientHost: bracketedHost(member.host),
     clientPort: member.clientPort,
   })
 }
 
-export async function readConfig(client: CoordinatorClient): Promise<EnsembleConfig> {
+export async function readEnsembleConfig(client: CoordinatorClient): Promise<EnsembleConfig> {
   await client.sync(CONFIG)
   const { data } = await client.getData(CONFIG)
-  const config = configOf(new TextDecoder().decode(data))
+  const config = parseEnsembleConfig(new TextDecoder().decode(data))
   if (config === null)
     throw new Error(
       `${CONFIG} names no members: the ensemble has just begun, or runs alone and is Apache ZooKeeper`,
@@ -78,7 +78,7 @@ export async function readConfig(client: CoordinatorClient): Promise<EnsembleCon
   return config
 }
 
-export const configJson = ({ rows, version }: EnsembleConfig) => ({
+export const ensembleConfigToJson = ({ rows, version }: EnsembleConfig) => ({
   version: version.toString(16),
   members: rows.map(({ number, host, peerPort, role, clientHost, clientPort }) => ({
     number,
@@ -88,21 +88,21 @@ export const configJson = ({ rows, version }: EnsembleConfig) => ({
   })),
 })
 
-export const clientAddressesOf = ({ rows }: EnsembleConfig) =>
-  rows.map(({ clientHost, clientPort }) => ({ host: plainHost(clientHost), port: clientPort }))
+export const ensembleClientAddresses = ({ rows }: EnsembleConfig) =>
+  rows.map(({ clientHost, clientPort }) => ({ host: unbracketedHost(clientHost), port: clientPort }))
 
 /**
  * Formats the list of coordinators for the terminal.
  * @param stateOf - returns the state of the coordinator with this client address. Default: no states are
  * shown.
  */
-export function configText(config: EnsembleConfig, stateOf?: (client: string) => string): string {
-  const rows = configJson(config).members.map(({ number, role, peer, client }) => [
+export function formatEnsembleConfig(config: EnsembleConfig, stateOf?: (client: string) => string): string {
+  const rows = ensembleConfigToJson(config).members.map(({ number, role, peer, client }) => [
     String(number),
     role === 'observer' ? 'learner, no vote' : 'votes',
     peer,
     client,
     ...(stateOf ? [stateOf(client)] : []),
   ])
-  return table(['member', 'role', 'peers', 'clients', ...(stateOf ? ['state'] : [])], rows)
+  return formatTable(['member', 'role', 'peers', 'clients', ...(stateOf ? ['state'] : [])], rows)
 }

@@ -3,7 +3,7 @@
  * neither a majority nor a session.
  */
 
-import { addressText } from '../../protocol/address.ts'
+import { formatAddress } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
@@ -11,7 +11,7 @@ import type { TlsSource } from '../../transport/tls-options.ts'
 const ANSWER_MS = 2000
 const ANSWER_BYTES_MAX = 4096
 
-export interface SeenMember {
+export interface CoordinatorProbeResult {
   /** `host:port` for clients. */
   readonly client: string
   readonly answers: boolean
@@ -21,11 +21,13 @@ export interface SeenMember {
 }
 
 /** Asks all addresses. @returns their states in the same order, after at most two seconds. */
-export const lookAtMembers = (addresses: readonly Address[], tls: TlsSource | null): Promise<SeenMember[]> =>
-  Promise.all(addresses.map((address) => lookAt(address, tls)))
+export const probeCoordinators = (
+  addresses: readonly Address[],
+  tls: TlsSource | null,
+): Promise<CoordinatorProbeResult[]> => Promise.all(addresses.map((address) => lookAt(address, tls)))
 
-async function lookAt(address: Address, tls: TlsSource | null): Promise<SeenMember> {
-  const client = addressText(address)
+async function lookAt(address: Address, tls: TlsSource | null): Promise<CoordinatorProbeResult> {
+  const client = formatAddress(address)
   const said = await ask(address, tls, 'srvr')
   if (said instanceof Error)
     return { client, answers: false, serves: false, state: `does not answer: ${said.message}` }
@@ -37,7 +39,7 @@ async function lookAt(address: Address, tls: TlsSource | null): Promise<SeenMemb
 }
 
 /** Returns what a coordinator reports about itself and its machine, by name. Empty if it reports nothing. */
-export async function environmentOf(
+export async function fetchCoordinatorEnvironment(
   address: Address,
   tls: TlsSource | null,
 ): Promise<ReadonlyMap<string, string>> {

@@ -4,9 +4,9 @@ import type { MultiStep } from '../../client/coordinator/api.ts'
 import type { CoordinatorClient, Znode } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
-import { flag, required } from '../options/option-kinds.ts'
-import { toWhole, UsageError } from '../options/parse-values.ts'
-import { jsonBytes } from '../records/json-records.ts'
+import { flagOption, requiredString } from '../options/option-kinds.ts'
+import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
+import { bytesToJsonField } from '../records/json-records.ts'
 import { ensembleOptions } from '../target/connect-coordinators.ts'
 import { jsonOption } from '../target/connect-store.ts'
 
@@ -26,23 +26,27 @@ export const znodeOptions = {
 } as const
 
 export const pathPositional = {
-  path: required('Path of the znode, such as /catenary/chains/c0'),
+  path: requiredString('Path of the znode, such as /catenary/chains/c0'),
 } as const
 
-export const localOption = {
-  local: flag('Show the state of one coordinator, which may be old, without synchronizing first'),
+export const localReadOption = {
+  local: flagOption('Show the state of one coordinator, which may be old, without synchronizing first'),
 } as const
 
 /**
  * Waits until our coordinator has caught up with the Raft leader, so that the next read is not stale. Does
  * nothing if `local` is set.
  */
-export const freshen = async (client: CoordinatorClient, local: boolean, path: string): Promise<void> => {
+export const syncUnlessLocal = async (
+  client: CoordinatorClient,
+  local: boolean,
+  path: string,
+): Promise<void> => {
   if (!local) await client.sync(path)
 }
 
 /** Reads a path. `/a/b/` means `/a/b`. */
-export function toPath(text: string): string {
+export function parseZnodePath(text: string): string {
   const path = text.replace(/\/+$/, '')
   if (text.startsWith('/') && !path.includes('//')) return path === '' ? '/' : path
   throw new UsageError(
@@ -56,7 +60,7 @@ const sessionOf = ({ ephemeralOwner }: Stat) =>
   ephemeralOwner === 0n ? null : `0x${BigInt.asUintN(64, ephemeralOwner).toString(16)}`
 
 /** A znode's Stat as JSON. Its `dataVersion` is what other commands take as `--version`. */
-export const statJson = (stat: Stat) => ({
+export const statToJson = (stat: Stat) => ({
   dataVersion: stat.version,
   childrenVersion: stat.cversion,
   aclVersion: stat.aversion,
@@ -70,30 +74,30 @@ export const statJson = (stat: Stat) => ({
   children: stat.numChildren,
 })
 
-export const statText = (stat: Stat): string =>
-  Object.entries(statJson(stat))
+export const formatZnodeStat = (stat: Stat): string =>
+  Object.entries(statToJson(stat))
     .map(([name, value]) => `${name.padEnd(15)} ${value ?? 'none'}`)
     .join('\n')
 
-export const znodeJson = (path: string, { data, stat }: Znode) => ({
+export const znodeToJson = (path: string, { data, stat }: Znode) => ({
   path,
-  ...jsonBytes('data', data),
-  stat: statJson(stat),
+  ...bytesToJsonField('data', data),
+  stat: statToJson(stat),
 })
 
 /** Reads the option `--version`; -1 means any version. */
-export const toVersion = (text: string | undefined): number =>
-  text === undefined ? -1 : toWhole(text, '--version', 0)
+export const parseVersionOption = (text: string | undefined): number =>
+  text === undefined ? -1 : parseWholeNumber(text, '--version', 0)
 
 /** Waits for a request. @returns null if its znode does not exist. */
-export const unlessAbsent = <Answer>(request: Promise<Answer>): Promise<Answer | null> =>
+export const nullIfNoNode = <Answer>(request: Promise<Answer>): Promise<Answer | null> =>
   request.catch((error) => {
     if (isCoordinatorError(error, 'NO_NODE')) return null
     throw error
   })
 
 /** Lists all znodes below a path, parents before children. Those that are deleted meanwhile are left out. */
-export async function* descendants(
+export async function* listDescendants(
   client: CoordinatorClient,
   path: string,
 ): AsyncGenerator<string, void, void> {
@@ -101,7 +105,7 @@ export async function* descendants(
     const child = childPath(path, name)
     yield child
     try {
-      yield* descendants(client, child)
+      yield* listDescendants(client, child)
     } catch (error) {
       if (!isCoordinatorError(error, 'NO_NODE')) throw error
     }
@@ -112,12 +116,17 @@ export async function* descendants(
  * Returns how many children were ever created below a znode. That gives the number of its next sequential
  * child.
  */
-export const createsOf = ({ cversion, numChildren }: Stat): number => Math.ceil((cversion + numChildren) / 2)
+export const countChildrenEverCreated = ({ cversion, numChildren }: Stat): number =>
+  Math.ceil((cversion + numChildren) / 2)
 
 const CREATES_AT_ONCE = 500
 
 /** Creates and deletes a child `count` times, to advance the parent's sequence counter. */
-export async function skipNumbers(client: CoordinatorClient, child: string, count: number): Promise<void> {
+export async function advanceSequenceCounter(
+  client: CoordinatorClient,
+  child: string,
+  count: number,
+): Promise<void> {
   const pair: readonly MultiStep[] = [
     { type: 'create', path: child, data: null },
     { type: 'delete', path: child },
@@ -127,5 +136,5 @@ export async function skipNumbers(client: CoordinatorClient, child: string, coun
 }
 
 /** ZooKeeper hides the digests in an access list from users who may not change it. */
-export const isHidden = (acl: readonly Acl[]): boolean =>
+export const hasHiddenDigests = (acl: readonly Acl[]): boolean =>
   acl.some(({ id }) => id.scheme === 'digest' && id.id.endsWith(':x'))

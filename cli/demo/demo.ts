@@ -9,26 +9,26 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import cliProgress from 'cli-progress'
 import { type Client, connect } from '../../client/index.ts'
-import { type LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
+import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
 import { packageFile } from '../../launcher/package-file.ts'
-import type { Lab } from '../../learn/page/serve/open-lab.ts'
+import type { RunningLabServer } from '../../learn/page/serve/open-lab.ts'
 import type { Durability } from '../../protocol/cluster.ts'
 import { UsageError } from '../options/parse-values.ts'
-import { INTERRUPTED, say } from '../output/print.ts'
+import { EXIT_CODE_INTERRUPTED, printToStdout } from '../output/print.ts'
 import { type CityRecord, loadCities } from './cities.ts'
-import { faultsOf } from './faults.ts'
-import { Load } from './load.ts'
+import { generateDemoFaults } from './faults.ts'
 import { openDemoPage } from './page.ts'
 import {
-  clusterSteps,
-  costText,
-  countText,
-  faultText,
+  formatCount,
+  formatDemoVerdict,
+  formatFaultImpact,
+  formatFaultLabel,
+  formatThingsToTry,
   INTRODUCTION,
-  OWN_STORE,
-  verdictText,
+  START_OWN_STORE_HINT,
 } from './report.ts'
-import { type Verdict, verify } from './verify.ts'
+import { type DemoVerdict, verifyDemoData } from './verify.ts'
+import { DemoWorkload } from './workload.ts'
 
 interface DemoOptions {
   /** Directory for the data, or null for a temporary one that is removed at the end. */
@@ -55,31 +55,31 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     )
   const directory = options.data ?? mkdtempSync(join(tmpdir(), 'catenary-demo-'))
   let cluster: LocalCluster | null = null
-  let lab: Lab | null = null
+  let lab: RunningLabServer | null = null
   let busy: string | null = 'the demo breaks things by itself until it has printed its result'
   const interrupted = new Promise<void>((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => resolve())
   })
   try {
-    say(`${INTRODUCTION}\n`)
-    say(`Data and logs: ${directory}${options.data === null ? ' (removed at the end)' : ''}`)
+    printToStdout(`${INTRODUCTION}\n`)
+    printToStdout(`Data and logs: ${directory}${options.data === null ? ' (removed at the end)' : ''}`)
     const entry = packageFile('dist/cli/main.js')
     const { durability, transport } = options
-    cluster = await layOutCluster({ directory, entry, durability, transport, redis: 'cluster' })
+    cluster = await prepareLocalCluster({ directory, entry, durability, transport, redis: 'cluster' })
     for (const process of cluster.processes) process.start()
     const cities = (await loadCities()).slice(0, options.cities)
     await cluster.untilWhole()
     lab = await openDemoPage(cluster, () => busy)
-    say(`Watch it live: ${lab.url}\n`)
+    printToStdout(`Watch it live: ${lab.url}\n`)
     const verdict = await Promise.race([story(cluster, cities), interrupted.then(() => null)])
     if (verdict === null) {
-      say('\nInterrupted.')
-      return INTERRUPTED
+      printToStdout('\nInterrupted.')
+      return EXIT_CODE_INTERRUPTED
     }
-    say(`${verdictText(verdict)}\n`)
+    printToStdout(`${formatDemoVerdict(verdict)}\n`)
     const { key } = cities.find(({ key }) => key === AMSTERDAM) ?? cities[0] ?? { key: AMSTERDAM }
-    if (!options.exit) say(clusterSteps(cluster, { page: lab.url, key }))
-    say(OWN_STORE)
+    if (!options.exit) printToStdout(formatThingsToTry(cluster, { page: lab.url, key }))
+    printToStdout(START_OWN_STORE_HINT)
     busy = null
     if (!options.exit) await interrupted
     return verdict.lost === 0 && verdict.duplicated === 0 && verdict.wrongReads === 0 ? 0 : 1
@@ -90,28 +90,28 @@ export async function runDemo(options: DemoOptions): Promise<number> {
   }
 }
 
-async function story(cluster: LocalCluster, cities: readonly CityRecord[]): Promise<Verdict> {
+async function story(cluster: LocalCluster, cities: readonly CityRecord[]): Promise<DemoVerdict> {
   const { transport = 'tcp', durability } = cluster.options
   const members = (await cluster.chain())?.members.map(({ server }) => server) ?? []
-  say(`Started a chain of 3 servers, ${members.join(' -> ')}, and 3 coordinators that repair it.`)
+  printToStdout(`Started a chain of 3 servers, ${members.join(' -> ')}, and 3 coordinators that repair it.`)
   const open = () => connect({ servers: cluster.clientServers, transport, timeoutMs: 20_000 })
   const clients = await Promise.all([open(), ...Array.from({ length: CLIENTS - 1 }, open)])
   try {
     await importCities(clients, cities)
     const where = durability === 'sync' ? 'on the disks of all 3 servers' : 'at all 3 servers'
-    say(`Stored ${countText(cities.length)} cities from GeoNames, each ${where}.`)
-    const load = new Load(clients, cities)
+    printToStdout(`Stored ${formatCount(cities.length)} cities from GeoNames, each ${where}.`)
+    const load = new DemoWorkload(clients, cities)
     load.start(PAIRS_PER_CLIENT)
-    say(`${CLIENTS} clients now read and write all the time, while we:`)
-    for await (const { what, suffer } of faultsOf(cluster)) {
+    printToStdout(`${CLIENTS} clients now read and write all the time, while we:`)
+    for await (const { what, suffer } of generateDemoFaults(cluster)) {
       await sleep(CALM_MS)
-      process.stdout.write(faultText(what))
+      process.stdout.write(formatFaultLabel(what))
       const { cost, result: remark } = await load.measure(suffer)
-      say(costText(cost))
-      if (remark !== undefined) say(`    ${remark}`)
+      printToStdout(formatFaultImpact(cost))
+      if (remark !== undefined) printToStdout(`    ${remark}`)
     }
     await load.stop()
-    return await verify(clients[0], cities, load)
+    return await verifyDemoData(clients[0], cities, load)
   } finally {
     await Promise.all(clients.map((client) => client.close()))
   }

@@ -1,9 +1,9 @@
 /** The faults of the demo. Each one ends when the cluster is complete again. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
-import { slowDown } from '../../sim/local-cluster/slow-down.ts'
+import { throttleProcess } from '../../sim/local-cluster/throttle-process.ts'
 
-export interface Fault {
+export interface DemoFault {
   /** Says what happens, in a few words. */
   readonly what: string
   /** Injects the fault, and repairs it. It may return a sentence about what the cluster did. */
@@ -19,7 +19,7 @@ const RUN_MS = 10
 const REMOVED_WITHIN_MS = 20_000
 
 /** Chooses one fault after another, each from the chain as the fault before has left it. */
-export async function* faultsOf(cluster: LocalCluster): AsyncGenerator<Fault> {
+export async function* generateDemoFaults(cluster: LocalCluster): AsyncGenerator<DemoFault> {
   const memberAt = async (position: number) => {
     const member = (await cluster.chain())?.members.at(position)
     if (member === undefined) throw new Error(`the chain is incomplete; logs are in ${cluster.logDirectory}`)
@@ -59,7 +59,7 @@ async function throttle(
     return chain?.members.every(({ server }) => server !== slow) ?? false
   }
   const startedMs = performance.now()
-  const cure = slowDown(pid, { times: SLOWER_TIMES, runMs: RUN_MS })
+  const cure = throttleProcess(pid, { times: SLOWER_TIMES, runMs: RUN_MS })
   const wasRemoved = await becomes(isOut, REMOVED_WITHIN_MS).finally(cure)
   const seconds = Math.round((performance.now() - startedMs) / 1000)
   await cluster.untilWhole()

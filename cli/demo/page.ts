@@ -1,25 +1,32 @@
 /** The demo's page: its processes, live, with buttons that kill them. */
 
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
-import { type Lab, type LabOptions, openLab } from '../../learn/page/serve/open-lab.ts'
-import { healthPage } from '../commands/health.ts'
-import { targetOf } from '../target/target.ts'
+import {
+  type LabServerOptions,
+  type RunningLabServer,
+  startLabServer,
+} from '../../learn/page/serve/open-lab.ts'
+import { collectLiveHealth } from '../commands/health.ts'
+import { resolveClusterTarget } from '../target/target.ts'
 
 const PORT = 8300
 
 /** @param busy - returns the reason why the user may not kill a process now, or null if the user may. */
-export async function openDemoPage(cluster: LocalCluster, busy: () => string | null): Promise<Lab> {
+export async function openDemoPage(
+  cluster: LocalCluster,
+  busy: () => string | null,
+): Promise<RunningLabServer> {
   const names = new Map(
     [...cluster.coordinators, ...cluster.servers].map(({ name }) => [
       `${cluster.host(name)}:${cluster.httpPort(name)}`,
       name,
     ]),
   )
-  const options: Omit<LabOptions, 'port'> = {
+  const options: Omit<LabServerOptions, 'port'> = {
     watch: { addresses: [...names.keys()], names },
     health: () =>
-      healthPage(
-        targetOf({
+      collectLiveHealth(
+        resolveClusterTarget({
           transport: cluster.options.transport ?? 'tcp',
           timeout: '3s',
           servers: cluster.clientServers.join(','),
@@ -34,9 +41,9 @@ export async function openDemoPage(cluster: LocalCluster, busy: () => string | n
     },
   }
   try {
-    return await openLab({ port: PORT, ...options })
+    return await startLabServer({ port: PORT, ...options })
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
-    return openLab({ port: 0, ...options })
+    return startLabServer({ port: 0, ...options })
   }
 }

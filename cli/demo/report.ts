@@ -3,9 +3,9 @@ import { availableParallelism } from 'node:os'
 import { formatStoreUrl } from '../../client/url.ts'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import { withoutSecrets } from '../../transport/nats-url.ts'
-import { msText } from '../output/print.ts'
-import type { Cost } from './load.ts'
-import type { Verdict } from './verify.ts'
+import { formatShortDuration } from '../output/print.ts'
+import type { DemoVerdict } from './verify.ts'
+import type { FaultImpact } from './workload.ts'
 
 export const INTRODUCTION = `Catenary keeps each key on a chain of servers. A write enters at the head, and
 is acknowledged when the tail has it. Every server answers reads. This demo
@@ -13,18 +13,27 @@ takes about a minute. It breaks such a chain, and counts what was lost.`
 
 const WHAT_COLUMNS = 26
 
-export const countText = (count: number): string => count.toLocaleString('en-US')
+export const formatCount = (count: number): string => count.toLocaleString('en-US')
 
-/** Returns the beginning of a fault's line. `costText` completes that line when the fault is over. */
-export const faultText = (what: string): string => `  ${what}`.padEnd(WHAT_COLUMNS + 2)
+/**
+ * Returns the beginning of a fault's line. `formatFaultImpact` completes that line when the fault is over.
+ */
+export const formatFaultLabel = (what: string): string => `  ${what}`.padEnd(WHAT_COLUMNS + 2)
 
-export const costText = ({ slowestReadMs, slowestWriteMs, errors }: Cost): string =>
-  `slowest read ${msText(slowestReadMs).padStart(6)}, write ${msText(slowestWriteMs).padStart(6)}, ${errors} failed`
+export const formatFaultImpact = ({ slowestReadMs, slowestWriteMs, errors }: FaultImpact): string =>
+  `slowest read ${formatShortDuration(slowestReadMs).padStart(6)}, write ${formatShortDuration(slowestWriteMs).padStart(6)}, ${errors} failed`
 
-export function verdictText({ writes, lost, duplicated, reads, wrongReads, unknown }: Verdict): string {
+export function formatDemoVerdict({
+  writes,
+  lost,
+  duplicated,
+  reads,
+  wrongReads,
+  unknown,
+}: DemoVerdict): string {
   const lines = [
-    `Of ${countText(writes)} acknowledged writes, ${lost} were lost and ${duplicated} were applied twice.`,
-    `Of ${countText(reads)} reads, ${wrongReads} returned a wrong value.`,
+    `Of ${formatCount(writes)} acknowledged writes, ${lost} were lost and ${duplicated} were applied twice.`,
+    `Of ${formatCount(reads)} reads, ${wrongReads} returned a wrong value.`,
   ]
   if (unknown > 0)
     lines.push(`${unknown} increments got no answer, so they may or may not have been applied.`)
@@ -35,7 +44,10 @@ processes shared this machine (CPU cores: ${availableParallelism()}), so the tim
 }
 
 /** Lists what to try with the demo's cluster while it runs. */
-export function clusterSteps(cluster: LocalCluster, { page, key }: { page: string; key: string }): string {
+export function formatThingsToTry(
+  cluster: LocalCluster,
+  { page, key }: { page: string; key: string },
+): string {
   const { transport = 'tcp' } = cluster.options
   const servers = cluster.clientServers
   const address =
@@ -49,5 +61,5 @@ Read a city, in another terminal:
   redis-cli -c -p ${cluster.redisPort('n1')} get '${key}'`
 }
 
-export const OWN_STORE = `Start a store for your own application:
+export const START_OWN_STORE_HINT = `Start a store for your own application:
   npx catenary dev`

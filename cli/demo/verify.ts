@@ -1,9 +1,9 @@
 /** Checks after all faults that every acknowledged write is there, and none twice. */
 import type { Client } from '../../client/index.ts'
 import type { CityRecord } from './cities.ts'
-import type { Load } from './load.ts'
+import type { DemoWorkload } from './workload.ts'
 
-export interface Verdict {
+export interface DemoVerdict {
   /** Number of acknowledged writes, with the cities and the increments. */
   readonly writes: number
   readonly lost: number
@@ -16,7 +16,11 @@ export interface Verdict {
 
 const PAGE_KEYS = 500
 
-export async function verify(client: Client, cities: readonly CityRecord[], load: Load): Promise<Verdict> {
+export async function verifyDemoData(
+  client: Client,
+  cities: readonly CityRecord[],
+  load: DemoWorkload,
+): Promise<DemoVerdict> {
   let lost = 0
   const written = [...cities, ...Array.from(load.acknowledged, ([key, value]) => ({ key, value }))]
   for (let from = 0; from < written.length; from += PAGE_KEYS) {

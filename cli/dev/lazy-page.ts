@@ -1,7 +1,7 @@
 /** Listens for the live page, but loads it only at the first visit. So it delays no start. */
 import { pathToFileURL } from 'node:url'
 import type { DevStore } from '../../launcher/dev-store.ts'
-import { openForwarder } from '../../launcher/forwarder.ts'
+import { openPortForwarder } from '../../launcher/forwarder.ts'
 import { packageFile } from '../../launcher/package-file.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { openDevPage } from './page.ts'
@@ -19,7 +19,7 @@ export async function openLazyPage(
     )
     return loaded.openDevPage(store)
   }
-  const forwarder = await openForwarder(port, async () => {
+  const forwarder = await openPortForwarder(port, async () => {
     page ??= load().catch((err) => {
       logger.error({ err }, 'the page cannot be served')
       page = null

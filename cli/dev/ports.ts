@@ -1,12 +1,12 @@
 /** Chooses the ports of `catenary dev`, on a machine where other programs may have the usual ones. */
 import { DEFAULT_PORT } from '../../client/url.ts'
-import { dial, LOOPBACK } from '../../launcher/forwarder.ts'
-import { isFree } from '../../launcher/free-ports.ts'
-import { wholeWithin } from '../options/number-ranges.ts'
+import { dialLoopback, LOOPBACK } from '../../launcher/forwarder.ts'
+import { isPortFree } from '../../launcher/free-ports.ts'
+import { requireIntegerInRange } from '../options/number-ranges.ts'
 import { UsageError } from '../options/parse-values.ts'
 
 /** The usual port of each option. */
-export const USUAL_PORTS = {
+export const DEFAULT_DEV_PORTS = {
   port: DEFAULT_PORT,
   'redis-port': 6379,
   'page-port': 8300,
@@ -14,7 +14,7 @@ export const USUAL_PORTS = {
   'coordinator-port': 2181,
 } as const
 
-type PortOption = keyof typeof USUAL_PORTS
+type PortOption = keyof typeof DEFAULT_DEV_PORTS
 
 /** How many ports are tried, beginning with the usual one. */
 const TRIES = 20
@@ -27,15 +27,15 @@ const TRIES = 20
  */
 export async function choosePorts(
   given: Readonly<Record<PortOption, number | undefined>>,
-  usual: Readonly<Record<PortOption, number>> = USUAL_PORTS,
+  usual: Readonly<Record<PortOption, number>> = DEFAULT_DEV_PORTS,
 ): Promise<Record<PortOption, number>> {
-  const options = Object.keys(USUAL_PORTS) as PortOption[]
+  const options = Object.keys(DEFAULT_DEV_PORTS) as PortOption[]
   const ports: Record<PortOption, number> = { ...usual }
   const chosen = new Map<number, PortOption>()
   for (const option of options) {
     const port = given[option]
     if (port === undefined) continue
-    ports[option] = wholeWithin(port, `--${option}`, 0, 65_535)
+    ports[option] = requireIntegerInRange(port, `--${option}`, 0, 65_535)
     if (port === 0) continue
     if (chosen.has(port)) throw new UsageError(`--${chosen.get(port)} and --${option} are both ${port}`)
     if (!(await isUnused(port)))
@@ -60,7 +60,7 @@ async function firstUnused(usual: number, chosen: ReadonlyMap<number, unknown>):
  * addresses, and would then take its clients away.
  */
 async function isUnused(port: number): Promise<boolean> {
-  const socket = await dial(port)
+  const socket = await dialLoopback(port)
   socket?.destroy()
-  return socket === null && (await isFree(port, LOOPBACK))
+  return socket === null && (await isPortFree(port, LOOPBACK))
 }

@@ -1,5 +1,5 @@
 /** The log of a `catenary dev` that was started without `--log-level`. */
-import { readableLog } from '../output/readable-log.ts'
+import { createPrettyLogStream } from '../output/readable-log.ts'
 
 /** A start that takes longer than this prints its warnings, because they say what it waits for. */
 const SLOW_START_MS = 10_000
@@ -15,7 +15,7 @@ export class QuietLog {
     process.stderr.write(this.#held?.join('') ?? '')
     this.#held = null
   }, SLOW_START_MS).unref()
-  readonly #readable = readableLog((line) => {
+  readonly #readable = createPrettyLogStream((line) => {
     if (this.#held !== null && line.startsWith('warning')) this.#held.push(line)
     else process.stderr.write(line)
   })

@@ -1,28 +1,34 @@
 /** Finds what is wrong in a cluster, and says what to do about it. */
 
 import type { ServerStatus } from '../../client/index.ts'
-import { alarmsOf, type ChainPicture, lagOf, notesOf, statusesOf } from '../cluster/cluster-status.ts'
-import type { ClusterTree } from '../cluster/cluster-tree.ts'
-import type { SeenMember } from '../coordinators/member-states.ts'
+import {
+  listClusterAlarms,
+  newestManagerNotes,
+  type ReportedChain,
+  receivedStatuses,
+  replicaLagEntries,
+} from '../cluster/cluster-status.ts'
+import type { ClusterMetadata } from '../cluster/cluster-tree.ts'
+import type { CoordinatorProbeResult } from '../coordinators/member-states.ts'
 
-export interface SeenCoordinator extends SeenMember {
+export interface CoordinatorHealth extends CoordinatorProbeResult {
   /** The coordinator's version, or null if it does not report one. */
   readonly version: string | null
   readonly freeMiB: number | null
 }
 
 /** The collected state of all processes. */
-export interface Findings {
-  readonly chains: readonly ChainPicture[]
+export interface HealthFindings {
+  readonly chains: readonly ReportedChain[]
   readonly servers: readonly ServerStatus[]
   /** Why no data server has answered, with advice. Absent if one has. */
   readonly silence?: string
   /** The coordinators that were asked. Empty if nobody has told us where they are. */
-  readonly coordinators: readonly SeenCoordinator[]
+  readonly coordinators: readonly CoordinatorHealth[]
   /** Days until the certificate of each process expires. Those without TLS are missing. */
   readonly certificates: ReadonlyMap<string, number>
   /** Settings and registrations. Absent if they could not be read from the coordinators. */
-  readonly tree?: Pick<ClusterTree, 'options' | 'servers'>
+  readonly tree?: Pick<ClusterMetadata, 'options' | 'servers'>
 }
 
 /**
@@ -36,13 +42,13 @@ const CERTIFICATE_DAYS_MIN = 14
 const LAG_MAX = 10_000
 
 /** Returns one sentence per problem, with its remedy. Empty if the cluster is healthy. */
-export function problemsOf(findings: Findings): string[] {
+export function describeHealthProblems(findings: HealthFindings): string[] {
   const { chains, servers } = findings
   return [
     ...coordinatorProblems(findings),
     ...silentServers(findings),
-    ...notesOf(servers).flatMap(({ reason, isProgress }) => (isProgress ? [] : reason)),
-    ...alarmsOf(chains, servers),
+    ...newestManagerNotes(servers).flatMap(({ reason, isProgress }) => (isProgress ? [] : reason)),
+    ...listClusterAlarms(chains, servers),
     ...versionProblems(findings),
     ...chains.flatMap(chainProblems),
     ...cutOffServers(findings),
@@ -51,14 +57,14 @@ export function problemsOf(findings: Findings): string[] {
 }
 
 /** Returns one sentence for each piece of work that goes well, such as a move of slots. */
-export const progressOf = ({ servers }: Findings): string[] =>
-  notesOf(servers).flatMap(({ reason, isProgress }) => (isProgress ? reason : []))
+export const describeOngoingWork = ({ servers }: HealthFindings): string[] =>
+  newestManagerNotes(servers).flatMap(({ reason, isProgress }) => (isProgress ? reason : []))
 
 /**
  * Reports servers that do not answer, if they are members of a chain, or if a chain lacks members. A server
  * that was replaced is not reported, even if other servers still remember it.
  */
-function silentServers({ chains, servers, silence }: Findings): string[] {
+function silentServers({ chains, servers, silence }: HealthFindings): string[] {
   if (servers.length === 0) return [`no data server was asked, because none was found: ${silence}`]
   if (servers.every(({ error }) => error !== null))
     return [`no data server answers: ${silence ?? 'are they running?'}`]
@@ -71,10 +77,10 @@ function silentServers({ chains, servers, silence }: Findings): string[] {
   )
 }
 
-const servingCount = ({ members }: ChainPicture) => members.filter(({ serving }) => serving).length
-const lacksMembers = (chain: ChainPicture) => chain.wanted !== null && servingCount(chain) < chain.wanted
+const servingCount = ({ members }: ReportedChain) => members.filter(({ serving }) => serving).length
+const lacksMembers = (chain: ReportedChain) => chain.wanted !== null && servingCount(chain) < chain.wanted
 
-function coordinatorProblems({ coordinators }: Findings): string[] {
+function coordinatorProblems({ coordinators }: HealthFindings): string[] {
   if (coordinators.length === 0)
     return ['the coordinators were not asked, because no data server has named them: --coordinator does']
   const silent = coordinators.filter(({ answers }) => !answers)
@@ -104,11 +110,11 @@ function coordinatorProblems({ coordinators }: Findings): string[] {
 }
 
 /**
- * Reports coordinators that run another version than the data servers. `alarmsOf` compares only the data
- * servers.
+ * Reports coordinators that run another version than the data servers. `listClusterAlarms` compares only the
+ * data servers.
  */
-function versionProblems({ coordinators, servers }: Findings): string[] {
-  const told = statusesOf(servers).flatMap(({ version }) => version ?? [])
+function versionProblems({ coordinators, servers }: HealthFindings): string[] {
+  const told = receivedStatuses(servers).flatMap(({ version }) => version ?? [])
   const ofServers = new Set(told)
   const [version] = told
   const others = coordinators.filter((one) => one.version !== null && one.version !== version)
@@ -117,7 +123,7 @@ function versionProblems({ coordinators, servers }: Findings): string[] {
   return [`several versions run: the data servers have ${version}, ${names}. Finish the upgrade`]
 }
 
-function chainProblems(picture: ChainPicture): string[] {
+function chainProblems(picture: ReportedChain): string[] {
   const { chain, members, wanted, rows } = picture
   const problems: string[] = []
   if (lacksMembers(picture)) {
@@ -127,7 +133,7 @@ function chainProblems(picture: ChainPicture): string[] {
     )
   }
   for (const { server, replica } of rows) {
-    const lag = lagOf(picture, replica)
+    const lag = replicaLagEntries(picture, replica)
     if (lag > LAG_MAX && members.some((member) => member.server === server))
       problems.push(`${server} lacks ${lag} entries of ${chain}: look at its disk, its network and its load`)
   }
@@ -138,16 +144,16 @@ function chainProblems(picture: ChainPicture): string[] {
  * Reports data servers that do not reach the coordinators although these work. While the coordinators are
  * down, no server reaches them, so that is not reported for each server.
  */
-function cutOffServers({ servers, coordinators }: Findings): string[] {
+function cutOffServers({ servers, coordinators }: HealthFindings): string[] {
   if (!coordinators.some(({ serves }) => serves)) return []
-  return statusesOf(servers).flatMap(({ server, hearsCoordinators }) =>
+  return receivedStatuses(servers).flatMap(({ server, hearsCoordinators }) =>
     hearsCoordinators
       ? []
       : [`${server} does not reach the coordinators: it gets no lease, so its strong reads are slow`],
   )
 }
 
-const certificateProblems = ({ certificates }: Findings): string[] =>
+const certificateProblems = ({ certificates }: HealthFindings): string[] =>
   [...certificates].flatMap(([process, days]) =>
     days < CERTIFICATE_DAYS_MIN
       ? [

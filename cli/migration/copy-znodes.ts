@@ -3,14 +3,19 @@
 import type { CoordinatorClient, CreateOptions } from '../../client/coordinator/client.ts'
 import { CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
-import { TREE } from '../../runtime/cluster-znodes.ts'
-import { childPath, createsOf, isHidden, skipNumbers } from '../coordinators/znodes.ts'
-import { eachOf } from './each-of.ts'
+import { CLUSTER_ROOT_PATH } from '../../runtime/cluster-znodes.ts'
+import {
+  advanceSequenceCounter,
+  childPath,
+  countChildrenEverCreated,
+  hasHiddenDigests,
+} from '../coordinators/znodes.ts'
+import { forEachConcurrently } from './for-each-concurrently.ts'
 
 /** Znodes that are copied at a time. */
 const OUTSTANDING = 32
 /** Subtrees that are not copied, because each ensemble has its own. */
-const OWN: readonly string[] = ['/zookeeper', TREE]
+const OWN: readonly string[] = ['/zookeeper', CLUSTER_ROOT_PATH]
 const REFUSALS = new Set(['NO_AUTH', 'INVALID_ACL', 'QUOTA_EXCEEDED', 'BAD_ARGUMENTS'])
 /** Maximum number of children that are created and deleted to restore a parent's sequence counter. */
 const CREATES_MAX = 100_000
@@ -20,7 +25,7 @@ const CONTAINER_OWNER = 0x8000_0000_0000_0000n
 const TTL_MARK = 0xff_0000n
 const TTL_BITS = 40n
 
-export class ZnodeCopy {
+export class ZnodeCopier {
   readonly #from: CoordinatorClient
   readonly #to: CoordinatorClient
   readonly #onCopied: () => void
@@ -48,12 +53,14 @@ export class ZnodeCopy {
     await this.#to.ensurePath(path.slice(0, path.lastIndexOf('/')))
     for (let level = [path]; level.length > 0; ) {
       const next: string[] = []
-      await eachOf(level.values(), OUTSTANDING, async (each) => {
+      await forEachConcurrently(level.values(), OUTSTANDING, async (each) => {
         next.push(...(await this.#copy(each)))
       })
       level = next
     }
-    await eachOf(this.#creates.entries(), OUTSTANDING, ([parent, creates]) => this.#count(parent, creates))
+    await forEachConcurrently(this.#creates.entries(), OUTSTANDING, ([parent, creates]) =>
+      this.#count(parent, creates),
+    )
   }
 
   /** Copies one znode, and returns the paths of its children. */
@@ -71,7 +78,7 @@ export class ZnodeCopy {
       }
       if (path !== '/') {
         await this.#write(path, data, { ...kind, acl })
-        if (createsOf(stat) > 0) this.#creates.set(path, createsOf(stat))
+        if (countChildrenEverCreated(stat) > 0) this.#creates.set(path, countChildrenEverCreated(stat))
         this.#onCopied()
       }
       return names.map((name) => childPath(path, name)).filter((child) => !OWN.includes(child))
@@ -89,7 +96,7 @@ export class ZnodeCopy {
     options: CreateOptions & { readonly acl: readonly Acl[] },
   ): Promise<void> {
     const { acl } = options
-    if (isHidden(acl))
+    if (hasHiddenDigests(acl))
       throw new CoordinatorError('NO_AUTH', 'its access list is hidden; log in as its admin with --auth')
     try {
       await this.#to.create(path, data, options)
@@ -103,14 +110,14 @@ export class ZnodeCopy {
   /** Creates and deletes children until the parent's sequence counter equals that of the source ensemble. */
   async #count(parent: string, wanted: number): Promise<void> {
     const stat = await this.#to.exists(parent)
-    const missing = stat === null ? 0 : wanted - createsOf(stat)
+    const missing = stat === null ? 0 : wanted - countChildrenEverCreated(stat)
     if (missing > CREATES_MAX) {
       this.leftOut.push(
         `${parent}: its next sequential child has number ${wanted} there, and a lower one here`,
       )
       return
     }
-    await skipNumbers(this.#to, childPath(parent, 'catenary-copy'), missing)
+    await advanceSequenceCounter(this.#to, childPath(parent, 'catenary-copy'), missing)
   }
 }
 

@@ -1,10 +1,10 @@
 import { setImmediate } from 'node:timers/promises'
 import type { Client } from '../../client/index.ts'
 import { RdbError } from '../../redis/rdb/rdb-error.ts'
-import { exitAfter, interrupted, note } from '../output/print.ts'
-import { Importer, storeOver } from '../records/importer.ts'
-import { Progress } from '../records/progress.ts'
-import { type Fate, RdbRecords, type Selection } from './rdb-records.ts'
+import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
+import { createImportDestination, Importer } from '../records/importer.ts'
+import { ProgressIndicator } from '../records/progress.ts'
+import { type KeyImportOutcome, type RdbKeyFilter, RdbRecordReader } from './rdb-records.ts'
 
 interface Options {
   /** The name of the input, for messages. */
@@ -20,7 +20,7 @@ interface Options {
  */
 const KEYS_PER_PAUSE = 1000
 
-const FATES: readonly (readonly [Fate, string])[] = [
+const FATES: readonly (readonly [KeyImportOutcome, string])[] = [
   ['stored', 'to store'],
   ['expired', 'expired'],
   ['refused', 'cannot be stored'],
@@ -31,17 +31,20 @@ const FATES: readonly (readonly [Fate, string])[] = [
  * Checks a whole RDB file, and reports what will happen to its keys.
  * @throws if the file cannot be imported.
  */
-export function checkRdb({ fd, name }: { fd: number; name: string }, selection: Selection): RdbRecords {
-  let records: RdbRecords
+export function checkRdb(
+  { fd, name }: { fd: number; name: string },
+  selection: RdbKeyFilter,
+): RdbRecordReader {
+  let records: RdbRecordReader
   try {
-    records = new RdbRecords(fd, selection)
+    records = new RdbRecordReader(fd, selection)
   } catch (error) {
     if (!(error instanceof RdbError)) throw error
     throw new Error(`${name} cannot be imported, and nothing was stored: ${error.message}`, { cause: error })
   }
   for (const [database, counts] of records.counts) {
     const shown = FATES.filter(([fate]) => counts[fate] > 0).map(([fate, text]) => `${counts[fate]} ${text}`)
-    note(`keys of database ${database}: ${shown.join(', ')}`)
+    printToStderr(`keys of database ${database}: ${shown.join(', ')}`)
   }
   return records
 }
@@ -51,15 +54,15 @@ export function checkRdb({ fd, name }: { fd: number; name: string }, selection: 
  *
  * @throws if a key could not be stored, or something was left out.
  */
-export async function importRdb(client: Client, records: RdbRecords, options: Options): Promise<void> {
+export async function importRdb(client: Client, records: RdbRecordReader, options: Options): Promise<void> {
   const { name, outstandingMax, skipBad } = options
   const file = records.open()
-  const importer = new Importer(storeOver(client), { outstandingMax, unit: 'key' })
+  const importer = new Importer(createImportDestination(client), { outstandingMax, unit: 'key' })
   let signal: NodeJS.Signals | null = null
-  void interrupted().then((received) => {
+  void waitForInterrupt().then((received) => {
     signal = received
   })
-  const progress = new Progress('importing', file.left)
+  const progress = new ProgressIndicator('importing', file.left)
   let left = file.left
   let leftOutCount = 0
   let problem: string | null = null
@@ -68,7 +71,7 @@ export async function importRdb(client: Client, records: RdbRecords, options: Op
       importer.reach(number)
       if (signal !== null || importer.error !== null) break
       if (leftOut !== undefined) {
-        note(`catenary: left out ${leftOut}`)
+        printToStderr(`catenary: left out ${leftOut}`)
         leftOutCount++
       } else if (record !== undefined) await importer.put(number, record)
       else if (number % KEYS_PER_PAUSE === 0) await setImmediate()
@@ -82,14 +85,14 @@ export async function importRdb(client: Client, records: RdbRecords, options: Op
   await importer.drain()
   progress.records(importer.stored)
   progress.stop()
-  note(`imported ${progress.summary}${leftOutCount === 0 ? '' : `; left out: ${leftOutCount}`}`)
+  printToStderr(`imported ${progress.summary}${leftOutCount === 0 ? '' : `; left out: ${leftOutCount}`}`)
   if (problem !== null) throw new Error(`${name}: ${problem}\nImport all of it again`)
   const { storedBelow } = importer
   const goOn = `All keys before number ${storedBelow} are done; go on with --from-line ${storedBelow}`
   if (importer.error !== null) throw new Error(`${name}: ${importer.error.message}\n${goOn}`)
   if (signal !== null) {
-    note(goOn)
-    exitAfter(signal)
+    printToStderr(goOn)
+    exitWithSignalStatus(signal)
   }
   if (leftOutCount > 0 && !skipBad)
     throw new Error('everything else is stored, but what is named above cannot be stored here')

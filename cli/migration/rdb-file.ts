@@ -70,7 +70,7 @@ export class RdbFile implements RdbSource {
  *
  * @returns the open file.
  */
-export async function keepInFile(chunks: AsyncIterable<Buffer>): Promise<number> {
+export async function spoolToTempFile(chunks: AsyncIterable<Buffer>): Promise<number> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-import-'))
   const fd = openSync(join(directory, 'input.rdb'), 'wx+', 0o600)
   rmSync(directory, { recursive: true })

@@ -2,61 +2,62 @@
 
 import {
   type CollectionType,
-  isReserved,
-  isRoot,
-  POSITION_BYTES,
-  partsOf,
+  isCollectionRoot,
+  isReservedKey,
+  MEMBER_POSITION_BYTES,
+  partKeyPrefix,
 } from '../../protocol/collections.ts'
 import { asKey, type Key, NO_SEQ } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { ID_BYTES_MAX } from '../../redis/collections/sorted/sorted-set.ts'
-import { areaOf, DATABASES, inDatabase } from '../../redis/keys/databases.ts'
+import { NODE_ID_BYTES_MAX } from '../../redis/collections/sorted/sorted-set.ts'
+import { DATABASE_COUNT, databaseKeyPrefix, splitDatabaseKey } from '../../redis/keys/databases.ts'
 import type { RdbKey } from '../../redis/rdb/items.ts'
-import { FIELDS_EXPIRE, type RdbMember } from '../../redis/rdb/value-reader.ts'
+import { FIELD_EXPIRY_UNSUPPORTED, type RdbMember } from '../../redis/rdb/value-reader.ts'
 
 /**
  * Each member of a collection is stored under its own key. That key begins with a prefix that is this many
  * bytes longer than the collection's key.
  */
-const PART_BYTES = partsOf(asKey(''), NO_SEQ).length + 1
+const PART_BYTES = partKeyPrefix(asKey(''), NO_SEQ).length + 1
 /**
  * For each collection type, the extra bytes in a member's storage key besides the prefix and the member's
  * name. They hold the hash of the name, or the item's number in a list.
  */
 const ID_BYTES: Readonly<Record<CollectionType, number>> = {
-  hash: POSITION_BYTES,
-  set: POSITION_BYTES,
-  zset: POSITION_BYTES,
+  hash: MEMBER_POSITION_BYTES,
+  set: MEMBER_POSITION_BYTES,
+  zset: MEMBER_POSITION_BYTES,
   list: 7,
 }
 
 /** Returns the name of a key in this store, which begins with the prefix of its database. */
-export const keyInStore = ({ database, key }: RdbKey): Key => asKey(areaOf(database) + key.toString('latin1'))
+export const toStoredKey = ({ database, key }: RdbKey): Key =>
+  asKey(databaseKeyPrefix(database) + key.toString('latin1'))
 
 /** Checks a key, except its members. Returns the reason why it cannot be stored, or null. */
-export function refusalOfKey(item: RdbKey): string | null {
+export function whyKeyCannotBeStored(item: RdbKey): string | null {
   const { database, value } = item
-  if (database >= DATABASES) return `this store has only the databases 0 to ${DATABASES - 1}`
-  const bytesMax = KEY_BYTES_MAX - areaOf(database).length
+  if (database >= DATABASE_COUNT) return `this store has only the databases 0 to ${DATABASE_COUNT - 1}`
+  const bytesMax = KEY_BYTES_MAX - databaseKeyPrefix(database).length
   if (item.key.length > bytesMax) return `its name has ${item.key.length} bytes; the limit is ${bytesMax}`
-  const key = keyInStore(item)
+  const key = toStoredKey(item)
   if (key.length === 0) return 'its name is empty'
-  if (isReserved(key)) return 'its name is reserved'
-  const owner = inDatabase(key).database
+  if (isReservedKey(key)) return 'its name is reserved'
+  const owner = splitDatabaseKey(key).database
   if (owner !== String(database)) return `this store gives such names to the keys of database ${owner}`
   if (value.type === 'unsupported') return value.reason
   if (value.type !== 'string') return null
   if (value.value.length > VALUE_BYTES_MAX)
     return `its value has ${value.value.length} bytes; the limit is ${VALUE_BYTES_MAX}`
-  return isRoot(value.value) ? 'its value begins with eight bytes that are reserved' : null
+  return isCollectionRoot(value.value) ? 'its value begins with eight bytes that are reserved' : null
 }
 
 /** Checks a member of a collection. Returns the reason why it cannot be stored, or null. */
-export function refusalOfMember(key: Key, type: CollectionType, member: RdbMember): string | null {
+export function whyMemberCannotBeStored(key: Key, type: CollectionType, member: RdbMember): string | null {
   const [name, value, expiresAt] = member
-  if (expiresAt !== undefined) return FIELDS_EXPIRE
+  if (expiresAt !== undefined) return FIELD_EXPIRY_UNSUPPORTED
   // The nodes of a sorted set have keys, too.
-  const idBytes = Math.max(ID_BYTES[type] + name.length, type === 'zset' ? ID_BYTES_MAX : 0)
+  const idBytes = Math.max(ID_BYTES[type] + name.length, type === 'zset' ? NODE_ID_BYTES_MAX : 0)
   if (PART_BYTES + key.length + idBytes > KEY_BYTES_MAX)
     return 'its name and the name of a member are too long together'
   if (value.length <= VALUE_BYTES_MAX) return null

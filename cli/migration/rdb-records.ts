@@ -2,16 +2,16 @@
  * Turns an RDB file into records. It reads the file twice: first to check all of it, then for the records.
  * So a damaged file stores nothing, and a key is either stored with all its members or not at all.
  */
-import { itemsOfRdb, type RdbKey } from '../../redis/rdb/items.ts'
+import { type RdbKey, readRdbItems } from '../../redis/rdb/items.ts'
 import type { RdbMember } from '../../redis/rdb/value-reader.ts'
-import { quoted } from '../output/bytes-as-text.ts'
+import { quoteForMessage } from '../output/bytes-as-text.ts'
 import { MemberBatch } from '../records/member-batch.ts'
 import type { ImportRecord } from '../records/record.ts'
 import { RdbFile } from './rdb-file.ts'
-import { keyInStore, refusalOfKey, refusalOfMember } from './rdb-limits.ts'
+import { toStoredKey, whyKeyCannotBeStored, whyMemberCannotBeStored } from './rdb-limits.ts'
 
 /** The keys of a file that are wanted. */
-export interface Selection {
+export interface RdbKeyFilter {
   /** The only database to import, or null for all of them. */
   readonly database: number | null
   /** Number of the first key that is wanted. The keys of all databases are counted from 1. */
@@ -22,7 +22,7 @@ export interface Selection {
  * What the import does with a key of the RDB file. `unwanted` means that the user's choice of database or
  * first key excludes it.
  */
-export type Fate = 'stored' | 'expired' | 'refused' | 'unwanted'
+export type KeyImportOutcome = 'stored' | 'expired' | 'refused' | 'unwanted'
 
 /**
  * One step of the import: at most one record to store. A large collection takes several steps, all with the
@@ -36,9 +36,9 @@ interface Step {
   readonly leftOut?: string
 }
 
-export class RdbRecords {
+export class RdbRecordReader {
   readonly #fd: number
-  readonly #selection: Selection
+  readonly #selection: RdbKeyFilter
   /**
    * The current time is read only once, so that both passes over the file agree on which keys have expired.
    */
@@ -49,14 +49,14 @@ export class RdbRecords {
    */
   readonly #refusedCollections = new Map<number, string>()
   /** For each Redis database, how many of its keys are stored, expired, refused or unwanted. */
-  readonly counts = new Map<number, Record<Fate, number>>()
+  readonly counts = new Map<number, Record<KeyImportOutcome, number>>()
 
   /** Checks the whole file. @throws {RdbError} it is damaged, or of an unknown format. */
-  constructor(fd: number, selection: Selection) {
+  constructor(fd: number, selection: RdbKeyFilter) {
     this.#fd = fd
     this.#selection = selection
     let number = 0
-    for (const item of itemsOfRdb(this.open())) {
+    for (const item of readRdbItems(this.open())) {
       if (item.type !== 'key') continue
       const counts = this.counts.get(item.database) ?? { stored: 0, expired: 0, refused: 0, unwanted: 0 }
       counts[this.#check(item, ++number)]++
@@ -71,16 +71,16 @@ export class RdbRecords {
   /** Reads the file again. It yields at least one step for each key. */
   *steps(file: RdbFile): Generator<Step, void> {
     let number = 0
-    for (const item of itemsOfRdb(file)) {
+    for (const item of readRdbItems(file)) {
       if (item.type === 'other') {
         yield { number: number + 1, leftOut: item.what }
         continue
       }
       yield { number: ++number }
       if (this.#whyNotNeeded(item, number) !== null) continue
-      const refusal = refusalOfKey(item) ?? this.#refusedCollections.get(number)
+      const refusal = whyKeyCannotBeStored(item) ?? this.#refusedCollections.get(number)
       if (refusal === undefined) for (const record of this.#recordsOf(item)) yield { number, record }
-      else yield { number, leftOut: `${quoted(item.key)} of database ${item.database}: ${refusal}` }
+      else yield { number, leftOut: `${quoteForMessage(item.key)} of database ${item.database}: ${refusal}` }
     }
   }
 
@@ -90,16 +90,16 @@ export class RdbRecords {
     return expiresAt !== null && expiresAt <= this.#nowMs ? 'expired' : null
   }
 
-  #check(item: RdbKey, number: number): Fate {
-    const fate = this.#whyNotNeeded(item, number) ?? (refusalOfKey(item) === null ? null : 'refused')
+  #check(item: RdbKey, number: number): KeyImportOutcome {
+    const fate = this.#whyNotNeeded(item, number) ?? (whyKeyCannotBeStored(item) === null ? null : 'refused')
     const { value } = item
     if (fate !== null || !('members' in value)) return fate ?? 'stored'
-    const key = keyInStore(item)
+    const key = toStoredKey(item)
     let refusal: string | null = null
     let count = 0
     // Do not leave this loop early: that would close the reader in the middle of the members.
     for (const member of liveMembers(value.members, this.#nowMs)) {
-      refusal ??= refusalOfMember(key, value.type, member)
+      refusal ??= whyMemberCannotBeStored(key, value.type, member)
       count++
     }
     if (refusal === null) return count === 0 ? 'expired' : 'stored'
@@ -109,7 +109,7 @@ export class RdbRecords {
 
   *#recordsOf(item: RdbKey): Generator<ImportRecord, void> {
     const { expiresAt, value } = item
-    const key = Buffer.from(keyInStore(item), 'latin1')
+    const key = Buffer.from(toStoredKey(item), 'latin1')
     if (value.type === 'string') yield { key, value: value.value, expiresAt }
     if (!('members' in value)) return
     const batch = new MemberBatch({ key, type: value.type, expiresAt })

@@ -1,10 +1,10 @@
 /** The http listener of a gateway: its health and its metrics. */
 import type { Address } from '../../protocol/transport.ts'
 import { type HttpListener, openHttpListener } from '../../runtime/http/listener.ts'
-import { counter, type Family, gauge, MetricPage } from '../../runtime/metrics/metric-page.ts'
+import { counter, gauge, type MetricFamily, MetricPage } from '../../runtime/metrics/metric-page.ts'
 import type { NatsGateway, NatsGatewayStatus } from './gateway.ts'
 
-const FAMILIES: readonly Family<NatsGatewayStatus>[] = [
+const FAMILIES: readonly MetricFamily<NatsGatewayStatus>[] = [
   gauge('catenary_ready', '1 if /readyz answers 200', ({ connected }) => (connected ? 1 : 0)),
   gauge('catenary_gateway_pending', 'Requests without an answer', ({ atWork }) => atWork),
   counter('catenary_gateway_answered_total', 'Answered requests', ({ answered }) => answered),

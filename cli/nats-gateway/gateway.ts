@@ -9,9 +9,9 @@ import { type ErrorCode, StoreError } from '../../protocol/errors.ts'
 import { checkNodeName } from '../../protocol/transport.ts'
 import { connectNats } from '../../transport/nats-connect.ts'
 import { withoutSecrets } from '../../transport/nats-url.ts'
-import { changeJson } from '../records/json-records.ts'
-import { ENDPOINTS, type Endpoint, parseRequest, type Reply } from './requests.ts'
-import { StreamCheck } from './stream-check.ts'
+import { changeToJson } from '../records/json-records.ts'
+import { ENDPOINTS, type Endpoint, type GatewayReply, parseRequest } from './requests.ts'
+import { JetStreamConflictCheck } from './stream-check.ts'
 
 interface NatsGatewayOptions {
   readonly client: Client
@@ -89,7 +89,7 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
   }
   const feed = options.feed ? new FeedPublisher(connection, options) : null
   await connection.flush()
-  const check = new StreamCheck({
+  const check = new JetStreamConflictCheck({
     connection,
     cluster,
     warn: (facts, text) => logger.warn(facts, text),
@@ -189,14 +189,14 @@ const payloadMax = (connection: NatsConnection) => connection.info?.max_payload 
  * Encodes a reply. In a list of changes, values that are too long are left out.
  * @throws {StoreError} `TOO_LARGE` if the reply exceeds the broker's limit.
  */
-function encode(reply: Reply, connection: NatsConnection): Uint8Array {
+function encode(reply: GatewayReply, connection: NatsConnection): Uint8Array {
   const most = payloadMax(connection)
   const whole = Buffer.from(JSON.stringify(reply))
   if (whole.length <= most) return whole
   const { changes } = reply
   if (Array.isArray(changes)) {
     const shorter = Buffer.from(
-      JSON.stringify({ ...reply, changes: withoutLong(changes as Reply[], most / 2) }),
+      JSON.stringify({ ...reply, changes: withoutLong(changes as GatewayReply[], most / 2) }),
     )
     if (shorter.length <= most) return shorter
   }
@@ -207,8 +207,8 @@ function encode(reply: Reply, connection: NatsConnection): Uint8Array {
 }
 
 /** Leaves out the longest values until the others fit into `bytesMax`. */
-function withoutLong(changes: readonly Reply[], bytesMax: number): Reply[] {
-  const lengthOf = (change: Reply) => JSON.stringify(change).length
+function withoutLong(changes: readonly GatewayReply[], bytesMax: number): GatewayReply[] {
+  const lengthOf = (change: GatewayReply) => JSON.stringify(change).length
   const order = changes.map((change, index) => ({ index, length: lengthOf(change) }))
   order.sort((a, b) => b.length - a.length)
   let bytes = order.reduce((sum, { length }) => sum + length, 0)
@@ -221,7 +221,7 @@ function withoutLong(changes: readonly Reply[], bytesMax: number): Reply[] {
   return changes.map((change, index) => (omitted.has(index) ? withoutValue(change) : change))
 }
 
-const withoutValue = ({ value: _, valueBase64: __, ...rest }: Reply): Reply =>
+const withoutValue = ({ value: _, valueBase64: __, ...rest }: GatewayReply): GatewayReply =>
   rest['deleted'] === true ? rest : { ...rest, valueOmitted: true }
 
 /**
@@ -300,7 +300,7 @@ class FeedPublisher {
       const entry = `${client.clusterId}.${chain}.${epoch}.${seq}`
       const position = positions.get(entry) ?? 0
       positions.set(entry, position + 1)
-      const json = changeJson(change)
+      const json = changeToJson(change)
       const [one = json] = withoutLong([json], payloadMax(this.#connection) - 1024)
       const named = headers()
       named.set('Nats-Msg-Id', `${entry}.${position}`)

@@ -2,10 +2,10 @@
 import { isUtf8 } from 'node:buffer'
 import type { Bytes, Client, ConsistencyOption, StoredValue, WriteOutcome } from '../../client/index.ts'
 import { StoreError } from '../../protocol/errors.ts'
-import { changeJson, fromBase64, jsonBytes } from '../records/json-records.ts'
+import { bytesToJsonField, changeToJson, fromBase64 } from '../records/json-records.ts'
 
 type Json = Readonly<Record<string, unknown>>
-export type Reply = Record<string, unknown>
+export type GatewayReply = Record<string, unknown>
 
 /** Default and longest time for which `changes` waits for a change. */
 const WAIT_MS = 1_000
@@ -15,7 +15,7 @@ export interface Endpoint {
   readonly describe: string
   /** The fields that a request may have. The fields in an inner list exclude each other. */
   readonly fields: readonly (string | readonly string[])[]
-  answer(client: Client, request: Json): Promise<Reply>
+  answer(client: Client, request: Json): Promise<GatewayReply>
 }
 
 const KEY = ['key', 'keyBase64']
@@ -99,7 +99,7 @@ export const ENDPOINTS: Readonly<Record<string, Endpoint>> = {
  * Reads one page of the change feed. If the reply is lost, the client can repeat the request with the same
  * log positions.
  */
-async function changes(client: Client, request: Json): Promise<Reply> {
+async function changes(client: Client, request: Json): Promise<GatewayReply> {
   const from = request['from']
   if (from !== undefined && typeof from !== 'number' && (typeof from !== 'object' || from === null))
     throw bad('from is a seq, or the positions of an earlier answer')
@@ -121,26 +121,26 @@ async function changes(client: Client, request: Json): Promise<Reply> {
     await Promise.race([next, reached])
     watch.close()
     const page = await next
-    return { changes: page.map((change) => changeJson(change)), positions: watch.positions }
+    return { changes: page.map((change) => changeToJson(change)), positions: watch.positions }
   } finally {
     clearTimeout(enough)
     watch.close()
   }
 }
 
-function stored(value: StoredValue | null): Reply {
+function stored(value: StoredValue | null): GatewayReply {
   if (value === null) return { found: false }
   const { version, committed, expiresAt } = value
   return {
     found: true,
-    ...jsonBytes('value', value.value),
+    ...bytesToJsonField('value', value.value),
     version,
     committed,
     ...(expiresAt === null ? {} : { expiresAt: expiresAt.toISOString() }),
   }
 }
 
-const outcome = (done: WriteOutcome): Reply =>
+const outcome = (done: WriteOutcome): GatewayReply =>
   done.applied ? { applied: true, version: done.version } : { applied: false, current: stored(done.current) }
 
 const view = (data: Uint8Array) => Buffer.from(data.buffer, data.byteOffset, data.byteLength)

@@ -8,7 +8,7 @@ import type { Arguments } from 'yargs'
 /** The mark: a character that no command-line argument can contain. */
 const SHIELD = '\0'
 
-export function shield(words: readonly string[]): string[] {
+export function escapeDashArguments(words: readonly string[]): string[] {
   const end = words.indexOf('--')
   const [before, after] = end < 0 ? [words, []] : [words.slice(0, end), words.slice(end + 1)]
   const shielded = (word: string) => `${SHIELD}${word}`
@@ -19,7 +19,7 @@ export function shield(words: readonly string[]): string[] {
 }
 
 /** Removes the marks. It runs before yargs validates the arguments. */
-export function unshield(argv: Arguments): void {
+export function unescapeDashArguments(argv: Arguments): void {
   for (const [name, value] of Object.entries(argv)) {
     if (typeof value === 'string') argv[name] = withoutShield(value)
     else if (Array.isArray(value))

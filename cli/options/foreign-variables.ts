@@ -1,5 +1,5 @@
 import type { Arguments, Argv } from 'yargs'
-import { writtenOptions } from './unused-options.ts'
+import { optionsOnCommandLine } from './unused-options.ts'
 
 const PREFIX = 'CATENARY_'
 
@@ -8,11 +8,11 @@ const PREFIX = 'CATENARY_'
  * another command. This runs before yargs rejects unknown options. Options on the command line are not
  * dropped.
  */
-export function dropForeignVariables(argv: Arguments, yargs: Argv): void {
+export function ignoreUnrelatedEnvVariables(argv: Arguments, yargs: Argv): void {
   // Get all options that the command declares. The cast is needed because the types of yargs lack
   // `getOptions`.
   const { key } = (yargs as unknown as { getOptions(): { key: Record<string, unknown> } }).getOptions()
-  const written = writtenOptions()
+  const written = optionsOnCommandLine()
   for (const variable of Object.keys(process.env)) {
     if (!variable.startsWith(PREFIX)) continue
     const name = variable.slice(PREFIX.length).toLowerCase().replaceAll('_', '-')

@@ -18,7 +18,7 @@ const given = (argv: Arguments) =>
   )
 
 /** Adds the `--nats-...` options to the transport's URL. They are names of files, not secrets. */
-export function natsOptions(argv: Arguments): void {
+export function applyNatsOptions(argv: Arguments): void {
   const flags = given(argv)
   const transport = String(argv['transport'] ?? 'tcp')
   if (flags.length === 0 || !transport.startsWith('nats:')) return

@@ -23,20 +23,20 @@ const BOUNDS: Readonly<Record<string, readonly [min: number, max: number]>> = {
 }
 
 /** Validates all numeric options, because yargs reads `--port abc` as NaN. */
-export function refuseNumbers(argv: Arguments): true {
+export function validateNumericOptions(argv: Arguments): true {
   for (const [name, [min, max]] of Object.entries(BOUNDS)) {
     const value = argv[name]
-    if (typeof value === 'number' && value !== max) wholeWithin(value, `--${name}`, min, max)
+    if (typeof value === 'number' && value !== max) requireIntegerInRange(value, `--${name}`, min, max)
   }
   return true
 }
 
 /** @throws {UsageError} the number is not in the range, or not whole. */
-export const wholeWithin = (value: number, option: string, min: number, max: number): number =>
+export const requireIntegerInRange = (value: number, option: string, min: number, max: number): number =>
   within(value, option, [min, max], 'whole number')
 
 /** @throws {UsageError} the number is not in the range. */
-export const numberWithin = (value: number, option: string, min: number, max: number): number =>
+export const requireNumberInRange = (value: number, option: string, min: number, max: number): number =>
   within(value, option, [min, max], 'number')
 
 function within(value: number, option: string, [min, max]: readonly [number, number], kind: string): number {

@@ -2,11 +2,11 @@
 
 import { lookup } from 'node:dns/promises'
 import { BlockList } from 'node:net'
-import { flag } from './option-kinds.ts'
+import { flagOption } from './option-kinds.ts'
 import { UsageError } from './parse-values.ts'
 
 export const insecureOption = {
-  insecure: flag(
+  insecure: flagOption(
     'Listen on other addresses than loopback, although everybody may do everything without --secret-file',
   ),
 } as const
@@ -27,9 +27,9 @@ LOOPBACK.addAddress('::1', 'ipv6')
  * @param option - the option that named it, for the message.
  * @throws {UsageError} if other machines would get full access.
  * @example
- * await refuseOpenBind(args, args.host, '--host')
+ * await refuseInsecureBind(args, args.host, '--host')
  */
-export async function refuseOpenBind(args: BindArguments, host: string, option: string): Promise<void> {
+export async function refuseInsecureBind(args: BindArguments, host: string, option: string): Promise<void> {
   if (args.insecure || args['secret-file'] !== undefined || args['tls-mutual'] === true) return
   if (await isLoopback(host)) return
   throw new UsageError(

@@ -1,18 +1,18 @@
 /** Groups of shared options. A command's help shows its own options first, and these groups below them. */
 import type { Options } from 'yargs'
 
-export const CONNECTING = 'Connecting:'
-export const TLS = 'TLS:'
-export const NATS = 'NATS:'
+export const CONNECTION_OPTION_GROUP = 'Connecting:'
+export const TLS_OPTION_GROUP = 'TLS:'
+export const NATS_OPTION_GROUP = 'NATS:'
 
 /** Asks for the help of a command with all groups. */
-export const HELP_ALL = '--help-all'
+export const HELP_ALL_FLAG = '--help-all'
 
 /** The groups that `--help` only names, because few users need them. */
-export const FOLDED: readonly string[] = [TLS, NATS]
+export const COLLAPSED_HELP_GROUPS: readonly string[] = [TLS_OPTION_GROUP, NATS_OPTION_GROUP]
 
 /** Puts the options of a table into a group, except those that are in a group already. */
-export function inGroup<const Table extends Readonly<Record<string, Options>>>(
+export function inHelpGroup<const Table extends Readonly<Record<string, Options>>>(
   group: string,
   table: Table,
 ): Table {

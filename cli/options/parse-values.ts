@@ -13,7 +13,7 @@ export class UsageError extends Error {
 }
 
 /** Returns the message if this is a usage error, otherwise null. */
-export function usageErrorOf(error: unknown): string | null {
+export function usageErrorMessage(error: unknown): string | null {
   const isUsage =
     error instanceof UsageError ||
     (error instanceof StoreError && error.code === 'BAD_ARGUMENT') ||
@@ -24,7 +24,7 @@ export function usageErrorOf(error: unknown): string | null {
 const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 
 /** Reads `500ms`, `10s` or `1.5h` as milliseconds. A unit is required. */
-export function toDuration(text: string, what: string): number {
+export function parseDurationMs(text: string, what: string): number {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text)
   const ms = Number(match?.[1]) * (UNITS[match?.[2] ?? ''] ?? Number.NaN)
   if (ms > 0 && ms <= MILLIS_MAX) return ms
@@ -34,7 +34,7 @@ export function toDuration(text: string, what: string): number {
 }
 
 /** Reads a whole number of at least `min`. */
-export function toWhole(text: string, what: string, min = Number.MIN_SAFE_INTEGER): number {
+export function parseWholeNumber(text: string, what: string, min = Number.MIN_SAFE_INTEGER): number {
   const number = /^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN
   if (Number.isSafeInteger(number) && number >= min) return number
   const from = min === Number.MIN_SAFE_INTEGER ? '' : ` from ${min} on`
@@ -42,7 +42,7 @@ export function toWhole(text: string, what: string, min = Number.MIN_SAFE_INTEGE
 }
 
 /** Reads `strong`, `eventual`, `age:MS` or `versions:N` (CRAQ §2.4). */
-export function toConsistency(text: string): ConsistencyOption {
+export function parseConsistencyOption(text: string): ConsistencyOption {
   if (text === 'strong' || text === 'eventual') return text
   const match = /^(age|versions):(\d+)$/.exec(text)
   const bound = Number(match?.[2])

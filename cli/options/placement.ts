@@ -1,8 +1,8 @@
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import {
-  membersPlaced,
   type Placement,
   placementFromText,
+  placementMemberCount,
   placementToText,
 } from '../../protocol/site-placement.ts'
 import { UsageError } from './parse-values.ts'
@@ -22,7 +22,7 @@ export function checkPlacement({
   replicationFactor,
   chainReplicas = {},
 }: Pick<ClusterOptions, 'placement' | 'replicationFactor' | 'chainReplicas'>): void {
-  const placed = membersPlaced(placement)
+  const placed = placementMemberCount(placement)
   const other = [replicationFactor, ...Object.values(chainReplicas)].find((count) => count !== placed)
   if (placed === 0 || other === undefined) return
   throw new Error(

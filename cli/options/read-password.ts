@@ -18,7 +18,7 @@ export const passwordFileOption = {
 const PASSWORD_CHARACTERS_MAX = 256
 
 /** @param options.file - the file with the password, or null to prompt for it twice. */
-export async function newPassword(options: {
+export async function readNewPassword(options: {
   readonly user: string
   readonly file: string | null
 }): Promise<string> {

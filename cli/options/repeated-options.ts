@@ -10,7 +10,7 @@ interface Declared {
 }
 
 /** Refuses options that are given twice. yargs makes an array of them, which no command expects. */
-export function refuseRepeats(argv: Arguments, declared: Declared): true {
+export function refuseRepeatedOptions(argv: Arguments, declared: Declared): true {
   for (const [name, value] of Object.entries(argv)) {
     const isOne = name in declared.key && !declared.array.includes(name) && !LISTS.has(name)
     if (isOne && Array.isArray(value))

@@ -1,10 +1,10 @@
 /** Options for the cluster's secret. */
 
 import { type ClusterSecret, readSecretFile } from '../../runtime/security/secret.ts'
-import { CONNECTING, inGroup } from './option-groups.ts'
-import { text } from './option-kinds.ts'
+import { CONNECTION_OPTION_GROUP, inHelpGroup } from './option-groups.ts'
+import { stringOption } from './option-kinds.ts'
 
-export const secretOption = inGroup(CONNECTING, {
+export const secretOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
   'secret-file': {
     type: 'string',
     requiresArg: true,
@@ -13,8 +13,8 @@ export const secretOption = inGroup(CONNECTING, {
 })
 
 /** The option for replacing the cluster's secret. Only commands that may run the chain manager accept it. */
-export const formerSecretOption = inGroup(CONNECTING, {
-  'former-secret-file': text(
+export const formerSecretOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
+  'former-secret-file': stringOption(
     'With a new --secret-file: file with the previous secret, which still protects the coordinators’ tree',
   ),
 })
@@ -25,9 +25,9 @@ export interface SecretArguments {
 }
 
 /** @throws the file cannot be read, or holds no secret. */
-export const secretOf = (args: SecretArguments): ClusterSecret | null =>
+export const readSecretOption = (args: SecretArguments): ClusterSecret | null =>
   args['secret-file'] === undefined ? null : readSecretFile(args['secret-file'])
 
 /** @throws the file cannot be read, or holds no secret. */
-export const formerSecretOf = (args: SecretArguments): ClusterSecret | null =>
+export const readFormerSecretOption = (args: SecretArguments): ClusterSecret | null =>
   args['former-secret-file'] === undefined ? null : readSecretFile(args['former-secret-file'])

@@ -1,52 +1,58 @@
 /** Options that several commands share, and functions that read them. */
 
 import type { InferredOptionTypes } from 'yargs'
-import { addressIn } from '../../protocol/address.ts'
-import { DURABILITIES, SILENCE_MS } from '../../protocol/cluster.ts'
-import { REPLICATIONS } from '../../protocol/replication.ts'
+import { parseHostPort } from '../../protocol/address.ts'
+import { DURABILITIES, SILENCE_TIMEOUT_MS } from '../../protocol/cluster.ts'
+import { REPLICATION_NAMES } from '../../protocol/replication.ts'
 import type { Address } from '../../protocol/transport.ts'
-import { CONNECTING, inGroup, NATS } from './option-groups.ts'
-import { numberOr, text, textOr } from './option-kinds.ts'
+import { CONNECTION_OPTION_GROUP, inHelpGroup, NATS_OPTION_GROUP } from './option-groups.ts'
+import { numberOptionWithDefault, stringOption, stringOptionWithDefault } from './option-kinds.ts'
 import { checkPlacement, parsePlacement } from './placement.ts'
 
 /** Reads `host:port`. */
 export function parseAddress(text: string, what: string): Address {
-  const address = addressIn(text)
+  const address = parseHostPort(text)
   if (address !== null) return address
   throw new Error(`${what}: "${text}" is not host:port, for example 127.0.0.1:7001 or [::1]:7001`)
 }
 
-export const splitList = (text: string | readonly string[]): string[] =>
+export const splitCommaList = (text: string | readonly string[]): string[] =>
   (Array.isArray(text) ? text : [text])
     .flatMap((part: string) => part.split(','))
     .filter((part) => part !== '')
 
-export const clusterOption = inGroup(CONNECTING, {
-  cluster: textOr('catenary', 'Name of the cluster; processes with different names refuse each other'),
+export const clusterOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
+  cluster: stringOptionWithDefault(
+    'catenary',
+    'Name of the cluster; processes with different names refuse each other',
+  ),
 })
 
-export const transportOption = inGroup(NATS, {
-  transport: textOr('tcp', 'Transport between processes: tcp, or nats://host:port[,host:port...]'),
-  'nats-user': text('With nats: user name at the broker'),
-  'nats-password-file': text('With nats: file with the password of that user'),
-  'nats-token-file': text('With nats: file with a token'),
-  'nats-nkey': text('With nats: file with the seed of an nkey'),
-  'nats-creds': text('With nats: file of credentials (JWT and seed)'),
-  'nats-ca': text('With nats: file with the CA of the broker’s certificate; turns TLS on'),
-  'nats-cert': text('With nats: our certificate, for mutual TLS'),
-  'nats-key': text('With nats: the key of our certificate'),
+export const transportOption = inHelpGroup(NATS_OPTION_GROUP, {
+  transport: stringOptionWithDefault(
+    'tcp',
+    'Transport between processes: tcp, or nats://host:port[,host:port...]',
+  ),
+  'nats-user': stringOption('With nats: user name at the broker'),
+  'nats-password-file': stringOption('With nats: file with the password of that user'),
+  'nats-token-file': stringOption('With nats: file with a token'),
+  'nats-nkey': stringOption('With nats: file with the seed of an nkey'),
+  'nats-creds': stringOption('With nats: file of credentials (JWT and seed)'),
+  'nats-ca': stringOption('With nats: file with the CA of the broker’s certificate; turns TLS on'),
+  'nats-cert': stringOption('With nats: our certificate, for mutual TLS'),
+  'nats-key': stringOption('With nats: the key of our certificate'),
 })
 
-export const coordinatorOption = inGroup(CONNECTING, {
-  coordinator: textOr(
+export const coordinatorOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
+  coordinator: stringOptionWithDefault(
     '127.0.0.1:2181,127.0.0.1:2182,127.0.0.1:2183',
     'Client addresses of the coordinators (ours, or Apache ZooKeeper), comma-separated',
   ),
 })
 
 export const httpOptions = {
-  'http-host': textOr('127.0.0.1', 'Address of the http port'),
-  'http-port': numberOr(
+  'http-host': stringOptionWithDefault('127.0.0.1', 'Address of the http port'),
+  'http-port': numberOptionWithDefault(
     0,
     'Port of /healthz, /readyz, /metrics and /status; 0 takes a free one, which the log names',
   ),
@@ -56,8 +62,8 @@ export const prefixOption = {
   prefix: { type: 'string', default: '', requiresArg: true, describe: 'Only keys with this prefix' },
 } as const
 
-export const outstandingOption = {
-  outstanding: textOr('2048', 'Number of records that may wait for an answer'),
+export const outstandingRecordsOption = {
+  outstanding: stringOptionWithDefault('2048', 'Number of records that may wait for an answer'),
 } as const
 
 export const logOption = {
@@ -72,14 +78,14 @@ export const logOption = {
  * Options that apply only when a cluster is created. Its first chain manager stores them at the coordinators,
  * and later managers use the stored values.
  */
-export const clusterShapeOptions = {
-  chains: numberOr(1, 'For a new cluster: number of chains'),
-  replicas: numberOr(3, 'For a new cluster: number of members of a chain'),
-  placement: text(
+export const newClusterOptions = {
+  chains: numberOptionWithDefault(1, 'For a new cluster: number of chains'),
+  replicas: numberOptionWithDefault(3, 'For a new cluster: number of members of a chain'),
+  placement: stringOption(
     'For a new cluster: members of a chain in each site, such as a:2,b:1. The head is in the first site',
   ),
   replication: {
-    choices: REPLICATIONS,
+    choices: REPLICATION_NAMES,
     default: 'craq' as const,
     describe:
       'For a new cluster: replication protocol. All but craq exist for comparison; abd-no-write-back is NOT linearizable',
@@ -90,18 +96,18 @@ export const clusterShapeOptions = {
     describe:
       'For a new cluster: where a write has to be at each member before it is acknowledged: on the disk, on the disk after the next regular sync, or in memory',
   },
-  'session-timeout': numberOr(
+  'session-timeout': numberOptionWithDefault(
     2000,
     'Milliseconds after which the session of a silent manager ends. For a new cluster, also those of data servers; `catenary settings` changes them later',
   ),
-  'silence-timeout': numberOr(
-    SILENCE_MS,
+  'silence-timeout': numberOptionWithDefault(
+    SILENCE_TIMEOUT_MS,
     'For a new cluster: milliseconds after which a member that does not answer the others leaves its chains',
   ),
 } as const
 
 /** @throws if the options contradict each other. */
-export function clusterShapeOf(args: InferredOptionTypes<typeof clusterShapeOptions>) {
+export function parseNewClusterOptions(args: InferredOptionTypes<typeof newClusterOptions>) {
   const shape = {
     chainCount: args.chains,
     replicationFactor: args.replicas,

@@ -5,25 +5,27 @@
 
 import type { UrlTls } from '../../client/url.ts'
 import type { TlsFiles } from '../../runtime/security/tls.ts'
-import { isMembersCertificate, MEMBER_UNIT } from '../../transport/certificates.ts'
+import { isClusterMemberCertificate, MEMBER_CERTIFICATE_OU } from '../../transport/certificates.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
-import { inGroup, TLS } from './option-groups.ts'
-import { flag, text } from './option-kinds.ts'
+import { inHelpGroup, TLS_OPTION_GROUP } from './option-groups.ts'
+import { flagOption, stringOption } from './option-kinds.ts'
 import { readOptionFile, UsageError } from './parse-values.ts'
 
-export const serverTlsOptions = inGroup(TLS, {
-  'tls-cert': text(
+export const serverTlsOptions = inHelpGroup(TLS_OPTION_GROUP, {
+  'tls-cert': stringOption(
     'File with the certificate of this process and its chain, in PEM. All ports and links then use TLS. Read again at SIGHUP',
   ),
-  'tls-key': text('File with the key of --tls-cert, in PEM'),
-  'tls-ca': text('File with the CA of the other processes’ certificates, in PEM'),
-  'tls-mutual': flag('Every client needs a certificate that is signed by --tls-ca'),
+  'tls-key': stringOption('File with the key of --tls-cert, in PEM'),
+  'tls-ca': stringOption('File with the CA of the other processes’ certificates, in PEM'),
+  'tls-mutual': flagOption('Every client needs a certificate that is signed by --tls-ca'),
 })
 
-export const clientTlsOptions = inGroup(TLS, {
-  'tls-ca': text('Use TLS: file with the CA of the servers’ certificates, in PEM'),
-  'tls-cert': text('With --tls-ca: file with our certificate, for servers that ask for one (--tls-mutual)'),
-  'tls-key': text('With --tls-ca: file with the key of --tls-cert'),
+export const clientTlsOptions = inHelpGroup(TLS_OPTION_GROUP, {
+  'tls-ca': stringOption('Use TLS: file with the CA of the servers’ certificates, in PEM'),
+  'tls-cert': stringOption(
+    'With --tls-ca: file with our certificate, for servers that ask for one (--tls-mutual)',
+  ),
+  'tls-key': stringOption('With --tls-ca: file with the key of --tls-cert'),
 })
 
 export interface TlsArguments {
@@ -36,9 +38,11 @@ export interface TlsArguments {
  * Returns the TLS files, or null if TLS is off.
  * @throws {UsageError} if an option is missing.
  */
-export function tlsFilesOf(args: TlsArguments & { readonly 'tls-mutual': boolean }): TlsFiles | null {
+export function parseTlsFileOptions(
+  args: TlsArguments & { readonly 'tls-mutual': boolean },
+): TlsFiles | null {
   const { 'tls-cert': cert, 'tls-key': key, 'tls-ca': ca = null, 'tls-mutual': mutual } = args
-  checkPair(args)
+  checkCertAndKeyGivenTogether(args)
   if (cert !== undefined && key !== undefined) return { cert, key, ca, mutual }
   if (ca !== null || mutual)
     throw new UsageError(
@@ -51,11 +55,11 @@ export function tlsFilesOf(args: TlsArguments & { readonly 'tls-mutual': boolean
  * Reads the TLS files of a command. Without a CA, it trusts the authorities that Node.js trusts.
  * @throws {UsageError} if an option is missing, or a file cannot be read.
  */
-export function clientTlsOf(
+export function loadClientTls(
   { ca, cert, key, servername }: UrlTls,
   { hasSecret }: { readonly hasSecret: boolean },
 ): TlsOptions {
-  checkPair({ 'tls-cert': cert, 'tls-key': key })
+  checkCertAndKeyGivenTogether({ 'tls-cert': cert, 'tls-key': key })
   const own =
     cert === undefined || key === undefined
       ? null
@@ -67,18 +71,18 @@ export function clientTlsOf(
     ...(ca !== undefined && { ca: readOptionFile('--tls-ca', ca) }),
     ...own,
     ...(servername !== undefined && { servername }),
-    ...(isOperators && { unit: MEMBER_UNIT }),
+    ...(isOperators && { unit: MEMBER_CERTIFICATE_OU }),
   }
 }
 
-export function checkPair({ 'tls-cert': cert, 'tls-key': key }: TlsArguments): void {
+export function checkCertAndKeyGivenTogether({ 'tls-cert': cert, 'tls-key': key }: TlsArguments): void {
   if ((cert === undefined) !== (key === undefined))
     throw new UsageError('--tls-cert and --tls-key belong together: give both, or neither')
 }
 
 function isMembers(option: string, pem: string): boolean {
   try {
-    return isMembersCertificate(pem)
+    return isClusterMemberCertificate(pem)
   } catch (error) {
     throw new UsageError(`${option} holds no certificate: ${(error as Error).message}`)
   }

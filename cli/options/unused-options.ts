@@ -10,20 +10,20 @@ import { UsageError } from './parse-values.ts'
  * @throws {UsageError} one of these options is on the command line.
  */
 export function refuseOptions(names: readonly string[], reason: string): void {
-  const unused = writtenOptions().find((name) => names.includes(name))
+  const unused = optionsOnCommandLine().find((name) => names.includes(name))
   if (unused !== undefined) throw new UsageError(`--${unused} ${reason}`)
 }
 
 /** @throws {UsageError} an option other than these is on the command line. */
 export function refuseOtherOptions(names: readonly string[], reason: string): void {
   refuseOptions(
-    writtenOptions().filter((name) => name !== 'config' && !names.includes(name)),
+    optionsOnCommandLine().filter((name) => name !== 'config' && !names.includes(name)),
     reason,
   )
 }
 
 /** Lists the options on the command line. yargs also takes `--no-name`, `--name=value` and `--camelCase`. */
-export function writtenOptions(): string[] {
+export function optionsOnCommandLine(): string[] {
   const words = process.argv.slice(2)
   return (words.includes('--') ? words.slice(0, words.indexOf('--')) : words)
     .flatMap((word) => /^--(?:no-)?([^=]+)/.exec(word)?.[1] ?? [])

@@ -1,16 +1,16 @@
 import { type ClusterOptions, DURABILITIES } from '../../protocol/cluster.ts'
-import { note } from '../output/print.ts'
-import { flag } from './option-kinds.ts'
+import { printToStderr } from '../output/print.ts'
+import { flagOption } from './option-kinds.ts'
 
-export const yesOption = {
-  yes: flag('Agree to less safety for writes that were or will be acknowledged'),
+export const confirmLessSafetyOption = {
+  yes: flagOption('Agree to less safety for writes that were or will be acknowledged'),
 } as const
 
 /**
  * Returns a warning if the new options make it more likely that acknowledged writes are lost, for example
  * because a chain gets only one replica. Otherwise returns null.
  */
-export function whatGetsWeaker(before: ClusterOptions, after: ClusterOptions): string | null {
+export function describeSafetyReduction(before: ClusterOptions, after: ClusterOptions): string | null {
   if (DURABILITIES.indexOf(after.durability) > DURABILITIES.indexOf(before.durability))
     return `with durability ${after.durability}, the newest acknowledged writes are lost if all machines lose power`
   const least = ({ replicationFactor, chainReplicas = {} }: ClusterOptions) =>
@@ -21,9 +21,13 @@ export function whatGetsWeaker(before: ClusterOptions, after: ClusterOptions): s
 }
 
 /** @throws if the change makes acknowledged writes less safe and the operator has not confirmed it. */
-export function refuseWeaker(before: ClusterOptions, after: ClusterOptions, yes: boolean): void {
-  const loss = whatGetsWeaker(before, after)
+export function refuseUnconfirmedSafetyReduction(
+  before: ClusterOptions,
+  after: ClusterOptions,
+  yes: boolean,
+): void {
+  const loss = describeSafetyReduction(before, after)
   if (loss === null) return
   if (!yes) throw new Error(`${loss}. Nothing was changed; repeat the command with --yes if you want that`)
-  note(loss)
+  printToStderr(loss)
 }

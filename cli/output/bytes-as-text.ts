@@ -15,13 +15,13 @@ const escaped = (char: string) => NAMED[char] ?? hex(char.charCodeAt(0))
  * Shows text as it is, and other bytes escaped. Control characters are always escaped, because stored data
  * must not control the reader's terminal.
  */
-export function showText(bytes: Uint8Array): string {
+export function escapeForTerminal(bytes: Uint8Array): string {
   const text = textOf(bytes)
   return text === null ? showBinary(bytes) : text.replace(/[\0-\x08\x0b-\x1f\x7f-\x9f]/g, escaped)
 }
 
 /** Shows bytes in one line, for tables and lists. */
-export function showLine(bytes: Uint8Array): string {
+export function escapeToOneLine(bytes: Uint8Array): string {
   const text = textOf(bytes)
   return text === null ? showBinary(bytes) : text.replace(/[\0-\x1f\x7f-\x9f]/g, escaped)
 }
@@ -34,7 +34,7 @@ const showBinary = (bytes: Uint8Array): string =>
 const SHOWN = 60
 
 /** Formats a key or name for a message: quoted, and shortened if it is long. */
-export function quoted(bytes: Uint8Array | string): string {
-  const line = showLine(typeof bytes === 'string' ? Buffer.from(bytes) : bytes)
+export function quoteForMessage(bytes: Uint8Array | string): string {
+  const line = escapeToOneLine(typeof bytes === 'string' ? Buffer.from(bytes) : bytes)
   return `"${line.length > SHOWN ? `${line.slice(0, SHOWN)}...` : line}"`
 }

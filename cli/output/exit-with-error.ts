@@ -2,7 +2,7 @@ import type { Argv } from 'yargs'
 import { StoreError } from '../../protocol/errors.ts'
 
 /** Ends the process with an error message. A stack trace is printed only for a bug in Catenary. */
-export function complain(message: string | null, error: Error | undefined, usage?: Argv): never {
+export function exitWithError(message: string | null, error: Error | undefined, usage?: Argv): never {
   if (error === undefined) {
     process.stderr.write(
       `${message}\n\nSee ${usage === undefined ? 'catenary' : 'the command with'} --help.\n`,

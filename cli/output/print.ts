@@ -10,7 +10,7 @@ const BROKEN_PIPE = 141
 const BUFFERED_MAX = 64 * 1024
 
 /** Exits quietly when the reader of standard output closes the pipe, as `head` does. */
-export function endOnBrokenPipe(): void {
+export function exitOnBrokenPipe(): void {
   for (const stream of [process.stdout, process.stderr]) {
     stream.on('error', (error: NodeJS.ErrnoException) => {
       if (error.code === 'EPIPE') process.exit(BROKEN_PIPE)
@@ -20,7 +20,7 @@ export function endOnBrokenPipe(): void {
 }
 
 /** Writes lines in few, large writes, and waits for slow readers. */
-export class Lines {
+export class BufferedLineWriter {
   readonly #stream: Writable
   readonly #encoding: BufferEncoding
   #buffer: string[] = []
@@ -68,25 +68,25 @@ export class Lines {
   }
 }
 
-export const say = (text: string): void => {
+export const printToStdout = (text: string): void => {
   process.stdout.write(`${text}\n`)
 }
 
-export const sayJson = (data: unknown): void => say(JSON.stringify(data))
+export const printJson = (data: unknown): void => printToStdout(JSON.stringify(data))
 
 /** Prints a message to standard error, so that it does not mix with the data. */
-export const note = (text: string): void => {
+export const printToStderr = (text: string): void => {
   process.stderr.write(`${text}\n`)
 }
 
 /** Reports a failure. The command goes on and ends with status 1. */
-export function fail(text: string): void {
-  note(`catenary: ${text}`)
+export function reportFailure(text: string): void {
+  printToStderr(`catenary: ${text}`)
   process.exitCode = 1
 }
 
 /** @param right - whether each column is right-aligned. Default: columns that hold only numbers are. */
-export function table(
+export function formatTable(
   head: readonly string[],
   rows: readonly (readonly (string | number)[])[],
   right = (column: number) =>
@@ -99,15 +99,15 @@ export function table(
 }
 
 /** Formats a short duration for a table: `250 ms`, `1.5 s`. */
-export const msText = (ms: number): string =>
+export const formatShortDuration = (ms: number): string =>
   ms < 1000 ? `${Math.round(ms)} ms` : `${(ms / 1000).toFixed(1)} s`
 
 /** Resolves at Ctrl-C or SIGTERM. The next signal ends the process at once. */
-export function interrupted(): Promise<NodeJS.Signals> {
+export function waitForInterrupt(): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM'] as const) {
       process.once(signal, () => {
-        process.once(signal, () => exitAfter(signal))
+        process.once(signal, () => exitWithSignalStatus(signal))
         resolve(signal)
       })
     }
@@ -115,17 +115,20 @@ export function interrupted(): Promise<NodeJS.Signals> {
 }
 
 /** Exits with the status of a program that this signal has ended: 130 after Ctrl-C. */
-export const exitAfter = (signal: NodeJS.Signals): never => process.exit(128 + constants.signals[signal])
+export const exitWithSignalStatus = (signal: NodeJS.Signals): never =>
+  process.exit(128 + constants.signals[signal])
 
 /** Exit status of a long run that was asked to stop. */
-export const INTERRUPTED = 130
+export const EXIT_CODE_INTERRUPTED = 130
 
 /** Aborts at Ctrl-C, SIGTERM or SIGHUP, so that a long run can clean up. The next signal ends the process. */
 export function abortOnSignal(): AbortSignal {
   const stopping = new AbortController()
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
     process.on(signal, () =>
-      stopping.signal.aborted ? process.exit(INTERRUPTED) : stopping.abort(new Error('interrupted')),
+      stopping.signal.aborted
+        ? process.exit(EXIT_CODE_INTERRUPTED)
+        : stopping.abort(new Error('interrupted')),
     )
   return stopping.signal
 }

@@ -15,7 +15,7 @@ const lineSchema = v.looseObject({ level: v.number(), time: v.string(), msg: v.s
  *
  * @param print - gets each line for the person. Default: standard error.
  */
-export function readableLog(print = (text: string): void => void process.stderr.write(text)): {
+export function createPrettyLogStream(print = (text: string): void => void process.stderr.write(text)): {
   write(line: string): void
 } {
   let last = { msg: '', atMs: 0 }

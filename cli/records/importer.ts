@@ -3,9 +3,9 @@ import { Client } from '../../client/client.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
-import { quoted } from '../output/bytes-as-text.ts'
-import { commandsOf } from './commands.ts'
-import type { ImportRecord, MembersRecord } from './record.ts'
+import { quoteForMessage } from '../output/bytes-as-text.ts'
+import { recordToRedisCommands } from './commands.ts'
+import type { CollectionRecord, ImportRecord } from './record.ts'
 
 interface ImportLimits {
   /** Number of records that may wait for an answer. */
@@ -20,20 +20,20 @@ interface ImportLimits {
 }
 
 /** The part of a client that an importer uses. */
-export interface Store extends Pick<Client, 'put' | 'transaction' | 'chainOf'> {
+export interface ImportDestination extends Pick<Client, 'put' | 'transaction' | 'chainOf'> {
   /** Stores the members of a record and their time of expiry, in one step. */
-  putMembers(record: MembersRecord): Promise<unknown>
+  putMembers(record: CollectionRecord): Promise<unknown>
 }
 
 /**
  * Adapts a client for the importer. Collection members are written with plain Redis commands instead of a Lua
  * script, because not every replication protocol can run scripts.
  */
-export const storeOver = (client: Client): Store => ({
+export const createImportDestination = (client: Client): ImportDestination => ({
   put: (key, value, options) => client.put(key, value, options),
   transaction: (transaction) => client.transaction(transaction),
   chainOf: (key) => client.chainOf(key),
-  putMembers: (record) => Client.commandsOn(client, record.key).write(commandsOf(record), {}),
+  putMembers: (record) => Client.commandsOn(client, record.key).write(recordToRedisCommands(record), {}),
 })
 
 const OUTSTANDING_BYTES_MAX = 16 * 1024 * 1024
@@ -63,7 +63,7 @@ interface Taken {
 }
 
 export class Importer {
-  readonly #client: Store
+  readonly #client: ImportDestination
   readonly #limits: ImportLimits
   /** For each key with a write in flight, the input line of that record. The oldest comes first. */
   readonly #keys = new ShortLivedMap<string, number>()
@@ -83,7 +83,7 @@ export class Importer {
   /** Number of records that the store has acknowledged. */
   stored = 0
 
-  constructor(client: Store, limits: ImportLimits) {
+  constructor(client: ImportDestination, limits: ImportLimits) {
     this.#client = client
     this.#limits = limits
   }
@@ -199,7 +199,7 @@ export class Importer {
    * Stores the members of a record. If the head refuses them as too much work for one step, it stores them in
    * halves. That work depends on the collection: in a large sorted set, each member may be in another node.
    */
-  async #storeMembers(record: MembersRecord): Promise<void> {
+  async #storeMembers(record: CollectionRecord): Promise<void> {
     const { members } = record
     try {
       await this.#client.putMembers(record)
@@ -218,9 +218,12 @@ export class Importer {
     // Resume at the collection's first line. The failed write may have been applied, and repeating only that
     // write would add its items to a list twice.
     this.#failedLine = Math.min(firstLine, this.#failedLine ?? firstLine)
-    this.#error ??= new Error(`${unit} ${line}, key ${quoted(record.key)}: ${(cause as Error).message}`, {
-      cause,
-    })
+    this.#error ??= new Error(
+      `${unit} ${line}, key ${quoteForMessage(record.key)}: ${(cause as Error).message}`,
+      {
+        cause,
+      },
+    )
   }
 }
 

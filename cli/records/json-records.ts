@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import type { Change } from '../../client/index.ts'
 
 /** `{ [name]: text }`, or `{ [name]Base64: ... }` if the bytes are not UTF-8. */
-export function jsonBytes(name: string, bytes: Uint8Array): Record<string, string> {
+export function bytesToJsonField(name: string, bytes: Uint8Array): Record<string, string> {
   const { buffer, byteOffset, byteLength } = bytes
   const view = Buffer.from(buffer, byteOffset, byteLength)
   return isUtf8(view) ? { [name]: view.toString('utf8') } : { [`${name}Base64`]: view.toString('base64') }
@@ -17,22 +17,22 @@ export function fromBase64(text: string): Buffer | null {
 }
 
 /** Whether nothing but the time to live of a hash, or of another collection, has changed. */
-export const isNewExpiry = ({ type, field }: Change): boolean =>
+export const isExpiryOnlyChange = ({ type, field }: Change): boolean =>
   type !== null && type !== 'string' && field === null
 
-export function changeJson(change: Change, { keysOnly = false } = {}): Record<string, unknown> {
+export function changeToJson(change: Change, { keysOnly = false } = {}): Record<string, unknown> {
   const { chain, seq, keyBytes, fieldBytes, type, value, snapshot, expiresAt } = change
   return {
     chain,
     seq,
-    ...jsonBytes('key', keyBytes),
+    ...bytesToJsonField('key', keyBytes),
     ...(type === null || type === 'string' ? {} : { type }),
-    ...(fieldBytes === null ? {} : jsonBytes('field', fieldBytes)),
+    ...(fieldBytes === null ? {} : bytesToJsonField('field', fieldBytes)),
     ...(value === null
       ? { deleted: true }
-      : keysOnly || isNewExpiry(change)
+      : keysOnly || isExpiryOnlyChange(change)
         ? {}
-        : jsonBytes('value', value)),
+        : bytesToJsonField('value', value)),
     ...(expiresAt === null ? {} : { expiresAt: expiresAt.toISOString() }),
     ...(snapshot ? { snapshot } : {}),
   }

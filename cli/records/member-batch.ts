@@ -1,4 +1,4 @@
-import type { MembersRecord } from './record.ts'
+import type { CollectionRecord } from './record.ts'
 
 /** The maximum number of collection members in one record, and their maximum total size. */
 const MEMBERS_MAX = 1000
@@ -6,20 +6,20 @@ const BYTES_MAX = 1024 * 1024
 
 /** Collects the members of one collection into records of a bounded size. */
 export class MemberBatch {
-  readonly #of: Pick<MembersRecord, 'key' | 'type' | 'expiresAt'>
+  readonly #of: Pick<CollectionRecord, 'key' | 'type' | 'expiresAt'>
   #members: [Buffer, Buffer][] = []
   #bytes = 0
   /** Whether an earlier record of this collection was already returned. */
   #more = false
 
-  constructor(of: Pick<MembersRecord, 'key' | 'type' | 'expiresAt'>) {
+  constructor(of: Pick<CollectionRecord, 'key' | 'type' | 'expiresAt'>) {
     this.#of = of
   }
 
   /**
    * Adds a member. If the batch was full, returns a record with the earlier members. Otherwise returns null.
    */
-  add(name: Buffer, value: Buffer): MembersRecord | null {
+  add(name: Buffer, value: Buffer): CollectionRecord | null {
     // Count the collection's key once per member. A write includes that key in each member's internal key,
     // and the total size of its keys is limited.
     const bytes = this.#of.key.length + name.length + value.length
@@ -31,7 +31,7 @@ export class MemberBatch {
   }
 
   /** Returns a record with the remaining members, or null if there are none. */
-  end(): MembersRecord | null {
+  end(): CollectionRecord | null {
     if (this.#members.length === 0) return null
     const record = { ...this.#of, members: this.#members, more: this.#more }
     this.#members = []

@@ -11,7 +11,7 @@ const LINE_FEED = 0x0a
 const CARRIAGE_RETURN = 0x0d
 
 /** @param onBytes - called with the number of bytes that were read. */
-export async function* linesOf(
+export async function* readNumberedLines(
   stream: AsyncIterable<Buffer>,
   lineBytesMax: number,
   onBytes: (count: number) => void = () => {},

@@ -1,7 +1,7 @@
 import cliProgress from 'cli-progress'
 
 /** Shows the progress of a long command on standard error, if that is a terminal. */
-export class Progress {
+export class ProgressIndicator {
   readonly #bar: cliProgress.SingleBar
   readonly #began = performance.now()
   readonly #total: number | null

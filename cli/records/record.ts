@@ -6,9 +6,9 @@
  * A large collection has several records: those with `"more": true` add members to it.
  */
 import { isUtf8 } from 'node:buffer'
-import { COLLECTIONS, type CollectionType } from '../../protocol/collections.ts'
+import { COLLECTION_TYPES, type CollectionType } from '../../protocol/collections.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { fromBase64, jsonBytes } from './json-records.ts'
+import { bytesToJsonField, fromBase64 } from './json-records.ts'
 
 interface KeyRecord {
   readonly key: Buffer
@@ -21,7 +21,7 @@ interface ValueRecord extends KeyRecord {
 }
 
 /** Members of a collection, which may be too large for one record. */
-export interface MembersRecord extends KeyRecord {
+export interface CollectionRecord extends KeyRecord {
   readonly type: CollectionType
   /** The name and the stored value of each member. */
   readonly members: readonly (readonly [Buffer, Buffer])[]
@@ -29,7 +29,7 @@ export interface MembersRecord extends KeyRecord {
   readonly more: boolean
 }
 
-export type ImportRecord = ValueRecord | MembersRecord
+export type ImportRecord = ValueRecord | CollectionRecord
 
 /**
  * Longest record: the largest value, key and field name, with each byte escaped as `\u00xx`, plus room for
@@ -70,9 +70,10 @@ export function parseRecord(bytes: Buffer): ImportRecord | string {
   return typeof value === 'string' ? value : { key, value, expiresAt }
 }
 
-function collectionOf(data: Record<string, unknown>, of: KeyRecord): MembersRecord | string {
-  const type = COLLECTIONS.find((each) => each === data['type'])
-  if (type === undefined) return `"type" is one of ${COLLECTIONS.join(', ')}, or left out for a plain value`
+function collectionOf(data: Record<string, unknown>, of: KeyRecord): CollectionRecord | string {
+  const type = COLLECTION_TYPES.find((each) => each === data['type'])
+  if (type === undefined)
+    return `"type" is one of ${COLLECTION_TYPES.join(', ')}, or left out for a plain value`
   const { more = false } = data
   if (typeof more !== 'boolean') return '"more" is true or false'
   const { name, example } = MEMBERS[type]
@@ -158,16 +159,16 @@ function expiryOf(moment: unknown): Date | null | string {
 }
 
 /** Writes a record as a line of JSON. */
-export function recordLine(record: ImportRecord): string {
+export function recordToJsonLine(record: ImportRecord): string {
   const { key, expiresAt } = record
   return JSON.stringify({
-    ...jsonBytes('key', key),
-    ...('value' in record ? jsonBytes('value', record.value) : jsonMembers(record)),
+    ...bytesToJsonField('key', key),
+    ...('value' in record ? bytesToJsonField('value', record.value) : jsonMembers(record)),
     ...(expiresAt === null ? {} : { expiresAt: new Date(expiresAt).toISOString() }),
   })
 }
 
-function jsonMembers({ type, members, more }: MembersRecord): Record<string, unknown> {
+function jsonMembers({ type, members, more }: CollectionRecord): Record<string, unknown> {
   const isText = members.every((pair) => pair.every(isUtf8))
   const texts = members.map((pair) => pair.map((bytes) => bytes.toString(isText ? 'utf8' : 'base64')))
   const shown =

@@ -1,11 +1,11 @@
 /** Records as commands of Redis, in the form that `redis-cli --pipe` reads. Each character is one byte. */
 import { asKey } from '../../protocol/ids.ts'
-import { inDatabase } from '../../redis/keys/databases.ts'
-import { commandsOf } from './commands.ts'
+import { splitDatabaseKey } from '../../redis/keys/databases.ts'
+import { recordToRedisCommands } from './commands.ts'
 import type { ImportRecord } from './record.ts'
 
 /** Converts records to Redis commands, one record at a time. It remembers which database is selected. */
-export class RespCommands {
+export class RespRecordEncoder {
   /**
    * The selected database. The output always begins with SELECT, because the connection that replays it may
    * not start in database 0.
@@ -13,10 +13,12 @@ export class RespCommands {
   #selected: string | null = null
 
   of(record: ImportRecord): string {
-    const { database, name } = inDatabase(asKey(record.key.toString('latin1')))
+    const { database, name } = splitDatabaseKey(asKey(record.key.toString('latin1')))
     const selection = database === this.#selected ? '' : request(['SELECT', database])
     this.#selected = database
-    const requests = commandsOf(record).map(([command, ...args]) => request([command, name, ...args]))
+    const requests = recordToRedisCommands(record).map(([command, ...args]) =>
+      request([command, name, ...args]),
+    )
     return selection + requests.join('')
   }
 }
@@ -25,7 +27,7 @@ export class RespCommands {
  * The command that is written at the end of a failed export. No server knows it, so `redis-cli --pipe` fails
  * too. Otherwise the shell pipeline would report success although keys are missing.
  */
-export const RESP_FAILURE = request(['CATENARY-EXPORT-IS-INCOMPLETE'])
+export const INCOMPLETE_EXPORT_COMMAND = request(['CATENARY-EXPORT-IS-INCOMPLETE'])
 
 function request(words: readonly (string | Buffer)[]): string {
   let text = `*${words.length}\r\n`

@@ -3,7 +3,10 @@ import { MemberBatch } from './member-batch.ts'
 import type { ImportRecord } from './record.ts'
 
 /** Yields one record for a plain value, or as many records as a collection needs. */
-export async function* recordsOf(client: Client, item: ScanItem): AsyncGenerator<ImportRecord, void, void> {
+export async function* readItemRecords(
+  client: Client,
+  item: ScanItem,
+): AsyncGenerator<ImportRecord, void, void> {
   const { type, expiresAt, value } = item
   const key = Buffer.from(item.keyBytes)
   if (type === 'string') return yield { key, value: Buffer.from(value), expiresAt }

@@ -7,7 +7,7 @@ import fs from 'node:fs'
  *
  * @returns a function that switches back to root.
  */
-export function actAsOwnerOf(directory: string): () => void {
+export function actAsDirectoryOwner(directory: string): () => void {
   const { uid = 0, gid = 0 } = fs.statSync(directory, { throwIfNoEntry: false }) ?? {}
   if (process.geteuid?.() !== 0 || uid === 0) return () => {}
   process.setegid?.(gid)

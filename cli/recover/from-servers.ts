@@ -1,22 +1,22 @@
 /** Collects what the data servers know: the cluster's options, and the newest configuration of each chain. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { chainIds } from '../../coordinator/manager/placement.ts'
-import { recoverChains, withKnownChains } from '../../coordinator/manager/recovery.ts'
-import type { Kept } from '../../coordinator/manager-process/write-tree.ts'
+import { recoverChains, withRaisedChainCount } from '../../coordinator/manager/recovery.ts'
+import type { RecoveredClusterState } from '../../coordinator/manager-process/write-tree.ts'
 import { type ClusterOptions, newestOptions } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
-import { serverReportOf } from '../../server/status/report.ts'
-import { note } from '../output/print.ts'
-import { type Asked, askServers } from '../target/ask-servers.ts'
-import type { Target } from '../target/target.ts'
+import { toRecoveryReport } from '../../server/status/report.ts'
+import { printToStderr } from '../output/print.ts'
+import { probeServers, type ServerProbeResult } from '../target/probe-servers.ts'
+import type { ClusterTarget } from '../target/target.ts'
 
-export interface Heard {
-  readonly asked: readonly Asked[]
+export interface ServerStatusSurvey {
+  readonly asked: readonly ServerProbeResult[]
   readonly statuses: readonly DataServerStatus[]
 }
 
-export async function hearServers(target: Target): Promise<Heard> {
-  const asked = await askServers(target)
+export async function surveyServers(target: ClusterTarget): Promise<ServerStatusSurvey> {
+  const asked = await probeServers(target)
   return { asked, statuses: asked.flatMap(({ status }) => (status === null ? [] : [status])) }
 }
 
@@ -29,11 +29,11 @@ const NOTICE_MS = 3000
  * a lease from them.
  * @throws if a server keeps hearing them. They are then still alive, and new ones must not start beside them.
  */
-export async function hearUnled(target: Target): Promise<Heard> {
+export async function waitUntilServersLoseCoordinators(target: ClusterTarget): Promise<ServerStatusSurvey> {
   const startMs = performance.now()
   for (;;) {
     const askedAfterMs = performance.now() - startMs
-    const heard = await hearServers(target)
+    const heard = await surveyServers(target)
     const led = heard.statuses.find(({ hearsCoordinators }) => hearsCoordinators)
     if (led === undefined && heard.statuses.every(({ leaseMs }) => leaseMs === 0)) return heard
     if (led !== undefined && askedAfterMs > Math.max(NOTICE_MS, led.cluster?.sessionTimeoutMs ?? 0))
@@ -49,11 +49,15 @@ export async function hearUnled(target: Target): Promise<Heard> {
  * from what a surviving coordinator has `kept`.
  * @throws if acknowledged writes might be lost and `force` is not set. The message says what to do.
  */
-export function newestOf({ asked, statuses }: Heard, kept: Kept | null, force: boolean): Kept {
-  const options = withKnownChains(optionsOf(statuses, kept, asked), statuses.map(serverReportOf))
+export function chooseNewestClusterState(
+  { asked, statuses }: ServerStatusSurvey,
+  kept: RecoveredClusterState | null,
+  force: boolean,
+): RecoveredClusterState {
+  const options = withRaisedChainCount(optionsOf(statuses, kept, asked), statuses.map(toRecoveryReport))
   const found = recoverChains(
     chainIds(options.chainCount),
-    statuses.map(serverReportOf),
+    statuses.map(toRecoveryReport),
     kept?.configurations ?? [],
   )
   // Refuse a chain that no server knows, unless a surviving coordinator's data is available. If that
@@ -66,7 +70,7 @@ export function newestOf({ asked, statuses }: Heard, kept: Kept | null, force: b
     throw new Error(
       `acknowledged writes might be lost:\n${found.doubts.map((doubt) => `  ${doubt}\n`).join('')}Start those servers with their data directories, and repeat. Where they are lost for good, add --force\n${answers(asked)}`,
     )
-  for (const doubt of found.doubts) note(`catenary: forced: ${doubt}`)
+  for (const doubt of found.doubts) printToStderr(`catenary: forced: ${doubt}`)
   const generations = [options, ...statuses.map(({ cluster }) => cluster)].map((one) => one?.generation ?? 0)
   return {
     options: { ...options, generation: Math.max(...generations) + 1 },
@@ -76,8 +80,8 @@ export function newestOf({ asked, statuses }: Heard, kept: Kept | null, force: b
 
 function optionsOf(
   heard: readonly DataServerStatus[],
-  kept: Kept | null,
-  asked: readonly Asked[],
+  kept: RecoveredClusterState | null,
+  asked: readonly ServerProbeResult[],
 ): ClusterOptions {
   const told = heard.flatMap(({ cluster }) => (cluster === null ? [] : [cluster]))
   const known = kept === null ? told : [kept.options, ...told]
@@ -88,7 +92,7 @@ function optionsOf(
   return newest
 }
 
-const answers = (asked: readonly Asked[]): string =>
+const answers = (asked: readonly ServerProbeResult[]): string =>
   asked
     .map(({ address, status, error }) => {
       if (status === null) return `  ${address}: ${error}`

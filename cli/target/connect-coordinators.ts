@@ -3,20 +3,20 @@
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import { type CoordinatorErrorCode, isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { TICKET_SCHEME } from '../../protocol/access.ts'
-import type { Ticket } from '../../protocol/ticket.ts'
+import type { AdminTicket } from '../../protocol/ticket.ts'
 import { clusterOptionsFromJson, PATHS } from '../../runtime/cluster-znodes.ts'
 import {
-  CERTIFIED_TREE,
-  MEMBER_ID,
-  type TreeAccess,
-  treeAccess,
-  treeAcl,
-} from '../../runtime/security/tree-access.ts'
-import { MEMBER_UNIT } from '../../transport/certificates.ts'
+  CERTIFICATE_ZNODE_ACCESS,
+  CERTIFIED_MEMBER_ID,
+  clusterOnlyAcl,
+  deriveZnodeAccess,
+  type ZnodeAccess,
+} from '../../runtime/security/znode-access.ts'
+import { MEMBER_CERTIFICATE_OU } from '../../transport/certificates.ts'
 import { UsageError } from '../options/parse-values.ts'
-import { type Located, locate } from './locate.ts'
+import { type DiscoveredTarget, discoverCluster } from './discover-cluster.ts'
 import { namedCoordinatorsOption, type TargetArguments, targetOptions } from './options.ts'
-import { targetOf } from './target.ts'
+import { resolveClusterTarget } from './target.ts'
 
 export const ensembleOptions = { ...targetOptions, ...namedCoordinatorsOption } as const
 
@@ -31,23 +31,23 @@ export interface SessionOptions {
 
 export type EnsembleArguments = TargetArguments & SessionOptions
 
-type Work<Result> = (client: CoordinatorClient, target: Located) => Promise<Result>
+type Work<Result> = (client: CoordinatorClient, target: DiscoveredTarget) => Promise<Result>
 
 const SESSION_MS = 6_000
 
 /** Finds the coordinators, opens a session, calls `work`, and closes the session in any case. */
 export const withEnsemble = async <Result>(args: EnsembleArguments, work: Work<Result>): Promise<Result> =>
-  withSession(await locate(targetOf(args)), args, work)
+  withCoordinatorSession(await discoverCluster(resolveClusterTarget(args)), args, work)
 
 /** Does what `withEnsemble` does, for a target whose coordinators were looked for already. */
-export async function withSession<Result>(
-  target: Located,
+export async function withCoordinatorSession<Result>(
+  target: DiscoveredTarget,
   { auth, endless = false }: SessionOptions,
   work: Work<Result>,
 ): Promise<Result> {
   const { timeoutMs, tls, silence } = target
-  const addresses = coordinatorsOf(target)
-  const access = accessOf(target)
+  const addresses = requireCoordinatorAddresses(target)
+  const access = chooseCoordinatorAccess(target)
   const client = coordinator({
     servers: addresses,
     sessionTimeoutMs: SESSION_MS,
@@ -74,7 +74,7 @@ Besides, ${silence}`),
     )
     const working = showTicket(client, target.ticket)
       .then(() => introduced(client, auth))
-      .then(() => (access === CERTIFIED_TREE ? checkTaken(client) : undefined))
+      .then(() => (access === CERTIFICATE_ZNODE_ACCESS ? checkTaken(client) : undefined))
       .then(() => checkCluster(client, target))
       .then(() => work(client, target))
     if (endless) return await working
@@ -92,7 +92,7 @@ Besides, ${silence}`),
 }
 
 /** Returns the addresses of the coordinators, comma-separated. @throws if none were found. */
-export function coordinatorsOf({ coordinators, silence }: Located): string {
+export function requireCoordinatorAddresses({ coordinators, silence }: DiscoveredTarget): string {
   if (coordinators.length > 0) return coordinators.join(',')
   throw new Error(silence ?? 'no data server has named the coordinators: name them with --coordinator')
 }
@@ -102,13 +102,13 @@ export function coordinatorsOf({ coordinators, silence }: Located): string {
  * cluster's secret, the certificate of a cluster process or the ticket of an admin, only the cluster may
  * access these znodes. Otherwise everybody may.
  */
-export function accessOf({ tls, secret, ticket }: Located): TreeAccess {
-  if (tls?.unit === MEMBER_UNIT) return CERTIFIED_TREE
-  return ticket?.treeId ? { acl: treeAcl(ticket.treeId) } : treeAccess(secret)
+export function chooseCoordinatorAccess({ tls, secret, ticket }: DiscoveredTarget): ZnodeAccess {
+  if (tls?.unit === MEMBER_CERTIFICATE_OU) return CERTIFICATE_ZNODE_ACCESS
+  return ticket?.treeId ? { acl: clusterOnlyAcl(ticket.treeId) } : deriveZnodeAccess(secret)
 }
 
 /** Logs in with the ticket of an admin. The ticket of another user opens nothing here, and is not sent. */
-async function showTicket(client: CoordinatorClient, ticket: Ticket | null): Promise<void> {
+async function showTicket(client: CoordinatorClient, ticket: AdminTicket | null): Promise<void> {
   if (!ticket?.treeId) return
   await client.addAuth(TICKET_SCHEME, `${ticket.user}:${ticket.password}`).catch((error: unknown) => {
     if (!isCoordinatorError(error, 'AUTH_FAILED')) throw error
@@ -123,7 +123,10 @@ async function showTicket(client: CoordinatorClient, ticket: Ticket | null): Pro
  * @throws if the coordinators serve another cluster than the target's. A data server may have named an
  * address, such as 127.0.0.1, that means another process on this machine.
  */
-async function checkCluster(client: CoordinatorClient, { clusterId, coordinators }: Located): Promise<void> {
+async function checkCluster(
+  client: CoordinatorClient,
+  { clusterId, coordinators }: DiscoveredTarget,
+): Promise<void> {
   if (clusterId === undefined) return
   const znode = await client.getData(PATHS.cluster).catch((error: unknown) => {
     if (isCoordinatorError(error, 'NO_NODE') || isCoordinatorError(error, 'NO_AUTH')) return null
@@ -142,7 +145,12 @@ async function checkCluster(client: CoordinatorClient, { clusterId, coordinators
  */
 async function checkTaken(client: CoordinatorClient): Promise<void> {
   const identities = await client.whoAmI()
-  if (identities.some(({ scheme, user }) => scheme === MEMBER_ID.scheme && user === MEMBER_ID.id)) return
+  if (
+    identities.some(
+      ({ scheme, user }) => scheme === CERTIFIED_MEMBER_ID.scheme && user === CERTIFIED_MEMBER_ID.id,
+    )
+  )
+    return
   throw new Error(
     'the coordinators have not looked at our certificate: they are not started with --tls-mutual. Leave --tls-cert out, or give --secret-file',
   )

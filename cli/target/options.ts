@@ -1,30 +1,32 @@
 /** The options with which a command names its cluster and logs in. `settings.ts` combines them. */
 import { DEFAULT_URL } from '../../client/url.ts'
-import { CONNECTING, inGroup } from '../options/option-groups.ts'
-import { text, textOr } from '../options/option-kinds.ts'
+import { CONNECTION_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
+import { stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { type SecretArguments, secretOption } from '../options/secret-option.ts'
 import { clusterOption, transportOption } from '../options/shared-options.ts'
 import { clientTlsOptions, type TlsArguments } from '../options/tls-options.ts'
 
-export const targetOptions = inGroup(CONNECTING, {
+export const targetOptions = inHelpGroup(CONNECTION_OPTION_GROUP, {
   url: {
-    ...text('Address of the store: catenary://[user:password@]host[:port]. One server is enough'),
+    ...stringOption('Address of the store: catenary://[user:password@]host[:port]. One server is enough'),
     defaultDescription: `CATENARY_URL, else that of \`catenary login\`, else ${DEFAULT_URL}`,
   },
-  servers: text('Instead of a URL: some data servers, comma-separated. Over nats: ids; default n1,n2,n3'),
+  servers: stringOption(
+    'Instead of a URL: some data servers, comma-separated. Over nats: ids; default n1,n2,n3',
+  ),
   ...transportOption,
   ...clusterOption,
-  'cluster-id': text('Only use the cluster with this id; `catenary status --json` shows it'),
+  'cluster-id': stringOption('Only use the cluster with this id; `catenary status --json` shows it'),
   ...secretOption,
-  user: text('User name, if the cluster has users and the URL names none'),
-  'password-file': text('File with the password of the user'),
+  user: stringOption('User name, if the cluster has users and the URL names none'),
+  'password-file': stringOption('File with the password of the user'),
   ...clientTlsOptions,
-  timeout: textOr('10s', 'Time limit, for example 500ms or 30s'),
+  timeout: stringOptionWithDefault('10s', 'Time limit, for example 500ms or 30s'),
 })
 
-export const namedCoordinatorsOption = inGroup(CONNECTING, {
+export const namedCoordinatorsOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
   coordinator: {
-    ...text('Client addresses of coordinators or of any ZooKeeper, comma-separated'),
+    ...stringOption('Client addresses of coordinators or of any ZooKeeper, comma-separated'),
     defaultDescription: 'those that a data server names',
   },
 })

@@ -8,7 +8,7 @@ import * as v from 'valibot'
 import { type Parsed, parseJson } from '../../protocol/json.ts'
 import { ticketSchema } from '../../protocol/ticket.ts'
 
-export type Profile = Parsed<typeof profileSchema>
+export type LoginProfile = Parsed<typeof profileSchema>
 const profileSchema = v.object({
   /** The URL with the password, the cluster's id, and absolute paths. */
   url: v.string(),
@@ -27,7 +27,7 @@ export function profilePath(): string {
 }
 
 /** @returns null if there is no profile. @throws if it cannot be read: its cluster must not be mistaken. */
-export function readProfile(): Profile | null {
+export function readProfile(): LoginProfile | null {
   const path = profilePath()
   let json: string
   try {
@@ -47,7 +47,7 @@ export function readProfile(): Profile | null {
 /**
  * Replaces the profile atomically. Several commands may do that at once, so each has its own temporary file.
  */
-export function writeProfile(profile: Profile): void {
+export function writeProfile(profile: LoginProfile): void {
   const path = profilePath()
   const temporary = `${path}.${process.pid}`
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
@@ -60,7 +60,7 @@ export function writeProfile(profile: Profile): void {
 }
 
 /** Saves what a command has learnt, unless somebody has logged in or out since the command began. */
-export function refreshProfile(fresh: Profile): void {
+export function refreshProfile(fresh: LoginProfile): void {
   try {
     const saved = readProfile()
     if (saved?.url === fresh.url && JSON.stringify(saved) !== JSON.stringify(fresh)) writeProfile(fresh)

@@ -9,14 +9,14 @@
 import { readFileSync } from 'node:fs'
 import { DEFAULT_URL, parseStoreUrl, type StoreUrl } from '../../client/url.ts'
 import { readOptionFile, UsageError } from '../options/parse-values.ts'
-import { clusterOption, splitList } from '../options/shared-options.ts'
-import { checkPair } from '../options/tls-options.ts'
-import { writtenOptions } from '../options/unused-options.ts'
+import { clusterOption, splitCommaList } from '../options/shared-options.ts'
+import { checkCertAndKeyGivenTogether } from '../options/tls-options.ts'
+import { optionsOnCommandLine } from '../options/unused-options.ts'
 import type { TargetArguments } from './options.ts'
-import { type Profile, profilePath, readProfile } from './profile.ts'
+import { type LoginProfile, profilePath, readProfile } from './profile.ts'
 
 /** The result: the parts of a URL, and what a URL cannot express. Files are still named by their paths. */
-export interface Settings extends StoreUrl {
+export interface ConnectionSettings extends StoreUrl {
   /** Where the address comes from, for messages: `--url`, `CATENARY_URL`, `the profile ...`. */
   readonly origin: string
   readonly cluster: string
@@ -27,7 +27,7 @@ export interface Settings extends StoreUrl {
   readonly likelyCoordinators: readonly string[]
   readonly secretFile: string | null
   /** The profile, if the address comes from it. */
-  readonly profile: Profile | null
+  readonly profile: LoginProfile | null
 }
 
 const RANKS = { default: 0, profile: 1, file: 2, environment: 3, flag: 4 } as const
@@ -39,14 +39,14 @@ const DEFAULT_IDS = ['n1', 'n2', 'n3']
 const DEFAULT_COORDINATORS = ['127.0.0.1:2181']
 
 /** @throws {UsageError} if the options contradict each other. */
-export function settingsOf(args: TargetArguments): Settings {
+export function resolveConnectionSettings(args: TargetArguments): ConnectionSettings {
   const overNats = (args.transport ?? 'tcp') !== 'tcp'
   const names: Name[] = ['url', 'servers', ...(overNats ? ['transport' as const] : []), 'coordinator']
   const rank = Math.max(...names.map((name) => rankOf(args, name)))
   const [first, second] = names.filter((name) => rankOf(args, name) === rank)
   if (rank === RANKS.default || first === undefined) return unnamedSettings(args)
   const origin = originOf(args, first)
-  const coordinators = splitList(args.coordinator ?? [])
+  const coordinators = splitCommaList(args.coordinator ?? [])
   if (first === 'url') {
     if (second !== undefined && second !== 'coordinator')
       throw new UsageError(`${origin} and ${originOf(args, second)} both name a store: give one of them`)
@@ -55,7 +55,11 @@ export function settingsOf(args: TargetArguments): Settings {
   }
   const usesIds = overNats && args.servers === undefined && coordinators.length === 0
   return {
-    ...combined(args, { servers: usesIds ? DEFAULT_IDS : splitList(args.servers ?? []) }, { origin, rank }),
+    ...combined(
+      args,
+      { servers: usesIds ? DEFAULT_IDS : splitCommaList(args.servers ?? []) },
+      { origin, rank },
+    ),
     transport: args.transport ?? 'tcp',
     coordinators,
     likelyCoordinators: usesIds ? DEFAULT_COORDINATORS : [],
@@ -63,10 +67,10 @@ export function settingsOf(args: TargetArguments): Settings {
 }
 
 /** Returns the settings for a URL that is an argument of the command. */
-export const settingsOfUrl = (args: TargetArguments, url: string): Settings =>
+export const connectionSettingsFromUrl = (args: TargetArguments, url: string): ConnectionSettings =>
   combined(args, parseStoreUrl(url, 'the URL'), { origin: 'the command line', rank: RANKS.flag })
 
-function unnamedSettings(args: TargetArguments): Settings {
+function unnamedSettings(args: TargetArguments): ConnectionSettings {
   const profile = readProfile()
   if (profile === null) {
     const source = { origin: 'the default', rank: RANKS.default }
@@ -89,7 +93,7 @@ interface Source {
 }
 
 /** Completes a URL with the other options. Where both say something, the stronger source wins. */
-function combined(args: TargetArguments, url: StoreUrl, source: Source): Settings {
+function combined(args: TargetArguments, url: StoreUrl, source: Source): ConnectionSettings {
   const choose = (name: Name, inUrl: string | undefined) => {
     const rank = rankOf(args, name)
     if (inUrl === undefined || rank > source.rank) return args[name]
@@ -103,7 +107,7 @@ function combined(args: TargetArguments, url: StoreUrl, source: Source): Setting
     key: choose('tls-key', url.tls?.key),
   }).filter(([, path]) => path !== undefined)
   if (url.tls === undefined && files.length > 0 && args['tls-ca'] === undefined) {
-    checkPair(args)
+    checkCertAndKeyGivenTogether(args)
     throw new UsageError('--tls-cert and --tls-key need --tls-ca, which is what turns TLS on')
   }
   return {
@@ -126,7 +130,7 @@ function loginOf(
   url: StoreUrl,
   source: Source,
   user: string | undefined,
-): Pick<Settings, 'user' | 'password' | 'secretFile'> {
+): Pick<ConnectionSettings, 'user' | 'password' | 'secretFile'> {
   const { 'password-file': file, 'secret-file': secretFile = null } = args
   if (user === undefined && file !== undefined)
     throw new UsageError('--user and --password-file belong together: give both, or neither')
@@ -155,7 +159,7 @@ const contradiction = (args: TargetArguments, name: Name, { origin }: Source) =>
 function rankOf(args: TargetArguments, name: Name): number {
   const value = args[name]
   if (value === undefined) return RANKS.default
-  if (writtenOptions().includes(name)) return RANKS.flag
+  if (optionsOnCommandLine().includes(name)) return RANKS.flag
   if (process.env[variableOf(name)] !== undefined) return value === '' ? RANKS.default : RANKS.environment
   return value === DEFAULTS[name] ? RANKS.default : RANKS.file
 }

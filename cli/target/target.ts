@@ -1,15 +1,15 @@
 /** The cluster that a command works on, with its login. */
-import { memberCredentials } from '../../runtime/security/link-proof.ts'
+import { memberCredentials } from '../../runtime/security/link-authentication.ts'
 import { type ClusterSecret, readSecretFile } from '../../runtime/security/secret.ts'
 import type { Credentials } from '../../transport/node-scram.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
-import { toDuration, UsageError } from '../options/parse-values.ts'
-import { clientTlsOf } from '../options/tls-options.ts'
+import { parseDurationMs, UsageError } from '../options/parse-values.ts'
+import { loadClientTls } from '../options/tls-options.ts'
 import type { TargetArguments } from './options.ts'
-import { type Settings, settingsOf } from './settings.ts'
+import { type ConnectionSettings, resolveConnectionSettings } from './settings.ts'
 
 /** The settings of a command, after their files have been read. */
-export interface Target extends Omit<Settings, 'user' | 'password' | 'secretFile' | 'tls'> {
+export interface ClusterTarget extends Omit<ConnectionSettings, 'user' | 'password' | 'secretFile' | 'tls'> {
   readonly user: Credentials | null
   readonly secret: ClusterSecret | null
   readonly tls: TlsOptions | null
@@ -17,7 +17,10 @@ export interface Target extends Omit<Settings, 'user' | 'password' | 'secretFile
 }
 
 /** @throws if the options contradict each other, or a file cannot be read. */
-export function targetOf(args: TargetArguments, settings = settingsOf(args)): Target {
+export function resolveClusterTarget(
+  args: TargetArguments,
+  settings = resolveConnectionSettings(args),
+): ClusterTarget {
   const { user, password, secretFile, tls, ...rest } = settings
   if (user !== undefined && password === undefined)
     throw new UsageError(
@@ -27,31 +30,34 @@ export function targetOf(args: TargetArguments, settings = settingsOf(args)): Ta
     ...rest,
     user: user === undefined || password === undefined ? null : { user, password },
     secret: secretFile === null ? null : readSecretFile(secretFile),
-    tls: tls === undefined ? null : clientTlsOf(tls, { hasSecret: secretFile !== null }),
-    timeoutMs: toDuration(args.timeout, '--timeout'),
+    tls: tls === undefined ? null : loadClientTls(tls, { hasSecret: secretFile !== null }),
+    timeoutMs: parseDurationMs(args.timeout, '--timeout'),
   }
 }
 
 /** Returns the login for the native port. Over nats the secret is not used, because the broker decides. */
-export const credentialsOf = ({ user, secret, transport }: Target): Credentials | null =>
+export const nativePortCredentials = ({ user, secret, transport }: ClusterTarget): Credentials | null =>
   user ?? (secret === null || transport !== 'tcp' ? null : memberCredentials(secret))
 
 /** Names the data servers of a target for a message, and says where their addresses come from. */
-export const serversText = ({ servers, origin }: Target): string => `${servers.join(',')} (from ${origin})`
+export const describeTargetServers = ({ servers, origin }: ClusterTarget): string =>
+  `${servers.join(',')} (from ${origin})`
 
-export const NOBODY_ADVICE =
+export const NO_SERVER_HINT =
   '--url or `catenary login` names another store; `catenary dev` starts one on this machine'
 
 /** A data server has answered, but does not accept this command, or belongs to another cluster. */
 export class RefusedError extends Error {
   override readonly name = 'RefusedError'
 
-  constructor(target: Target, reason: string) {
-    super(`${reason}\nThe address is ${serversText(target)}. ${adviceFor(target, reason)}`.trimEnd())
+  constructor(target: ClusterTarget, reason: string) {
+    super(
+      `${reason}\nThe address is ${describeTargetServers(target)}. ${adviceFor(target, reason)}`.trimEnd(),
+    )
   }
 }
 
-function adviceFor({ profile }: Target, reason: string): string {
+function adviceFor({ profile }: ClusterTarget, reason: string): string {
   if (profile !== null) return '`catenary login URL` replaces the profile, and `catenary logout` deletes it'
   if (/TLS|certificate/.test(reason)) return 'A URL with TLS has the form catenarys://host?ca=FILE'
   if (/cluster "|version/.test(reason)) return ''

@@ -1,4 +1,4 @@
-import { addressIn } from '../../protocol/address.ts'
+import { parseHostPort } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { CoordinatorError } from './errors.ts'
 
@@ -43,7 +43,7 @@ export function normalizedChroot(chroot: string): string {
 }
 
 function parseAddress(text: string): Address {
-  const address = addressIn(text, PORT_DEFAULT)
+  const address = parseHostPort(text, PORT_DEFAULT)
   if (address !== null && address.port > 0) return address
   throw new CoordinatorError('BAD_ARGUMENTS', `"${text}" is no host:port, nor [address]:port for IPv6`)
 }

@@ -1,5 +1,5 @@
 import type { RequestOf } from '../../protocol/zookeeper/ops.ts'
-import { type CoordinatorError, errorOf } from './errors.ts'
+import { type CoordinatorError, errorFromCode } from './errors.ts'
 
 interface Entry {
   readonly request: RequestOf<'auth'>
@@ -63,7 +63,7 @@ export class AuthList {
       return
     }
     this.#entries = this.#entries.filter((other) => other !== entry)
-    entry.onFail(errorOf(err, `addAuth ${entry.request.scheme}`))
+    entry.onFail(errorFromCode(err, `addAuth ${entry.request.scheme}`))
   }
 
   /**

@@ -1,8 +1,8 @@
-import { TLS } from '../fields.ts'
+import { TLS_FIELDS } from '../fields.ts'
 import type { CoordinatorClient, CoordinatorOptions } from './api.ts'
-import { nodePlatformOver } from './node-platform.ts'
-import { COORDINATOR, checkFields, LOGIN } from './option-fields.ts'
-import { coordinatorOver } from './session-client.ts'
+import { createNodePlatform } from './node-platform.ts'
+import { COORDINATOR_FIELDS, checkCoordinatorFields, LOGIN_FIELDS } from './option-fields.ts'
+import { openCoordinatorClient } from './session-client.ts'
 
 export type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
 export type {
@@ -40,8 +40,8 @@ export { CoordinatorError, type CoordinatorErrorCode, isCoordinatorError } from 
  * await zk.close()
  */
 export function coordinator(options: CoordinatorOptions): CoordinatorClient {
-  checkFields('coordinator', options, COORDINATOR)
-  if (typeof options.tls === 'object') checkFields('coordinator: tls', options.tls, TLS)
-  for (const login of options.auth ?? []) checkFields('coordinator: auth', login, LOGIN)
-  return coordinatorOver(options, nodePlatformOver(options.tls ?? null))
+  checkCoordinatorFields('coordinator', options, COORDINATOR_FIELDS)
+  if (typeof options.tls === 'object') checkCoordinatorFields('coordinator: tls', options.tls, TLS_FIELDS)
+  for (const login of options.auth ?? []) checkCoordinatorFields('coordinator: auth', login, LOGIN_FIELDS)
+  return openCoordinatorClient(options, createNodePlatform(options.tls ?? null))
 }

@@ -1,9 +1,9 @@
 import type { Timer, Timers } from '../../protocol/timers.ts'
 import type { Address } from '../../protocol/transport.ts'
-import { FrameSplitter } from '../../protocol/zookeeper/frames.ts'
+import { PacketSplitter } from '../../protocol/zookeeper/frames.ts'
 import { decodeConnectResponse, encodeConnectRequest } from '../../protocol/zookeeper/packets.ts'
 import type { ConnectRequest, ConnectResponse } from '../../protocol/zookeeper/records.ts'
-import type { Link, SessionPlatform } from './platform.ts'
+import type { CoordinatorSocket, SessionPlatform } from './platform.ts'
 
 export interface ConnectionEvents {
   /**
@@ -21,10 +21,10 @@ const REPLY_BYTES_MAX = 64 * 1024 * 1024
 
 /** One connection to one coordinator, from connecting to closing. A malformed packet closes it. */
 export class MemberConnection {
-  readonly #link: Link
+  readonly #link: CoordinatorSocket
   readonly #timers: Timers
   readonly #events: ConnectionEvents
-  readonly #splitter = new FrameSplitter(REPLY_BYTES_MAX)
+  readonly #splitter = new PacketSplitter(REPLY_BYTES_MAX)
   readonly #deadline: Timer
   #open = false
   #closed = false

@@ -1,4 +1,4 @@
-import { shareAcrossCopies } from '../../protocol/shared-class.ts'
+import { shareInstanceofAcrossCopies } from '../../protocol/shared-class.ts'
 import { ZK_ERRORS, type ZkErrorName, zkErrorName } from '../../protocol/zookeeper/errors.ts'
 
 interface ErrorRow {
@@ -85,16 +85,16 @@ export class CoordinatorError extends Error {
   }
 }
 
-shareAcrossCopies(CoordinatorError, 'catenary.CoordinatorError')
+shareInstanceofAcrossCopies(CoordinatorError, 'catenary.CoordinatorError')
 
 /** Creates the error for a server's numeric error code. */
-export function errorOf(number: number, what: string, index?: number): CoordinatorError {
+export function errorFromCode(number: number, what: string, index?: number): CoordinatorError {
   const code = codeByNumber.get(number) ?? 'SERVER_ERROR'
   return new CoordinatorError(code, `${what}: ${zkErrorName(number)}`, index === undefined ? {} : { index })
 }
 
 /** Creates the error of a call whose signal has aborted. */
-export const abortErrorOf = (what: string, signal: AbortSignal, outcome: 'definite' | 'indefinite') =>
+export const abortedCallError = (what: string, signal: AbortSignal, outcome: 'definite' | 'indefinite') =>
   new CoordinatorError('ABORTED', `${what}: the call was aborted`, { outcome, cause: signal.reason })
 
 /** Whether an error has one of these codes, as in `isCoordinatorError(error, 'NO_NODE', 'BAD_VERSION')`. */

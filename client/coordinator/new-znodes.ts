@@ -5,7 +5,7 @@ import type { CreateOptions } from './api.ts'
 import { CoordinatorError } from './errors.ts'
 
 /** The access list that lets everybody do everything. ZooKeeper calls it OPEN_ACL_UNSAFE. */
-export const EVERYBODY: readonly Acl[] = [{ perms: PERMS.all, id: { scheme: 'world', id: 'anyone' } }]
+export const OPEN_ACL_UNSAFE: readonly Acl[] = [{ perms: PERMS.all, id: { scheme: 'world', id: 'anyone' } }]
 
 type CreateOp = Extract<MultiOp, { readonly type: 'create' | 'createContainer' | 'createTTL' }>
 
@@ -15,7 +15,7 @@ type CreateOp = Extract<MultiOp, { readonly type: 'create' | 'createContainer' |
  *
  * @throws {CoordinatorError} `BAD_ARGUMENTS`: the options contradict each other.
  */
-export function createOp(
+export function buildCreateOp(
   path: string,
   data: Uint8Array | null,
   options: CreateOptions & { readonly acl: readonly Acl[] },

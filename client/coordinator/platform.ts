@@ -2,7 +2,7 @@ import type { Timers } from '../../protocol/timers.ts'
 import type { Address } from '../../protocol/transport.ts'
 
 /** Events of a link. They come from the event loop, never from inside `dial`, `write` or `destroy`. */
-export interface LinkEvents {
+export interface CoordinatorSocketEvents {
   /** The connection is open: from now on `write` reaches the coordinator. */
   onConnect(): void
   /** Delivers bytes in order. Chunks may be split at any position. */
@@ -12,7 +12,7 @@ export interface LinkEvents {
 }
 
 /** A byte stream to one coordinator: a socket, or its simulated counterpart. */
-export interface Link {
+export interface CoordinatorSocket {
   write(bytes: Uint8Array): void
   /** Ends the link at once. Unsent bytes may be lost. Idempotent. */
   destroy(): void
@@ -27,7 +27,7 @@ export interface SessionPlatform {
    * Returns a string that is unique across all calls and processes. It is valid as part of a znode's name.
    */
   uniqueId(): string
-  dial(address: Address, events: LinkEvents): Link
+  dial(address: Address, events: CoordinatorSocketEvents): CoordinatorSocket
   /** Called with an error that is a bug of ours, or of a callback. It must end the process. */
   readonly onBug: (error: unknown) => void
 }

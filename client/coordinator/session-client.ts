@@ -22,13 +22,21 @@ import type {
   ZnodeAcl,
   ZnodeData,
 } from './api.ts'
-import { CoordinatorError, errorOf, isCoordinatorError } from './errors.ts'
-import { keepReading } from './keep-reading.ts'
-import { createOp, EVERYBODY } from './new-znodes.ts'
-import { ADD_WATCH, CALL, CREATE, checkFields, checkStep, RECONFIG, WATCH } from './option-fields.ts'
+import { CoordinatorError, errorFromCode, isCoordinatorError } from './errors.ts'
+import { buildCreateOp, OPEN_ACL_UNSAFE } from './new-znodes.ts'
+import {
+  ADD_WATCH_FIELDS,
+  CREATE_FIELDS,
+  checkCoordinatorFields,
+  checkMultiStep,
+  RECONFIG_FIELDS,
+  ZNODE_CALL_FIELDS,
+  ZNODE_WATCH_FIELDS,
+} from './option-fields.ts'
 import type { SessionPlatform } from './platform.ts'
-import { type Call, CoordinatorSession } from './session.ts'
-import type { StayingKind, WatchKind } from './watch-table.ts'
+import { readOnEveryChange } from './read-on-change.ts'
+import { type CallContext, CoordinatorSession } from './session.ts'
+import type { OneShotWatchKind, PersistentWatchKind } from './watch-table.ts'
 
 const SESSION_TIMEOUT_MS = 6_000
 const ANY_VERSION = -1
@@ -41,7 +49,10 @@ const encoder = new TextEncoder()
  *
  * @throws {CoordinatorError} `BAD_ARGUMENTS`: `servers` or `chroot` cannot be read.
  */
-export function coordinatorOver(options: CoordinatorOptions, platform: SessionPlatform): CoordinatorClient {
+export function openCoordinatorClient(
+  options: CoordinatorOptions,
+  platform: SessionPlatform,
+): CoordinatorClient {
   const { servers } = options
   const parsed = () => parseServers(typeof servers === 'function' ? servers() : servers)
   const { chroot } = parsed()
@@ -53,7 +64,7 @@ export function coordinatorOver(options: CoordinatorOptions, platform: SessionPl
     renewExpired: options.renewExpired ?? false,
     chroot: prefix,
   })
-  const client = new SessionClient({ session, chroot: prefix, acl: options.acl ?? EVERYBODY, platform })
+  const client = new SessionClient({ session, chroot: prefix, acl: options.acl ?? OPEN_ACL_UNSAFE, platform })
   // A failed login is ignored here. The application still notices it, because the requests that need the
   // login fail too.
   for (const { scheme, auth } of options.auth ?? []) client.addAuth(scheme, auth).catch(() => {})
@@ -108,7 +119,7 @@ class SessionClient implements CoordinatorClient {
    */
   create(path: string, data: ZnodeData, options: CreateOptions & CallOptions = {}): Promise<string> {
     try {
-      const call = callOf(`create ${path}`, options, { ...CREATE, ...CALL })
+      const call = callOf(`create ${path}`, options, { ...CREATE_FIELDS, ...ZNODE_CALL_FIELDS })
       const { type, ...request } = this.#newZnode(path, data, options)
       return this.#session.ask(type, request, call, (response) => this.#clientPath(response.path))
     } catch (error) {
@@ -117,7 +128,7 @@ class SessionClient implements CoordinatorClient {
   }
 
   async ensurePath(path: string, options: CallOptions = {}): Promise<void> {
-    checkFields('ensurePath', options, CALL)
+    checkCoordinatorFields('ensurePath', options, ZNODE_CALL_FIELDS)
     const names = path.split('/').filter((name) => name !== '')
     for (const i of names.keys()) {
       const part = `/${names.slice(0, i + 1).join('/')}`
@@ -176,13 +187,13 @@ class SessionClient implements CoordinatorClient {
    * gets an event.
    */
   #watching(path: string, options: WatchOption) {
-    checkFields(`reading ${path}`, options, WATCH)
+    checkCoordinatorFields(`reading ${path}`, options, ZNODE_WATCH_FIELDS)
     const { watch, signal } = options
     const { watches } = this.#session
     const atServer = watch !== undefined && !watches.isCovered(path)
     return {
       atServer,
-      begin: (kind: WatchKind) => {
+      begin: (kind: OneShotWatchKind) => {
         if (watch === undefined || signal?.aborted) return
         watches.add(kind, path, watch)
         if (!atServer && !watches.isCovered(path)) this.#session.watchAgain(path)
@@ -211,7 +222,7 @@ class SessionClient implements CoordinatorClient {
   }
 
   reconfig(change: Reconfiguration, options: CallOptions = {}): Promise<Znode> {
-    checkFields('reconfig', change, RECONFIG)
+    checkCoordinatorFields('reconfig', change, RECONFIG_FIELDS)
     const { joining = '', leaving = '', version = ANY_VERSION } = change
     const request = { joining, leaving, newMembers: '', currentConfigId: version }
     return this.#session.ask('reconfig', request, callOf('reconfig', options), ({ data, stat }) => ({
@@ -235,7 +246,7 @@ class SessionClient implements CoordinatorClient {
   }
 
   async addWatch(path: string, deliver: WatchCallback, options: AddWatchOptions = {}): Promise<Stop> {
-    checkFields('addWatch', options, ADD_WATCH)
+    checkCoordinatorFields('addWatch', options, ADD_WATCH_FIELDS)
     const full = this.#serverPath(path)
     const kind = options.recursive ? 'persistentRecursive' : 'persistent'
     const { watches } = this.#session
@@ -274,7 +285,7 @@ class SessionClient implements CoordinatorClient {
    * Removes a persistent watch at the server. Apache ZooKeeper 3.8 cannot remove such a watch. It keeps
    * sending the watch's events, and we ignore them.
    */
-  #forgetWatch(kind: StayingKind, path: string): void {
+  #forgetWatch(kind: PersistentWatchKind, path: string): void {
     if (this.state !== 'connected') return // the server forgets watches with the connection
     const { watches } = this.#session
     const forgotten = kind === 'persistentRecursive' ? watches.leave(path) : () => {}
@@ -365,7 +376,7 @@ class SessionClient implements CoordinatorClient {
   }
 
   #keepReading<Value>(read: (watch: WatchCallback) => Promise<Value>, deliver: (value: Value) => void): Stop {
-    return keepReading({
+    return readOnEveryChange({
       read,
       deliver,
       onBug: this.platform.onBug,
@@ -383,11 +394,11 @@ class SessionClient implements CoordinatorClient {
 
   #newZnode(path: string, data: ZnodeData, options: CreateOptions) {
     const { acl = this.#acl } = options
-    return createOp(this.#serverPath(path), bytesOf(data), { ...options, acl })
+    return buildCreateOp(this.#serverPath(path), bytesOf(data), { ...options, acl })
   }
 
   #multiOp(step: MultiStep): MultiOp {
-    checkStep(step)
+    checkMultiStep(step)
     const path = this.#serverPath(step.path)
     switch (step.type) {
       case 'create':
@@ -413,8 +424,8 @@ class SessionClient implements CoordinatorClient {
 }
 
 /** Checks the options of a call, and returns what the session needs of them. */
-function callOf(what: string, options: CallOptions, fields = CALL): Call {
-  checkFields(what, options, fields)
+function callOf(what: string, options: CallOptions, fields = ZNODE_CALL_FIELDS): CallContext {
+  checkCoordinatorFields(what, options, fields)
   return { what, signal: options.signal }
 }
 
@@ -426,7 +437,7 @@ function throwFailure(results: readonly MultiResult[], what: string): void {
   const failed = results.map((result) => (result.type === 'error' ? result.err : null))
   if (failed.every((err) => err === null)) return
   const index = failed.findIndex((err) => err !== null && err !== 0)
-  throw errorOf(failed[index] ?? 0, `${what}, at ${index}`, index)
+  throw errorFromCode(failed[index] ?? 0, `${what}, at ${index}`, index)
 }
 
 /**

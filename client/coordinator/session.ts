@@ -4,16 +4,16 @@
  * `create`, are in `session-client.ts`.
  */
 
-import { addressText } from '../../protocol/address.ts'
+import { formatAddress } from '../../protocol/address.ts'
 import type { Timer } from '../../protocol/timers.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { JuteError, type JuteReader } from '../../protocol/zookeeper/jute.ts'
 import {
   type OpName,
-  type Request,
   type RequestOf,
   type ResponseOf,
   XIDS,
+  type ZkRequest,
 } from '../../protocol/zookeeper/ops.ts'
 import {
   decodeNotification,
@@ -27,19 +27,19 @@ import { onAbort } from '../abort.ts'
 import type { CoordinatorState, SessionInfo, Stop } from './api.ts'
 import { AuthList } from './auth-list.ts'
 import { MemberConnection } from './connection.ts'
-import { abortErrorOf, CoordinatorError, type CoordinatorErrorCode, errorOf } from './errors.ts'
+import { abortedCallError, CoordinatorError, type CoordinatorErrorCode, errorFromCode } from './errors.ts'
 import type { SessionPlatform } from './platform.ts'
-import { type WatchPortion, WatchTable } from './watch-table.ts'
+import { ClientWatchTable, type WatchPathsByKind } from './watch-table.ts'
 
 /** A call of the application. `what` names it in errors. */
-export interface Call {
+export interface CallContext {
   readonly what: string
   readonly signal?: AbortSignal | undefined
 }
 
 interface Exchange {
   readonly xid: number
-  readonly request: Request
+  readonly request: ZkRequest
   /**
    * Handles the server's reply: its error code and its body. Throws a `JuteError` if the body is malformed.
    */
@@ -54,7 +54,7 @@ const CLOSE_WAIT_MS = 1_000
 const EXCHANGES_MAX = 100_000
 
 export class CoordinatorSession {
-  readonly watches: WatchTable
+  readonly watches: ClientWatchTable
   readonly #auths = new AuthList()
   readonly #platform: SessionPlatform
   readonly #addresses: () => readonly Address[]
@@ -87,7 +87,7 @@ export class CoordinatorSession {
     readonly renewExpired: boolean
     readonly chroot: string
   }) {
-    this.watches = new WatchTable(options.chroot)
+    this.watches = new ClientWatchTable(options.chroot)
     this.#platform = options.platform
     this.#addresses = options.addresses
     this.#askedTimeoutMs = options.sessionTimeoutMs
@@ -121,18 +121,18 @@ export class CoordinatorSession {
   ask<N extends OpName, Result>(
     name: N,
     request: Omit<RequestOf<N>, 'type'>,
-    { what, signal }: Call,
+    { what, signal }: CallContext,
     onResult: (response: ResponseOf<N>) => Result,
     onError: (error: CoordinatorError) => Result = rethrow,
   ): Promise<Result> {
     return new Promise<Result>((resolve, reject) => {
-      if (signal?.aborted) throw abortErrorOf(what, signal, 'definite')
+      if (signal?.aborted) throw abortedCallError(what, signal, 'definite')
       // A request that was sent stays in `#sent`, because replies are matched by their order.
       const stopListening = onAbort(signal, (aborted) => {
         stopListening()
         const index = this.#waiting.indexOf(exchange)
         if (index >= 0) this.#waiting.splice(index, 1)
-        reject(abortErrorOf(what, aborted, index >= 0 ? 'definite' : 'indefinite'))
+        reject(abortedCallError(what, aborted, index >= 0 ? 'definite' : 'indefinite'))
       })
       const finish = (result: () => Result) => {
         stopListening()
@@ -145,9 +145,11 @@ export class CoordinatorSession {
       }
       const exchange: Exchange = {
         xid: this.#nextXid(),
-        request: { type: name, ...request } as unknown as Request,
+        request: { type: name, ...request } as unknown as ZkRequest,
         onReply: (err, body) =>
-          finish(() => (err === 0 ? onResult(decodeResponse(name, body)) : onError(errorOf(err, what)))),
+          finish(() =>
+            err === 0 ? onResult(decodeResponse(name, body)) : onError(errorFromCode(err, what)),
+          ),
         onFail: (error) => {
           stopListening()
           reject(new CoordinatorError(error.code, `${what}: ${error.message}`, { outcome: error.outcome }))
@@ -249,7 +251,7 @@ export class CoordinatorSession {
           this.#onOpen(response)
         },
         onPacket: (packet) => this.#onPacket(packet),
-        onClose: (reason) => this.#onClose(connection, `${addressText(address)}: ${reason}`),
+        onClose: (reason) => this.#onClose(connection, `${formatAddress(address)}: ${reason}`),
       },
     })
     this.#connection = connection
@@ -294,7 +296,7 @@ export class CoordinatorSession {
   }
 
   // Mutant: watches-lost-on-the-way
-  #setWatches(portion: WatchPortion): void {
+  #setWatches(portion: WatchPathsByKind): void {
     // Prefer the older request `setWatches`. Only persistent watches need `setWatches2`, which ZooKeeper
     // supports only since version 3.6.
     const stays = portion.persistent.length + portion.persistentRecursive.length > 0

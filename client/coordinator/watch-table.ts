@@ -6,11 +6,11 @@ import type { WatchCallback, WatchEvent } from './api.ts'
  * Kinds of one-shot watches. An `exist` watch waits for a missing znode to be created. It is a separate kind
  * because the server treats it differently when a client registers its watches again after reconnecting.
  */
-export type WatchKind = 'data' | 'exist' | 'child'
+export type OneShotWatchKind = 'data' | 'exist' | 'child'
 /**
  * Kinds of persistent watches: on a znode and its list of children, or on a znode and everything below it.
  */
-export type StayingKind = 'persistent' | 'persistentRecursive'
+export type PersistentWatchKind = 'persistent' | 'persistentRecursive'
 type Table = Map<string, Set<WatchCallback>>
 
 const KINDS = ['data', 'exist', 'child', 'persistent', 'persistentRecursive'] as const
@@ -18,7 +18,7 @@ const KINDS = ['data', 'exist', 'child', 'persistent', 'persistentRecursive'] as
  * The paths to watch, grouped by kind of watch. One request registers them again at a server: `setWatches2`
  * if there are persistent watches, and otherwise `setWatches`.
  */
-export type WatchPortion = Record<WatchKind | StayingKind, string[]>
+export type WatchPathsByKind = Record<OneShotWatchKind | PersistentWatchKind, string[]>
 
 const TYPE_NAMES: Record<number, WatchEvent['type']> = {
   [EVENT_TYPES.created]: 'created',
@@ -26,7 +26,7 @@ const TYPE_NAMES: Record<number, WatchEvent['type']> = {
   [EVENT_TYPES.dataChanged]: 'data-changed',
   [EVENT_TYPES.childrenChanged]: 'children-changed',
 }
-const FIRED_BY: Record<WatchEvent['type'], readonly WatchKind[]> = {
+const FIRED_BY: Record<WatchEvent['type'], readonly OneShotWatchKind[]> = {
   created: ['data', 'exist'],
   'data-changed': ['data', 'exist'],
   deleted: ['data', 'exist', 'child'],
@@ -45,13 +45,13 @@ const FIRED_BY: Record<WatchEvent['type'], readonly WatchKind[]> = {
  * - A recursive watch has no `children-changed` event. The client derives that event from creations and
  *   deletions.
  */
-export class WatchTable {
+export class ClientWatchTable {
   readonly #chroot: string
   /** Persistent watches that the server has not confirmed yet. */
-  readonly #coming = new Set<{ readonly kind: StayingKind; readonly path: string }>()
+  readonly #coming = new Set<{ readonly kind: PersistentWatchKind; readonly path: string }>()
   /** Paths whose recursive watch is being removed, until the server confirms the removal. */
   readonly #leaving = new Set<string>()
-  readonly #tables: Record<WatchKind | StayingKind, Table> = {
+  readonly #tables: Record<OneShotWatchKind | PersistentWatchKind, Table> = {
     data: new Map(),
     exist: new Map(),
     child: new Map(),
@@ -63,7 +63,7 @@ export class WatchTable {
     this.#chroot = chroot
   }
 
-  add(kind: WatchKind | StayingKind, path: string, callback: WatchCallback): void {
+  add(kind: OneShotWatchKind | PersistentWatchKind, path: string, callback: WatchCallback): void {
     const table = this.#tables[kind]
     const callbacks = table.get(path)
     if (callbacks) callbacks.add(callback)
@@ -73,14 +73,17 @@ export class WatchTable {
   /**
    * Records that a persistent watch is being set. Returns a function to call when the server has answered.
    */
-  begin(kind: StayingKind, path: string): () => void {
+  begin(kind: PersistentWatchKind, path: string): () => void {
     const coming = { kind, path }
     this.#coming.add(coming)
     return () => this.#coming.delete(coming)
   }
 
   /** Whether a persistent watch, confirmed or still being set, already reports all changes of this znode. */
-  isCovered(path: string, by: readonly StayingKind[] = ['persistent', 'persistentRecursive']): boolean {
+  isCovered(
+    path: string,
+    by: readonly PersistentWatchKind[] = ['persistent', 'persistentRecursive'],
+  ): boolean {
     if (by.some((kind) => this.#tables[kind].has(path))) return true
     for (const coming of this.#coming) if (coming.path === path && by.includes(coming.kind)) return true
     return false
@@ -91,7 +94,7 @@ export class WatchTable {
    *
    * @returns whether it was the watch's last callback, so that the watch can be removed at the server.
    */
-  remove(kind: StayingKind, path: string, callback: WatchCallback): boolean {
+  remove(kind: PersistentWatchKind, path: string, callback: WatchCallback): boolean {
     const callbacks = this.#tables[kind].get(path)
     if (!callbacks?.delete(callback) || callbacks.size > 0) return false
     this.#tables[kind].delete(path)
@@ -156,9 +159,9 @@ export class WatchTable {
    * Returns all watches, split into requests of at most `bytesMax` bytes, to register them on a new
    * connection.
    */
-  portions(bytesMax: number): WatchPortion[] {
+  portions(bytesMax: number): WatchPathsByKind[] {
     // Send the persistent watches last, because ZooKeeper keeps only the last watch that is set on a path.
-    const portions: WatchPortion[] = []
+    const portions: WatchPathsByKind[] = []
     let bytes = Number.POSITIVE_INFINITY
     for (const kind of KINDS) {
       for (const path of this.#tables[kind].keys()) {
@@ -174,7 +177,7 @@ export class WatchTable {
   }
 
   /** Returns the watches of one path, or null if there are none. */
-  portionOf(path: string): WatchPortion | null {
+  portionOf(path: string): WatchPathsByKind | null {
     const portion = emptyPortion()
     const kinds = KINDS.filter((kind) => this.#tables[kind].has(path))
     for (const kind of kinds) portion[kind].push(path)
@@ -182,7 +185,7 @@ export class WatchTable {
   }
 }
 
-const emptyPortion = (): WatchPortion => ({
+const emptyPortion = (): WatchPathsByKind => ({
   data: [],
   exist: [],
   child: [],

@@ -9,12 +9,12 @@
 import type { ServerId } from '../../protocol/ids.ts'
 import type { ClientOutbox } from './events.ts'
 import type { ChainRoute } from './routing.ts'
-import type { ClientState, Request } from './state.ts'
+import type { ClientState, PendingRequest } from './state.ts'
 
 /** Returns the member that gets the write, or null if the write must wait until one answers. */
-export function chooseWriter(
+export function chooseMemberForWrite(
   state: ClientState,
-  request: Request,
+  request: PendingRequest,
   route: ChainRoute,
   out: ClientOutbox,
 ): ServerId | null {

@@ -10,11 +10,11 @@ import type { ServerMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import { STRONG_READ } from '../../protocol/commands.ts'
 import type { ChainId, Key, Millis } from '../../protocol/ids.ts'
-import { UNNOTICED_SLEEP_MS } from '../../protocol/sleep-watch.ts'
+import { UNDETECTED_SUSPEND_MS } from '../../protocol/suspend-detector.ts'
 import { DRIFT_BOUND } from '../../protocol/timers.ts'
 import type { ClientOutbox, Operation, OperationResult } from './events.ts'
-import type { CachedRead, DelegationTime } from './read-cache.ts'
-import type { ClientState, Request } from './state.ts'
+import type { CachedRead, DelegationExpiry } from './read-cache.ts'
+import type { ClientState, PendingRequest } from './state.ts'
 
 /**
  * Returns the key if this is a strong read of one key, the only kind of read that the client may cache.
@@ -34,7 +34,7 @@ export const wantsDelegation = ({ cache, routing }: ClientState, operation: Oper
   cache !== null && routing.delegates && keyToDelegate(operation) !== null
 
 /** Answers a read from the cache if possible. Returns false if the operation must be sent to a server. */
-export function answerAlone(state: ClientState, operation: Operation, out: ClientOutbox): boolean {
+export function tryAnswerFromCache(state: ClientState, operation: Operation, out: ClientOutbox): boolean {
   const { cache } = state
   if (cache === null) return false
   if (operation.type === 'write') {
@@ -75,7 +75,13 @@ const REFRESH_AGAIN_MS = 200
  * Renews all delegations (leases on cached keys) from one replica. Reading one key again is enough, because
  * each new delegation extends all others from the same replica.
  */
-function refresh(state: ClientState, key: Key, time: DelegationTime, nowMs: Millis, out: ClientOutbox): void {
+function refresh(
+  state: ClientState,
+  key: Key,
+  time: DelegationExpiry,
+  nowMs: Millis,
+  out: ClientOutbox,
+): void {
   const { server, chain } = time
   // The next read replaces the one in flight, so wait as long as this replica may need for its answer.
   const againMs = Math.max(REFRESH_AGAIN_MS, state.health.patienceMs(server))
@@ -94,7 +100,12 @@ const nameOf = (server: string, chain: ChainId) => `${server} ${chain}`
  * Handles the reply to the read that `refresh` has sent, and extends the leases on the keys cached from that
  * replica.
  */
-export function onRefreshed(state: ClientState, from: string, call: number, result: OperationResult): void {
+export function onDelegationsRefreshed(
+  state: ClientState,
+  from: string,
+  call: number,
+  result: OperationResult,
+): void {
   const time = [...state.delegations.values()].find((one) => one.refresh?.call === call)
   if (time?.refresh == null || time.server !== from) return
   const { sentAtMs } = time.refresh
@@ -105,9 +116,9 @@ export function onRefreshed(state: ClientState, from: string, call: number, resu
 /**
  * Caches the answer to a read, if the replica has granted a delegation (a lease to cache the key) with it.
  */
-export function keepDelegated(
+export function cacheDelegatedRead(
   state: ClientState,
-  { request, call, from }: { readonly request: Request; readonly call: number; readonly from: string },
+  { request, call, from }: { readonly request: PendingRequest; readonly call: number; readonly from: string },
   result: OperationResult,
   out: ClientOutbox,
 ): void {
@@ -141,13 +152,13 @@ export function keepDelegated(
  */
 function prolong(
   state: ClientState,
-  { server, chain }: Pick<DelegationTime, 'server' | 'chain'>,
+  { server, chain }: Pick<DelegationExpiry, 'server' | 'chain'>,
   { sentAtMs, result }: { readonly sentAtMs: number; readonly result: OperationResult },
-): DelegationTime | null {
+): DelegationExpiry | null {
   const { delegations, nowMs, sleptAtMs } = state
   if (result.type !== 'values' || result.delegation === undefined) return null
   const { ms, recalls } = result.delegation
-  const untilMs = sentAtMs + ms * (1 - DRIFT_BOUND) - UNNOTICED_SLEEP_MS
+  const untilMs = sentAtMs + ms * (1 - DRIFT_BOUND) - UNDETECTED_SUSPEND_MS
   if (untilMs <= nowMs || sentAtMs <= sleptAtMs) return null
   const known = delegations.get(nameOf(server, chain))
   // Mutant: lost-recall-forgotten
@@ -183,7 +194,7 @@ export function onRecall(
  * Empties the cache and gives all its delegations (leases on keys) back, so that no write has to wait for
  * this client.
  */
-export function returnAll(state: ClientState, out: ClientOutbox): void {
+export function returnAllDelegations(state: ClientState, out: ClientOutbox): void {
   for (const [key, read] of state.cache?.takeAll() ?? []) giveBack(state, key, read, out)
 }
 

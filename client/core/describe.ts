@@ -6,7 +6,7 @@ import type { Operation } from './events.ts'
 const SHOWN = 60
 
 /** Names an operation for error messages: `put "user:42"`. */
-export function describe(operation: Operation): string {
+export function operationSummary(operation: Operation): string {
   switch (operation.type) {
     case 'status':
       return `status of ${operation.server}`

@@ -33,7 +33,7 @@ const FIRST_SLOW_SHARE = 1 / 8
 const LAST_SLOW_FACTOR = 4
 
 /** Tracks each peer's latency, and which peers have failed or been slow recently. */
-export class Health {
+export class ServerHealthTracker {
   readonly #suspectMs: number
   readonly #peers = new Map<string, Peer>()
   #nowMs: Millis | 0 = 0

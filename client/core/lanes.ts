@@ -5,46 +5,46 @@
  */
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
-import { SLOT_COUNT, slotOf } from '../../protocol/slots.ts'
+import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import type { WriteOperation } from './events.ts'
 
 /** One write's node in the linked list of a lane (a queue of writes that must be applied in order). */
-export interface LanePosition<Write> {
+export interface LaneListNode<Write> {
   readonly lane: number
   readonly write: Write
   /** The unfinished write just before this one in the same queue, or null if there is none. */
-  previous: LanePosition<Write> | null
-  next: LanePosition<Write> | null
+  previous: LaneListNode<Write> | null
+  next: LaneListNode<Write> | null
 }
 
-export class Lanes<Write> {
+export class WriteOrderLanes<Write> {
   /**
    * The newest unfinished write of each hash slot, or null. This is an array because every write accesses it
    * twice, and a map is slower.
    */
-  readonly #lastOfSlot = new Array<LanePosition<Write> | null>(SLOT_COUNT).fill(null)
+  readonly #lastOfSlot = new Array<LaneListNode<Write> | null>(SLOT_COUNT).fill(null)
   /**
    * The newest write in each lane (queue of ordered writes) that a caller has defined. The default lanes, one
    * per hash slot, are in `#lastOfSlot`. Empty lanes have no entry.
    */
-  readonly #lastOfOther = new ShortLivedMap<number, LanePosition<Write>>()
+  readonly #lastOfOther = new ShortLivedMap<number, LaneListNode<Write>>()
 
   /**
    * Appends a write to its lanes (queues of ordered writes). By default there is one lane for each hash slot
    * of its keys. One lane per key would not be enough, because a script may also write undeclared keys in the
    * same slots.
    */
-  join({ lanes, command, destination }: WriteOperation, write: Write): LanePosition<Write>[] {
+  join({ lanes, command, destination }: WriteOperation, write: Write): LaneListNode<Write>[] {
     if (lanes === undefined && 'key' in command && destination.type === 'slot')
       return [this.#append(destination.slot, write)]
-    return (lanes ?? [...new Set(keysOfCommand(command).map(slotOf))]).map((lane) =>
+    return (lanes ?? [...new Set(keysOfCommand(command).map(slotOfKey))]).map((lane) =>
       this.#append(lane, write),
     )
   }
 
-  #append(lane: number, write: Write): LanePosition<Write> {
+  #append(lane: number, write: Write): LaneListNode<Write> {
     const previous = (lane < SLOT_COUNT ? this.#lastOfSlot[lane] : this.#lastOfOther.get(lane)) ?? null
-    const position: LanePosition<Write> = { lane, write, previous, next: null }
+    const position: LaneListNode<Write> = { lane, write, previous, next: null }
     if (previous !== null) previous.next = position
     this.#setLast(lane, position)
     return position
@@ -53,13 +53,13 @@ export class Lanes<Write> {
   /**
    * Removes a finished write from one lane (a linked list of ordered writes), and links its two neighbours.
    */
-  leave({ lane, previous, next }: LanePosition<Write>): void {
+  leave({ lane, previous, next }: LaneListNode<Write>): void {
     if (previous !== null) previous.next = next
     if (next !== null) next.previous = previous
     else this.#setLast(lane, previous)
   }
 
-  #setLast(lane: number, position: LanePosition<Write> | null): void {
+  #setLast(lane: number, position: LaneListNode<Write> | null): void {
     if (lane < SLOT_COUNT) this.#lastOfSlot[lane] = position
     else if (position === null) this.#lastOfOther.delete(lane)
     else this.#lastOfOther.set(lane, position)

@@ -51,7 +51,7 @@ export const CLIENT_LIMITS: ClientLimits = {
 }
 
 /** @throws {RangeError} the bounds contradict each other. */
-export function checkLimits(limits: ClientLimits): ClientLimits {
+export function checkClientLimits(limits: ClientLimits): ClientLimits {
   for (const [name, value] of Object.entries(limits)) {
     if (!(value > 0)) throw new RangeError(`client limits: ${name} must be positive`)
   }

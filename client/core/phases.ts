@@ -9,7 +9,7 @@
  *    under its identity (session and request number). The head recognises the identity and repeats its first
  *    answer (trap 13).
  */
-export type Phase =
+export type RequestPhase =
   /**
    * The write waits for a request number. Either the client's session with the chain is not open yet, or too
    * many numbers are in use.
@@ -46,7 +46,7 @@ type Next =
    */
   | 'retry-if-harmless'
 
-export const NEXT: Readonly<Record<Phase, Readonly<Record<PhaseEvent, Next>>>> = {
+export const PHASE_TRANSITIONS: Readonly<Record<RequestPhase, Readonly<Record<PhaseEvent, Next>>>> = {
   queued: { refused: 'stay', lost: 'stay', 'newer-map': 'stay', woken: 'stay' },
   held: { refused: 'stay', lost: 'stay', 'newer-map': 'stay', woken: 'stay' },
   'in-flight': {

@@ -18,7 +18,7 @@ type ValueResult = Extract<ReadResult, { type: 'values' }>
  * The expiry time that all delegations (leases on cached keys) from one replica share. Each new delegation
  * extends it.
  */
-export interface DelegationTime {
+export interface DelegationExpiry {
   readonly server: string
   readonly chain: ChainId
   untilMs: number
@@ -36,7 +36,7 @@ export interface DelegationTime {
 /** A cached answer to a read. It is valid while its delegation (the replica's lease on the key) lasts. */
 export interface CachedRead {
   readonly result: ValueResult
-  readonly time: DelegationTime
+  readonly time: DelegationExpiry
   /** The id of the read whose reply was cached, and the time at which that read was sent. */
   readonly call: number
   readonly sentAtMs: number

@@ -1,12 +1,12 @@
-import { type ChainConfig, lastMoveOf } from '../../protocol/chain-config.ts'
+import { type ChainConfig, lastMoveNumber } from '../../protocol/chain-config.ts'
 import type { ClusterMap, ServerAddress } from '../../protocol/cluster.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import { asServerId } from '../../protocol/ids.ts'
-import type { Readers } from '../../protocol/replication.ts'
+import type { ReadableMembers } from '../../protocol/replication.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import type { Address } from '../../protocol/transport.ts'
 import type { ReadPolicy, Rng } from './events.ts'
-import type { Health } from './health.ts'
+import type { ServerHealthTracker } from './health.ts'
 
 /**
  * Which servers get the writes and the reads of one chain. It is computed from the chain's configuration, and
@@ -33,7 +33,7 @@ export const readerCount = (route: ChainRoute, policy: ReadPolicy): number =>
 /**
  * Whether a read must go to the tail, even if that is down. Without a leader, the tail is only a preference.
  */
-export const isBoundToTail = (route: ChainRoute, policy: ReadPolicy): boolean =>
+export const mustReadFromTail = (route: ChainRoute, policy: ReadPolicy): boolean =>
   policy === 'tail' && !route.isLeaderless
 
 type SetAddress = (server: ServerId, address: Address | null) => void
@@ -74,7 +74,7 @@ export class Routing {
    * Which replicas answer strong reads in this cluster: any, only the head, or only the tail. This overrides
    * the client's read policy.
    */
-  #readers: Readers = 'any'
+  #readers: ReadableMembers = 'any'
   /** Whether the replicas of this cluster grant delegations: leases that let a client cache a key. */
   delegates = false
   /** Whether every member accepts writes (see `any-writer.ts`). */
@@ -124,7 +124,7 @@ export class Routing {
    */
   lastMoveOf(chain: ChainId): number {
     const route = this.#chains.get(chain)
-    return route === undefined ? 0 : lastMoveOf(route.config)
+    return route === undefined ? 0 : lastMoveNumber(route.config)
   }
 
   /**
@@ -240,7 +240,12 @@ export class Routing {
    *
    * @param avoid - the replica that has just failed this read. It is chosen only if there is no other.
    */
-  reader(route: ChainRoute, policy: ReadPolicy, health: Health, avoid: string | null): ServerId | null {
+  reader(
+    route: ChainRoute,
+    policy: ReadPolicy,
+    health: ServerHealthTracker,
+    avoid: string | null,
+  ): ServerId | null {
     const candidates = route.readers[policy]
     const first =
       policy === 'nearest'
@@ -248,7 +253,7 @@ export class Routing {
         : this.#roundRobin(candidates, health, avoid)
     if (first !== null) return first
     // None of the policy's replicas is healthy. Fall back to other replicas rather than fail the read.
-    const others = isBoundToTail(route, policy) ? candidates : route.allReaders
+    const others = mustReadFromTail(route, policy) ? candidates : route.allReaders
     return (
       (policy === 'nearest' ? this.#roundRobin(route.readers.spread, health, avoid) : null) ??
       this.#roundRobin(others, health, avoid) ??
@@ -259,7 +264,11 @@ export class Routing {
     )
   }
 
-  #roundRobin(candidates: readonly ServerId[], health: Health, avoid: string | null): ServerId | null {
+  #roundRobin(
+    candidates: readonly ServerId[],
+    health: ServerHealthTracker,
+    avoid: string | null,
+  ): ServerId | null {
     const count = candidates.length
     const start = this.#stays ? this.#cursor - 1 : this.#cursor++
     for (let i = 0; i < count; i++) {
@@ -269,7 +278,11 @@ export class Routing {
     return null
   }
 
-  #fastest(candidates: readonly ServerId[], health: Health, avoid: string | null): ServerId | null {
+  #fastest(
+    candidates: readonly ServerId[],
+    health: ServerHealthTracker,
+    avoid: string | null,
+  ): ServerId | null {
     if (candidates.length > 1 && this.#rng.next() < EXPLORE)
       return this.#roundRobin(candidates, health, avoid)
     let best: ServerId | null = null

@@ -12,17 +12,17 @@ import {
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import { ChainSession } from './chain-session.ts'
 import type { Operation, Rng } from './events.ts'
-import { Health } from './health.ts'
-import { type LanePosition, Lanes } from './lanes.ts'
-import { type ClientLimits, checkLimits } from './limits.ts'
-import type { Phase } from './phases.ts'
-import { type CacheLimits, type DelegationTime, ReadCache } from './read-cache.ts'
+import { ServerHealthTracker } from './health.ts'
+import { type LaneListNode, WriteOrderLanes } from './lanes.ts'
+import { type ClientLimits, checkClientLimits } from './limits.ts'
+import type { RequestPhase } from './phases.ts'
+import { type CacheLimits, type DelegationExpiry, ReadCache } from './read-cache.ts'
 import { Routing } from './routing.ts'
 
 /** The state of one operation, from its submission until it completes or fails. */
-export interface Request {
+export interface PendingRequest {
   readonly operation: Operation
-  phase: Phase
+  phase: RequestPhase
   deadlineMs: number
   /** When the request's current wait ends, for example the wait for a reply or for the end of a backoff. */
   wakeAtMs: number
@@ -61,17 +61,17 @@ export interface Request {
    * asks for.
    */
   lostAt: readonly string[]
-  session: ChainSession<Request> | null
+  session: ChainSession<PendingRequest> | null
   sessionId: SessionId | null
   requestNumber: RequestNumber | null
   /**
    * The write's position in each of its lanes (queues of writes that must be applied in order). Empty for a
    * request that is not ordered, such as a read.
    */
-  positions: readonly LanePosition<Request>[]
+  positions: readonly LaneListNode<PendingRequest>[]
   lastFailure: { readonly code: ErrorCode; readonly message: string } | null
   /** For an internal `open-session` request: the session that it opens. Null for an application's request. */
-  readonly opens: ChainSession<Request> | null
+  readonly opens: ChainSession<PendingRequest> | null
 }
 
 interface HedgedTry {
@@ -100,36 +100,36 @@ export interface ClientState {
    */
   readonly bootstrap: readonly string[]
   readonly routing: Routing
-  readonly health: Health
+  readonly health: ServerHealthTracker
   /** Servers that have answered that they belong to another cluster. */
   readonly inOtherCluster: Set<string>
-  readonly sessions: Map<ChainId, ChainSession<Request>>
+  readonly sessions: Map<ChainId, ChainSession<PendingRequest>>
   /**
    * The request of each attempt that may still be answered, by the attempt's id. A reply repeats that id as
    * `call`.
    */
-  readonly calls: ShortLivedMap<number, Request>
-  readonly waiting: Set<Request>
+  readonly calls: ShortLivedMap<number, PendingRequest>
+  readonly waiting: Set<PendingRequest>
   /** The unfinished requests that their callers may abort. */
-  readonly abortable: Map<RequestId, Request>
-  readonly lanes: Lanes<Request>
+  readonly abortable: Map<RequestId, PendingRequest>
+  readonly lanes: WriteOrderLanes<PendingRequest>
   /**
    * Writes that waited for an earlier write, and may now be able to proceed. They are dispatched again once
    * the current event has been handled.
    */
-  readonly released: Request[]
+  readonly released: PendingRequest[]
   /**
    * Sessions in which a request number has become free. Their queued writes are numbered and sent once the
    * current event has been handled.
    */
-  readonly draining: ChainSession<Request>[]
+  readonly draining: ChainSession<PendingRequest>[]
   /** The read cache, or null if caching is off. */
   readonly cache: ReadCache | null
   /**
    * The expiry time of the delegations (leases on cached keys) that each replica has granted. A replica is
    * looked up by the names of its server and its chain.
    */
-  readonly delegations: Map<string, DelegationTime>
+  readonly delegations: Map<string, DelegationExpiry>
   /**
    * When the client last noticed that the machine had been suspended. The clock stops during a suspension, so
    * a lease that was requested before this time cannot be trusted.
@@ -170,20 +170,20 @@ interface ClientOptions {
 
 export function createClientState(options: ClientOptions): ClientState {
   const { rng, zone, site, exactlyOnce, bootstrap } = options
-  const limits = checkLimits(options.limits)
+  const limits = checkClientLimits(options.limits)
   return {
     limits,
     rng,
     exactlyOnce,
     bootstrap,
     routing: new Routing({ zone, site, rng, clusterId: options.clusterId ?? null }),
-    health: new Health(limits.suspectMs),
+    health: new ServerHealthTracker(limits.suspectMs),
     inOtherCluster: new Set(),
     sessions: new Map(),
     calls: new ShortLivedMap(),
     waiting: new Set(),
     abortable: new Map(),
-    lanes: new Lanes(),
+    lanes: new WriteOrderLanes(),
     released: [],
     draining: [],
     cache: options.cache ? new ReadCache(options.cache) : null,
@@ -210,13 +210,13 @@ export function createClientState(options: ClientOptions): ClientState {
 
 const NOBODY: readonly string[] = []
 const NO_TRIES: readonly HedgedTry[] = []
-const NO_POSITIONS: readonly LanePosition<Request>[] = []
+const NO_POSITIONS: readonly LaneListNode<PendingRequest>[] = []
 
 export const createRequest = (
   state: ClientState,
   operation: Operation,
-  opens: ChainSession<Request> | null,
-): Request => ({
+  opens: ChainSession<PendingRequest> | null,
+): PendingRequest => ({
   operation,
   phase: 'backing-off',
   deadlineMs: state.nowMs + operation.timeoutMs,
@@ -246,7 +246,7 @@ export const createRequest = (
 export const usesSessions = ({ exactlyOnce, routing }: ClientState): boolean =>
   exactlyOnce && !routing.isLeaderless
 
-export function sessionOf(state: ClientState, chain: ChainId): ChainSession<Request> {
+export function getChainSession(state: ClientState, chain: ChainId): ChainSession<PendingRequest> {
   let session = state.sessions.get(chain)
   if (session === undefined) {
     session = new ChainSession(state.limits.sessionWindowMax)
@@ -259,6 +259,6 @@ export function sessionOf(state: ClientState, chain: ChainId): ChainSession<Requ
  * Whether a write may have been applied: an attempt is in flight, was never answered, or failed with an
  * unknown outcome.
  */
-export const mayHaveHappened = (request: Request): boolean =>
+export const mayHaveHappened = (request: PendingRequest): boolean =>
   request.operation.type === 'write' &&
   (request.inDoubt || request.phase === 'in-flight' || request.unanswered !== null)

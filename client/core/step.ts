@@ -16,28 +16,47 @@ import { ERRORS, StoreError } from '../../protocol/errors.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import { asMillis, type Millis } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import type { SleepWatch } from '../../protocol/sleep-watch.ts'
-import { answerAlone, keepDelegated, onRecall, onRefreshed, returnAll } from './delegated-reads.ts'
-import { describe } from './describe.ts'
-import type { ClientEvent, ClientOutbox, OperationResult } from './events.ts'
-import { adoptMap, askForMap, mapArrived, mapRequestLost, renewMap, wantMap } from './map-refresh.ts'
-import { NEXT } from './phases.ts'
-import { readerCount } from './routing.ts'
-import { checkSilence, learnFromHedge } from './silence.ts'
-import { type ClientState, createRequest, mayHaveHappened, type Request, usesSessions } from './state.ts'
+import type { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import {
-  beginAnew,
-  complete,
+  backOff,
+  completeRequest,
   dispatch,
-  dispatchReleased,
-  dropIdentity,
-  endTry,
-  fail,
+  dispatchUnblockedWrites,
+  endAttempt,
+  failRequest,
   isRetriable,
-  send,
-  wait,
-} from './tries.ts'
-import { allBefore, hold, isNumberedBefore } from './write-order.ts'
+  releaseRequestNumber,
+  restartAsNewWrite,
+  sendAttempt,
+} from './attempts.ts'
+import {
+  cacheDelegatedRead,
+  onDelegationsRefreshed,
+  onRecall,
+  returnAllDelegations,
+  tryAnswerFromCache,
+} from './delegated-reads.ts'
+import { operationSummary } from './describe.ts'
+import type { ClientEvent, ClientOutbox, OperationResult } from './events.ts'
+import {
+  mergeClusterMap,
+  onMapArrived,
+  onMapRequestLost,
+  refreshStaleMap,
+  requestMapIfDue,
+  sendMapRequest,
+} from './map-refresh.ts'
+import { PHASE_TRANSITIONS } from './phases.ts'
+import { readerCount } from './routing.ts'
+import {
+  type ClientState,
+  createRequest,
+  mayHaveHappened,
+  type PendingRequest,
+  usesSessions,
+} from './state.ts'
+import { checkUnansweredAttempt, recordHedgeWinner } from './unanswered-attempts.ts'
+import { everyPrecedingWrite, holdBehindEarlierWrite, isNumberedBefore } from './write-order.ts'
 
 /**
  * Applies one event. The same state and event always give the same effects. Mutates only `state` and `out`.
@@ -47,7 +66,7 @@ export function step(state: ClientState, event: ClientEvent, out: ClientOutbox):
   state.health.setNow(event.nowMs)
   switch (event.type) {
     case 'start':
-      wantMap(state, out)
+      requestMapIfDue(state, out)
       break
     case 'submit':
       onSubmit(state, event, out)
@@ -65,11 +84,11 @@ export function step(state: ClientState, event: ClientEvent, out: ClientOutbox):
       onTick(state, out)
       break
     case 'slow-tick':
-      renewMap(state, out)
+      refreshStaleMap(state, out)
       break
     case 'slept':
       state.sleptAtMs = event.nowMs
-      returnAll(state, out)
+      returnAllDelegations(state, out)
       // The next key from a replica would share that replica's old expiry time, which is now too late.
       state.delegations.clear()
       break
@@ -79,16 +98,19 @@ export function step(state: ClientState, event: ClientEvent, out: ClientOutbox):
     default:
       unreachable(event)
   }
-  dispatchReleased(state, out)
+  dispatchUnblockedWrites(state, out)
 }
 
 function onSubmit(state: ClientState, event: ClientEvent & { type: 'submit' }, out: ClientOutbox): void {
   const { operation } = event
   const { limits, outstandingCount, outstandingBytes } = state
   const refuse = (code: 'CLOSED' | 'OVERLOADED', why: string) =>
-    out.fail(operation.id, new StoreError(code, `${describe(operation)}: ${why}`, { outcome: 'definite' }))
+    out.fail(
+      operation.id,
+      new StoreError(code, `${operationSummary(operation)}: ${why}`, { outcome: 'definite' }),
+    )
   if (state.closed) return refuse('CLOSED', 'the client is closed')
-  if (answerAlone(state, operation, out)) return
+  if (tryAnswerFromCache(state, operation, out)) return
   if (outstandingCount >= limits.outstandingMax) {
     return refuse(
       'OVERLOADED',
@@ -103,7 +125,7 @@ function onSubmit(state: ClientState, event: ClientEvent & { type: 'submit' }, o
   }
   state.outstandingCount++
   state.outstandingBytes += operation.bytes
-  if (state.nowMs - state.mapAtMs > limits.mapAgeMaxMs) wantMap(state, out)
+  if (state.nowMs - state.mapAtMs > limits.mapAgeMaxMs) requestMapIfDue(state, out)
   const request = createRequest(state, operation, null)
   if (operation.type === 'write' && usesSessions(state))
     request.positions = state.lanes.join(operation, request)
@@ -127,9 +149,9 @@ function onAbort(
     const { phase, server, call } = request
     if (phase === 'in-flight' && server !== null && out.unsend?.(server, call)) {
       state.calls.delete(call)
-      endTry(request, { mayBeAnswered: false })
+      endAttempt(request, { mayBeAnswered: false })
     }
-    fail(state, request, { code: 'ABORTED', message: 'the call was aborted', cause: reason }, out)
+    failRequest(state, request, { code: 'ABORTED', message: 'the call was aborted', cause: reason }, out)
   }
 }
 
@@ -153,7 +175,7 @@ function onMessage(state: ClientState, from: string, message: ServerMessage, out
       break
     case 'map-reply':
       onMap(state, message.map, out)
-      if (message.call === state.refresh?.call) mapArrived(state, out)
+      if (message.call === state.refresh?.call) onMapArrived(state, out)
       if (state.routing.isLeaderless) onReached(state, from, out)
       break
     case 'failed':
@@ -162,7 +184,7 @@ function onMessage(state: ClientState, from: string, message: ServerMessage, out
         state.health.suspect(from)
       } else state.health.heard(from)
       if (message.map !== null) onMap(state, message.map, out)
-      if (message.call === state.refresh?.call) mapRequestLost(state, out)
+      if (message.call === state.refresh?.call) onMapRequestLost(state, out)
       else onFailed(state, message.call, message.failure, out)
       break
     default:
@@ -190,11 +212,12 @@ function onResult(
 ): void {
   const request = state.calls.get(call)
   // No request waits for this reply. There are two possible reasons:
-  // - It answers an internal read that renews the leases on cached keys. `onRefreshed` handles that.
+  // - It answers an internal read that renews the leases on cached keys. `onDelegationsRefreshed` handles
+  //   that.
   // - It is late: its request has timed out, or another attempt was answered first.
   if (request === undefined) {
     state.health.heard(from)
-    return onRefreshed(state, from, call, result)
+    return onDelegationsRefreshed(state, from, call, result)
   }
   const { operation } = request
   const kind = READ_RESULTS.has(result.type) ? 'read' : result.type === 'status' ? 'status' : 'write'
@@ -205,20 +228,21 @@ function onResult(
   const timed = kind === 'read' && result.type !== 'changes' && call === request.call
   if (timed) state.health.answered(from, state.nowMs - request.sentAtMs)
   else state.health.heard(from)
-  if (request.hedged.length > 0) learnFromHedge(state, request, call)
-  if (result.type === 'refused' && result.code === 'WRONG_CHAIN') return beginAnew(state, request, out)
+  if (request.hedged.length > 0) recordHedgeWinner(state, request, call)
+  if (result.type === 'refused' && result.code === 'WRONG_CHAIN')
+    return restartAsNewWrite(state, request, out)
   // Without a leader there is no common log, and a version is not a position in one.
   if (kind !== 'status' && !state.routing.isLeaderless)
     noteSeen(request, result as Exclude<OperationResult, { type: 'status' }>)
-  keepDelegated(state, { request, call, from }, result, out)
-  complete(state, request, result, out)
+  cacheDelegatedRead(state, { request, call, from }, result, out)
+  completeRequest(state, request, result, out)
 }
 
 /**
  * Remembers the newest seq that the client has seen in this chain. Later eventual or bounded reads send it,
  * so that they never return an older state (docs/architecture/chain.md).
  */
-function noteSeen({ session }: Request, result: Exclude<OperationResult, { type: 'status' }>): void {
+function noteSeen({ session }: PendingRequest, result: Exclude<OperationResult, { type: 'status' }>): void {
   if (session === null) return
   switch (result.type) {
     case 'values':
@@ -249,17 +273,17 @@ function noteSeen({ session }: Request, result: Exclude<OperationResult, { type:
  */
 function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
   const wasKnown = state.routing.known
-  const newer = new Set<ChainId | null>(adoptMap(state, map, out))
+  const newer = new Set<ChainId | null>(mergeClusterMap(state, map, out))
   if (newer.size === 0) return
   // End all these attempts before any is repeated. A write is then held until the one before it was resent.
   for (const [call, request] of [...state.calls]) {
     if (request.call !== call || !newer.has(request.chain) || !isAtFormerServer(state, request)) continue
-    endTry(request, { mayBeAnswered: true })
+    endAttempt(request, { mayBeAnswered: true })
     request.lastFailure = { code: 'TIMEOUT', message: `no reply from ${request.server}, which was replaced` }
     state.waiting.add(request)
   }
   for (const request of [...state.waiting]) {
-    if (!state.waiting.has(request) || NEXT[request.phase]['newer-map'] !== 'send') continue
+    if (!state.waiting.has(request) || PHASE_TRANSITIONS[request.phase]['newer-map'] !== 'send') continue
     if (request.lastFailure?.code === 'OVERLOADED') continue
     if (wasKnown && !newer.has(request.chain) && request.chain !== null) continue
     request.backoffs = 0 // the new head may get the configuration a moment after this client
@@ -268,7 +292,7 @@ function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
 }
 
 /** Whether the attempt in flight may be repeated, and went to a server that no longer takes such requests. */
-function isAtFormerServer(state: ClientState, request: Request): boolean {
+function isAtFormerServer(state: ClientState, request: PendingRequest): boolean {
   const { operation, chain, server } = request
   const route = chain === null ? null : state.routing.route(chain)
   if (route === null || route.head === null || !isRetriable(state, request)) return false
@@ -291,25 +315,26 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
     request.unanswered = others.length > 0 ? others : null
     return
   }
-  endTry(request, { mayBeAnswered: false })
+  endAttempt(request, { mayBeAnswered: false })
   if (code !== 'OUT_OF_ORDER') request.lastFailure = failure
   if (code === 'OTHER_CLUSTER') return onOtherCluster(state, request, failure, out)
   if (code === 'SESSION_EXPIRED') return onSessionExpired(state, request, out)
   if (code === 'POSITION_LOST') return onPositionLost(state, request, failure, out)
   switch (ERRORS[code].retry) {
     case 'never':
-      return fail(state, request, failure, out)
+      return failRequest(state, request, failure, out)
     case 'after-backoff':
-      return wait(state, request, { refresh: false }, out)
+      return backOff(state, request, { refresh: false }, out)
     case 'after-earlier':
       // The head has refused this write because an earlier write had not arrived. Normally this write now
       // waits until the earlier writes are resent. But they may all have finished, or have been resent
       // already after this write was sent. Then the wait would never end, so resend this write immediately.
       // An earlier write may also have given up its request number meanwhile. This write must then give up
       // its own, which could otherwise keep the session from having a free number for the earlier write.
-      return allBefore(request, (earlier) => earlier.call > call) || !allBefore(request, isNumberedBefore)
+      return everyPrecedingWrite(request, (earlier) => earlier.call > call) ||
+        !everyPrecedingWrite(request, isNumberedBefore)
         ? dispatch(state, request, out)
-        : hold(state, request)
+        : holdBehindEarlierWrite(state, request)
     case 'after-refresh':
     case 'if-idempotent':
       return onTryEnded(state, request, isDefinite ? 'refused' : 'lost', out)
@@ -322,9 +347,14 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
  * Handles a reply from a server that belongs to another cluster, but listens at an address of our cluster.
  * The request is retried at another server. It fails only if all known servers belong to another cluster.
  */
-function onOtherCluster(state: ClientState, request: Request, failure: Failure, out: ClientOutbox): void {
+function onOtherCluster(
+  state: ClientState,
+  request: PendingRequest,
+  failure: Failure,
+  out: ClientOutbox,
+): void {
   if (state.routing.servers.every((server) => state.inOtherCluster.has(server)))
-    return fail(state, request, failure, out)
+    return failRequest(state, request, failure, out)
   retryElsewhere(state, request, out)
 }
 
@@ -332,14 +362,14 @@ function onOtherCluster(state: ClientState, request: Request, failure: Failure, 
  * Handles a session that the chain has expired. The write is retried in a new session, unless one of its
  * attempts may have been applied.
  */
-function onSessionExpired(state: ClientState, request: Request, out: ClientOutbox): void {
+function onSessionExpired(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
   const { session, sessionId } = request
   if (session !== null && session.id === sessionId) session.id = null
   if (mayHaveHappened(request)) {
     const message = 'its session has expired, and with it what became of an earlier try'
-    return fail(state, request, { code: 'SESSION_EXPIRED', message }, out)
+    return failRequest(state, request, { code: 'SESSION_EXPIRED', message }, out)
   }
-  dropIdentity(state, request)
+  releaseRequestNumber(state, request)
   dispatch(state, request, out)
 }
 
@@ -348,22 +378,27 @@ function onSessionExpired(state: ClientState, request: Request, out: ClientOutbo
  * after every replica was tried, because replicas keep different amounts of history. A replica that joined
  * the chain by copying a snapshot keeps the least.
  */
-function onPositionLost(state: ClientState, request: Request, failure: Failure, out: ClientOutbox): void {
+function onPositionLost(
+  state: ClientState,
+  request: PendingRequest,
+  failure: Failure,
+  out: ClientOutbox,
+): void {
   const { chain, server } = request
   if (server !== null) request.lostAt = [...request.lostAt, server]
   const route = chain === null ? null : state.routing.route(chain)
   const other = route?.allReaders.find((name) => !request.lostAt.includes(name))
-  if (other === undefined) return fail(state, request, failure, out)
-  send(state, request, other, out)
+  if (other === undefined) return failRequest(state, request, failure, out)
+  sendAttempt(state, request, other, out)
 }
 
 const NO_ANSWER = { code: 'CONNECTION_LOST', message: 'no answer' } as const
 
 /** Retries at once if the map names another server to ask, otherwise after a backoff. */
-function retryElsewhere(state: ClientState, request: Request, out: ClientOutbox): void {
+function retryElsewhere(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
   const { operation, chain } = request
   if (operation.type === 'status') {
-    return fail(state, request, request.lastFailure ?? NO_ANSWER, out)
+    return failRequest(state, request, request.lastFailure ?? NO_ANSWER, out)
   }
   const route = chain === null ? null : state.routing.route(chain)
   const newer = route !== null && route.config.epoch > request.epoch
@@ -371,27 +406,32 @@ function retryElsewhere(state: ClientState, request: Request, out: ClientOutbox)
     operation.destination.type === 'slot' && state.routing.chainOfSlot(operation.destination.slot) !== chain
   const hasChoice = route !== null && (operation.type === 'read' || route.isLeaderless)
   const others = hasChoice ? readerCount(route, operation.policy ?? 'spread') - 1 : 0
-  if (!newer && !moved && request.hops >= others) return wait(state, request, { refresh: true }, out)
-  if (!newer) wantMap(state, out)
+  if (!newer && !moved && request.hops >= others) return backOff(state, request, { refresh: true }, out)
+  if (!newer) requestMapIfDue(state, out)
   request.hops++
   dispatch(state, request, out)
 }
 
 /** Retries or fails a request whose attempt has failed. `lastFailure` holds the reason. */
-function onTryEnded(state: ClientState, request: Request, how: 'refused' | 'lost', out: ClientOutbox): void {
-  const mayRetry = NEXT['in-flight'][how] === 'retry' || isRetriable(state, request)
+function onTryEnded(
+  state: ClientState,
+  request: PendingRequest,
+  how: 'refused' | 'lost',
+  out: ClientOutbox,
+): void {
+  const mayRetry = PHASE_TRANSITIONS['in-flight'][how] === 'retry' || isRetriable(state, request)
   if (mayRetry) retryElsewhere(state, request, out)
-  else fail(state, request, request.lastFailure ?? NO_ANSWER, out)
+  else failRequest(state, request, request.lastFailure ?? NO_ANSWER, out)
 }
 
 /** Gives up on the attempt in flight. If its answer still arrives, it is accepted. */
 function onTryLost(
   state: ClientState,
-  request: Request,
+  request: PendingRequest,
   failure: Omit<Failure, 'type'>,
   out: ClientOutbox,
 ): void {
-  endTry(request, { mayBeAnswered: true })
+  endAttempt(request, { mayBeAnswered: true })
   request.lastFailure = failure
   onTryEnded(state, request, 'lost', out)
 }
@@ -399,7 +439,7 @@ function onTryLost(
 function onDown(state: ClientState, peer: string, reason: string, out: ClientOutbox): void {
   state.health.disconnected(peer)
   if (state.mapFrom === peer) state.mapFrom = null
-  if (state.refresh?.peer === peer) mapRequestLost(state, out)
+  if (state.refresh?.peer === peer) onMapRequestLost(state, out)
   for (const [call, request] of [...state.calls]) {
     if (state.calls.get(call) !== request || request.call !== call || request.server !== peer) continue
     onTryLost(
@@ -413,7 +453,7 @@ function onDown(state: ClientState, peer: string, reason: string, out: ClientOut
 
 function onTick(state: ClientState, out: ClientOutbox): void {
   const { nowMs } = state
-  const due: Request[] = []
+  const due: PendingRequest[] = []
   for (const [call, request] of state.calls)
     if (request.wakeAtMs <= nowMs && request.call === call) due.push(request)
   for (const request of state.waiting) if (request.wakeAtMs <= nowMs) due.push(request)
@@ -423,18 +463,18 @@ function onTick(state: ClientState, out: ClientOutbox): void {
     if (!isOver) onDue(state, request, out)
   }
   if (state.outstandingCount > 0 && nowMs - state.mapAtMs > state.limits.mapAgeMaxMs) state.mapWanted = true
-  askForMap(state, out)
+  sendMapRequest(state, out)
   state.tickedAtMs = nowMs
 }
 
-function onDue(state: ClientState, request: Request, out: ClientOutbox): void {
+function onDue(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
   const { nowMs } = state
   if (request.wakeAtMs > nowMs) return // the request was already resent during this tick
   if (request.deadlineMs <= nowMs) return onDeadline(state, request, out)
-  const next = NEXT[request.phase].woken
+  const next = PHASE_TRANSITIONS[request.phase].woken
   if (next === 'send') return dispatch(state, request, out)
   if (next === 'stay') return
-  if (nowMs < request.tryUntilMs) return checkSilence(state, request, out)
+  if (nowMs < request.tryUntilMs) return checkUnansweredAttempt(state, request, out)
   const { server, session, operation } = request
   if (server !== null) state.health.suspect(server)
   if (operation.type === 'read') session?.forgetUncommitted()
@@ -445,37 +485,47 @@ function onDue(state: ClientState, request: Request, out: ClientOutbox): void {
  * Fails a request at its deadline. If an attempt has failed before, that error is reported, because it
  * explains more than a timeout.
  */
-function onDeadline(state: ClientState, request: Request, out: ClientOutbox): void {
+function onDeadline(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
   // A write that waits for its session fails with the reason why the session could not be opened.
   const { lastFailure, phase, server } =
     (request.phase === 'queued' ? request.session?.opening : null) ?? request
   const limit = request.opens === null ? ` in ${request.operation.timeoutMs} ms` : ''
   if (phase === 'held' && lastFailure === null)
-    return fail(state, request, { code: 'TIMEOUT', message: `an earlier write has not ended${limit}` }, out)
+    return failRequest(
+      state,
+      request,
+      { code: 'TIMEOUT', message: `an earlier write has not ended${limit}` },
+      out,
+    )
   if (phase === 'in-flight' || lastFailure === null) {
     const asked = server === null ? 'no server to ask was found' : `no reply from ${server}`
-    return fail(state, request, { code: 'TIMEOUT', message: `${asked}${limit}` }, out)
+    return failRequest(state, request, { code: 'TIMEOUT', message: `${asked}${limit}` }, out)
   }
-  fail(state, request, { code: lastFailure.code, message: `no success${limit}: ${lastFailure.message}` }, out)
+  failRequest(
+    state,
+    request,
+    { code: lastFailure.code, message: `no success${limit}: ${lastFailure.message}` },
+    out,
+  )
 }
 
 function onClose(state: ClientState, out: ClientOutbox): void {
   state.closed = true
   state.refresh = null
   state.mapWanted = false
-  returnAll(state, out)
+  returnAllDelegations(state, out)
   const requests = new Set([...state.calls.values(), ...state.waiting])
   for (const session of state.sessions.values()) session.queue.length = 0
   for (const request of requests) {
     if (request.opens !== null) continue
-    fail(state, request, { code: 'CLOSED', message: 'the client was closed' }, out)
+    failRequest(state, request, { code: 'CLOSED', message: 'the client was closed' }, out)
   }
   state.calls.clear()
   state.waiting.clear()
 }
 
 /** Returns the monotonic time. If the machine was suspended, this first empties the read cache. */
-export function readClock(state: ClientState, clock: SleepWatch, out: ClientOutbox): Millis {
+export function readClock(state: ClientState, clock: SuspendDetector, out: ClientOutbox): Millis {
   const nowMs = asMillis(clock.nowMs())
   // Mutant: cache-survives-suspension
   if (clock.wokeAtMs > state.sleptAtMs) step(state, { type: 'slept', nowMs }, out)

@@ -9,13 +9,13 @@
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
 import type { RequestNumber } from '../../protocol/ids.ts'
 import { invariant } from '../../protocol/invariants.ts'
-import type { ClientState, Request } from './state.ts'
+import type { ClientState, PendingRequest } from './state.ts'
 
 /**
  * Returns the session id and request number for the next attempt of a write, with the numbers of the writes
  * that must precede it. Returns null if the write has no request number.
  */
-export function identityOf(request: Request): RequestIdentity | null {
+export function requestIdentity(request: PendingRequest): RequestIdentity | null {
   const { session, sessionId, requestNumber } = request
   if (session === null || sessionId === null || requestNumber === null) return null
   // A `settle` command only asks whether an earlier attempt of this write was applied. It changes no key, so
@@ -27,7 +27,7 @@ export function identityOf(request: Request): RequestIdentity | null {
  * Returns the request numbers of the writes that the head must execute before this one: the previous write in
  * each of its lanes (queues of ordered writes). Null if there are none.
  */
-function numbersBefore(request: Request): RequestNumber[] | null {
+function numbersBefore(request: PendingRequest): RequestNumber[] | null {
   let numbers: RequestNumber[] | null = null
   for (const { previous } of request.positions) {
     if (previous === null) continue
@@ -43,13 +43,13 @@ function numbersBefore(request: Request): RequestNumber[] | null {
   return numbers === null || numbers.length === 1 ? numbers : [...new Set(numbers)]
 }
 
-type Relation = (earlier: Request, later: Request) => boolean
+type Relation = (earlier: PendingRequest, later: PendingRequest) => boolean
 
 /**
  * Whether `holds(earlier, request)` is true for every write that directly precedes `request`. There is at
  * most one such write in each of its lanes (queues of ordered writes).
  */
-export function allBefore(request: Request, holds: Relation): boolean {
+export function everyPrecedingWrite(request: PendingRequest, holds: Relation): boolean {
   for (const { previous } of request.positions)
     if (previous !== null && !holds(previous.write, request)) return false
   return true
@@ -78,13 +78,13 @@ export const getsNumberFirst: Relation = (earlier, { session }) =>
  * Whether the earlier write is in flight, so that it will probably reach the head before a write that is sent
  * now.
  */
-export const isOnItsWay: Relation = (earlier) => earlier.phase === 'in-flight' && !earlier.settles
+export const isEarlierInFlight: Relation = (earlier) => earlier.phase === 'in-flight' && !earlier.settles
 
 /**
  * Holds a write back, because an earlier write must be applied first. The held write is tried again when the
  * earlier write is sent, loses its request number, or finishes.
  */
-export function hold(state: ClientState, request: Request): void {
+export function holdBehindEarlierWrite(state: ClientState, request: PendingRequest): void {
   request.phase = 'held'
   request.wakeAtMs = request.deadlineMs
   state.waiting.add(request)
@@ -94,6 +94,6 @@ export function hold(state: ClientState, request: Request): void {
  * Unblocks the writes that were waiting directly for this one. They are dispatched once the current event has
  * been handled.
  */
-export function releaseNext(state: ClientState, request: Request): void {
+export function unblockNextWrites(state: ClientState, request: PendingRequest): void {
   for (const { next } of request.positions) if (next?.write.phase === 'held') state.released.push(next.write)
 }

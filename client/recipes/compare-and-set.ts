@@ -1,7 +1,7 @@
 import { unlessAborted } from '../abort.ts'
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { persistently, type RecipeOptions, signalOf } from './persistence.ts'
+import { checkedAbortSignal, type RecipeOptions, retryOnConnectionLoss } from './retry-and-wait.ts'
 
 /**
  * Updates a znode from its current content, safely under concurrent updates: read, compute, write if the
@@ -24,9 +24,9 @@ export async function update(
   change: (data: Uint8Array | null) => ZnodeData,
   options: RecipeOptions = {},
 ): Promise<Uint8Array | null> {
-  const signal = signalOf('update', options)
+  const signal = checkedAbortSignal('update', options)
   for (;;) {
-    const before = await persistently(() => read(client, path), signal)
+    const before = await retryOnConnectionLoss(() => read(client, path), signal)
     const next = bytesOf(change(before?.data ?? null))
     if (next === null) return null
     signal?.throwIfAborted()
@@ -75,7 +75,7 @@ async function tryWrite(
  * wait, the retries of a compare-and-set could read the same stale version many times.
  */
 async function catchUp(client: CoordinatorClient, path: string): Promise<false> {
-  await persistently(() => client.sync(path))
+  await retryOnConnectionLoss(() => client.sync(path))
   return false
 }
 
@@ -89,7 +89,7 @@ async function mayHaveHappened(
   path: string,
   version: number | null,
 ): Promise<boolean> {
-  const now = await persistently(async () => {
+  const now = await retryOnConnectionLoss(async () => {
     await client.sync(path)
     return client.exists(path)
   })

@@ -14,15 +14,15 @@
 import { unlessAborted } from '../abort.ts'
 import type { CoordinatorClient, MultiStep, Stop, WatchCallback, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { checkFields } from '../coordinator/option-fields.ts'
+import { checkCoordinatorFields } from '../coordinator/option-fields.ts'
 import {
-  persistently,
+  checkedAbortSignal,
   type RecipeOptions,
-  signalOf,
-  untilFired,
-  WAIT,
+  retryOnConnectionLoss,
+  WAIT_FIELDS,
   type WaitOptions,
-} from './persistence.ts'
+  waitForWatch,
+} from './retry-and-wait.ts'
 
 /** A configuration to publish: the content of each part, by its name. */
 export type Parts = Readonly<Record<string, ZnodeData>>
@@ -46,10 +46,10 @@ export async function publishWithReady(
   parts: Parts,
   options: RecipeOptions = {},
 ): Promise<void> {
-  const signal = signalOf('publishWithReady', options)
+  const signal = checkedAbortSignal('publishWithReady', options)
   const ready = `${path}/${READY}`
-  await persistently(() => client.ensurePath(path), signal)
-  await persistently(async () => {
+  await retryOnConnectionLoss(() => client.ensurePath(path), signal)
+  await retryOnConnectionLoss(async () => {
     // Send all requests without waiting for replies, because ZooKeeper applies a session's requests in order.
     // If a reply is lost, repeat all of them.
     const steps = [unless('NO_NODE', client.delete(ready))]
@@ -83,11 +83,11 @@ export async function readWithReady(
   path: string,
   options: WaitOptions = {},
 ): Promise<Configuration> {
-  checkFields('readWithReady', options, WAIT)
+  checkCoordinatorFields('readWithReady', options, WAIT_FIELDS)
   for (;;) {
-    const found = await persistently(() => tryReadWithReady(client, path), options.signal)
+    const found = await retryOnConnectionLoss(() => tryReadWithReady(client, path), options.signal)
     if (found !== null) return found
-    await untilFired(
+    await waitForWatch(
       client,
       async (watch) => (await client.exists(`${path}/${READY}`, { watch })) === null,
       options,
@@ -159,14 +159,14 @@ export async function publishAtOnce(
   parts: Parts,
   options: RecipeOptions = {},
 ): Promise<void> {
-  const signal = signalOf('publishAtOnce', options)
-  await persistently(() => client.ensurePath(path), signal)
+  const signal = checkedAbortSignal('publishAtOnce', options)
+  await retryOnConnectionLoss(() => client.ensurePath(path), signal)
   for (;;) {
-    const stat = await persistently(async () => {
+    const stat = await retryOnConnectionLoss(async () => {
       await client.sync(path)
       return client.exists(path)
     }, signal)
-    const present = new Set(await persistently(() => client.getChildren(path), signal))
+    const present = new Set(await retryOnConnectionLoss(() => client.getChildren(path), signal))
     const steps: MultiStep[] = [{ type: 'setData', path, data: null, version: stat?.version ?? 0 }]
     for (const [name, data] of Object.entries(parts)) {
       const type = present.delete(name) ? 'setData' : 'create'
@@ -194,7 +194,7 @@ export function readAtOnce(
   path: string,
   options: RecipeOptions = {},
 ): Promise<Configuration> {
-  return persistently(
+  return retryOnConnectionLoss(
     async () => {
       for (;;) {
         const { stat: before } = await client.getData(path)
@@ -204,7 +204,7 @@ export function readAtOnce(
           return configuration
       }
     },
-    signalOf('readAtOnce', options),
+    checkedAbortSignal('readAtOnce', options),
   )
 }
 

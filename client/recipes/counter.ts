@@ -1,6 +1,6 @@
 import type { CoordinatorClient } from '../coordinator/api.ts'
 import { update } from './compare-and-set.ts'
-import type { RecipeOptions } from './persistence.ts'
+import type { RecipeOptions } from './retry-and-wait.ts'
 
 const decoder = new TextDecoder()
 const numberOf = (data: Uint8Array | null): number => Number(decoder.decode(data ?? new Uint8Array(0)) || 0)

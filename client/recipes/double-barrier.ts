@@ -13,10 +13,16 @@
 
 import type { CoordinatorClient, MultiStep } from '../coordinator/api.ts'
 import { CoordinatorError, isCoordinatorError } from '../coordinator/errors.ts'
-import { checkFields } from '../coordinator/option-fields.ts'
-import { inOrder } from './held-znode.ts'
-import { deleteOwn, findByPrefix, type Making, uniquePrefix, withOwnZnode } from './own-znode.ts'
-import { persistently, untilFired, untilGone, WAIT, type WaitOptions } from './persistence.ts'
+import { checkCoordinatorFields } from '../coordinator/option-fields.ts'
+import { sortBySequenceNumber } from './held-znode.ts'
+import { deleteOwnZnode, findByPrefix, uniquePrefix, withOwnZnode, type ZnodeCreator } from './own-znode.ts'
+import {
+  retryOnConnectionLoss,
+  WAIT_FIELDS,
+  type WaitOptions,
+  waitForWatch,
+  waitUntilDeleted,
+} from './retry-and-wait.ts'
 
 const READY = 'ready'
 
@@ -51,8 +57,8 @@ export async function enterBarrier(
   count: number,
   options: WaitOptions = {},
 ): Promise<Inside> {
-  checkFields('enterBarrier', options, WAIT)
-  await persistently(() => client.ensurePath(path), options.signal)
+  checkCoordinatorFields('enterBarrier', options, WAIT_FIELDS)
+  await retryOnConnectionLoss(() => client.ensurePath(path), options.signal)
   for (;;) {
     const round = await openRound(client, path, options)
     const enter = async (own: string) => {
@@ -70,12 +76,12 @@ export async function enterBarrier(
  */
 async function openRound(client: CoordinatorClient, path: string, options: WaitOptions): Promise<number> {
   for (;;) {
-    const round = await persistently(() => roundOf(client, path), options.signal)
-    const { ready, names } = await persistently(() => look(client, path), options.signal)
+    const round = await retryOnConnectionLoss(() => roundOf(client, path), options.signal)
+    const { ready, names } = await retryOnConnectionLoss(() => look(client, path), options.signal)
     if (!ready) return round
     // If all processes of the running round have died, end the round for them.
     if (names.length === 0) await endRound(client, { path, round }, options)
-    else await untilGone(client, `${path}/${READY}`, options)
+    else await waitUntilDeleted(client, `${path}/${READY}`, options)
   }
 }
 
@@ -89,11 +95,14 @@ async function look(
   path: string,
 ): Promise<{ ready: boolean; names: readonly string[] }> {
   const children = await client.getChildren(path)
-  return { ready: children.includes(READY), names: inOrder(children.filter((name) => name !== READY)) }
+  return {
+    ready: children.includes(READY),
+    names: sortBySequenceNumber(children.filter((name) => name !== READY)),
+  }
 }
 
 /** Registers this process for a round. `create` returns null if that round is over. */
-function registration(client: CoordinatorClient, path: string, round: number): Making<string | null> {
+function registration(client: CoordinatorClient, path: string, round: number): ZnodeCreator<string | null> {
   const prefix = uniquePrefix(client, path, 'process')
   return {
     find: () => findByPrefix(client, path, prefix),
@@ -115,10 +124,10 @@ async function untilReady(
   { path, round, count }: Round & { readonly count: number },
   options: WaitOptions,
 ): Promise<void> {
-  const { names } = await persistently(() => look(client, path), options.signal)
+  const { names } = await retryOnConnectionLoss(() => look(client, path), options.signal)
   if (names.length >= count) await makeReady(client, { path, round }, options)
   const arm = async (watch: () => void) => (await client.exists(`${path}/${READY}`, { watch })) === null
-  await untilFired(client, arm, options)
+  await waitForWatch(client, arm, options)
 }
 
 async function makeReady(
@@ -131,7 +140,7 @@ async function makeReady(
     { type: 'create', path: `${path}/${READY}`, data: null },
   ]
   try {
-    await persistently(() => client.multi(steps), signal)
+    await retryOnConnectionLoss(() => client.multi(steps), signal)
   } catch (error) {
     if (!isCoordinatorError(error, 'NODE_EXISTS', 'BAD_VERSION')) throw error
   }
@@ -152,7 +161,7 @@ async function endRound(
   ]
   if (own !== undefined) steps.push({ type: 'delete', path: own })
   try {
-    await persistently(() => client.multi(steps), signal)
+    await retryOnConnectionLoss(() => client.multi(steps), signal)
   } catch (error) {
     if (!isCoordinatorError(error, 'BAD_VERSION', 'NO_NODE')) throw error
   }
@@ -181,19 +190,20 @@ class Participant implements Inside {
   async leave(options: WaitOptions = {}): Promise<void> {
     const path = this.#path
     for (;;) {
-      if ((await persistently(() => roundOf(this.#client, path), options.signal)) !== this.round) return
-      const { names } = await persistently(() => look(this.#client, path), options.signal)
+      if ((await retryOnConnectionLoss(() => roundOf(this.#client, path), options.signal)) !== this.round)
+        return
+      const { names } = await retryOnConnectionLoss(() => look(this.#client, path), options.signal)
       const own = this.#own.slice(path.length + 1)
       const [first] = names
       const last = names.at(-1)
       if (first === undefined) await endRound(this.#client, { path, round: this.round }, options)
       else if (first === own && last === own)
         await endRound(this.#client, { path, round: this.round, own: this.#own }, options)
-      else if (first === own) await untilGone(this.#client, `${path}/${last}`, options)
+      else if (first === own) await waitUntilDeleted(this.#client, `${path}/${last}`, options)
       else {
         if (names.includes(own))
-          await deleteOwn(this.#client, { path: this.#own, czxid: null, isSure: true }, options.signal)
-        await untilGone(this.#client, `${path}/${first}`, options)
+          await deleteOwnZnode(this.#client, { path: this.#own, czxid: null, isSure: true }, options.signal)
+        await waitUntilDeleted(this.#client, `${path}/${first}`, options)
       }
       if (this.#client.state === 'expired' || this.#client.state === 'closed')
         throw new CoordinatorError('SESSION_EXPIRED', `${path}: the session ended inside the barrier`)

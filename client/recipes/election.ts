@@ -1,8 +1,15 @@
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { checkFields, DATA } from '../coordinator/option-fields.ts'
-import { type HeldZnode, HOLD, type HoldOptions, inOrder, predecessor, standInLine } from './held-znode.ts'
-import { persistently, type RecipeOptions, signalOf } from './persistence.ts'
+import { checkCoordinatorFields, ZNODE_DATA_KINDS } from '../coordinator/option-fields.ts'
+import {
+  enqueueAndAwaitTurn,
+  type HeldZnode,
+  HOLD_FIELDS,
+  type HoldOptions,
+  precedingZnode,
+  sortBySequenceNumber,
+} from './held-znode.ts'
+import { checkedAbortSignal, type RecipeOptions, retryOnConnectionLoss } from './retry-and-wait.ts'
 
 /**
  * Becomes a candidate, and resolves when elected. This is the lock without herd effect, plus data about the
@@ -21,8 +28,13 @@ export async function becomeLeader(
   path: string,
   options: { readonly data?: ZnodeData } & HoldOptions = {},
 ): Promise<HeldZnode> {
-  checkFields('becomeLeader', options, { ...HOLD, data: DATA })
-  return standInLine(client, { ...options, parent: path, label: 'candidate', blockedBy: predecessor })
+  checkCoordinatorFields('becomeLeader', options, { ...HOLD_FIELDS, data: ZNODE_DATA_KINDS })
+  return enqueueAndAwaitTurn(client, {
+    ...options,
+    parent: path,
+    label: 'candidate',
+    blockedBy: precedingZnode,
+  })
 }
 
 /**
@@ -34,11 +46,11 @@ export function leaderOf(
   path: string,
   options: RecipeOptions = {},
 ): Promise<{ readonly data: Uint8Array; readonly token: number } | null> {
-  return persistently(
+  return retryOnConnectionLoss(
     async () => {
       for (;;) {
         try {
-          const [first] = inOrder(await client.getChildren(path))
+          const [first] = sortBySequenceNumber(await client.getChildren(path))
           if (first === undefined) return null
           const { data, stat } = await client.getData(`${path}/${first}`)
           return { data, token: stat.czxid }
@@ -48,6 +60,6 @@ export function leaderOf(
         }
       }
     },
-    signalOf('leaderOf', options),
+    checkedAbortSignal('leaderOf', options),
   )
 }

@@ -1,7 +1,7 @@
 import type { CoordinatorClient, Stop, ZnodeData } from '../coordinator/api.ts'
-import { checkFields, DATA } from '../coordinator/option-fields.ts'
-import { HeldZnode, HOLD, type HoldOptions } from './held-znode.ts'
-import { sequentialZnode, withOwnZnode } from './own-znode.ts'
+import { checkCoordinatorFields, ZNODE_DATA_KINDS } from '../coordinator/option-fields.ts'
+import { HeldZnode, HOLD_FIELDS, type HoldOptions } from './held-znode.ts'
+import { sequentialZnodeCreator, withOwnZnode } from './own-znode.ts'
 
 /**
  * Joins a group: its members are the ephemeral children of one znode (ZooKeeper §2.4, *Group Membership*). A
@@ -21,9 +21,9 @@ export async function joinGroup(
   path: string,
   options: { readonly name?: string; readonly data?: ZnodeData } & HoldOptions = {},
 ): Promise<HeldZnode> {
-  checkFields('joinGroup', options, { ...HOLD, name: ['string'], data: DATA })
+  checkCoordinatorFields('joinGroup', options, { ...HOLD_FIELDS, name: ['string'], data: ZNODE_DATA_KINDS })
   const { name = 'member', data = null, signal } = options
-  const making = sequentialZnode(client, { parent: path, label: name, data, ephemeral: true })
+  const making = sequentialZnodeCreator(client, { parent: path, label: name, data, ephemeral: true })
   return withOwnZnode(client, making, (own) => HeldZnode.of(client, own, options), signal)
 }
 

@@ -5,19 +5,19 @@
 
 import type { CoordinatorClient, Stop, ZnodeData } from '../coordinator/api.ts'
 import { CoordinatorError } from '../coordinator/errors.ts'
-import type { Fields } from '../fields.ts'
-import { atMost, deleteOwn, sequentialZnode, withOwnZnode } from './own-znode.ts'
-import { persistently, untilGone, WAIT, type WaitOptions } from './persistence.ts'
+import type { FieldSchema } from '../fields.ts'
+import { deleteOwnZnode, sequentialZnodeCreator, waitAtMost, withOwnZnode } from './own-znode.ts'
+import { retryOnConnectionLoss, WAIT_FIELDS, type WaitOptions, waitUntilDeleted } from './retry-and-wait.ts'
 
 /** Returns the sequence number that the coordinator appended to a name. It gives the order of creation. */
-export const sequenceOf = (name: string): number => Number(name.slice(-10))
+export const parseSequenceNumber = (name: string): number => Number(name.slice(-10))
 
 /** Whether a name looks like `lock-<guid>-0000000007`. */
-export const isNamed = (name: string, label: string): boolean => name.startsWith(`${label}-`)
+export const hasSequentialName = (name: string, label: string): boolean => name.startsWith(`${label}-`)
 
 /** Sorts names by their sequence numbers. */
-export const inOrder = (names: readonly string[]): string[] =>
-  [...names].sort((a, b) => sequenceOf(a) - sequenceOf(b))
+export const sortBySequenceNumber = (names: readonly string[]): string[] =>
+  [...names].sort((a, b) => parseSequenceNumber(a) - parseSequenceNumber(b))
 
 export interface HoldOptions extends WaitOptions {
   /**
@@ -29,7 +29,7 @@ export interface HoldOptions extends WaitOptions {
   readonly keepWhileCutOff?: boolean
 }
 
-export const HOLD: Fields<HoldOptions> = { ...WAIT, keepWhileCutOff: ['boolean'] }
+export const HOLD_FIELDS: FieldSchema<HoldOptions> = { ...WAIT_FIELDS, keepWhileCutOff: ['boolean'] }
 
 /** A lock, a leadership or a group membership, held through an ephemeral znode. */
 export class HeldZnode implements AsyncDisposable {
@@ -68,7 +68,7 @@ export class HeldZnode implements AsyncDisposable {
       gone = true
       held?.lose(new CoordinatorError('NO_NODE', `${path} was deleted`))
     }
-    const stat = await persistently(() => client.exists(path, { watch }), signal)
+    const stat = await retryOnConnectionLoss(() => client.exists(path, { watch }), signal)
     if (stat === null || gone) throw new CoordinatorError('NO_NODE', `${path} was deleted`)
     held = new HeldZnode(client, path, stat.czxid, keepWhileCutOff)
     return held
@@ -123,8 +123,8 @@ export class HeldZnode implements AsyncDisposable {
     this.#released = true
     this.#stop()
     const isSure = !this.signal.aborted && this.#client.session.sessionId === this.#sessionId
-    const deleted = deleteOwn(this.#client, { path: this.path, czxid: this.token, isSure })
-    await atMost(this.#client, this.#client.session.timeoutMs, deleted)
+    const deleted = deleteOwnZnode(this.#client, { path: this.path, czxid: this.token, isSure })
+    await waitAtMost(this.#client, this.#client.session.timeoutMs, deleted)
   }
 
   /** `await using lock = await acquireLock(...)` releases at the end of the block. */
@@ -140,7 +140,7 @@ export class HeldZnode implements AsyncDisposable {
  * @param options.blockedBy - given the sorted names, returns the name whose deletion we must wait for, or
  * null if there is none.
  */
-export async function standInLine(
+export async function enqueueAndAwaitTurn(
   client: CoordinatorClient,
   options: {
     readonly parent: string
@@ -153,22 +153,22 @@ export async function standInLine(
   const waitInQueue = async (path: string): Promise<HeldZnode> => {
     const own = path.slice(parent.length + 1)
     for (;;) {
-      const line = inOrder(await persistently(() => client.getChildren(parent), signal))
+      const line = sortBySequenceNumber(await retryOnConnectionLoss(() => client.getChildren(parent), signal))
       if (!line.includes(own)) throw new CoordinatorError('NO_NODE', `${path} was deleted while it waited`)
       const before = blockedBy(own, line)
       if (before === null) return await HeldZnode.of(client, path, options)
-      await untilGone(client, `${parent}/${before}`, options)
+      await waitUntilDeleted(client, `${parent}/${before}`, options)
     }
   }
   return withOwnZnode(
     client,
-    sequentialZnode(client, { parent, label, data, ephemeral: true }),
+    sequentialZnodeCreator(client, { parent, label, data, ephemeral: true }),
     waitInQueue,
     signal,
   )
 }
 
 /** Returns the znode name just before `own` in the sorted list of waiters, or null if `own` is the first. */
-export function predecessor(own: string, line: readonly string[]): string | null {
+export function precedingZnode(own: string, line: readonly string[]): string | null {
   return line[line.indexOf(own) - 1] ?? null
 }

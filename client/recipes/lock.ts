@@ -1,9 +1,15 @@
 import type { CoordinatorClient } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { checkFields } from '../coordinator/option-fields.ts'
-import { HeldZnode, HOLD, type HoldOptions, predecessor, standInLine } from './held-znode.ts'
+import { checkCoordinatorFields } from '../coordinator/option-fields.ts'
+import {
+  enqueueAndAwaitTurn,
+  HeldZnode,
+  HOLD_FIELDS,
+  type HoldOptions,
+  precedingZnode,
+} from './held-znode.ts'
 import { findByData, withOwnZnode } from './own-znode.ts'
-import { untilGone } from './persistence.ts'
+import { waitUntilDeleted } from './retry-and-wait.ts'
 
 /**
  * Acquires a lock. Waiters are served in order of arrival (ZooKeeper §2.4, *Simple Locks without Herd
@@ -24,8 +30,8 @@ export async function acquireLock(
   path: string,
   options: HoldOptions = {},
 ): Promise<HeldZnode> {
-  checkFields('acquireLock', options, HOLD)
-  return standInLine(client, { ...options, parent: path, label: 'lock', blockedBy: predecessor })
+  checkCoordinatorFields('acquireLock', options, HOLD_FIELDS)
+  return enqueueAndAwaitTurn(client, { ...options, parent: path, label: 'lock', blockedBy: precedingZnode })
 }
 
 /**
@@ -40,7 +46,7 @@ export async function acquireSimpleLock(
   path: string,
   options: HoldOptions = {},
 ): Promise<HeldZnode> {
-  checkFields('acquireSimpleLock', options, HOLD)
+  checkCoordinatorFields('acquireSimpleLock', options, HOLD_FIELDS)
   const { signal } = options
   for (;;) {
     const id = client.platform.uniqueId()
@@ -50,7 +56,7 @@ export async function acquireSimpleLock(
     }
     const held = await withOwnZnode(client, making, () => HeldZnode.of(client, path, options), signal)
     if (held !== null) return held
-    await untilGone(client, path, options)
+    await waitUntilDeleted(client, path, options)
   }
 }
 

@@ -8,7 +8,7 @@
  */
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { persistently } from './persistence.ts'
+import { retryOnConnectionLoss } from './retry-and-wait.ts'
 
 interface OwnZnode {
   readonly path: string
@@ -19,7 +19,7 @@ interface OwnZnode {
   readonly czxid: number | null
 }
 
-export interface Making<Path extends string | null> {
+export interface ZnodeCreator<Path extends string | null> {
   /** Tries once to create the znode. Returns its path, or null if it cannot be created now. */
   readonly create: () => Promise<Path>
   /** Finds a znode that an earlier try has created, although its reply was lost. */
@@ -40,7 +40,7 @@ const TIDY_MS = 250
  */
 export async function withOwnZnode<Result, Path extends string | null>(
   client: CoordinatorClient,
-  { create, find }: Making<Path>,
+  { create, find }: ZnodeCreator<Path>,
   use: (path: string) => Promise<Result>,
   signal?: AbortSignal,
 ): Promise<Result | Exclude<Path, string>> {
@@ -53,14 +53,14 @@ export async function withOwnZnode<Result, Path extends string | null>(
     return found?.path ?? create()
   }
   try {
-    const path = await persistently(() => {
+    const path = await retryOnConnectionLoss(() => {
       const made = make(lastTry === null)
       lastTry = made
       return made
     }, signal)
     return typeof path === 'string' ? await use(path) : (path as Exclude<Path, string>)
   } catch (error) {
-    if (lastTry !== null) await atMost(client, TIDY_MS, takeBack(client, find, lastTry))
+    if (lastTry !== null) await waitAtMost(client, TIDY_MS, takeBack(client, find, lastTry))
     throw error
   }
 }
@@ -76,8 +76,8 @@ async function takeBack(
 ): Promise<void> {
   await lastTry.catch(() => {})
   try {
-    const own = await persistently(find)
-    if (own !== null) await deleteOwn(client, { ...own, isSure: true })
+    const own = await retryOnConnectionLoss(find)
+    if (own !== null) await deleteOwnZnode(client, { ...own, isSure: true })
   } catch (error) {
     // Ignore a `CoordinatorError` here, so that the caller gets the original error, which caused this
     // cleanup. A `CoordinatorError` here means that the znode was already deleted with its session, or that
@@ -87,7 +87,7 @@ async function takeBack(
 }
 
 /** Resolves when `work` finishes or after `ms`, whichever comes first. */
-export async function atMost(client: CoordinatorClient, ms: number, work: Promise<void>): Promise<void> {
+export async function waitAtMost(client: CoordinatorClient, ms: number, work: Promise<void>): Promise<void> {
   let late = { cancel: () => {} }
   const patience = new Promise<void>((resolve) => {
     late = client.platform.timers.after(ms, resolve)
@@ -102,7 +102,7 @@ export async function atMost(client: CoordinatorClient, ms: number, work: Promis
 /**
  * Creates a sequential znode with a unique id in its name below `parent`, which is created if it is missing.
  */
-export function sequentialZnode(
+export function sequentialZnodeCreator(
   client: CoordinatorClient,
   options: {
     readonly parent: string
@@ -110,7 +110,7 @@ export function sequentialZnode(
     readonly data?: ZnodeData
     readonly ephemeral: boolean
   },
-): Making<string> {
+): ZnodeCreator<string> {
   const { parent, label, data = null, ephemeral } = options
   const prefix = uniquePrefix(client, parent, label)
   return {
@@ -168,7 +168,7 @@ async function unlessMissing<Result>(read: () => Promise<Result>): Promise<Resul
  *
  * @param own.isSure - whether the znode is certainly still ours, so that the first attempt need not check.
  */
-export async function deleteOwn(
+export async function deleteOwnZnode(
   client: CoordinatorClient,
   own: OwnZnode & { readonly isSure: boolean },
   signal?: AbortSignal,
@@ -176,7 +176,7 @@ export async function deleteOwn(
   const { path, czxid } = own
   let look = !own.isSure
   try {
-    await persistently(async () => {
+    await retryOnConnectionLoss(async () => {
       if (look && czxid !== null) {
         await client.sync(path)
         if ((await client.exists(path))?.czxid !== czxid) return

@@ -11,17 +11,17 @@
 
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { checkFields } from '../coordinator/option-fields.ts'
-import { inOrder } from './held-znode.ts'
-import { deleteOwn, findByData, sequentialZnode, withOwnZnode } from './own-znode.ts'
+import { checkCoordinatorFields } from '../coordinator/option-fields.ts'
+import { sortBySequenceNumber } from './held-znode.ts'
+import { deleteOwnZnode, findByData, sequentialZnodeCreator, withOwnZnode } from './own-znode.ts'
 import {
-  persistently,
+  checkedAbortSignal,
   type RecipeOptions,
-  signalOf,
-  untilFired,
-  WAIT,
+  retryOnConnectionLoss,
+  WAIT_FIELDS,
   type WaitOptions,
-} from './persistence.ts'
+  waitForWatch,
+} from './retry-and-wait.ts'
 
 /** An item that `dequeue` has claimed for this client. */
 export interface QueueItem {
@@ -44,8 +44,13 @@ export async function enqueue(
   data: ZnodeData,
   options: RecipeOptions = {},
 ): Promise<void> {
-  const making = sequentialZnode(client, { parent: `${path}/items`, label: 'item', data, ephemeral: false })
-  await withOwnZnode(client, making, async () => {}, signalOf('enqueue', options))
+  const making = sequentialZnodeCreator(client, {
+    parent: `${path}/items`,
+    label: 'item',
+    data,
+    ephemeral: false,
+  })
+  await withOwnZnode(client, making, async () => {}, checkedAbortSignal('enqueue', options))
 }
 
 /**
@@ -58,9 +63,9 @@ export async function dequeue(
   path: string,
   options: WaitOptions = {},
 ): Promise<QueueItem> {
-  checkFields('dequeue', options, WAIT)
+  checkCoordinatorFields('dequeue', options, WAIT_FIELDS)
   for (const below of ['items', 'claims'])
-    await persistently(() => client.ensurePath(`${path}/${below}`), options.signal)
+    await retryOnConnectionLoss(() => client.ensurePath(`${path}/${below}`), options.signal)
   for (;;) {
     let changed = () => {}
     const fired = { now: false }
@@ -68,7 +73,7 @@ export async function dequeue(
       fired.now = true
       changed()
     }
-    const free = await persistently(() => freeItems(client, path, watch), options.signal)
+    const free = await retryOnConnectionLoss(() => freeItems(client, path, watch), options.signal)
     for (const name of free) {
       const item = await claimOne(client, path, name, options.signal)
       if (item !== null) return item
@@ -77,7 +82,7 @@ export async function dequeue(
       changed = wake
       return !fired.now
     }
-    await untilFired(client, arm, options)
+    await waitForWatch(client, arm, options)
   }
 }
 
@@ -90,7 +95,7 @@ async function freeItems(client: CoordinatorClient, path: string, watch: () => v
   // two reads, the item looks unclaimed. That is harmless, because `claimOne` then fails for it.
   const items = await client.getChildren(`${path}/items`, { watch })
   const claims = new Set(await client.getChildren(`${path}/claims`, { watch }))
-  return inOrder(items.filter((name) => !claims.has(name)))
+  return sortBySequenceNumber(items.filter((name) => !claims.has(name)))
 }
 
 async function claimOne(
@@ -111,7 +116,7 @@ async function claimOne(
       return claim
     })
   const read = async () => {
-    const [claimStat, znode] = await persistently(
+    const [claimStat, znode] = await retryOnConnectionLoss(
       () => Promise.all([client.exists(claim), client.getData(item)]),
       signal,
     )
@@ -169,7 +174,7 @@ class Claimed implements QueueItem {
     const { item, claim } = this.#found
     let doubtful = false
     try {
-      return await persistently(async () => {
+      return await retryOnConnectionLoss(async () => {
         const before = doubtful
         if (!this.#isHeld) return false
         doubtful = true
@@ -192,6 +197,6 @@ class Claimed implements QueueItem {
 
   async giveBack(): Promise<void> {
     const { claim, claimZxid } = this.#found
-    if (this.#isHeld) await deleteOwn(this.#client, { path: claim, czxid: claimZxid, isSure: true })
+    if (this.#isHeld) await deleteOwnZnode(this.#client, { path: claim, czxid: claimZxid, isSure: true })
   }
 }

@@ -1,6 +1,13 @@
 import type { CoordinatorClient } from '../coordinator/api.ts'
-import { checkFields } from '../coordinator/option-fields.ts'
-import { type HeldZnode, HOLD, type HoldOptions, isNamed, predecessor, standInLine } from './held-znode.ts'
+import { checkCoordinatorFields } from '../coordinator/option-fields.ts'
+import {
+  enqueueAndAwaitTurn,
+  type HeldZnode,
+  HOLD_FIELDS,
+  type HoldOptions,
+  hasSequentialName,
+  precedingZnode,
+} from './held-znode.ts'
 
 /**
  * Acquires an exclusive lock for writing (ZooKeeper §2.4, *Read/Write Locks*). Waits for all earlier readers
@@ -13,8 +20,8 @@ export async function acquireWriteLock(
   path: string,
   options: HoldOptions = {},
 ): Promise<HeldZnode> {
-  checkFields('acquireWriteLock', options, HOLD)
-  return standInLine(client, { ...options, parent: path, label: 'write', blockedBy: predecessor })
+  checkCoordinatorFields('acquireWriteLock', options, HOLD_FIELDS)
+  return enqueueAndAwaitTurn(client, { ...options, parent: path, label: 'write', blockedBy: precedingZnode })
 }
 
 /**
@@ -33,10 +40,10 @@ export async function acquireReadLock(
   path: string,
   options: HoldOptions = {},
 ): Promise<HeldZnode> {
-  checkFields('acquireReadLock', options, HOLD)
-  return standInLine(client, { ...options, parent: path, label: 'read', blockedBy: writerBefore })
+  checkCoordinatorFields('acquireReadLock', options, HOLD_FIELDS)
+  return enqueueAndAwaitTurn(client, { ...options, parent: path, label: 'read', blockedBy: writerBefore })
 }
 
 function writerBefore(own: string, line: readonly string[]): string | null {
-  return line.slice(0, line.indexOf(own)).findLast((name) => isNamed(name, 'write')) ?? null
+  return line.slice(0, line.indexOf(own)).findLast((name) => hasSequentialName(name, 'write')) ?? null
 }

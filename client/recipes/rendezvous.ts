@@ -1,14 +1,14 @@
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { CALL, checkFields } from '../coordinator/option-fields.ts'
+import { checkCoordinatorFields, ZNODE_CALL_FIELDS } from '../coordinator/option-fields.ts'
 import {
-  persistently,
+  checkedAbortSignal,
   type RecipeOptions,
-  signalOf,
-  untilFired,
-  WAIT,
+  retryOnConnectionLoss,
+  WAIT_FIELDS,
   type WaitOptions,
-} from './persistence.ts'
+  waitForWatch,
+} from './retry-and-wait.ts'
 
 /**
  * Creates the znode in which a master will publish its address (ZooKeeper §2.4, *Rendezvous*). Whoever starts
@@ -22,9 +22,9 @@ export async function openRendezvous(
   path: string,
   options: { readonly ephemeral?: boolean } & RecipeOptions = {},
 ): Promise<void> {
-  checkFields('openRendezvous', options, { ephemeral: ['boolean'], ...CALL })
+  checkCoordinatorFields('openRendezvous', options, { ephemeral: ['boolean'], ...ZNODE_CALL_FIELDS })
   const { ephemeral = false, signal } = options
-  await persistently(async () => {
+  await retryOnConnectionLoss(async () => {
     try {
       await client.create(path, null, { ephemeral })
     } catch (error) {
@@ -40,7 +40,7 @@ export async function announce(
   where: ZnodeData,
   options: RecipeOptions = {},
 ): Promise<void> {
-  await persistently(() => client.setData(path, where), signalOf('announce', options))
+  await retryOnConnectionLoss(() => client.setData(path, where), checkedAbortSignal('announce', options))
 }
 
 /**
@@ -54,10 +54,10 @@ export async function meet(
   path: string,
   options: WaitOptions = {},
 ): Promise<Uint8Array> {
-  checkFields('meet', options, WAIT)
+  checkCoordinatorFields('meet', options, WAIT_FIELDS)
   let data: Uint8Array = new Uint8Array(0)
   while (data.length === 0) {
-    await untilFired(
+    await waitForWatch(
       client,
       async (watch) => {
         data = (await client.getData(path, { watch })).data

@@ -5,12 +5,12 @@
 import {
   isLinearizable,
   PROTOCOLS,
-  REPLICATIONS,
-  type Readers,
-  type Replication,
+  REPLICATION_NAMES,
+  type ReadableMembers,
+  type ReplicationName,
 } from '../../protocol/replication.ts'
 
-export type Contender = OurContender | PeerContender
+export type Contender = CatenaryContender | ForeignContender
 
 interface Named {
   readonly name: string
@@ -20,11 +20,11 @@ interface Named {
 }
 
 /** A protocol on Catenary's servers. */
-export interface OurContender extends Named {
+export interface CatenaryContender extends Named {
   readonly kind: 'catenary'
-  readonly replication: Replication
+  readonly replication: ReplicationName
   /** Where clients send reads. With `any`, the experiment's `route` chooses. */
-  readonly readsAt: Readers
+  readonly readsAt: ReadableMembers
   readonly consistency: 'strong' | 'eventual'
   /**
    * The store as it is deployed, with all defaults, and how clients reach it. Absent for a protocol, which
@@ -34,7 +34,7 @@ export interface OurContender extends Named {
 }
 
 /** Another project's store. */
-export interface PeerContender extends Named {
+export interface ForeignContender extends Named {
   readonly kind: 'peer'
 }
 
@@ -50,7 +50,7 @@ const TITLES: Readonly<Record<string, string>> = {
   'abd-no-write-back': 'ABD without write-back',
 }
 
-function protocol(replication: Replication, changes: Partial<OurContender> = {}): OurContender {
+function protocol(replication: ReplicationName, changes: Partial<CatenaryContender> = {}): CatenaryContender {
   return {
     kind: 'catenary',
     name: replication,
@@ -63,7 +63,7 @@ function protocol(replication: Replication, changes: Partial<OurContender> = {})
   }
 }
 
-const peer = (name: string, title: string, reads: 'linearizable' | 'stale'): PeerContender => ({
+const peer = (name: string, title: string, reads: 'linearizable' | 'stale'): ForeignContender => ({
   kind: 'peer',
   name,
   title,
@@ -71,7 +71,7 @@ const peer = (name: string, title: string, reads: 'linearizable' | 'stale'): Pee
 })
 
 export const CONTENDERS: readonly Contender[] = [
-  ...REPLICATIONS.map((replication) => protocol(replication)),
+  ...REPLICATION_NAMES.map((replication) => protocol(replication)),
   protocol('raft-lease', { name: 'raft-followers', title: 'Raft, follower reads', readsAt: 'any' }),
   protocol('craq', {
     name: 'craq-eventual',

@@ -3,9 +3,9 @@
  * only on requests, messages and bytes. Each replica has one core. Clients and coordinators need no CPU time.
  */
 import * as v from 'valibot'
-import { anyObject } from '../../protocol/json.ts'
+import { nonArrayObject } from '../../protocol/json.ts'
 
-export interface Costs {
+export interface SimulatedCosts {
   /** The CPU time of the replica that gets a read from a client. */
   readonly readUs: number
   /** The CPU time of the replica that gets a write from a client. */
@@ -25,7 +25,7 @@ export interface Costs {
 }
 
 /** These costs are assumed, and not measured. They are round numbers for a slow core, an SSD and a LAN. */
-export const DEFAULT_COSTS: Costs = {
+export const DEFAULT_COSTS: SimulatedCosts = {
   readUs: 10,
   writeUs: 15,
   storeUs: 10,
@@ -53,19 +53,21 @@ const FIELDS = {
 }
 
 export const costsSchema = v.pipe(
-  anyObject,
+  nonArrayObject,
   v.transform((data): unknown => data),
   v.strictObject(FIELDS, `one of the fields ${Object.keys(FIELDS).join(', ')}`),
 )
 
 /** Fills in the default of each cost that is not given. */
-export function costsOf(given: { readonly [Name in keyof Costs]?: Costs[Name] | undefined } = {}): Costs {
+export function withDefaultCosts(
+  given: { readonly [Name in keyof SimulatedCosts]?: SimulatedCosts[Name] | undefined } = {},
+): SimulatedCosts {
   const defined = Object.entries(given).filter(([, value]) => value !== undefined)
   return { ...DEFAULT_COSTS, ...Object.fromEntries(defined) }
 }
 
 /** Describes the costs for the caption of a chart. */
-export function costsText(costs: Costs): string {
+export function describeCosts(costs: SimulatedCosts): string {
   const { readUs, writeUs, storeUs, messageUs, kilobyteUs, syncUs, latencyUs, batching } = costs
   const cpu = `read ${readUs}, write ${writeUs}, stored value ${storeUs}, message ${messageUs}, kB ${kilobyteUs}`
   return `assumed costs in µs: ${cpu}, sync ${syncUs}, network ${latencyUs}${batching ? '' : ', no batching'}`

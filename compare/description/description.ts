@@ -3,7 +3,7 @@
  * name of its field. docs/EXPERIMENTS.md explains every field.
  */
 import * as v from 'valibot'
-import { anyObject, byName, type Parsed, parseOrThrow } from '../../protocol/json.ts'
+import { nonArrayObject, type Parsed, parseOrThrow, recordSchema } from '../../protocol/json.ts'
 import { YCSB_LETTERS } from '../workload/workloads.ts'
 import { costsSchema } from './costs.ts'
 import { ExperimentError } from './experiment-error.ts'
@@ -12,7 +12,7 @@ import { PARAMETER_NAMES } from './parameters.ts'
 
 export const DURABILITIES = ['durable', 'relaxed', 'memory'] as const
 export const KEY_DISTRIBUTIONS = ['uniform', 'zipfian', 'latest'] as const
-export const ROUTES = ['spread', 'nearest', 'own'] as const
+export const REQUEST_ROUTINGS = ['spread', 'nearest', 'own'] as const
 
 const numberOrText = v.union([v.number(), v.string()])
 const numbers = v.optional(
@@ -39,7 +39,7 @@ const SETTINGS = {
   outstanding: numbers,
   rate: numbers,
   clients: numbers,
-  route: v.optional(v.picklist(ROUTES)),
+  route: v.optional(v.picklist(REQUEST_ROUTINGS)),
 
   delay: numbers,
   bandwidth: numbers,
@@ -70,53 +70,63 @@ const EXPERIMENT = {
   simulate: v.optional(v.boolean()),
   costs: v.optional(costsSchema),
   /** The points `[x, y]` that a paper reports for each protocol, in the first figure of the first case. */
-  published: v.optional(byName(v.array(v.strictTuple([v.number(), v.number()], 'a pair of numbers')))),
+  published: v.optional(recordSchema(v.array(v.strictTuple([v.number(), v.number()], 'a pair of numbers')))),
 }
 
 const descriptionSchema = onlyFields(EXPERIMENT)
 
-export type Description = Parsed<typeof descriptionSchema>
-export type Settings = Pick<Description, keyof typeof SETTINGS>
+export type ExperimentDescription = Parsed<typeof descriptionSchema>
+export type CaseSettings = Pick<ExperimentDescription, keyof typeof SETTINGS>
 
 /**
- * Checks the fields of a description and their types. `experimentOf` checks what their values mean.
+ * Checks the fields of a description and their types. `buildExperiment` checks what their values mean.
  *
  * @throws {ExperimentError} a field is unknown, or has a wrong type.
  */
-export function parseDescription(data: unknown): Description {
-  return parseOrThrow(descriptionSchema as v.GenericSchema<unknown, Description>, data, ({ where, what }) => {
-    return new ExperimentError(where === '' ? what : `${where}: ${what}`)
-  })
+export function parseDescription(data: unknown): ExperimentDescription {
+  return parseOrThrow(
+    descriptionSchema as v.GenericSchema<unknown, ExperimentDescription>,
+    data,
+    ({ where, what }) => {
+      return new ExperimentError(where === '' ? what : `${where}: ${what}`)
+    },
+  )
 }
 
 /** An object in which an unknown field is an error, so that a misspelled setting is never ignored. */
 function onlyFields<Entries extends v.ObjectEntries>(entries: Entries) {
   return v.pipe(
-    anyObject,
+    nonArrayObject,
     v.transform((data): unknown => data),
     v.strictObject(entries, `one of the fields ${Object.keys(entries).join(', ')}`),
   )
 }
 
 /** Settings of which an experiment can have only one. */
-export const ALTERNATIVES = [
+export const EXCLUSIVE_SETTINGS = [
   ['reads', 'ycsb'],
   ['outstanding', 'rate'],
 ] as const
 
 /** Returns the experiment of a file, changed by flags. A flag also replaces what a case says. */
-export function withFlags(file: Description, flags: Description): Description {
-  const cases = file.cases?.map((one) => overridden(one, settingsIn(flags)))
-  return { ...overridden(file, flags), ...(cases && { cases }) }
+export function overrideWithFlags(
+  file: ExperimentDescription,
+  flags: ExperimentDescription,
+): ExperimentDescription {
+  const cases = file.cases?.map((one) => overrideSettings(one, settingsIn(flags)))
+  return { ...overrideSettings(file, flags), ...(cases && { cases }) }
 }
 
-const settingsIn = (description: Description): Settings =>
+const settingsIn = (description: ExperimentDescription): CaseSettings =>
   Object.fromEntries(Object.entries(description).filter(([name]) => name in SETTINGS))
 
 /** Returns `base` with the settings of `changes`. A new setting also replaces its alternative. */
-export function overridden<Base extends Settings>(base: Base, changes: Partial<Base> | Settings): Base {
+export function overrideSettings<Base extends CaseSettings>(
+  base: Base,
+  changes: Partial<Base> | CaseSettings,
+): Base {
   const given = Object.entries(changes).filter(([, value]) => value !== undefined)
-  const replaced: readonly string[] = ALTERNATIVES.filter((pair) =>
+  const replaced: readonly string[] = EXCLUSIVE_SETTINGS.filter((pair) =>
     pair.some((name) => changes[name] !== undefined),
   ).flat()
   const kept = Object.entries(base).filter(([name]) => !replaced.includes(name))

@@ -3,26 +3,31 @@
  * every point. Real processes (`compare/measure`) and the simulator (`compare/simulate`) run the same
  * experiment.
  */
-import { PROTOCOLS, supports } from '../../protocol/replication.ts'
-import type { Loop, WorkloadSpec } from '../load/task.ts'
-import { mix, RECORDS, ycsb } from '../workload/workloads.ts'
+import { PROTOCOLS, supportsFeature } from '../../protocol/replication.ts'
+import type { OpenOrClosedLoop, WorkloadSpec } from '../load/load-spec.ts'
+import { RECORD_COUNT_DEFAULT, readWriteWorkload, ycsbWorkload } from '../workload/workloads.ts'
 import { ZIPFIAN_CONSTANT } from '../workload/zipfian.ts'
 import { CONTENDERS, type Contender } from './contenders.ts'
-import { type Costs, costsOf } from './costs.ts'
-import { ALTERNATIVES, type Description, overridden, type Settings } from './description.ts'
+import { type SimulatedCosts, withDefaultCosts } from './costs.ts'
+import {
+  type CaseSettings,
+  EXCLUSIVE_SETTINGS,
+  type ExperimentDescription,
+  overrideSettings,
+} from './description.ts'
 import { ExperimentError } from './experiment-error.ts'
-import { type Fault, faultsOf } from './faults.ts'
+import { parseReplicaFaults, type ReplicaFault } from './faults.ts'
 import type { MetricName } from './metrics.ts'
-import { type Network, networkOf } from './network.ts'
-import { PARAMETER_NAMES, PARAMETERS, type ParameterName, valuesOf } from './parameters.ts'
+import { type NetworkConditions, parseNetworkConditions } from './network.ts'
+import { PARAMETER_NAMES, type ParameterName, parseParameterValues, SWEEP_PARAMETERS } from './parameters.ts'
 
 export interface Experiment {
-  readonly description: Description
+  readonly description: ExperimentDescription
   /** The first contender runs twice, and its second copy is the control. */
   readonly contenders: readonly Contender[]
-  readonly cases: readonly Case[]
+  readonly cases: readonly ExperimentCase[]
   /** The points of all cases. A result names its point by the index in this list. */
-  readonly points: readonly Point[]
+  readonly points: readonly MeasurementPoint[]
   /** How often every system is started anew. In the simulator, each start has another seed. */
   readonly starts: number
   /** The number of slices of each contender at each point in one start. A point with faults gets only one. */
@@ -31,42 +36,42 @@ export interface Experiment {
   readonly warmUpMs: number
   readonly seed: number
   /** The costs of the simulated machines, or null if the experiment runs on real processes. */
-  readonly costs: Costs | null
+  readonly costs: SimulatedCosts | null
 }
 
 /** A part of an experiment that gets its own chart. At most one parameter varies in it. */
-export interface Case {
+export interface ExperimentCase {
   /** It is empty if the experiment has only one case. */
   readonly name: string
-  readonly settings: Settings
+  readonly settings: CaseSettings
   readonly varies: ParameterName | null
   readonly show: readonly MetricName[]
-  readonly points: readonly Point[]
+  readonly points: readonly MeasurementPoint[]
 }
 
 /** The conditions of one measurement. */
-export interface Point {
+export interface MeasurementPoint {
   /** The value of the parameter that varies, or null if none does. */
   readonly x: number | null
   readonly replicas: number
   readonly chains: number
   /** `durable` syncs before it acknowledges, `relaxed` syncs periodically, and `memory` never does. */
-  readonly durability: NonNullable<Settings['durability']>
+  readonly durability: NonNullable<CaseSettings['durability']>
   /** The share of a core that each replica may use, or null for no limit. */
   readonly cpuPercent: number | null
   readonly workload: WorkloadSpec
   /** The load of all clients together. Each has an equal share of it. */
-  readonly loop: Loop
+  readonly loop: OpenOrClosedLoop
   readonly clients: number
   /**
    * Where a client sends the requests that any replica can take: to all in turn (`spread`), to those with the
    * lowest delay, or else to the fastest (`nearest`), or to its `own`, which is `n1` for `client1`, and so
    * on.
    */
-  readonly route: NonNullable<Settings['route']>
-  readonly network: Network
+  readonly route: NonNullable<CaseSettings['route']>
+  readonly network: NetworkConditions
   /** If there are any, the measurement keeps a timeline. */
-  readonly faults: readonly Fault[]
+  readonly faults: readonly ReplicaFault[]
   /** The length of one slice. */
   readonly sliceMs: number
 }
@@ -88,7 +93,7 @@ const SLICE_DELAYS = 25
 const AFTER_FAULT_MS = 6000
 
 /** @throws {ExperimentError} a setting is invalid, or two settings contradict each other. */
-export function experimentOf(description: Description): Experiment {
+export function buildExperiment(description: ExperimentDescription): Experiment {
   const isSimulated = description.simulate === true
   if (description.costs !== undefined && !isSimulated)
     throw new ExperimentError('costs: only simulated machines have costs; add --simulate')
@@ -110,7 +115,7 @@ export function experimentOf(description: Description): Experiment {
     rounds: description.rounds ?? (isSimulated ? 1 : usualRounds(points.length * (contenders.length + 1))),
     warmUpMs: (description.warmUp ?? 4) * 1000,
     seed: description.seed ?? 1,
-    costs: isSimulated ? costsOf(description.costs) : null,
+    costs: isSimulated ? withDefaultCosts(description.costs) : null,
   }
 }
 
@@ -130,25 +135,25 @@ function contendersOf(names: readonly string[]): Contender[] {
   })
 }
 
-function refuseUnable(contender: Contender, points: readonly Point[], isSimulated: boolean): void {
+function refuseUnable(contender: Contender, points: readonly MeasurementPoint[], isSimulated: boolean): void {
   const { name } = contender
   if (isSimulated && (contender.kind === 'peer' || contender.deployed !== undefined))
     throw new ExperimentError(`protocols: ${name} runs only on real processes, so it cannot be simulated`)
   const scans = points.some(({ workload }) => workload.shares.scan !== undefined)
-  if (scans && contender.kind === 'catenary' && !supports(PROTOCOLS[contender.replication], 'scan'))
+  if (scans && contender.kind === 'catenary' && !supportsFeature(PROTOCOLS[contender.replication], 'scan'))
     throw new ExperimentError(`ycsb: workload E has scans, which ${name} does not support`)
 }
 
 /** Returns the named cases. If two parameters vary, each value of the second one makes a further case. */
-function casesOf(description: Description): Case[] {
+function casesOf(description: ExperimentDescription): ExperimentCase[] {
   refuseAlternatives(description)
   const cases = (description.cases ?? [{ name: '' }]).flatMap(({ name, ...changes }) => {
     refuseAlternatives(changes)
-    const settings = overridden<Settings>(description, changes)
+    const settings = overrideSettings<CaseSettings>(description, changes)
     const { varies, second } = varyingOf(settings, description.vary)
     if (second === null) return [caseOf(name, settings, varies)]
-    return valuesOf(second, settings[second] ?? []).map((value) => {
-      const phrase = PARAMETERS[second].phrase(value)
+    return parseParameterValues(second, settings[second] ?? []).map((value) => {
+      const phrase = SWEEP_PARAMETERS[second].phrase(value)
       return caseOf(name === '' ? phrase : `${name}, ${phrase}`, { ...settings, [second]: value }, varies)
     })
   })
@@ -157,17 +162,17 @@ function casesOf(description: Description): Case[] {
   return cases
 }
 
-function refuseAlternatives(settings: Settings): void {
-  for (const [one, other] of ALTERNATIVES)
+function refuseAlternatives(settings: CaseSettings): void {
+  for (const [one, other] of EXCLUSIVE_SETTINGS)
     if (settings[one] !== undefined && settings[other] !== undefined)
       throw new ExperimentError(`${one} and ${other} exclude each other; give only one`)
 }
 
 /** Finds the parameter of the horizontal axis, and a second one that has several values. */
-function varyingOf(settings: Settings, chosen: ParameterName | undefined) {
+function varyingOf(settings: CaseSettings, chosen: ParameterName | undefined) {
   const lists = PARAMETER_NAMES.filter((name) => {
     const given = settings[name]
-    return given !== undefined && valuesOf(name, given).length > 1
+    return given !== undefined && parseParameterValues(name, given).length > 1
   })
   const names = lists.join(' and ')
   if (lists.length > 2) throw new ExperimentError(`${names} have several values, but only two parameters may`)
@@ -177,24 +182,26 @@ function varyingOf(settings: Settings, chosen: ParameterName | undefined) {
   return { varies, second: lists.find((name) => name !== varies) ?? null }
 }
 
-function caseOf(name: string, settings: Settings, varies: ParameterName | null): Case {
+function caseOf(name: string, settings: CaseSettings, varies: ParameterName | null): ExperimentCase {
   const points =
     varies === null
       ? [pointOf(settings, null)]
-      : valuesOf(varies, settings[varies] ?? []).map((x) => pointOf({ ...settings, [varies]: x }, x))
+      : parseParameterValues(varies, settings[varies] ?? []).map((x) =>
+          pointOf({ ...settings, [varies]: x }, x),
+        )
   const usual: MetricName[] = settings.rate === undefined ? ['throughput'] : ['median', 'p99']
   const hasFaults = points.some(({ faults }) => faults.length > 0)
   return { name, settings, varies, show: settings.show ?? (hasFaults ? ['p99'] : usual), points }
 }
 
-function pointOf(settings: Settings, x: number | null): Point {
+function pointOf(settings: CaseSettings, x: number | null): MeasurementPoint {
   const number = (name: ParameterName) => {
     const given = settings[name]
-    return given === undefined ? null : (valuesOf(name, given)[0] ?? null)
+    return given === undefined ? null : (parseParameterValues(name, given)[0] ?? null)
   }
   const replicas = number('replicas') ?? 3
   const clients = number('clients') ?? (settings.route === 'own' ? replicas : 1)
-  const network = networkOf({
+  const network = parseNetworkConditions({
     replicas,
     clients,
     delayMs: number('delay') ?? 0,
@@ -202,7 +209,7 @@ function pointOf(settings: Settings, x: number | null): Point {
     sites: settings.site ?? [],
     links: settings.link ?? [],
   })
-  const faults = faultsOf({ replicas, kills: settings.kill ?? [], slows: settings.slow ?? [] })
+  const faults = parseReplicaFaults({ replicas, kills: settings.kill ?? [], slows: settings.slow ?? [] })
   const [perSecond, outstanding] = [number('rate'), number('outstanding') ?? 64]
   if (perSecond === null && outstanding < clients)
     throw new ExperimentError(`outstanding: each of the ${clients} clients needs at least one request`)
@@ -226,21 +233,26 @@ function pointOf(settings: Settings, x: number | null): Point {
   }
 }
 
-function workloadOf(settings: Settings, number: (name: ParameterName) => number | null): WorkloadSpec {
+function workloadOf(settings: CaseSettings, number: (name: ParameterName) => number | null): WorkloadSpec {
   const valueBytes = number('values') ?? (settings.ycsb === undefined ? 100 : 1000)
-  const recordCount = number('records') ?? Math.min(RECORDS, Math.ceil(DEFAULT_DATA_BYTES / valueBytes))
+  const recordCount =
+    number('records') ?? Math.min(RECORD_COUNT_DEFAULT, Math.ceil(DEFAULT_DATA_BYTES / valueBytes))
   if (recordCount * valueBytes > DATA_BYTES_MAX)
     throw new ExperimentError(`records and values make more than ${DATA_BYTES_MAX / 1e9} GB for each replica`)
   const workload =
     settings.ycsb === undefined
-      ? mix(number('reads') ?? 95, { valueBytes, recordCount })
-      : ycsb(settings.ycsb, { valueBytes, recordCount })
+      ? readWriteWorkload(number('reads') ?? 95, { valueBytes, recordCount })
+      : ycsbWorkload(settings.ycsb, { valueBytes, recordCount })
   const { keys: type } = settings
   if (type === undefined) return workload
   return { ...workload, keys: type === 'uniform' ? { type } : { type, constant: ZIPFIAN_CONSTANT } }
 }
 
-function sliceMsOf({ seconds }: Settings, { links }: Network, faults: readonly Fault[]): number {
+function sliceMsOf(
+  { seconds }: CaseSettings,
+  { links }: NetworkConditions,
+  faults: readonly ReplicaFault[],
+): number {
   const lastMs = faults.at(-1)?.atMs ?? null
   if (seconds === undefined && lastMs !== null) return lastMs + AFTER_FAULT_MS
   if (seconds === undefined) return Math.max(SLICE_MS, ...links.map(({ delayMs }) => SLICE_DELAYS * delayMs))

@@ -4,18 +4,18 @@
  * or the primary in every run. The coordinators are not hosts: their links are never delayed or narrowed.
  */
 import { ExperimentError } from './experiment-error.ts'
-import { numberOf } from './parameters.ts'
+import { parseParameterValue } from './parameters.ts'
 
-export interface Network {
+export interface NetworkConditions {
   /** The links that are delayed or narrowed, once for each direction. */
-  readonly links: readonly Link[]
+  readonly links: readonly LinkConditions[]
   /** The hosts that can send only so many Mbit/s to all others together, and receive as much. */
   readonly bandwidths: Readonly<Record<string, number>>
   /** The site of each host that has one. */
   readonly sites: Readonly<Record<string, string>>
 }
 
-export interface Link {
+export interface LinkConditions {
   readonly from: string
   readonly to: string
   /** The time that a message takes longer, one way. */
@@ -42,10 +42,13 @@ export const replicaName = (index: number): string => `n${index + 1}`
 export const clientName = (index: number): string => `client${index + 1}`
 
 /** Whether nothing is delayed or narrowed. */
-export const isPlain = ({ links, bandwidths }: Network): boolean =>
+export const hasNoDelaysOrLimits = ({ links, bandwidths }: NetworkConditions): boolean =>
   links.length === 0 && Object.keys(bandwidths).length === 0
 
-export const linkOf = ({ links }: Network, ends: Pick<Link, 'from' | 'to'>): Link =>
+export const findLinkConditions = (
+  { links }: NetworkConditions,
+  ends: Pick<LinkConditions, 'from' | 'to'>,
+): LinkConditions =>
   links.find(({ from, to }) => from === ends.from && to === ends.to) ?? {
     ...ends,
     delayMs: 0,
@@ -58,7 +61,7 @@ export const linkOf = ({ links }: Network, ends: Pick<Link, 'from' | 'to'>): Lin
  *
  * @throws {ExperimentError} a text is malformed, or names a host or site that does not exist.
  */
-export function networkOf(settings: NetworkSettings): Network {
+export function parseNetworkConditions(settings: NetworkSettings): NetworkConditions {
   const replicas = Array.from({ length: settings.replicas }, (_, i) => replicaName(i))
   const clients = Array.from({ length: settings.clients }, (_, i) => clientName(i))
   const hosts = [...replicas, ...clients]
@@ -77,7 +80,7 @@ export function networkOf(settings: NetworkSettings): Network {
     if (megabits !== null) bandwidths[host] = megabits
   }
   const links = hosts.flatMap((from) =>
-    hosts.flatMap((to): Link[] => {
+    hosts.flatMap((to): LinkConditions[] => {
       if (from === to || (clients.includes(from) && clients.includes(to))) return []
       const fitting = rules.filter((rule) => rule.joins(from, to) || rule.joins(to, from))
       const delayMs = fitting.reduce((sum, rule) => sum + rule.delayMs, settings.delayMs)
@@ -132,8 +135,8 @@ function ruleOf(text: string, groups: Groups): Rule {
   if (near.length === 1 && far?.length === 1 && near[0] === far[0])
     throw new ExperimentError(`link: both ends of "${text}" are ${near[0]}`)
   return {
-    delayMs: delay === undefined ? 0 : numberOf('delay', delay),
-    megabits: bandwidth === undefined ? null : numberOf('bandwidth', bandwidth),
+    delayMs: delay === undefined ? 0 : parseParameterValue('delay', delay),
+    megabits: bandwidth === undefined ? null : parseParameterValue('bandwidth', bandwidth),
     host: far === null && near.length === 1 ? (near[0] ?? null) : null,
     joins: (from, to) => near.includes(from) && (far === null ? !near.includes(to) : far.includes(to)),
   }

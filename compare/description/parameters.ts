@@ -25,7 +25,7 @@ function counted(title: string, one: string, max: number): Parameter {
   return { title, min: 1, max, isWhole: true, units: THOUSANDS, text: commas, phrase }
 }
 
-export const PARAMETERS = {
+export const SWEEP_PARAMETERS = {
   replicas: counted('replicas', 'replica', 15),
   chains: counted('chains', 'chain', 64),
   reads: {
@@ -79,11 +79,11 @@ export const PARAMETERS = {
   },
 } as const satisfies Record<string, Parameter>
 
-export type ParameterName = keyof typeof PARAMETERS
-export const PARAMETER_NAMES = Object.keys(PARAMETERS) as readonly ParameterName[]
+export type ParameterName = keyof typeof SWEEP_PARAMETERS
+export const PARAMETER_NAMES = Object.keys(SWEEP_PARAMETERS) as readonly ParameterName[]
 
 /** A number, a list, or a text such as `1000`, `3,5,7`, `1k..50k` or `20ms`. */
-export type Numbers = number | string | readonly (number | string)[]
+export type ParameterInput = number | string | readonly (number | string)[]
 
 /** A range is divided into at most this many values. */
 const STEPS_MAX = 7
@@ -93,27 +93,27 @@ const STEPS_MAX = 7
  *
  * @throws {ExperimentError} a value is no number, has a wrong unit, or is out of bounds.
  */
-export function valuesOf(name: ParameterName, given: Numbers): number[] {
+export function parseParameterValues(name: ParameterName, given: ParameterInput): number[] {
   const items = [given].flat().flatMap((item) => String(item).split(','))
   if (items.length === 0) throw new ExperimentError(`${name}: the list is empty`)
   const values = items.flatMap((item) => {
-    const ends = item.split('..').map((text) => numberOf(name, text))
+    const ends = item.split('..').map((text) => parseParameterValue(name, text))
     const [low = 0, high = low] = ends
     if (ends.length > 2 || high < low)
       throw new ExperimentError(`${name}: write the range "${item}" as LOWEST..HIGHEST`)
-    return stepsOf(low, high).map((value) => (PARAMETERS[name].isWhole ? Math.round(value) : value))
+    return stepsOf(low, high).map((value) => (SWEEP_PARAMETERS[name].isWhole ? Math.round(value) : value))
   })
   return [...new Set(values)].sort((a, b) => a - b)
 }
 
 /** @throws {ExperimentError} the text is no number, has a wrong unit, or is out of bounds. */
-export function numberOf(name: ParameterName, text: string): number {
-  const { min, max, isWhole, units }: Parameter = PARAMETERS[name]
+export function parseParameterValue(name: ParameterName, text: string): number {
+  const { min, max, isWhole, units }: Parameter = SWEEP_PARAMETERS[name]
   const [, digits, unit = ''] = /^(\d+(?:\.\d+)?) ?([a-z%]*)$/i.exec(text.trim()) ?? []
   const factor = unit === '' ? 1 : Object.entries(units).find(([one]) => one === unit.toLowerCase())?.[1]
   const value = rounded(Number(digits) * (factor ?? Number.NaN))
   if (value >= min && value <= max && (!isWhole || Number.isInteger(value))) return value
-  const bounds = `from ${PARAMETERS[name].text(min)} to ${PARAMETERS[name].text(max)}`
+  const bounds = `from ${SWEEP_PARAMETERS[name].text(min)} to ${SWEEP_PARAMETERS[name].text(max)}`
   throw new ExperimentError(`${name}: "${text}" is not a ${isWhole ? 'whole ' : ''}number ${bounds}`)
 }
 

@@ -1,11 +1,11 @@
-import type { Point } from './experiment.ts'
-import { clientName, linkOf, replicaName } from './network.ts'
+import type { MeasurementPoint } from './experiment.ts'
+import { clientName, findLinkConditions, replicaName } from './network.ts'
 
 /**
  * Returns the positions of the replicas that get a client's requests. A client whose site has replicas keeps
  * to those, as one that was given its site does.
  */
-export function routeOf({ route, replicas, network }: Point, client: number) {
+export function replicasForClient({ route, replicas, network }: MeasurementPoint, client: number) {
   if (route === 'own') return { positions: [client % replicas], seeksFastest: false }
   const all = Array.from({ length: replicas }, (_, position) => position)
   const site = network.sites[clientName(client)]
@@ -13,7 +13,7 @@ export function routeOf({ route, replicas, network }: Point, client: number) {
   const candidates = inSite.length > 0 ? inSite : all
   if (route === 'spread') return { positions: candidates, seeksFastest: false }
   const delayTo = (position: number) =>
-    linkOf(network, { from: clientName(client), to: replicaName(position) }).delayMs
+    findLinkConditions(network, { from: clientName(client), to: replicaName(position) }).delayMs
   const lowest = Math.min(...candidates.map(delayTo))
   const positions = candidates.filter((position) => delayTo(position) === lowest)
   // A client that seeks the fastest replica sends one request in 64 to any replica. If some replica is far,

@@ -6,11 +6,11 @@
  *
  * The model is a fluid: it has no packets, headers, losses or slow start. It reads no clock.
  */
-import { type Link, linkOf, type Network } from '../description/network.ts'
+import { findLinkConditions, type LinkConditions, type NetworkConditions } from '../description/network.ts'
 
-type Ends = Pick<Link, 'from' | 'to'>
+type Ends = Pick<LinkConditions, 'from' | 'to'>
 
-export interface Flow<Item> {
+export interface ConnectionFlow<Item> {
   readonly ends: Ends
   readonly queue: { readonly item: Item; bytesLeft: number }[]
   /** The flow's present share. */
@@ -24,12 +24,12 @@ interface Bottleneck {
 
 const BYTES_PER_MS_OF_MEGABIT = 125
 
-export class Bandwidth<Item> {
+export class BandwidthLimiter<Item> {
   readonly #onSent: (item: Item, atMs: number) => void
-  #network: Network = { links: [], bandwidths: {}, sites: {} }
+  #network: NetworkConditions = { links: [], bandwidths: {}, sites: {} }
   readonly #bottlenecks = new Map<string, Bottleneck>()
   readonly #paths = new Map<Ends, readonly Bottleneck[]>()
-  readonly #busy = new Set<Flow<Item>>()
+  readonly #busy = new Set<ConnectionFlow<Item>>()
   #nowMs = 0
 
   /** @param onSent - is told when the last byte of an item has passed. It must not call this object. */
@@ -45,7 +45,7 @@ export class Bandwidth<Item> {
   }
 
   /** Changes the bandwidths, also for the bytes that wait already. */
-  setNetwork(network: Network, nowMs: number): void {
+  setNetwork(network: NetworkConditions, nowMs: number): void {
     this.advance(nowMs)
     this.#network = network
     this.#bottlenecks.clear()
@@ -53,17 +53,17 @@ export class Bandwidth<Item> {
     this.#share()
   }
 
-  open(ends: Ends): Flow<Item> {
+  open(ends: Ends): ConnectionFlow<Item> {
     return { ends, queue: [], bytesPerMs: 0 }
   }
 
   /** Returns what a flow gets while it is alone, or Infinity if nothing limits it. */
-  bytesPerMsMax({ ends }: Flow<Item>): number {
+  bytesPerMsMax({ ends }: ConnectionFlow<Item>): number {
     return Math.min(...this.#pathOf(ends).map(({ bytesPerMs }) => bytesPerMs))
   }
 
   /** Queues an item behind the earlier ones of its flow. If nothing limits the flow, it passes at once. */
-  send(flow: Flow<Item>, { item, bytes }: { item: Item; bytes: number }, nowMs: number): void {
+  send(flow: ConnectionFlow<Item>, { item, bytes }: { item: Item; bytes: number }, nowMs: number): void {
     this.advance(nowMs)
     if (this.#pathOf(flow.ends).length === 0) {
       this.#onSent(item, nowMs)
@@ -78,7 +78,7 @@ export class Bandwidth<Item> {
   /** Lets time pass, and reports the items that have passed until then, in order. */
   advance(nowMs: number): void {
     while (this.#busy.size > 0) {
-      let first: Flow<Item> | null = null
+      let first: ConnectionFlow<Item> | null = null
       for (const flow of this.#busy) if (first === null || waitMsOf(flow) < waitMsOf(first)) first = flow
       if (first === null || this.#nowMs + waitMsOf(first) > nowMs) break
       this.#drainUntil(this.#nowMs + waitMsOf(first))
@@ -107,7 +107,7 @@ export class Bandwidth<Item> {
    * they leave of their other bottlenecks goes to the remaining flows in the same way.
    */
   #share(): void {
-    const uses = new Map<Bottleneck, { left: number; readonly flows: Set<Flow<Item>> }>()
+    const uses = new Map<Bottleneck, { left: number; readonly flows: Set<ConnectionFlow<Item>> }>()
     for (const flow of this.#busy) {
       flow.bytesPerMs = Number.POSITIVE_INFINITY
       for (const bottleneck of this.#pathOf(flow.ends)) {
@@ -141,7 +141,7 @@ export class Bandwidth<Item> {
     const { bandwidths } = this.#network
     const path = [
       this.#bottleneck(`${from}>`, bandwidths[from] ?? null),
-      this.#bottleneck(`${from}>${to}`, linkOf(this.#network, ends).megabits),
+      this.#bottleneck(`${from}>${to}`, findLinkConditions(this.#network, ends).megabits),
       this.#bottleneck(`>${to}`, bandwidths[to] ?? null),
     ].filter((bottleneck) => bottleneck !== null)
     this.#paths.set(ends, path)
@@ -156,4 +156,5 @@ export class Bandwidth<Item> {
   }
 }
 
-const waitMsOf = ({ queue, bytesPerMs }: Flow<unknown>): number => (queue[0]?.bytesLeft ?? 0) / bytesPerMs
+const waitMsOf = ({ queue, bytesPerMs }: ConnectionFlow<unknown>): number =>
+  (queue[0]?.bytesLeft ?? 0) / bytesPerMs

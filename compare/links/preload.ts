@@ -1,4 +1,4 @@
 /** Node.js loads this file before the program of a process that is behind the relay. */
-import { redirectDials } from './via.ts'
+import { redirectDialsToRelay } from './relay-dialing.ts'
 
-redirectDials(process.env['RELAY_VIA'] ?? null)
+redirectDialsToRelay(process.env['RELAY_VIA'] ?? null)

@@ -7,15 +7,15 @@ import { once } from 'node:events'
 import { renameSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Network } from '../description/network.ts'
-import { Shaper } from './shaper.ts'
-import { socketPath } from './via.ts'
+import type { NetworkConditions } from '../description/network.ts'
+import { relaySocketPath } from './relay-dialing.ts'
+import { TrafficShaper } from './shaper.ts'
 
 /** The relay answers each request with an empty message, once it has carried it out. */
 export type RelayRequest =
   | { readonly type: 'open'; readonly ports: readonly RelayedPort[] }
   /** The hosts of this network are named after the processes. */
-  | { readonly type: 'network'; readonly network: Network }
+  | { readonly type: 'network'; readonly network: NetworkConditions }
 
 export interface RelayedPort {
   readonly server: string
@@ -26,7 +26,7 @@ export interface RelayedPort {
 /** How often the relay tries a port that refuses connections. */
 const RETRY_MS = 20
 
-const shaper = new Shaper()
+const shaper = new TrafficShaper()
 
 /** Accepts connections for one port of a server, and refuses them while the server does. */
 class PortRelay {
@@ -42,7 +42,7 @@ class PortRelay {
     const listeners = callers.map(async ({ name, via }) => {
       // Node.js deletes the file of a socket when it stops listening. A renamed file stays, so that callers
       // then get ECONNREFUSED, which is how they tell that a server is dead.
-      const path = socketPath(via, port)
+      const path = relaySocketPath(via, port)
       const listener = createServer((caller) => this.#onCall(name, caller))
       await once(listener.listen(`${path}.new`), 'listening')
       renameSync(`${path}.new`, path)

@@ -2,15 +2,15 @@
  * Copies bytes between sockets as a network would: first through its bandwidths, and then after its delay.
  */
 import type { Socket } from 'node:net'
-import { type Link, linkOf, type Network } from '../description/network.ts'
-import { Alarm, nowMs } from './alarm.ts'
-import { Bandwidth, type Flow } from './bandwidth.ts'
+import { findLinkConditions, type LinkConditions, type NetworkConditions } from '../description/network.ts'
+import { BandwidthLimiter, type ConnectionFlow } from './bandwidth.ts'
+import { PreciseTimer, preciseNowMs } from './precise-timer.ts'
 
 /** One direction of one connection. */
 interface Stream {
   readonly source: Socket
   readonly sink: Socket
-  readonly flow: Flow<Piece>
+  readonly flow: ConnectionFlow<Piece>
   delayMs: number
   bytesPerMsMax: number
   /** The bytes that wait for bandwidth. */
@@ -39,18 +39,18 @@ const UNSENT_MS_MAX = 20
 /** The sender is held back while so many bytes are on their way, as by the window of TCP. */
 const WINDOW_BYTES = 16 * 1024 * 1024
 
-export class Shaper {
-  #network: Network = { links: [], bandwidths: {}, sites: {} }
+export class TrafficShaper {
+  #network: NetworkConditions = { links: [], bandwidths: {}, sites: {} }
   readonly #streams = new Set<Stream>()
   /** The streams that have bytes on their way. */
   readonly #busy = new Set<Stream>()
-  readonly #bandwidth = new Bandwidth<Piece>((piece, atMs) => this.#onSent(piece, atMs))
-  readonly #alarm = new Alarm(() => this.#deliver())
+  readonly #bandwidth = new BandwidthLimiter<Piece>((piece, atMs) => this.#onSent(piece, atMs))
+  readonly #alarm = new PreciseTimer(() => this.#deliver())
 
   /** The new network also applies to open connections. Their bytes stay in order. */
-  setNetwork(network: Network): void {
+  setNetwork(network: NetworkConditions): void {
     this.#network = network
-    this.#bandwidth.setNetwork(network, nowMs())
+    this.#bandwidth.setNetwork(network, preciseNowMs())
     for (const stream of this.#streams) this.#configure(stream)
     this.#deliver()
   }
@@ -60,7 +60,11 @@ export class Shaper {
    *
    * @returns a function that closes the sink, after the bytes that are on their way and the link's delay.
    */
-  copy({ source, sink, ...ends }: { source: Socket; sink: Socket } & Pick<Link, 'from' | 'to'>): () => void {
+  copy({
+    source,
+    sink,
+    ...ends
+  }: { source: Socket; sink: Socket } & Pick<LinkConditions, 'from' | 'to'>): () => void {
     const flow = this.#bandwidth.open(ends)
     const stream: Stream = {
       source,
@@ -78,18 +82,18 @@ export class Shaper {
     sink.on('drain', () => holdBack(stream))
     sink.on('close', () => holdBack(stream))
     return () => {
-      this.#bandwidth.send(flow, { item: { stream, bytes: null }, bytes: 0 }, nowMs())
+      this.#bandwidth.send(flow, { item: { stream, bytes: null }, bytes: 0 }, preciseNowMs())
       this.#deliver()
     }
   }
 
   #configure(stream: Stream): void {
-    stream.delayMs = linkOf(this.#network, stream.flow.ends).delayMs
+    stream.delayMs = findLinkConditions(this.#network, stream.flow.ends).delayMs
     stream.bytesPerMsMax = this.#bandwidth.bytesPerMsMax(stream.flow)
   }
 
   #onData(stream: Stream, chunk: Buffer): void {
-    const atMs = nowMs()
+    const atMs = preciseNowMs()
     const pieceBytes = Math.max(PACKET_BYTES, Math.floor(stream.bytesPerMsMax * PIECE_MS))
     stream.unsentBytes += chunk.length
     for (let start = 0; start < chunk.length; start += pieceBytes) {
@@ -109,7 +113,7 @@ export class Shaper {
 
   /** Writes what has arrived, and sets the alarm for the rest. */
   #deliver(): void {
-    const atMs = nowMs()
+    const atMs = preciseNowMs()
     this.#bandwidth.advance(atMs)
     let nextMs = this.#bandwidth.nextMs
     for (const stream of this.#busy) {

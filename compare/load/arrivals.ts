@@ -1,18 +1,18 @@
-import type { Rng } from '../workload/zipfian.ts'
+import type { UniformRng } from '../workload/zipfian.ts'
 
 /**
  * The times at which the requests of an open loop are due: one at a random time in each period. So the rate
  * is exact even in a short slice, and the requests keep step neither with a timer nor with each other.
  */
-export class Arrivals {
+export class ArrivalSchedule {
   readonly #startMs: number
   readonly #periodMs: number
-  readonly #rng: Rng
+  readonly #rng: UniformRng
   #periods = 0
   /** When the next request is due. */
   dueMs = 0
 
-  constructor(options: { startMs: number; perSecond: number; rng: Rng }) {
+  constructor(options: { startMs: number; perSecond: number; rng: UniformRng }) {
     this.#startMs = options.startMs
     this.#periodMs = 1000 / options.perSecond
     this.#rng = options.rng

@@ -2,37 +2,37 @@
 import type { Destination, Operation, ReadPolicy } from '../../client/core/events.ts'
 import type { ReadCommand } from '../../protocol/commands.ts'
 import { asKey, asMillis, type ChainId, type Key, type RequestId } from '../../protocol/ids.ts'
-import { slotOf } from '../../protocol/slots.ts'
-import type { Done, Target } from './target.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
+import type { CompletionCallback, LoadTarget } from './target.ts'
 
 /** An operation fails after this time. It equals the default timeout of the client that applications use. */
-export const TIMEOUT_MS = 10_000
+export const OPERATION_TIMEOUT_MS = 10_000
 /** An open loop has a window for its reads, and another for its writes. */
-export const LIMITS = { outstandingMax: 20_000 }
+export const LOAD_CLIENT_LIMITS = { outstandingMax: 20_000 }
 const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
 
 export interface CatenaryClient {
   newId(): RequestId
   chains(): readonly ChainId[]
   /** Starts an operation. It must not call `done` synchronously. */
-  submit(operation: Operation, done: Done): void
+  submit(operation: Operation, done: CompletionCallback): void
 }
 
 /** @param how.policy - where reads go, and writes if any member takes them. */
-export function submitTo(
+export function createCatenarySubmitter(
   client: CatenaryClient,
   how: { readonly policy: ReadPolicy; readonly consistency: 'strong' | 'eventual'; readonly prefix?: string },
-): Target['submit'] {
+): LoadTarget['submit'] {
   const { policy, prefix = '' } = how
   const consistency = { type: how.consistency }
-  const timeoutMs = TIMEOUT_MS
-  const read = (destination: Destination, command: ReadCommand, done: Done) => {
+  const timeoutMs = OPERATION_TIMEOUT_MS
+  const read = (destination: Destination, command: ReadCommand, done: CompletionCallback) => {
     const id = client.newId()
     client.submit({ type: 'read', id, destination, command, timeoutMs, bytes: 0, consistency, policy }, done)
   }
   return (operation, done) => {
     const key = asKey(prefix + operation.key)
-    const destination = { type: 'slot', slot: slotOf(key) } as const
+    const destination = { type: 'slot', slot: slotOfKey(key) } as const
     if (operation.type === 'read') return read(destination, { type: 'get', keys: [key] }, done)
     if (operation.type === 'scan') {
       // Keys are spread over all chains by their hash. Any one chain may hold all of the first `limit` keys,
@@ -55,7 +55,7 @@ export function submitTo(
  * Returns a callback for several parallel requests. After `calls` calls, it calls `done` with the first
  * error, if there was one.
  */
-function onceAll(calls: number, done: Done): Done {
+function onceAll(calls: number, done: CompletionCallback): CompletionCallback {
   let left = calls
   let first: string | null = null
   return (error) => {

@@ -4,29 +4,37 @@
  * out.
  */
 import { startEngine } from '../../client/connect.ts'
-import type { Waiter } from '../../client/engine.ts'
-import { transportVia } from '../links/transport-via.ts'
-import { type CatenaryClient, LIMITS, submitTo, TIMEOUT_MS } from './catenary-operations.ts'
-import type { Done, Target, TargetSpec } from './target.ts'
+import type { EngineCallbacks } from '../../client/engine.ts'
+import { transportThroughRelay } from '../links/relay-transport.ts'
+import {
+  type CatenaryClient,
+  createCatenarySubmitter,
+  LOAD_CLIENT_LIMITS,
+  OPERATION_TIMEOUT_MS,
+} from './catenary-operations.ts'
+import type { CompletionCallback, LoadTarget, LoadTargetSpec } from './target.ts'
 
 /** @throws if no server of the cluster returns the map of its chains. */
-export async function openCatenary(spec: TargetSpec & { kind: 'catenary' }): Promise<Target> {
+export async function openCatenaryTarget(spec: LoadTargetSpec & { kind: 'catenary' }): Promise<LoadTarget> {
   const { reads: policy, consistency, prefix = '', via } = spec
-  const options = { connectTimeoutMs: TIMEOUT_MS, limits: LIMITS, ...spec.connect }
-  const engine = await startEngine(options, via === undefined ? undefined : transportVia(via))
+  const options = { connectTimeoutMs: OPERATION_TIMEOUT_MS, limits: LOAD_CLIENT_LIMITS, ...spec.connect }
+  const engine = await startEngine(options, via === undefined ? undefined : transportThroughRelay(via))
   const client: CatenaryClient = {
     newId: () => engine.newId(),
     chains: () => engine.chains,
     submit: (operation, done) => engine.submit(operation, waiterOf(done)),
   }
-  return { submit: submitTo(client, { policy, consistency, prefix }), close: () => engine.close() }
+  return {
+    submit: createCatenarySubmitter(client, { policy, consistency, prefix }),
+    close: () => engine.close(),
+  }
 }
 
 /**
  * An overloaded client rejects an operation synchronously, but `done` must not be called from inside
  * `submit`.
  */
-const waiterOf = (done: Done): Waiter => ({
+const waiterOf = (done: CompletionCallback): EngineCallbacks => ({
   done: () => done(null),
   failed: ({ message }) => queueMicrotask(() => done(message)),
 })

@@ -1,4 +1,4 @@
-import type { Latencies } from '../results.ts'
+import type { LatencySummary } from '../results.ts'
 
 /** The bounds of neighbouring buckets differ by 0.4 %, because each factor of e has this many buckets. */
 const BUCKETS_PER_E = 256
@@ -32,7 +32,7 @@ export class LatencyHistogram {
   }
 
   /** Returns null if nothing was recorded. */
-  summary(): Latencies | null {
+  summary(): LatencySummary | null {
     const count = this.#count
     if (count === 0) return null
     return { count, p50Us: this.#at(0.5), p99Us: this.#at(0.99), maxUs: tenths(this.#maxUs) }

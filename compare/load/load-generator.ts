@@ -1,19 +1,19 @@
 import { fork } from 'node:child_process'
 import { NODE_ARGS } from '../../launcher/node-args.ts'
-import { builtFile } from '../systems/own-program.ts'
-import type { LoadMessage, LoadRequest } from './load-process.ts'
+import { builtFilePath } from '../systems/built-files.ts'
+import type { LoadProcessReply, LoadProcessRequest } from './load-process.ts'
+import type { LoadSpec, WorkloadSpec } from './load-spec.ts'
 import type { LoadResult } from './run-load.ts'
 import type { LoadOptions } from './slice-load.ts'
-import type { TargetSpec } from './target.ts'
-import type { Load, WorkloadSpec } from './task.ts'
+import type { LoadTargetSpec } from './target.ts'
 
 type Moments = Pick<LoadOptions, 'onBegin' | 'onEnd'>
 
 /** Sends load to a store. Its calls throw if the store cannot be reached, or if the generator has ended. */
 export interface LoadGenerator {
   /** Writes the records of a workload through the first client. */
-  fill(clients: readonly TargetSpec[], workload: WorkloadSpec): Promise<void>
-  run(clients: readonly TargetSpec[], load: Load, moments?: Moments): Promise<LoadResult>
+  fill(clients: readonly LoadTargetSpec[], workload: WorkloadSpec): Promise<void>
+  run(clients: readonly LoadTargetSpec[], load: LoadSpec, moments?: Moments): Promise<LoadResult>
   /** Never throws. */
   end(): Promise<void>
 }
@@ -21,17 +21,17 @@ export interface LoadGenerator {
 /** Starts a load generator in a process of its own, which keeps its compiled code from slice to slice. */
 export function startLoadGenerator(): LoadGenerator {
   // It has the servers' memory flags, so that garbage collection costs the same in all processes.
-  const child = fork(builtFile('bundle/load-process.js'), [], {
+  const child = fork(builtFilePath('bundle/load-process.js'), [], {
     execArgv: [...NODE_ARGS.server],
     serialization: 'advanced',
   })
-  let onMessage: (message: LoadMessage) => void = () => {}
-  child.on('message', (message: LoadMessage) => onMessage(message))
+  let onMessage: (message: LoadProcessReply) => void = () => {}
+  child.on('message', (message: LoadProcessReply) => onMessage(message))
   const exited = new Promise<string>((resolve) => {
     child.once('exit', (code, signal) => resolve(signal ?? `status ${code}`))
     child.on('error', ({ message }) => resolve(message))
   })
-  const ask = (request: LoadRequest, { onBegin, onEnd }: Moments = {}) =>
+  const ask = (request: LoadProcessRequest, { onBegin, onEnd }: Moments = {}) =>
     new Promise<LoadResult | null>((resolve, reject) => {
       onMessage = (message) => {
         if (message.type === 'done') resolve(message.result)

@@ -1,5 +1,5 @@
-import type { Point } from '../description/experiment.ts'
-import type { Load } from './task.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
+import type { LoadSpec } from './load-spec.ts'
 
 const LEAD_IN_MS = 60
 /** Under a CPU quota, a replica begins with the unused time of its period, and its queues fill slowly. */
@@ -11,7 +11,7 @@ const WINDOW_MAX = 8000
 const START_MS_MAX = 2000
 
 /** Returns the load of one slice at a point. */
-export function loadOf(point: Point, seed: number): Load {
+export function loadSpecForPoint(point: MeasurementPoint, seed: number): LoadSpec {
   const { workload, loop, network, replicas } = point
   // No request crosses more links than a write in a chain: to the head, to the tail, and all the way back.
   const delays = network.links.map(({ delayMs }) => delayMs).sort((a, b) => b - a)
@@ -34,7 +34,7 @@ export function loadOf(point: Point, seed: number): Load {
  * works at a time. Independent clients are not synchronized. So the first requests start one after the other,
  * each when the value of the one before has passed the narrowest link.
  */
-function startGapMsOf({ network, workload }: Point, outstanding: number): number {
+function startGapMsOf({ network, workload }: MeasurementPoint, outstanding: number): number {
   const limits = [
     ...Object.values(network.bandwidths),
     ...network.links.flatMap((link) => link.megabits ?? []),

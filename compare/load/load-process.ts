@@ -4,17 +4,17 @@
  */
 import { Rng } from '../../sim/kernel/rng.ts'
 import { OperationStream } from '../workload/operation-stream.ts'
-import { insertAll } from './load-records.ts'
-import { openTarget } from './open-target.ts'
+import { insertInitialRecords } from './load-records.ts'
+import type { LoadSpec, WorkloadSpec } from './load-spec.ts'
+import { openLoadTarget } from './open-target.ts'
 import { type LoadResult, runLoad } from './run-load.ts'
-import type { Target, TargetSpec } from './target.ts'
-import type { Load, WorkloadSpec } from './task.ts'
+import type { LoadTarget, LoadTargetSpec } from './target.ts'
 
-export type LoadRequest =
-  | { readonly type: 'fill'; readonly clients: readonly TargetSpec[]; readonly workload: WorkloadSpec }
-  | { readonly type: 'run'; readonly clients: readonly TargetSpec[]; readonly load: Load }
+export type LoadProcessRequest =
+  | { readonly type: 'fill'; readonly clients: readonly LoadTargetSpec[]; readonly workload: WorkloadSpec }
+  | { readonly type: 'run'; readonly clients: readonly LoadTargetSpec[]; readonly load: LoadSpec }
 
-export type LoadMessage =
+export type LoadProcessReply =
   /** The measurement has begun, or has ended. */
   | { readonly type: 'began' | 'ended' }
   /** A request to fill has no result. */
@@ -22,9 +22,9 @@ export type LoadMessage =
   | { readonly type: 'failed'; readonly message: string }
 
 /** A failure to send means that the parent has gone, and then this process exits. */
-const tell = (message: LoadMessage) => void process.send?.(message, undefined, undefined, () => {})
+const tell = (message: LoadProcessReply) => void process.send?.(message, undefined, undefined, () => {})
 
-let connected = { key: '', targets: [] as readonly Target[] }
+let connected = { key: '', targets: [] as readonly LoadTarget[] }
 let streaming: { key: string; stream: OperationStream } | null = null
 
 async function disconnect(): Promise<void> {
@@ -32,25 +32,25 @@ async function disconnect(): Promise<void> {
   connected = { key: '', targets: [] }
 }
 
-async function targetsOf(clients: readonly TargetSpec[]): Promise<readonly Target[]> {
+async function targetsOf(clients: readonly LoadTargetSpec[]): Promise<readonly LoadTarget[]> {
   const key = JSON.stringify(clients)
   if (connected.key !== key) {
     await disconnect()
-    connected = { key, targets: await Promise.all(clients.map((client) => openTarget(client))) }
+    connected = { key, targets: await Promise.all(clients.map((client) => openLoadTarget(client))) }
   }
   return connected.targets
 }
 
-function streamOf({ workload, seed }: Load): OperationStream {
+function streamOf({ workload, seed }: LoadSpec): OperationStream {
   const key = JSON.stringify(workload)
   if (streaming?.key !== key) streaming = { key, stream: new OperationStream(workload, new Rng(seed)) }
   return streaming.stream
 }
 
-async function work(request: LoadRequest): Promise<LoadResult | null> {
+async function work(request: LoadProcessRequest): Promise<LoadResult | null> {
   const targets = await targetsOf(request.clients)
   if (request.type === 'fill') {
-    for (const target of targets.slice(0, 1)) await insertAll(target, request.workload)
+    for (const target of targets.slice(0, 1)) await insertInitialRecords(target, request.workload)
     return null
   }
   const result = await runLoad(request.load, targets, {
@@ -65,7 +65,7 @@ async function work(request: LoadRequest): Promise<LoadResult | null> {
 
 process.once('disconnect', () => process.exit(0))
 process.on('SIGINT', () => {}) // Ctrl-C reaches all processes; this one is ended by its parent
-process.on('message', (request: LoadRequest) => {
+process.on('message', (request: LoadProcessRequest) => {
   work(request).then(
     (result) => tell({ type: 'done', result }),
     (error: unknown) =>

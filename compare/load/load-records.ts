@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { OperationStream } from '../workload/operation-stream.ts'
-import type { Target, WireOperation } from './target.ts'
-import type { WorkloadSpec } from './task.ts'
+import type { WorkloadSpec } from './load-spec.ts'
+import type { LoadTarget, SingleRequestOperation } from './target.ts'
 
 const OUTSTANDING = 256
 /** Limits the bytes in flight while a store is filled, so that large records do not overflow its queues. */
@@ -16,7 +16,11 @@ const PAUSE_MS = 50
  *
  * @throws the last error if a record failed on every try, or the signal's reason if it is aborted.
  */
-export function insertAll(target: Target, workload: WorkloadSpec, signal?: AbortSignal): Promise<void> {
+export function insertInitialRecords(
+  target: LoadTarget,
+  workload: WorkloadSpec,
+  signal?: AbortSignal,
+): Promise<void> {
   const stream = new OperationStream(workload, new Rng(1))
   const fitting = Math.floor(BYTES_IN_FLIGHT_MAX / workload.valueBytes)
   const outstanding = Math.max(1, Math.min(OUTSTANDING, fitting))
@@ -34,7 +38,7 @@ export function insertAll(target: Target, workload: WorkloadSpec, signal?: Abort
   })
 }
 
-async function insert(target: Target, operation: WireOperation): Promise<void> {
+async function insert(target: LoadTarget, operation: SingleRequestOperation): Promise<void> {
   let error: string | null = null
   for (let tries = 0; tries < TRIES_MAX; tries++) {
     if (tries > 0) await sleep(PAUSE_MS)

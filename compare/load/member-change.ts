@@ -4,9 +4,10 @@ import { replicaName } from '../description/network.ts'
  * Describes how the members of a system differ from the positions that they had. Returns null if they do not.
  *
  * @example
- * memberChange(['b', 'a', 'c'], ['c', 'a']) // 'the members were n3, n2, with the head or leader first'
+ * describeMemberChange(['b', 'a', 'c'], ['c', 'a']) // 'the members were n3, n2, with the head or leader
+ * first'
  */
-export function memberChange(positions: readonly string[], now: readonly string[]): string | null {
+export function describeMemberChange(positions: readonly string[], now: readonly string[]): string | null {
   if (now.join() === positions.join()) return null
   if (now.length === 0) return 'no replica served'
   const names = now.map((server) =>

@@ -1,6 +1,6 @@
-import { openCatenary } from './catenary-target.ts'
-import { openPeer } from './peers/open-peer.ts'
-import type { Target, TargetSpec } from './target.ts'
+import { openCatenaryTarget } from './catenary-target.ts'
+import { openForeignStoreTarget } from './drivers/open-foreign-store.ts'
+import type { LoadTarget, LoadTargetSpec } from './target.ts'
 
 /**
  * Connects to a store, and returns a target that is ready for operations.
@@ -9,17 +9,17 @@ import type { Target, TargetSpec } from './target.ts'
  * seconds instead of fifteen. Default: false.
  * @throws if the store cannot be reached.
  */
-export function openTarget(spec: TargetSpec, options = { retries: false }): Promise<Target> {
-  if (spec.kind === 'catenary') return openCatenary(spec)
+export function openLoadTarget(spec: LoadTargetSpec, options = { retries: false }): Promise<LoadTarget> {
+  if (spec.kind === 'catenary') return openCatenaryTarget(spec)
   if (spec.kind === 'clients')
-    return Promise.all(spec.clients.map((client) => openTarget(client, options))).then(inTurn)
-  return openPeer(spec, options)
+    return Promise.all(spec.clients.map((client) => openLoadTarget(client, options))).then(inTurn)
+  return openForeignStoreTarget(spec, options)
 }
 
 /** The native client stays this long with one replica, because that keeps its batches large. */
 const TURN_MS = 20
 
-function inTurn(clients: readonly Target[]): Target {
+function inTurn(clients: readonly LoadTarget[]): LoadTarget {
   return {
     submit: (operation, done) =>
       clients[Math.floor(performance.now() / TURN_MS) % clients.length]?.submit(operation, done),

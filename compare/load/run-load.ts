@@ -1,12 +1,13 @@
 /** Runs the load of one slice in this process, in real time. */
-import { type LoadOptions, SliceLoad } from './slice-load.ts'
-import type { SliceFigures } from './tally.ts'
-import type { Target } from './target.ts'
-import type { Load } from './task.ts'
-import { Ticker } from './ticker.ts'
+
+import type { LoadSpec } from './load-spec.ts'
+import { type LoadOptions, SliceLoadRunner } from './slice-load.ts'
+import type { SliceStatistics } from './tally.ts'
+import type { LoadTarget } from './target.ts'
+import { OpenLoopTicker } from './ticker.ts'
 
 export interface LoadResult {
-  readonly figures: SliceFigures
+  readonly figures: SliceStatistics
   /** The number of requests that succeeded, also before and after the measurement. */
   readonly succeeded: number
   /** The number of requests that were sent and never answered. */
@@ -16,15 +17,15 @@ export interface LoadResult {
   readonly cpuShare: number
 }
 
-let ticker: Ticker | null = null
+let ticker: OpenLoopTicker | null = null
 
 /** @param targets - one for each client. They stay open. */
 export async function runLoad(
-  load: Load,
-  targets: readonly Target[],
+  load: LoadSpec,
+  targets: readonly LoadTarget[],
   options: Omit<LoadOptions, 'onDrained'> = {},
 ): Promise<LoadResult> {
-  if (load.loop.type === 'open') ticker ??= await Ticker.open()
+  if (load.loop.type === 'open') ticker ??= await OpenLoopTicker.open()
   const timers = new Set<NodeJS.Timeout>()
   const after = (ms: number, act: () => void) => {
     const timer = setTimeout(() => {
@@ -35,8 +36,8 @@ export async function runLoad(
   }
   let began = { atMs: 0, cpu: process.cpuUsage() }
   let cpuShare = 0
-  const slice = await new Promise<SliceLoad>((resolve) => {
-    const running: SliceLoad = new SliceLoad(
+  const slice = await new Promise<SliceLoadRunner>((resolve) => {
+    const running: SliceLoadRunner = new SliceLoadRunner(
       load,
       targets,
       { now: () => performance.now(), after },

@@ -5,10 +5,16 @@
 import { Rng } from '../../sim/kernel/rng.ts'
 import { OperationStream } from '../workload/operation-stream.ts'
 import { readShare } from '../workload/workloads.ts'
-import { Arrivals } from './arrivals.ts'
-import { type SliceFigures, Tally } from './tally.ts'
-import type { Done, Operation, OperationType, Target, WireOperation } from './target.ts'
-import type { Load, Loop } from './task.ts'
+import { ArrivalSchedule } from './arrivals.ts'
+import type { LoadSpec, OpenOrClosedLoop } from './load-spec.ts'
+import { RequestTally, type SliceStatistics } from './tally.ts'
+import type {
+  CompletionCallback,
+  LoadOperation,
+  LoadOperationType,
+  LoadTarget,
+  SingleRequestOperation,
+} from './target.ts'
 
 /** A closed loop replaces a failed request after this time, so that it does not flood a dead store. */
 const AFTER_ERROR_MS = 10
@@ -42,36 +48,36 @@ export interface LoadOptions {
  * not hold the reads back.
  */
 interface Lane {
-  readonly target: Target
+  readonly target: LoadTarget
   readonly isWrite: boolean
-  readonly arrivals: Arrivals
+  readonly arrivals: ArrivalSchedule
   /** The slots of the window that are free. */
   readonly free: Slot[]
 }
 
 /** The state of one request in flight. It is reused, so that a request allocates nothing. */
 interface Slot {
-  readonly target: Target
+  readonly target: LoadTarget
   /** Null in a closed loop. */
   readonly lane: Lane | null
-  readonly done: Done
-  type: OperationType
+  readonly done: CompletionCallback
+  type: LoadOperationType
   isWrite: boolean
   startedMs: number
   /** During the read of a read-modify-write, the write that will follow it. */
-  update: WireOperation | null
+  update: SingleRequestOperation | null
   isBusy: boolean
   /** Whether this is the first request of a slot in a closed loop. */
   isFirst: boolean
 }
 
-export class SliceLoad {
-  readonly #load: Load
-  readonly #targets: readonly Target[]
+export class SliceLoadRunner {
+  readonly #load: LoadSpec
+  readonly #targets: readonly LoadTarget[]
   readonly #clock: LoadClock
   readonly #options: LoadOptions
   readonly #stream: OperationStream
-  readonly #tally: Tally
+  readonly #tally: RequestTally
   readonly #slots: Slot[] = []
   readonly #lanes: Lane[] = []
   #phase: 'lead-in' | 'first-answers' | 'measuring' | 'draining' | 'drained' = 'lead-in'
@@ -83,13 +89,13 @@ export class SliceLoad {
   firstError: string | null = null
 
   /** @param targets - one for each client. They get equal shares of the load. */
-  constructor(load: Load, targets: readonly Target[], clock: LoadClock, options: LoadOptions = {}) {
+  constructor(load: LoadSpec, targets: readonly LoadTarget[], clock: LoadClock, options: LoadOptions = {}) {
     this.#load = load
     this.#targets = targets
     this.#clock = clock
     this.#options = options
     this.#stream = options.stream ?? new OperationStream(load.workload, new Rng(load.seed))
-    this.#tally = new Tally({ ...load, isOpen: load.loop.type === 'open' })
+    this.#tally = new RequestTally({ ...load, isOpen: load.loop.type === 'open' })
   }
 
   start(): void {
@@ -143,7 +149,7 @@ export class SliceLoad {
   }
 
   /** Ends the load, if it has not ended by itself, and returns its figures. */
-  finish(): SliceFigures {
+  finish(): SliceStatistics {
     this.#giveUp()
     return this.#tally.figures()
   }
@@ -161,7 +167,7 @@ export class SliceLoad {
       else this.#clock.after(i * startGapMs, () => this.#goOn(slot, this.#clock.now()))
   }
 
-  #addLanes(loop: Loop & { type: 'open' }): void {
+  #addLanes(loop: OpenOrClosedLoop & { type: 'open' }): void {
     const { workload, seed } = this.#load
     const clients = this.#targets.length
     const rng = new Rng(seed).fork('arrivals')
@@ -173,7 +179,7 @@ export class SliceLoad {
       const window = Math.ceil(Math.min(loop.outstandingMax / clients, fitting))
       const perSecond = (loop.perSecond * share) / clients
       for (const [i, target] of this.#targets.entries()) {
-        const arrivals = new Arrivals({ startMs, perSecond, rng: rng.fork(`${isWrite} ${i}`) })
+        const arrivals = new ArrivalSchedule({ startMs, perSecond, rng: rng.fork(`${isWrite} ${i}`) })
         const lane: Lane = { target, isWrite, arrivals, free: [] }
         for (let slot = 0; slot < window; slot++) lane.free.push(this.#newSlot(target, lane))
         this.#lanes.push(lane)
@@ -181,7 +187,7 @@ export class SliceLoad {
     }
   }
 
-  #newSlot(target: Target, lane: Lane | null): Slot {
+  #newSlot(target: LoadTarget, lane: Lane | null): Slot {
     const slot: Slot = {
       target,
       lane,
@@ -205,7 +211,7 @@ export class SliceLoad {
     }
   }
 
-  #issue(slot: Slot, operation: Operation, startedMs: number): void {
+  #issue(slot: Slot, operation: LoadOperation, startedMs: number): void {
     slot.type = operation.type
     slot.isWrite = operation.type !== 'read' && operation.type !== 'scan'
     slot.startedMs = startedMs

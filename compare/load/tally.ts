@@ -1,11 +1,14 @@
-import type { Interval, Slice } from '../results.ts'
+import type { TimelineInterval, TimeSliceResult } from '../results.ts'
 import { LatencyHistogram } from './latencies.ts'
 
 /** The figures of a slice that the load generator finds out by itself. */
-export type SliceFigures = Pick<Slice, 'perSecond' | 'errors' | 'all' | 'reads' | 'writes' | 'timeline'>
+export type SliceStatistics = Pick<
+  TimeSliceResult,
+  'perSecond' | 'errors' | 'all' | 'reads' | 'writes' | 'timeline'
+>
 
 /** A request that writes anything counts as a write. */
-export interface Request {
+export interface TalliedRequest {
   readonly isWrite: boolean
   /** When it began. In an open loop, when it was due. */
   readonly startedMs: number
@@ -25,7 +28,7 @@ class Outcomes {
     if (latencyMs !== null) (isWrite ? this.writes : this.reads).record(latencyMs)
   }
 
-  summary(): Omit<Interval, 'atMs'> {
+  summary(): Omit<TimelineInterval, 'atMs'> {
     const { errors, reads, writes } = this
     return { errors, all: reads.plus(writes).summary(), reads: reads.summary(), writes: writes.summary() }
   }
@@ -34,7 +37,7 @@ class Outcomes {
 /**
  * Counts the requests of one slice. A latency or an error belongs to the time at which its request started.
  */
-export class Tally {
+export class RequestTally {
   readonly #measureMs: number
   readonly #isOpen: boolean
   readonly #intervalMs: number
@@ -61,23 +64,23 @@ export class Tally {
     return this.#beginMs + this.#measureMs
   }
 
-  succeeded(request: Request, nowMs: number): void {
+  succeeded(request: TalliedRequest, nowMs: number): void {
     this.#succeeded += this.#shareInSlice(request.startedMs, nowMs)
     this.#add(request, nowMs - request.startedMs, false)
   }
 
-  failed(request: Request, nowMs: number): void {
+  failed(request: TalliedRequest, nowMs: number): void {
     this.#add(request, this.#isOpen ? nowMs - request.startedMs : null, true)
   }
 
   /**
    * Counts a request with the time that it has waited so far. To leave it out would improve the latencies.
    */
-  unanswered(request: Request, nowMs: number): void {
+  unanswered(request: TalliedRequest, nowMs: number): void {
     this.#add(request, nowMs - request.startedMs, false)
   }
 
-  figures(): SliceFigures {
+  figures(): SliceStatistics {
     const atMs = (i: number) => Math.round(i * this.#intervalMs)
     return {
       perSecond: Math.round((this.#succeeded / this.#measureMs) * 1e5) / 100,
@@ -98,7 +101,7 @@ export class Tally {
     return insideMs > 0 ? insideMs / (endedMs - startedMs) : 0
   }
 
-  #add({ isWrite, startedMs }: Request, latencyMs: number | null, isError: boolean): void {
+  #add({ isWrite, startedMs }: TalliedRequest, latencyMs: number | null, isError: boolean): void {
     const atMs = startedMs - this.#beginMs
     if (atMs < 0 || atMs >= this.#measureMs) return
     this.#total.add(isWrite, latencyMs, isError)

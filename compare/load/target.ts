@@ -8,7 +8,7 @@ import type { ReadPolicy } from '../../client/core/events.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 
 /** Keys have one byte per character. */
-export type Operation =
+export type LoadOperation =
   | { readonly type: 'read'; readonly key: string }
   /** Overwrites an existing value. */
   | { readonly type: 'update'; readonly key: string; readonly value: Uint8Array }
@@ -16,31 +16,31 @@ export type Operation =
   | { readonly type: 'scan'; readonly key: string; readonly limit: number }
   | { readonly type: 'read-modify-write'; readonly key: string; readonly value: Uint8Array }
 
-export type OperationType = Operation['type']
+export type LoadOperationType = LoadOperation['type']
 /** The operations that a store must support. A read-modify-write is sent as a read and then an update. */
-export type WireOperation = Exclude<Operation, { type: 'read-modify-write' }>
+export type SingleRequestOperation = Exclude<LoadOperation, { type: 'read-modify-write' }>
 
 /** Called with the error message, or with null on success. */
-export type Done = (error: string | null) => void
+export type CompletionCallback = (error: string | null) => void
 
-export interface Target {
+export interface LoadTarget {
   /**
    * Starts an operation. The operations of one event-loop iteration are sent together at its end, in as few
    * writes as the protocol allows. `done` is called exactly once, and never synchronously.
    */
-  submit(operation: WireOperation, done: Done): void
+  submit(operation: SingleRequestOperation, done: CompletionCallback): void
   close(): Promise<void>
 }
 
 /** The options of the client's `connect`, without functions, so that they can be sent to another process. */
-export type PlainConnectOptions = Omit<ConnectOptions, 'tls'> & { readonly tls?: TlsOptions }
+export type SerializableConnectOptions = Omit<ConnectOptions, 'tls'> & { readonly tls?: TlsOptions }
 
 /** How to reach a store. This is plain data, because it is sent to the load generator's process. */
-export type TargetSpec =
+export type LoadTargetSpec =
   /** A Catenary cluster, reached over its own protocol. */
   | {
       readonly kind: 'catenary'
-      readonly connect: PlainConnectOptions
+      readonly connect: SerializableConnectOptions
       /** Where reads go, and also the writes of a protocol without a leader. */
       readonly reads: ReadPolicy
       readonly consistency: 'strong' | 'eventual'
@@ -50,11 +50,11 @@ export type TargetSpec =
       readonly via?: string
     }
   /** One client that has several connections to the store, and uses them in turn. */
-  | { readonly kind: 'clients'; readonly clients: readonly TargetSpec[] }
-  | PeerSpec
+  | { readonly kind: 'clients'; readonly clients: readonly LoadTargetSpec[] }
+  | ForeignStoreSpec
 
 /** A third-party store. */
-export type PeerSpec =
+export type ForeignStoreSpec =
   | {
       readonly kind: 'etcd'
       readonly endpoints: readonly string[]

@@ -1,18 +1,18 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { slowDown } from '../../sim/local-cluster/slow-down.ts'
+import { throttleProcess } from '../../sim/local-cluster/throttle-process.ts'
 import { type CpuQuota, openCpuQuota } from '../cpu-quota.ts'
 import type { Contender } from '../description/contenders.ts'
-import type { Point } from '../description/experiment.ts'
-import type { Fault } from '../description/faults.ts'
-import { clientName, type Network, replicaName } from '../description/network.ts'
-import { routeOf } from '../description/route.ts'
-import { memberChange } from '../load/member-change.ts'
-import type { TargetSpec } from '../load/target.ts'
-import type { WorkloadSpec } from '../load/task.ts'
-import { threadCpuUsOf } from '../process-cpu.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
+import type { ReplicaFault } from '../description/faults.ts'
+import { clientName, type NetworkConditions, replicaName } from '../description/network.ts'
+import { replicasForClient } from '../description/route.ts'
+import type { WorkloadSpec } from '../load/load-spec.ts'
+import { describeMemberChange } from '../load/member-change.ts'
+import type { LoadTargetSpec } from '../load/target.ts'
+import { readThreadCpuUs } from '../process-cpu.ts'
 import type { RunningSystem } from '../systems/system.ts'
 
-const PLAIN: Network = { links: [], bandwidths: {}, sites: {} }
+const PLAIN: NetworkConditions = { links: [], bandwidths: {}, sites: {} }
 /** A system that has lost a member without a fault gets this long to become whole again. */
 const WHOLE_MS = 15_000
 const LOOK_EVERY_MS = 100
@@ -66,11 +66,11 @@ export class Deployment {
 
   /** Describes how the members differ from their positions. Returns null if they do not. */
   async change(): Promise<string | null> {
-    return memberChange(this.#members, await this.system.members().catch(() => []))
+    return describeMemberChange(this.#members, await this.system.members().catch(() => []))
   }
 
   /** Applies the links and the CPU quota of a point. With null, it removes them. */
-  async setConditions(point: Point | null): Promise<void> {
+  async setConditions(point: MeasurementPoint | null): Promise<void> {
     const cpuPercent = point?.cpuPercent ?? null
     if (cpuPercent === null) this.#liftQuota()
     else if (cpuPercent !== this.#cpuPercent) {
@@ -83,10 +83,10 @@ export class Deployment {
   }
 
   /** Describes how each client of a point reaches the system. */
-  clients(contender: Contender, point: Point): TargetSpec[] {
+  clients(contender: Contender, point: MeasurementPoint): LoadTargetSpec[] {
     const members = this.#members
     return Array.from({ length: point.clients }, (_, client) => {
-      const { positions, seeksFastest } = routeOf(point, client)
+      const { positions, seeksFastest } = replicasForClient(point, client)
       return this.system.target({
         name: clientName(client),
         members,
@@ -100,7 +100,7 @@ export class Deployment {
   /** Returns the CPU time of each replica so far, `n1` first, or null if it is unknown. */
   cpuUs(): number[] | null {
     for (const { name, pid } of this.system.servers) {
-      const us = threadCpuUsOf(pid)
+      const us = readThreadCpuUs(pid)
       if (us !== null) this.#cpuUs.set(name, us)
     }
     const known = this.#members.flatMap((server) => this.#cpuUs.get(server) ?? [])
@@ -121,13 +121,13 @@ export class Deployment {
   }
 
   /** @throws if the replica's process has exited. */
-  inflict(fault: Fault): void {
+  inflict(fault: ReplicaFault): void {
     const server = this.system.servers.find(({ name }) => name === this.#members[fault.replica])
     const { name = '', pid = 0 } = server ?? {}
     if (pid <= 0) throw new Error(`${replicaName(fault.replica)} has no process`)
     this.#slowed.get(pid)?.()
     this.#slowed.delete(pid)
-    if (fault.type === 'slow') return void this.#slowed.set(pid, slowDown(pid, fault))
+    if (fault.type === 'slow') return void this.#slowed.set(pid, throttleProcess(pid, fault))
     this.cpuUs()
     process.kill(pid, 'SIGKILL')
     this.#quota?.raise(name)

@@ -5,19 +5,24 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../client/client.ts'
 import { connect } from '../../client/connect.ts'
-import { isWanted } from '../../protocol/cluster.ts'
+import { isChainWanted } from '../../protocol/cluster.ts'
 import { CONTENDERS } from '../description/contenders.ts'
-import { type Description, DURABILITIES, type Settings } from '../description/description.ts'
+import { type CaseSettings, DURABILITIES, type ExperimentDescription } from '../description/description.ts'
 import type { Experiment } from '../description/experiment.ts'
 import { ExperimentError } from '../description/experiment-error.ts'
-import type { PlainConnectOptions } from '../load/target.ts'
-import type { Recorder } from '../results.ts'
-import { DURABILITY, membersOf, nativeTarget, OWN_CLIENT } from '../systems/catenary.ts'
-import type { RunningSystem, System } from '../systems/system.ts'
-import { keyName } from '../workload/fnv-hash.ts'
+import type { SerializableConnectOptions } from '../load/target.ts'
+import type { ResultsRecorder } from '../results.ts'
+import {
+  CATENARY_CLIENT_DESCRIPTION,
+  CATENARY_DURABILITY_MODES,
+  nativeClientTargetSpec,
+  servingMembersInOrder,
+} from '../systems/catenary.ts'
+import type { RunningSystem, SystemUnderTest } from '../systems/system.ts'
+import { ycsbKeyName } from '../workload/fnv-hash.ts'
 
 /** How to reach a cluster that runs already: the options of the client's `connect`. */
-export type ExistingCluster = PlainConnectOptions
+export type ExistingClusterOptions = SerializableConnectOptions
 
 /** The settings that need processes of our own. */
 const OF_OWN_PROCESSES = ['cpu', 'delay', 'bandwidth', 'site', 'link', 'slow', 'kill'] as const
@@ -33,10 +38,10 @@ const STATUS_MS = 3000
  *
  * @throws {ExperimentError} the cluster cannot be reached, or a setting cannot apply to it.
  */
-export async function descriptionFor(
-  cluster: ExistingCluster,
-  description: Description,
-): Promise<Description> {
+export async function adaptDescriptionToCluster(
+  cluster: ExistingClusterOptions,
+  description: ExperimentDescription,
+): Promise<ExperimentDescription> {
   refuseOwnProcesses(description)
   const client = await reach(cluster)
   try {
@@ -52,9 +57,9 @@ export async function descriptionFor(
  * @throws {ExperimentError} the cluster cannot be reached, or is not the one that the experiment describes.
  */
 export async function withExistingCluster(
-  cluster: ExistingCluster,
-  { experiment, recorder }: { readonly experiment: Experiment; readonly recorder: Recorder },
-  work: (system: System) => Promise<void>,
+  cluster: ExistingClusterOptions,
+  { experiment, recorder }: { readonly experiment: Experiment; readonly recorder: ResultsRecorder },
+  work: (system: SystemUnderTest) => Promise<void>,
 ): Promise<void> {
   refuseOwnProcesses(experiment.description)
   const client = await reach(cluster)
@@ -81,13 +86,13 @@ export async function withExistingCluster(
   }
 }
 
-function reach(cluster: ExistingCluster): Promise<Client> {
+function reach(cluster: ExistingClusterOptions): Promise<Client> {
   return connect(cluster).catch(({ message }: Error) => {
     throw new ExperimentError(`servers: ${message}`)
   })
 }
 
-function refuseOwnProcesses(description: Description): void {
+function refuseOwnProcesses(description: ExperimentDescription): void {
   const refuse = (what: string, why: string) => {
     throw new ExperimentError(`${what}: with --servers the cluster runs already, so ${why}`)
   }
@@ -109,17 +114,18 @@ async function factsOf(client: Client) {
     throw new ExperimentError(`servers: no server tells the settings of its cluster: ${why}`)
   }
   const { cluster, configurations, version = 'unknown' } = status
-  const chains = configurations.filter(({ chain, removed }) => !removed && isWanted(cluster, chain))
+  const chains = configurations.filter(({ chain, removed }) => !removed && isChainWanted(cluster, chain))
   return {
     version,
     replication: cluster.replication,
     replicas: Math.min(...chains.map(({ members }) => members.filter(({ serving }) => serving).length)),
     chains: chains.length,
-    durability: DURABILITIES.find((name) => DURABILITY[name].store === cluster.durability) ?? 'durable',
+    durability:
+      DURABILITIES.find((name) => CATENARY_DURABILITY_MODES[name].store === cluster.durability) ?? 'durable',
   }
 }
 
-function fitted(description: Description, facts: Facts): Description {
+function fitted(description: ExperimentDescription, facts: Facts): ExperimentDescription {
   const { replication, replicas, chains, durability } = facts
   const fitting = CONTENDERS.filter(
     (one) => one.kind === 'catenary' && one.replication === replication && one.deployed === undefined,
@@ -130,7 +136,7 @@ function fitted(description: Description, facts: Facts): Description {
     throw new ExperimentError(
       `protocols: the cluster runs ${replication}, so it can be ${fitting.join(' or ')}, but not ${other}`,
     )
-  const all: readonly Settings[] = [description, ...(description.cases ?? [])]
+  const all: readonly CaseSettings[] = [description, ...(description.cases ?? [])]
   for (const name of ['replicas', 'chains', 'durability'] as const)
     if (
       all.some((settings) => settings[name] !== undefined && String(settings[name]) !== String(facts[name]))
@@ -139,20 +145,31 @@ function fitted(description: Description, facts: Facts): Description {
   return { ...description, protocols, replicas, chains, durability }
 }
 
-function running(client: Client, facts: Facts, way: Parameters<typeof nativeTarget>[0]): RunningSystem {
+function running(
+  client: Client,
+  facts: Facts,
+  way: Parameters<typeof nativeClientTargetSpec>[0],
+): RunningSystem {
   const { version, replicas, replication, durability } = facts
-  const { says, store } = DURABILITY[durability]
+  const { says, store } = CATENARY_DURABILITY_MODES[durability]
   const flags = [
     `--replication ${replication}`,
     `--durability ${store}`,
     'all else as its operator has set it',
   ]
   return {
-    record: { kind: 'catenary', version, replicas, durability: says, flags, client: OWN_CLIENT },
+    record: {
+      kind: 'catenary',
+      version,
+      replicas,
+      durability: says,
+      flags,
+      client: CATENARY_CLIENT_DESCRIPTION,
+    },
     servers: [],
     members: async () =>
-      membersOf((await client.status({ timeoutMs: STATUS_MS })).map(({ status }) => status)),
-    target: (place) => nativeTarget(way, { ...place, near: place.members }),
+      servingMembersInOrder((await client.status({ timeoutMs: STATUS_MS })).map(({ status }) => status)),
+    target: (place) => nativeClientTargetSpec(way, { ...place, near: place.members }),
     stop: async () => {},
   }
 }
@@ -166,7 +183,7 @@ async function deleteKeys(client: Client, prefix: string, { points }: Experiment
   const initial = Math.max(...points.map(({ workload }) => workload.recordCount))
   for (let first = 0; ; ) {
     const count = first < initial ? Math.min(DELETES_AT_ONCE, initial - first) : DELETES_AT_ONCE
-    const all = Array.from({ length: count }, (_, i) => prefix + keyName(first + i))
+    const all = Array.from({ length: count }, (_, i) => prefix + ycsbKeyName(first + i))
     const found = first < initial ? null : await Promise.all(all.map((key) => client.get(key)))
     const keys = all.filter((_, i) => found?.[i] !== null)
     if (keys.length === 0) return

@@ -4,27 +4,28 @@
  */
 import { openCpuQuota } from '../cpu-quota.ts'
 import type { Contender } from '../description/contenders.ts'
-import type { Experiment, Point } from '../description/experiment.ts'
+import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
 import { ExperimentError } from '../description/experiment-error.ts'
 import { startLoadGenerator } from '../load/load-generator.ts'
-import type { Recorder } from '../results.ts'
+import type { ResultsRecorder } from '../results.ts'
 import { catenarySystem } from '../systems/catenary.ts'
-import { PEERS } from '../systems/peers.ts'
-import type { System } from '../systems/system.ts'
-import { type ExistingCluster, withExistingCluster } from './existing-cluster.ts'
-import { planOf } from './plan.ts'
-import { Progress } from './progress.ts'
-import { type Run, runStage } from './run-stage.ts'
+import { FOREIGN_SYSTEMS } from '../systems/foreign-systems.ts'
+import type { SystemUnderTest } from '../systems/system.ts'
+import { type ExistingClusterOptions, withExistingCluster } from './existing-cluster.ts'
+import { planStages } from './plan.ts'
+import { ProgressEstimator } from './progress.ts'
+import { type MeasurementContext, runStage } from './run-stage.ts'
 
 export interface MeasureOptions {
   /** The folder below which the systems keep their data while they run. */
   readonly directory: string
-  readonly recorder: Recorder
+  readonly recorder: ResultsRecorder
   readonly signal: AbortSignal
   /**
-   * A cluster that runs already, or null to start the systems. Its experiment comes from `descriptionFor`.
+   * A cluster that runs already, or null to start the systems. Its experiment comes from
+   * `adaptDescriptionToCluster`.
    */
-  readonly cluster: ExistingCluster | null
+  readonly cluster: ExistingClusterOptions | null
 }
 
 /**
@@ -35,7 +36,7 @@ export interface MeasureOptions {
  * experiment asks for.
  * @throws the signal's reason, after everything has been stopped.
  */
-export async function measure(experiment: Experiment, options: MeasureOptions): Promise<void> {
+export async function measureExperiment(experiment: Experiment, options: MeasureOptions): Promise<void> {
   const { cluster, ...rest } = options
   const run = { ...rest, experiment, startGenerator: startLoadGenerator }
   if (cluster !== null)
@@ -45,9 +46,9 @@ export async function measure(experiment: Experiment, options: MeasureOptions): 
 }
 
 /** Runs an experiment with the given systems and load generators. */
-export async function measureSystems(run: Run): Promise<void> {
+export async function measureSystems(run: MeasurementContext): Promise<void> {
   const { experiment, recorder, signal } = run
-  const able = new Map<Contender, readonly Point[]>()
+  const able = new Map<Contender, readonly MeasurementPoint[]>()
   for (const contender of experiment.contenders) {
     const system = run.systemOf(contender)
     const missing = await system.missing()
@@ -59,8 +60,8 @@ export async function measureSystems(run: Run): Promise<void> {
       experiment.points.filter((_, i) => reasons[i] === null),
     )
   }
-  const stages = planOf(experiment, (contender, point) => able.get(contender)?.includes(point) === true)
-  const progress = new Progress(experiment, stages, recorder)
+  const stages = planStages(experiment, (contender, point) => able.get(contender)?.includes(point) === true)
+  const progress = new ProgressEstimator(experiment, stages, recorder)
   for (const stage of stages) {
     signal.throwIfAborted()
     await runStage(run, stage, progress)
@@ -69,15 +70,15 @@ export async function measureSystems(run: Run): Promise<void> {
   recorder.progress(1, 'done')
 }
 
-function refusalOf(system: System, point: Point): string | null {
+function refusalOf(system: SystemUnderTest, point: MeasurementPoint): string | null {
   const lacking = system.lacks?.find((type) => point.workload.shares[type] !== undefined)
   return lacking === undefined
     ? system.refusal(point)
     : `it has no ${lacking}, which ${point.workload.name} needs`
 }
 
-function systemOf(contender: Contender): System {
-  const system = contender.kind === 'catenary' ? catenarySystem(contender) : PEERS[contender.name]
+function systemOf(contender: Contender): SystemUnderTest {
+  const system = contender.kind === 'catenary' ? catenarySystem(contender) : FOREIGN_SYSTEMS[contender.name]
   if (system === undefined) throw new ExperimentError(`protocols: ${contender.name} cannot be started`)
   return system
 }

@@ -1,22 +1,22 @@
 /** Decides which systems run side by side, and at which points they are measured before they are stopped. */
 import type { Contender } from '../description/contenders.ts'
-import type { Experiment, Point } from '../description/experiment.ts'
-import { isPlain } from '../description/network.ts'
+import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
+import { hasNoDelaysOrLimits } from '../description/network.ts'
 
 /** One line of the results. Each side has a load generator of its own. */
-export interface Side {
+export interface PlannedContender {
   readonly contender: Contender
   readonly isControl: boolean
-  readonly points: readonly Point[]
+  readonly points: readonly MeasurementPoint[]
 }
 
 /** Systems that are started together, and stopped together. */
-export interface Stage {
+export interface MeasurementStage {
   readonly start: number
   /** The points in the order of their measurement. Only the last one can have faults. */
-  readonly points: readonly Point[]
+  readonly points: readonly MeasurementPoint[]
   /** The sides that use each running system. */
-  readonly clusters: readonly (readonly Side[])[]
+  readonly clusters: readonly (readonly PlannedContender[])[]
 }
 
 /**
@@ -25,10 +25,10 @@ export interface Stage {
  *
  * @param canDo - whether a contender can be measured at a point.
  */
-export function planOf(
+export function planStages(
   experiment: Experiment,
-  canDo: (contender: Contender, point: Point) => boolean,
-): Stage[] {
+  canDo: (contender: Contender, point: MeasurementPoint) => boolean,
+): MeasurementStage[] {
   const groups = groupsOf(experiment)
   const stages = Array.from({ length: experiment.starts }, (_, start) =>
     groups.flatMap((group) => {
@@ -49,10 +49,11 @@ export function planOf(
  * nothing about links does not share a cluster that has one. A delay of 0 passes the relay as its larger
  * neighbours do.
  */
-function groupsOf({ cases }: Experiment): Point[][] {
+function groupsOf({ cases }: Experiment): MeasurementPoint[][] {
   return groupedBy(
     cases.flatMap(({ points, settings }) => {
-      const isRelayed = settings.delay !== undefined || points.some(({ network }) => !isPlain(network))
+      const isRelayed =
+        settings.delay !== undefined || points.some(({ network }) => !hasNoDelaysOrLimits(network))
       return points.map((point) => ({ point, isRelayed }))
     }),
     ({ point, isRelayed }) => `${point.replicas} ${point.chains} ${point.durability} ${isRelayed}`,
@@ -62,9 +63,9 @@ function groupsOf({ cases }: Experiment): Point[][] {
 /** Contenders that differ only in how they read share a cluster, unless a fault damages it. */
 function clustersOf(
   contenders: readonly Contender[],
-  points: readonly Point[],
-  canDo: (contender: Contender, point: Point) => boolean,
-): Side[][] {
+  points: readonly MeasurementPoint[],
+  canDo: (contender: Contender, point: MeasurementPoint) => boolean,
+): PlannedContender[][] {
   const sides = contenders.map((contender) => ({
     contender,
     isControl: false,
@@ -87,14 +88,14 @@ function groupedBy<Item>(items: readonly Item[], keyOf: (item: Item) => string):
   return [...groups.values()]
 }
 
-export const roundsAt = ({ rounds }: Experiment, { faults }: Point): number =>
+export const roundCountForPoint = ({ rounds }: Experiment, { faults }: MeasurementPoint): number =>
   faults.length > 0 ? 1 : rounds
 
 /**
  * Returns the order of the sides in a round. It rotates, and every second round goes backwards, so that no
  * side is always the first, and none always follows the same one.
  */
-export function inTurn<Item>(sides: readonly Item[], round: number): Item[] {
+export function orderForRound<Item>(sides: readonly Item[], round: number): Item[] {
   const first = round % Math.max(1, sides.length)
   const rotated = [...sides.slice(first), ...sides.slice(0, first)]
   return round % 2 === 0 ? rotated : [...rotated.slice(0, 1), ...rotated.slice(1).reverse()]

@@ -2,12 +2,12 @@
  * Estimates how much of a run's time has passed. Each step has a guessed duration, and the guesses for the
  * steps to come are corrected by how long the steps of their kind have really taken.
  */
-import type { Experiment, Point } from '../description/experiment.ts'
-import { loadOf } from '../load/load-of-point.ts'
-import type { Recorder } from '../results.ts'
-import { roundsAt, type Stage } from './plan.ts'
+import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
+import { loadSpecForPoint } from '../load/load-of-point.ts'
+import type { ResultsRecorder } from '../results.ts'
+import { type MeasurementStage, roundCountForPoint } from './plan.ts'
 
-export interface Step {
+export interface ProgressStep {
   readonly kind: (typeof KINDS)[number]
   readonly guessedMs: number
 }
@@ -18,42 +18,42 @@ const REPORT_EVERY_MS = 1000
 const TRUST_MS = 1000
 
 /** The start of a stage includes the writing of its first records. */
-export const startStep = ({ clusters, points }: Stage): Step => ({
+export const estimateStartStep = ({ clusters, points }: MeasurementStage): ProgressStep => ({
   kind: 'start',
   guessedMs: 1000 + clusters.length * 450 * (2 + (points[0]?.replicas ?? 0)),
 })
 
-export const warmUpStep = (ms: number): Step => ({ kind: 'warm-up', guessedMs: 1.1 * ms })
+export const estimateWarmUpStep = (ms: number): ProgressStep => ({ kind: 'warm-up', guessedMs: 1.1 * ms })
 
-export function sliceStep(point: Point): Step {
-  const { leadInMs, measureMs } = loadOf(point, 0)
+export function estimateSliceStep(point: MeasurementPoint): ProgressStep {
+  const { leadInMs, measureMs } = loadSpecForPoint(point, 0)
   return { kind: 'slice', guessedMs: 2 * leadInMs + measureMs + 60 }
 }
 
-function stepsOf(experiment: Experiment, stage: Stage): Step[] {
+function stepsOf(experiment: Experiment, stage: MeasurementStage): ProgressStep[] {
   const ofSides = stage.clusters.flat().flatMap(({ points }) => [
-    warmUpStep(experiment.warmUpMs),
+    estimateWarmUpStep(experiment.warmUpMs),
     ...points.map((point) => {
-      const step = sliceStep(point)
-      return { ...step, guessedMs: step.guessedMs * roundsAt(experiment, point) }
+      const step = estimateSliceStep(point)
+      return { ...step, guessedMs: step.guessedMs * roundCountForPoint(experiment, point) }
     }),
   ])
-  return [startStep(stage), ...ofSides]
+  return [estimateStartStep(stage), ...ofSides]
 }
 
-export class Progress {
-  readonly #recorder: Recorder
+export class ProgressEstimator {
+  readonly #recorder: ResultsRecorder
   readonly #beganMs = performance.now()
   /** The steps of each stage that has not ended. */
-  readonly #stages: Step[][]
+  readonly #stages: ProgressStep[][]
   readonly #past = KINDS.map((kind) => ({ kind, guessedMs: TRUST_MS, tookMs: TRUST_MS, inStageMs: 0 }))
 
-  constructor(experiment: Experiment, stages: readonly Stage[], recorder: Recorder) {
+  constructor(experiment: Experiment, stages: readonly MeasurementStage[], recorder: ResultsRecorder) {
     this.#recorder = recorder
     this.#stages = stages.map((stage) => stepsOf(experiment, stage))
   }
 
-  async during<Result>(step: Step, doing: string, work: () => Promise<Result>): Promise<Result> {
+  async during<Result>(step: ProgressStep, doing: string, work: () => Promise<Result>): Promise<Result> {
     const beganMs = performance.now()
     const report = () => this.#report(doing, step, performance.now() - beganMs)
     const timer = setInterval(report, REPORT_EVERY_MS)
@@ -76,7 +76,7 @@ export class Progress {
     for (const past of this.#past) past.inStageMs = 0
   }
 
-  #report(doing: string, current: Step, currentMs: number): void {
+  #report(doing: string, current: ProgressStep, currentMs: number): void {
     let leftMs = 0
     for (const { kind, guessedMs, tookMs, inStageMs } of this.#past) {
       const steps = this.#stages.flat().filter((step) => step.kind === kind)

@@ -2,31 +2,36 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Contender } from '../description/contenders.ts'
-import type { Experiment, Point } from '../description/experiment.ts'
-import { clientName, isPlain } from '../description/network.ts'
-import { PARAMETERS } from '../description/parameters.ts'
+import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
+import { clientName, hasNoDelaysOrLimits } from '../description/network.ts'
+import { SWEEP_PARAMETERS } from '../description/parameters.ts'
 import type { LoadGenerator } from '../load/load-generator.ts'
-import { loadOf } from '../load/load-of-point.ts'
-import type { WorkloadSpec } from '../load/task.ts'
-import type { Recorder } from '../results.ts'
-import type { System } from '../systems/system.ts'
+import { loadSpecForPoint } from '../load/load-of-point.ts'
+import type { WorkloadSpec } from '../load/load-spec.ts'
+import type { ResultsRecorder } from '../results.ts'
+import type { SystemUnderTest } from '../systems/system.ts'
 import { Deployment } from './deployment.ts'
-import { inTurn, roundsAt, type Side, type Stage } from './plan.ts'
-import { type Progress, sliceStep, startStep, warmUpStep } from './progress.ts'
-import { type RunningSide, takeSlice } from './take-slice.ts'
+import { measureTimeSlice, type RunningContender } from './measure-time-slice.ts'
+import { type MeasurementStage, orderForRound, type PlannedContender, roundCountForPoint } from './plan.ts'
+import {
+  estimateSliceStep,
+  estimateStartStep,
+  estimateWarmUpStep,
+  type ProgressEstimator,
+} from './progress.ts'
 import { warmUpLoads } from './warm-up.ts'
 
 /** The settings and services that all stages of a run share. */
-export interface Run {
+export interface MeasurementContext {
   readonly experiment: Experiment
   readonly directory: string
-  readonly recorder: Recorder
+  readonly recorder: ResultsRecorder
   readonly signal: AbortSignal
-  systemOf(contender: Contender): System
+  systemOf(contender: Contender): SystemUnderTest
   startGenerator(): LoadGenerator
 }
 
-type LiveSide = Side & RunningSide
+type LiveSide = PlannedContender & RunningContender
 
 /**
  * A start mostly computes and sometimes waits. More starts at once would make servers miss their timeouts.
@@ -37,20 +42,24 @@ const FIRST_LEAD_IN_MS = 100
 const AFTER_WARM_UP = { stepMs: 500, msMax: 20_000 }
 
 /** @throws the signal's reason. A system that fails becomes a problem in the results. */
-export function runStage(run: Run, stage: Stage, progress: Progress): Promise<void> {
+export function runStage(
+  run: MeasurementContext,
+  stage: MeasurementStage,
+  progress: ProgressEstimator,
+): Promise<void> {
   return new StageRun(run, stage, progress).run()
 }
 
 class StageRun {
-  readonly #run: Run
-  readonly #stage: Stage
-  readonly #progress: Progress
+  readonly #run: MeasurementContext
+  readonly #stage: MeasurementStage
+  readonly #progress: ProgressEstimator
   readonly #directory: string
   readonly #clusters: LiveSide[][] = []
   /** The contenders whose failed requests have been reported. */
   readonly #erring = new Set<Contender>()
 
-  constructor(run: Run, stage: Stage, progress: Progress) {
+  constructor(run: MeasurementContext, stage: MeasurementStage, progress: ProgressEstimator) {
     this.#run = run
     this.#stage = stage
     this.#progress = progress
@@ -71,7 +80,9 @@ class StageRun {
     signal.addEventListener('abort', interrupt)
     process.on('exit', leaveNothing)
     try {
-      await this.#progress.during(startStep(this.#stage), this.#doing('starting'), () => this.#startAll())
+      await this.#progress.during(estimateStartStep(this.#stage), this.#doing('starting'), () =>
+        this.#startAll(),
+      )
       this.#run.signal.throwIfAborted()
       await this.#warmUp()
       for (const point of this.#stage.points) await this.#measureAt(point)
@@ -93,7 +104,7 @@ class StageRun {
   }
 
   async #startAll(): Promise<void> {
-    const waiting = inTurn([...this.#stage.clusters.entries()], this.#stage.start)
+    const waiting = orderForRound([...this.#stage.clusters.entries()], this.#stage.start)
     const starter = async () => {
       for (
         let next = waiting.shift();
@@ -112,7 +123,7 @@ class StageRun {
       })
   }
 
-  async #start(index: number, sides: readonly Side[]): Promise<void> {
+  async #start(index: number, sides: readonly PlannedContender[]): Promise<void> {
     const { recorder, signal, systemOf, startGenerator } = this.#run
     const [{ contender, points = [] } = {}] = sides
     const [point] = points
@@ -121,7 +132,7 @@ class StageRun {
     const clients = Array.from({ length: Math.max(...points.map((one) => one.clients)) }, (_, i) =>
       clientName(i),
     )
-    const isRelayed = points.some(({ network }) => !isPlain(network))
+    const isRelayed = points.some(({ network }) => !hasNoDelaysOrLimits(network))
     const { durability, replicas, chains } = point
     try {
       mkdirSync(directory)
@@ -140,7 +151,7 @@ class StageRun {
   }
 
   /** Writes the records of a workload, unless the system has them. Catenary needs none for mere writes. */
-  async #fill(side: LiveSide, point: Point, workload: WorkloadSpec): Promise<void> {
+  async #fill(side: LiveSide, point: MeasurementPoint, workload: WorkloadSpec): Promise<void> {
     const { deployment, contender } = side
     const { records } = deployment
     const isSameSize = records?.valueBytes === workload.valueBytes
@@ -164,7 +175,7 @@ class StageRun {
       const [point] = side.points
       if (point === undefined) continue
       await this.#attempt(side, () =>
-        this.#progress.during(warmUpStep(load.measureMs), this.#doing('warming up'), () =>
+        this.#progress.during(estimateWarmUpStep(load.measureMs), this.#doing('warming up'), () =>
           side.generator.run(side.deployment.clients(side.contender, point), load),
         ),
       )
@@ -173,23 +184,25 @@ class StageRun {
     await Promise.all(this.#sides.map(({ deployment }) => deployment.settle(AFTER_WARM_UP)))
   }
 
-  async #measureAt(point: Point): Promise<void> {
+  async #measureAt(point: MeasurementPoint): Promise<void> {
     const { experiment, recorder } = this.#run
     const { start } = this.#stage
     const index = experiment.points.indexOf(point)
     const sides = this.#sides.filter(({ points }) => points.includes(point))
     for (const side of sides) await this.#attempt(side, () => this.#fill(side, point, point.workload))
     for (const side of sides) await this.#attempt(side, () => side.deployment.setConditions(point))
-    const rounds = roundsAt(experiment, point)
+    const rounds = roundCountForPoint(experiment, point)
     for (let round = 0; round < rounds; round++) {
-      const usual = loadOf(point, experiment.seed + start * rounds + round)
+      const usual = loadSpecForPoint(point, experiment.seed + start * rounds + round)
       const load = round > 0 ? usual : { ...usual, leadInMs: usual.leadInMs + FIRST_LEAD_IN_MS }
-      for (const side of inTurn(sides, (start + index) * rounds + round)) {
+      for (const side of orderForRound(sides, (start + index) * rounds + round)) {
         const { contender, isControl } = side
         const doing = this.#doing(`point ${index + 1} of ${experiment.points.length}, ${contender.name}`)
         await this.#attempt(side, async () => {
-          const { firstError, ...measured } = await this.#progress.during(sliceStep(point), doing, () =>
-            takeSlice(side, point, load),
+          const { firstError, ...measured } = await this.#progress.during(
+            estimateSliceStep(point),
+            doing,
+            () => measureTimeSlice(side, point, load),
           )
           this.#run.signal.throwIfAborted()
           recorder.slice({ contender: contender.name, isControl, point: index, start, round, ...measured })
@@ -218,10 +231,10 @@ class StageRun {
     }
   }
 
-  #report(sides: readonly Side[], how: string, error: unknown): void {
+  #report(sides: readonly PlannedContender[], how: string, error: unknown): void {
     if (this.#run.signal.aborted) return
     const { start, points } = this.#stage
-    const when = `in start ${start + 1} with ${PARAMETERS.replicas.phrase(points[0]?.replicas ?? 0)}`
+    const when = `in start ${start + 1} with ${SWEEP_PARAMETERS.replicas.phrase(points[0]?.replicas ?? 0)}`
     const why = error instanceof Error ? error.message : String(error)
     for (const { contender, isControl } of sides)
       this.#run.recorder.problem({

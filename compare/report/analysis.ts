@@ -5,21 +5,26 @@
  * control is the first contender once more: its ratios show how large a difference chance alone makes.
  */
 import type { Contender } from '../description/contenders.ts'
-import { type Case, type Experiment, experimentOf, type Point } from '../description/experiment.ts'
+import {
+  buildExperiment,
+  type Experiment,
+  type ExperimentCase,
+  type MeasurementPoint,
+} from '../description/experiment.ts'
 import type { MetricName } from '../description/metrics.ts'
-import type { Results, Slice } from '../results.ts'
-import { medianOf, type Spread, spreadOf } from '../statistics.ts'
+import type { Results, TimeSliceResult } from '../results.ts'
+import { type MedianAndRange, medianAndRange, medianOrZero } from '../statistics.ts'
 import { METRICS } from './metrics.ts'
 
 /** The control holds if its median throughput is within this share of the first contender's. */
-export const CONTROL_TOLERANCE = 0.1
+export const CONTROL_RUN_TOLERANCE = 0.1
 /** A smaller difference never names a winner, even if the control shows none. */
 const NOISE_MIN = 1.03
 /** A system is overloaded if it answers less than this share of the offered requests. */
 const KEEPS_UP = 0.93
 
 /** Says who is best at one point. */
-export interface Verdict {
+export interface PointWinners {
   /** The best contender, and all that it does not beat by more than the noise. */
   readonly leaders: readonly Contender[]
   /**
@@ -29,7 +34,7 @@ export interface Verdict {
   readonly lead: number | null
 }
 
-export class Analysis {
+export class ResultsAnalysis {
   readonly results: Results
   readonly experiment: Experiment
   /** The contenders of which something was measured. */
@@ -38,12 +43,12 @@ export class Analysis {
   /** @throws {ExperimentError} the description in the results is invalid. */
   constructor(results: Results) {
     this.results = results
-    this.experiment = experimentOf(results.description)
+    this.experiment = buildExperiment(results.description)
     const measured = new Set(results.slices.map(({ contender }) => contender))
     this.contenders = this.experiment.contenders.filter(({ name }) => measured.has(name))
   }
 
-  slicesOf(point: Point, contender: Contender | 'control'): Slice[] {
+  slicesOf(point: MeasurementPoint, contender: Contender | 'control'): TimeSliceResult[] {
     const index = this.experiment.points.indexOf(point)
     return this.results.slices.filter(
       (slice) =>
@@ -53,13 +58,13 @@ export class Analysis {
   }
 
   /** Returns the median over the starts, and their range. It is null if nothing was measured. */
-  figure(point: Point, contender: Contender, metric: MetricName): Spread | null {
-    return spreadOf(samplesOf(this.slicesOf(point, contender), METRICS[metric].of))
+  figure(point: MeasurementPoint, contender: Contender, metric: MetricName): MedianAndRange | null {
+    return medianAndRange(samplesOf(this.slicesOf(point, contender), METRICS[metric].of))
   }
 
   /** Returns the figure of the control, divided by that of the first contender. */
-  control(point: Point, metric: MetricName): Spread | null {
-    return spreadOf(this.#controlRatios(point, metric))
+  control(point: MeasurementPoint, metric: MetricName): MedianAndRange | null {
+    return medianAndRange(this.#controlRatios(point, metric))
   }
 
   /**
@@ -67,13 +72,13 @@ export class Analysis {
    * samples to tell. It is the control's largest deviation at this point. A point can be quiet by luck, so
    * the factor is at least that of the typical point of its case.
    */
-  noise(one: Case, point: Point, metric: MetricName): number | null {
-    const deviationAt = (at: Point) => {
+  noise(one: ExperimentCase, point: MeasurementPoint, metric: MetricName): number | null {
+    const deviationAt = (at: MeasurementPoint) => {
       const ratios = this.#controlRatios(at, metric)
       return ratios.length < 2 ? [] : [Math.max(...ratios.map((ratio) => Math.max(ratio, 1 / ratio)))]
     }
     const [own] = deviationAt(point)
-    return own === undefined ? null : Math.max(own, medianOf(one.points.flatMap(deviationAt)), NOISE_MIN)
+    return own === undefined ? null : Math.max(own, medianOrZero(one.points.flatMap(deviationAt)), NOISE_MIN)
   }
 
   /**
@@ -81,7 +86,7 @@ export class Analysis {
    *
    * @returns null if there is nobody to compare, or the noise is unknown.
    */
-  verdict(one: Case, point: Point, metric: MetricName): Verdict | null {
+  verdict(one: ExperimentCase, point: MeasurementPoint, metric: MetricName): PointWinners | null {
     const noise = this.noise(one, point, metric)
     const sign = METRICS[metric].isHigherBetter ? -1 : 1
     const isBehind = (contender: Contender) => isLatency(metric) && this.isOverloaded(point, contender)
@@ -96,7 +101,7 @@ export class Analysis {
     const leads = others.map((other) => {
       if (isBehind(other)) return isBehind(best) ? null : Number.POSITIVE_INFINITY
       const ratios = ratiosOf(this.slicesOf(point, other), this.slicesOf(point, best), metric)
-      const lead = spreadOf(ratios.map((ratio) => ratio ** sign))
+      const lead = medianAndRange(ratios.map((ratio) => ratio ** sign))
       return lead !== null && lead.min > 1 && lead.median > noise ? lead.median : null
     })
     const clear = leads.filter((lead) => lead !== null)
@@ -107,7 +112,7 @@ export class Analysis {
   }
 
   /** Whether a contender falls behind a fixed rate. Its latencies then grow with the length of a slice. */
-  isOverloaded(point: Point, contender: Contender): boolean {
+  isOverloaded(point: MeasurementPoint, contender: Contender): boolean {
     const { loop, faults } = point
     const answered = this.figure(point, contender, 'throughput')?.median ?? Number.POSITIVE_INFINITY
     return loop.type === 'open' && faults.length === 0 && answered < KEEPS_UP * loop.perSecond
@@ -118,13 +123,13 @@ export class Analysis {
    *
    * @returns the median of the ratios at each point, and their range; null if the control was not measured.
    */
-  get controlThroughput(): Spread | null {
-    return spreadOf(
+  get controlThroughput(): MedianAndRange | null {
+    return medianAndRange(
       this.experiment.points.flatMap((point) => this.control(point, 'throughput')?.median ?? []),
     )
   }
 
-  #controlRatios(point: Point, metric: MetricName): number[] {
+  #controlRatios(point: MeasurementPoint, metric: MetricName): number[] {
     const [first] = this.experiment.contenders
     if (first === undefined) return []
     return ratiosOf(this.slicesOf(point, 'control'), this.slicesOf(point, first), metric)
@@ -134,7 +139,11 @@ export class Analysis {
 const isLatency = (metric: MetricName) => metric !== 'throughput' && metric !== 'cpu'
 
 /** Divides each slice by the slice of the same round in `others`. */
-function ratiosOf(slices: readonly Slice[], others: readonly Slice[], metric: MetricName): number[] {
+function ratiosOf(
+  slices: readonly TimeSliceResult[],
+  others: readonly TimeSliceResult[],
+  metric: MetricName,
+): number[] {
   const { of } = METRICS[metric]
   return samplesOf(slices, (slice) => {
     const other = others.find(({ start, round }) => start === slice.start && round === slice.round)
@@ -147,11 +156,14 @@ function ratiosOf(slices: readonly Slice[], others: readonly Slice[], metric: Me
  * Returns the median of each start, because the slices of one start share its luck. If there is only one
  * start, its slices are the samples.
  */
-function samplesOf(slices: readonly Slice[], read: (slice: Slice) => number | null): number[] {
+function samplesOf(
+  slices: readonly TimeSliceResult[],
+  read: (slice: TimeSliceResult) => number | null,
+): number[] {
   const byStart = new Map<number, number[]>()
   for (const slice of slices) {
     const value = read(slice)
     if (value !== null) byStart.set(slice.start, [...(byStart.get(slice.start) ?? []), value])
   }
-  return byStart.size === 1 ? [...byStart.values()].flat() : [...byStart.values()].map(medianOf)
+  return byStart.size === 1 ? [...byStart.values()].flat() : [...byStart.values()].map(medianOrZero)
 }

@@ -2,25 +2,40 @@
  * Lays out the panels of an experiment as one picture, with a legend and a caption that says how it was made.
  */
 import type { Contender } from '../description/contenders.ts'
-import type { Analysis } from './analysis.ts'
-import { conditionsOf, controlOf, labelOf, originOf } from './captions.ts'
+import type { ResultsAnalysis } from './analysis.ts'
+import {
+  contenderLabel,
+  describeControlRun,
+  describeResultsOrigin,
+  describeSharedConditions,
+} from './captions.ts'
 import { METRICS } from './metrics.ts'
-import { drawPanel, isBars, type Panel } from './panels.ts'
-import { CHARACTER, INK, LOOKS, line, mark, moved, picture, text, wrapped } from './svg.ts'
+import { type ChartPanel, isBarChart, renderChartPanel } from './panels.ts'
+import {
+  SERIES_STYLES,
+  SVG_CHARACTER_WIDTH_PX,
+  svgDocument,
+  svgLine,
+  svgMarker,
+  svgText,
+  svgTranslate,
+  TEXT_COLOUR,
+  wrapToWidth,
+} from './svg.ts'
 
 const WIDTH = 960
 const MARGIN = 14
 const INNER = WIDTH - 2 * MARGIN
 const LINE = 16
-const BOLD = { fill: INK, 'font-weight': 'bold' }
+const BOLD = { fill: TEXT_COLOUR, 'font-weight': 'bold' }
 /** A chart has at most as many lines as there are line styles, so that no two lines look alike. */
-const LINES_MAX = LOOKS.length
+const LINES_MAX = SERIES_STYLES.length
 const USUAL = ['craq', 'raft-lease', 'raft-followers', 'abd', 'hermes', 'primary-backup-local']
 
 /** Returns the pictures of an experiment as SVG. There are several only if one would have too many lines. */
-export function chartsOf(analysis: Analysis): string[] {
+export function renderSvgCharts(analysis: ResultsAnalysis): string[] {
   const { contenders, experiment } = analysis
-  const hasLines = experiment.cases.some((one) => one.show.some((metric) => !isBars({ one, metric })))
+  const hasLines = experiment.cases.some((one) => one.show.some((metric) => !isBarChart({ one, metric })))
   const [first, ...others] = contenders
   if (first === undefined) return []
   if (!hasLines || contenders.length <= LINES_MAX) return [chartOf(analysis, contenders)]
@@ -31,25 +46,27 @@ export function chartsOf(analysis: Analysis): string[] {
   )
 }
 
-function chartOf(analysis: Analysis, contenders: readonly Contender[]): string {
+function chartOf(analysis: ResultsAnalysis, contenders: readonly Contender[]): string {
   const { description, cases } = analysis.experiment
   const lines = linesOf(contenders)
-  const panels = cases.flatMap((one) => one.show.map((metric): Panel => ({ analysis, one, metric, lines })))
-  const lists = cases.map(conditionsOf)
+  const panels = cases.flatMap((one) =>
+    one.show.map((metric): ChartPanel => ({ analysis, one, metric, lines })),
+  )
+  const lists = cases.map(describeSharedConditions)
   const shared = (lists[0] ?? []).filter((condition) => lists.every((list) => list.includes(condition)))
   const title = description.title ?? contenders.map((contender) => contender.title).join(' · ')
 
   const sheet = new Sheet()
   sheet.write(title, { ...BOLD, 'font-size': 15 }, INNER * 0.72)
   sheet.write(shared.join(', '))
-  if (!panels.every(isBars)) sheet.add(legend(lines))
-  const columns = panels.some(isBars) || panels.length % 3 !== 0 ? Math.min(2, panels.length) : 3
+  if (!panels.every(isBarChart)) sheet.add(legend(lines))
+  const columns = panels.some(isBarChart) || panels.length % 3 !== 0 ? Math.min(2, panels.length) : 3
   const width = INNER / columns
   const keys = new Set<string>()
   for (let first = 0; first < panels.length; first += columns) {
     const row = panels.slice(first, first + columns).map((panel) => {
       const alike = panels.filter((other) => isAlike(other, panel))
-      const drawing = drawPanel(panel, { width, alike })
+      const drawing = renderChartPanel(panel, { width, alike })
       for (const key of drawing.keys) keys.add(key)
       return { heading: headingOf(panel, shared, width), drawing }
     })
@@ -57,34 +74,34 @@ function chartOf(analysis: Analysis, contenders: readonly Contender[]): string {
     sheet.add({
       height: top + Math.max(...row.map(({ drawing }) => drawing.height)),
       parts: row.map(({ heading, drawing }, i) =>
-        moved([i * width, 0], [...heading.parts, moved([0, top], drawing.parts)]),
+        svgTranslate([i * width, 0], [...heading.parts, svgTranslate([0, top], drawing.parts)]),
       ),
     })
   }
-  const caption = [originOf(analysis), controlOf(analysis), ...keys].join(' ')
+  const caption = [describeResultsOrigin(analysis), describeControlRun(analysis), ...keys].join(' ')
   sheet.write(caption)
   if (description.note !== undefined) sheet.write(description.note)
-  return picture(
+  return svgDocument(
     `${title}. ${caption}`,
     [WIDTH, sheet.height + 2 * MARGIN],
-    [moved([MARGIN, MARGIN], sheet.parts)],
+    [svgTranslate([MARGIN, MARGIN], sheet.parts)],
   )
 }
 
 /** Gives the usual protocols the same look in every chart, and the others those that are left. */
-function linesOf(contenders: readonly Contender[]): Panel['lines'] {
-  const usualOf = ({ name }: Contender) => LOOKS[USUAL.indexOf(name)]
-  const free = LOOKS.filter((look) => !contenders.some((contender) => usualOf(contender) === look))
+function linesOf(contenders: readonly Contender[]): ChartPanel['lines'] {
+  const usualOf = ({ name }: Contender) => SERIES_STYLES[USUAL.indexOf(name)]
+  const free = SERIES_STYLES.filter((look) => !contenders.some((contender) => usualOf(contender) === look))
   // Only bars can have more contenders than there are looks, and each bar has its name beside it.
   return contenders.flatMap((contender, i) => {
-    const look = usualOf(contender) ?? free.shift() ?? LOOKS[i % LOOKS.length]
+    const look = usualOf(contender) ?? free.shift() ?? SERIES_STYLES[i % SERIES_STYLES.length]
     return look === undefined ? [] : [{ contender, look }]
   })
 }
 
 /** Whether two panels differ only in a number, so that they can share their vertical axis. */
-const isAlike = (a: Panel, b: Panel) =>
-  a.metric === b.metric && a.one.varies === b.one.varies && isBars(a) === isBars(b)
+const isAlike = (a: ChartPanel, b: ChartPanel) =>
+  a.metric === b.metric && a.one.varies === b.one.varies && isBarChart(a) === isBarChart(b)
 
 interface Block {
   readonly parts: readonly string[]
@@ -97,42 +114,42 @@ class Sheet implements Block {
   height = 0
 
   add({ parts, height }: Block): void {
-    this.parts.push(moved([0, this.height], parts))
+    this.parts.push(svgTranslate([0, this.height], parts))
     this.height += height
   }
 
   write(words: string, attributes = {}, width = INNER * 1.04): void {
     if (words === '') return
-    const lines = wrapped(words, width)
-    const parts = lines.map((one, i) => text([0, 12 + i * LINE], one, attributes))
+    const lines = wrapToWidth(words, width)
+    const parts = lines.map((one, i) => svgText([0, 12 + i * LINE], one, attributes))
     this.add({ parts, height: lines.length * LINE + 3 })
   }
 }
 
 /** Returns the title of a panel, and the conditions that only its case has. */
-function headingOf({ one, metric }: Panel, shared: readonly string[], width: number): Block {
+function headingOf({ one, metric }: ChartPanel, shared: readonly string[], width: number): Block {
   const sheet = new Sheet()
   const { title, isHigherBetter } = METRICS[metric]
-  const own = conditionsOf(one).filter(
+  const own = describeSharedConditions(one).filter(
     (condition) => !shared.includes(condition) && condition.toLowerCase() !== one.name.toLowerCase(),
   )
   sheet.height = 8
   sheet.write(one.name, BOLD, width - 30)
-  sheet.write(`${title}, ${isHigherBetter ? 'higher' : 'lower'} is better`, { fill: INK }, width)
+  sheet.write(`${title}, ${isHigherBetter ? 'higher' : 'lower'} is better`, { fill: TEXT_COLOUR }, width)
   sheet.write(own.join(', '), {}, width - 10)
   return sheet
 }
 
-function legend(lines: Panel['lines']): Block {
+function legend(lines: ChartPanel['lines']): Block {
   let [x, y] = [0, 14]
   const parts = lines.flatMap(({ contender, look }) => {
-    const label = labelOf(contender)
-    const width = 56 + label.length * CHARACTER
+    const label = contenderLabel(contender)
+    const width = 56 + label.length * SVG_CHARACTER_WIDTH_PX
     if (x + width > INNER) [x, y] = [0, y + LINE + 2]
     const left = x
     x += width
     return [
-      line(
+      svgLine(
         [
           [left, y],
           [left + 26, y],
@@ -140,8 +157,8 @@ function legend(lines: Panel['lines']): Block {
         look.colour,
         { 'stroke-width': 2 },
       ),
-      mark([left + 13, y], look),
-      text([left + 32, y + 4], label, { fill: INK }),
+      svgMarker([left + 13, y], look),
+      svgText([left + 32, y + 4], label, { fill: TEXT_COLOUR }),
     ]
   })
   return { parts, height: y + 10 }

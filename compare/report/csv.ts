@@ -1,6 +1,6 @@
 import { METRIC_NAMES } from '../description/metrics.ts'
-import type { Analysis } from './analysis.ts'
-import { predict } from './formulas.ts'
+import type { ResultsAnalysis } from './analysis.ts'
+import { predictMetric } from './formulas.ts'
 
 const HEAD = 'origin,case,parameter,x,protocol,figure,unit,median,min,max,formula,noise,is_best,is_overloaded'
 
@@ -9,7 +9,7 @@ const HEAD = 'origin,case,parameter,x,protocol,figure,unit,median,min,max,formul
  * show. `noise` is the factor below which a difference names no winner. `is_best` is true for all contenders
  * that the best one does not beat.
  */
-export function csvOf(analysis: Analysis): string {
+export function formatResultsCsv(analysis: ResultsAnalysis): string {
   const origin = analysis.experiment.costs === null ? 'measured' : 'simulated'
   const rows = analysis.experiment.cases.flatMap((one) =>
     one.points.flatMap((point) =>
@@ -22,7 +22,12 @@ export function csvOf(analysis: Analysis): string {
           const cells = [
             ...[origin, one.name, one.varies, point.x, contender.name],
             ...[metric, metric === 'throughput' ? 'per second' : 'microseconds'],
-            ...[figure.median, figure.min, figure.max, predict({ analysis, one, point, contender }, metric)],
+            ...[
+              figure.median,
+              figure.min,
+              figure.max,
+              predictMetric({ analysis, one, point, contender }, metric),
+            ],
             ...[noise, verdict?.leaders.includes(contender) ?? null, analysis.isOverloaded(point, contender)],
           ]
           return [cells.map(cellOf).join(',')]

@@ -3,15 +3,15 @@
  * count only the delays on the path of a request, and the work of the busiest replica. So they are limits
  * that a system can approach, and the distance from a measurement is the cost of everything else.
  */
-import type { Contender, OurContender } from '../description/contenders.ts'
-import type { Case, Point } from '../description/experiment.ts'
-import type { Fault } from '../description/faults.ts'
+import type { CatenaryContender, Contender } from '../description/contenders.ts'
+import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
+import type { ReplicaFault } from '../description/faults.ts'
 import type { MetricName } from '../description/metrics.ts'
-import { clientName, linkOf, replicaName } from '../description/network.ts'
-import { routeOf } from '../description/route.ts'
-import { medianOf } from '../statistics.ts'
+import { clientName, findLinkConditions, replicaName } from '../description/network.ts'
+import { replicasForClient } from '../description/route.ts'
+import { medianOrZero } from '../statistics.ts'
 import { readShare } from '../workload/workloads.ts'
-import type { Analysis } from './analysis.ts'
+import type { ResultsAnalysis } from './analysis.ts'
 
 /** The path of a write. */
 type Shape = 'chain' | 'leader and majority' | 'leader and all' | 'anyone and all' | 'anyone and majority'
@@ -29,7 +29,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   'abd-no-write-back': 'anyone and majority',
 }
 
-type Known = OurContender & { readonly shape: Shape }
+type Known = CatenaryContender & { readonly shape: Shape }
 
 function known(contender: Contender): Known | null {
   const shape = contender.kind === 'catenary' ? SHAPES[contender.replication] : undefined
@@ -37,14 +37,14 @@ function known(contender: Contender): Known | null {
 }
 
 interface Question {
-  readonly analysis: Analysis
-  readonly one: Case
-  readonly point: Point
+  readonly analysis: ResultsAnalysis
+  readonly one: ExperimentCase
+  readonly point: MeasurementPoint
   readonly contender: Contender
 }
 
 /** Returns the predicted figure, in requests a second or microseconds, or null if no formula applies. */
-export function predict(question: Question, metric: MetricName): number | null {
+export function predictMetric(question: Question, metric: MetricName): number | null {
   const { one, point } = question
   const protocol = known(question.contender)
   if (protocol === null || point.faults.length > 0 || point.chains > 1 || metric === 'cpu') return null
@@ -56,11 +56,11 @@ export function predict(question: Question, metric: MetricName): number | null {
 }
 
 /** Whether the formulas of a case need constants from the measurement. They then predict only its shape. */
-export const isFitted = ({ varies, points }: Case): boolean =>
+export const needsFittedConstants = ({ varies, points }: ExperimentCase): boolean =>
   varies === 'rate' || points.some(({ cpuPercent }) => cpuPercent !== null)
 
 /** Whether writes must wait for a replica that fails. Null if the protocol has no formulas. */
-export function waitsFor(contender: Contender, { replica }: Fault): boolean | null {
+export function writesWaitForFaultyReplica(contender: Contender, { replica }: ReplicaFault): boolean | null {
   const shape = known(contender)?.shape
   if (shape === undefined) return null
   return shape === 'leader and majority' ? replica === 0 : shape !== 'anyone and majority'
@@ -69,29 +69,37 @@ export function waitsFor(contender: Contender, { replica }: Fault): boolean | nu
 // Delays
 
 const majorityOf = (replicas: number) => Math.floor(replicas / 2) + 1
-const positions = ({ replicas }: Point) => Array.from({ length: replicas }, (_, i) => i)
+const positions = ({ replicas }: MeasurementPoint) => Array.from({ length: replicas }, (_, i) => i)
 
-function roundTripMs({ network }: Point, from: string, to: string): number {
-  return linkOf(network, { from, to }).delayMs + linkOf(network, { from: to, to: from }).delayMs
+function roundTripMs({ network }: MeasurementPoint, from: string, to: string): number {
+  return (
+    findLinkConditions(network, { from, to }).delayMs +
+    findLinkConditions(network, { from: to, to: from }).delayMs
+  )
 }
 
 /** Returns the time until this many replicas have answered a replica, which counts itself. */
-function roundMs(point: Point, { from, answers }: { from: number; answers: number }): number {
+function roundMs(point: MeasurementPoint, { from, answers }: { from: number; answers: number }): number {
   const times = positions(point).map((to) => roundTripMs(point, replicaName(from), replicaName(to)))
   return times.sort((a, b) => a - b)[answers - 1] ?? 0
 }
 
 /** Returns the median time of a request, over all clients and the replicas that they ask. */
-function requestMs(point: Point, at: OurContender['readsAt'], insideMs: (replica: number) => number): number {
+function requestMs(
+  point: MeasurementPoint,
+  at: CatenaryContender['readsAt'],
+  insideMs: (replica: number) => number,
+): number {
   const times = Array.from({ length: point.clients }, (_, client) => {
     const tripMs = (replica: number) => roundTripMs(point, clientName(client), replicaName(replica))
-    const asked = at === 'any' ? routeOf(point, client).positions : [at === 'head' ? 0 : point.replicas - 1]
+    const asked =
+      at === 'any' ? replicasForClient(point, client).positions : [at === 'head' ? 0 : point.replicas - 1]
     return asked.map((replica) => tripMs(replica) + insideMs(replica))
   })
-  return medianOf(times.flat())
+  return medianOrZero(times.flat())
 }
 
-function writeDelayMs({ shape }: Known, point: Point): number {
+function writeDelayMs({ shape }: Known, point: MeasurementPoint): number {
   const all = (from: number) => roundMs(point, { from, answers: point.replicas })
   const majority = (from: number) => roundMs(point, { from, answers: majorityOf(point.replicas) })
   const hopMs = (to: number) => (to === 0 ? 0 : roundTripMs(point, replicaName(to - 1), replicaName(to)))
@@ -110,7 +118,7 @@ function writeDelayMs({ shape }: Known, point: Point): number {
 }
 
 /** Returns the time of a read of a key that is not being written. */
-function readDelayMs({ shape, replication, readsAt }: Known, point: Point): number {
+function readDelayMs({ shape, replication, readsAt }: Known, point: MeasurementPoint): number {
   const majority = (from: number) => roundMs(point, { from, answers: majorityOf(point.replicas) })
   return requestMs(point, readsAt, (from) => {
     if (shape === 'anyone and majority') return majority(from)
@@ -136,9 +144,9 @@ function throughputOf(question: Question, protocol: Known): number | null {
 }
 
 /** Returns the share of all clients' reads that the busiest replica answers. */
-function answeredShare({ readsAt }: Known, point: Point): number {
+function answeredShare({ readsAt }: Known, point: MeasurementPoint): number {
   if (readsAt !== 'any') return 1
-  const routes = Array.from({ length: point.clients }, (_, client) => routeOf(point, client))
+  const routes = Array.from({ length: point.clients }, (_, client) => replicasForClient(point, client))
   const shareOf = (replica: number) =>
     routes.reduce((sum, { positions: all, seeksFastest }) => {
       const asked = seeksFastest ? all.slice(0, 1) : all
@@ -147,7 +155,7 @@ function answeredShare({ readsAt }: Known, point: Point): number {
   return Math.max(...positions(point).map(shareOf)) / point.clients
 }
 
-function bandwidthLimit(protocol: Known, point: Point): number {
+function bandwidthLimit(protocol: Known, point: MeasurementPoint): number {
   const { replicas, workload, network } = point
   const megabits = Math.min(...positions(point).map((i) => network.bandwidths[replicaName(i)] ?? Infinity))
   const reads = readShare(workload)
@@ -177,11 +185,12 @@ function cpuLimit({ analysis, one, point }: Question, protocol: Known): number {
   const [mixed] = one.points
   if (point.cpuPercent === null || one.varies !== 'replicas' || !first || !onlyReads || !mixed)
     return Infinity
-  const workShare = (of: Known, at: Point) =>
+  const workShare = (of: Known, at: MeasurementPoint) =>
     readShare(at.workload) *
     answeredShare(of, at) *
     (of.shape === 'anyone and majority' ? majorityOf(at.replicas) : 1)
-  const secondsAt = (at: Point) => 1 / (analysis.figure(at, first, 'throughput')?.median ?? Number.NaN)
+  const secondsAt = (at: MeasurementPoint) =>
+    1 / (analysis.figure(at, first, 'throughput')?.median ?? Number.NaN)
   const readSeconds = secondsAt(onlyReads) / workShare(first, onlyReads)
   const writesSeconds = Math.max(0, secondsAt(mixed) - workShare(first, mixed) * readSeconds)
   return 1 / (workShare(protocol, point) * readSeconds + writesSeconds)
@@ -203,6 +212,6 @@ function queuedLatencyOf(question: Question, protocol: Known, metric: MetricName
   const wasOverloaded = one.points.some((at) => analysis.isOverloaded(at, contender))
   if (base === undefined || (ofLinks === Infinity && !wasOverloaded)) return null
   const capacity = ofLinks === Infinity ? Math.max(...reached) : ofLinks
-  const idleShare = (at: Point | undefined) => 1 - (at?.x ?? 0) / capacity
+  const idleShare = (at: MeasurementPoint | undefined) => 1 - (at?.x ?? 0) / capacity
   return idleShare(point) < 0.03 ? null : (base * idleShare(lightest)) / idleShare(point)
 }

@@ -1,20 +1,20 @@
 /** How each figure is read from a slice, and how it is printed. */
 import { latencyText, microsText, rateText } from '../../runtime/number-text.ts'
 import type { MetricName } from '../description/metrics.ts'
-import type { Interval, Latencies, Slice } from '../results.ts'
+import type { LatencySummary, TimelineInterval, TimeSliceResult } from '../results.ts'
 
 interface Metric {
   readonly title: string
   readonly isHigherBetter: boolean
   /** Returns requests a second, or microseconds. It is null if the slice had no such request. */
-  of(slice: Slice): number | null
+  of(slice: TimeSliceResult): number | null
   /** Returns the figure for one interval of a timeline. Absent if timelines do not have it. */
-  during?(interval: Interval): number | null
+  during?(interval: TimelineInterval): number | null
   text(value: number): string
 }
 
-const latency = (title: string, kind: 'all' | 'reads' | 'writes', field: keyof Latencies): Metric => {
-  const of = (part: Slice | Interval) => part[kind]?.[field] ?? null
+const latency = (title: string, kind: 'all' | 'reads' | 'writes', field: keyof LatencySummary): Metric => {
+  const of = (part: TimeSliceResult | TimelineInterval) => part[kind]?.[field] ?? null
   return { title, isHigherBetter: false, of, during: of, text: latencyText }
 }
 

@@ -1,11 +1,11 @@
 /** Makes everything that `catenary compare` shows and saves, from the results of one experiment. */
 import type { Results } from '../results.ts'
-import { Analysis } from './analysis.ts'
-import { controlOf, originOf } from './captions.ts'
-import { chartsOf } from './chart.ts'
-import { csvOf } from './csv.ts'
-import { mdTable } from './markdown-table.ts'
-import { systemsTable, type Table, tablesOf } from './tables.ts'
+import { ResultsAnalysis } from './analysis.ts'
+import { describeControlRun, describeResultsOrigin } from './captions.ts'
+import { renderSvgCharts } from './chart.ts'
+import { formatResultsCsv } from './csv.ts'
+import { formatMarkdownTable } from './markdown-table.ts'
+import { buildResultTables, systemsTable, type Table } from './tables.ts'
 
 export interface Report {
   readonly tables: readonly Table[]
@@ -19,18 +19,18 @@ export interface Report {
  * @param name - the beginning of the name of each file.
  * @throws {ExperimentError} the description in the results is invalid.
  */
-export function reportOf(results: Results, name: string): Report {
-  const analysis = new Analysis(results)
+export function buildComparisonReport(results: Results, name: string): Report {
+  const analysis = new ResultsAnalysis(results)
   const { title = name, note } = results.description
   const hasPeers = analysis.contenders.some(({ kind }) => kind === 'peer')
-  const tables = [...(hasPeers ? [systemsTable(analysis)] : []), ...tablesOf(analysis)]
+  const tables = [...(hasPeers ? [systemsTable(analysis)] : []), ...buildResultTables(analysis)]
   const remarks = [
-    originOf(analysis),
-    controlOf(analysis),
+    describeResultsOrigin(analysis),
+    describeControlRun(analysis),
     ...(note === undefined ? [] : [note]),
     ...results.problems.map(({ contender, what }) => `Not measured: ${contender}: ${what}`),
   ]
-  const charts = chartsOf(analysis).map(
+  const charts = renderSvgCharts(analysis).map(
     (svg, i) => [`${name}${i === 0 ? '' : `-${i + 1}`}.svg`, svg] as const,
   )
   const markdown = [
@@ -38,11 +38,11 @@ export function reportOf(results: Results, name: string): Report {
     `\`${results.command}\``,
     ...remarks,
     ...charts.map(([file]) => `![${title}](${encodeURI(file)})`),
-    ...tables.flatMap((table) => [`**${table.title}**`, mdTable(table.head, table.rows)]),
+    ...tables.flatMap((table) => [`**${table.title}**`, formatMarkdownTable(table.head, table.rows)]),
   ]
   const files = {
     ...Object.fromEntries(charts),
-    [`${name}.csv`]: csvOf(analysis),
+    [`${name}.csv`]: formatResultsCsv(analysis),
     [`${name}.md`]: `${markdown.join('\n\n')}\n`,
   }
   return { tables, remarks, files }

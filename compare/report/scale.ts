@@ -1,6 +1,6 @@
 /** How an axis maps values to pixels. */
 
-export interface Scale {
+export interface AxisScale {
   at(value: number): number
   readonly ticks: readonly number[]
 }
@@ -16,13 +16,13 @@ const between = ([from, to]: Span, share: number) => from + share * (to - from)
  * Returns a scale that begins at zero, or a logarithmic one if the values differ by more than `logFrom`
  * times.
  */
-export function valueScale(values: readonly number[], span: Span, logFrom = 25): Scale {
+export function valueAxisScale(values: readonly number[], span: Span, logFrom = 25): AxisScale {
   const positive = values.filter((value) => value > 0 && Number.isFinite(value))
   const [low, high] = [Math.min(...positive), Math.max(...positive, 0)]
   return high > logFrom * low ? logarithmic([low / 1.2, high * 1.2], span) : linear(high || 1, span)
 }
 
-function linear(high: number, span: Span): Scale {
+function linear(high: number, span: Span): AxisScale {
   const rough = high / (TICKS_MAX - 1)
   const power = 10 ** Math.floor(Math.log10(rough))
   const step = power * ([1, 2, 2.5, 5].find((factor) => factor * power >= rough) ?? 10)
@@ -31,7 +31,7 @@ function linear(high: number, span: Span): Scale {
   return { at: (value) => between(span, value / (steps * step)), ticks }
 }
 
-function logarithmic([low, high]: readonly [number, number], span: Span): Scale {
+function logarithmic([low, high]: readonly [number, number], span: Span): AxisScale {
   const decades = Array.from({ length: 16 }, (_, i) => 10 ** (i - 3))
   const ticksOf = (factors: readonly number[]) =>
     decades.flatMap((decade) => factors.map((factor) => factor * decade)).filter((v) => v >= low && v <= high)
@@ -46,7 +46,7 @@ function logarithmic([low, high]: readonly [number, number], span: Span): Scale 
  * Returns a scale with a tick at each of the values, which are in ascending order. If they differ widely, it
  * is logarithmic, or, if one of them is zero, has equal distances between them.
  */
-export function parameterScale(values: readonly number[], span: Span): Scale {
+export function parameterAxisScale(values: readonly number[], span: Span): AxisScale {
   const [low = 0, high = 1] = [values[0], values.at(-1)]
   const isWide = high >= 10 * (values.find((value) => value > 0) ?? high)
   const project = (value: number) => (!isWide ? value : low > 0 ? Math.log(value) : values.indexOf(value))

@@ -4,14 +4,14 @@
  */
 import { escapeHtml } from '../../sim/checker/explain/text.ts'
 
-export const INK = '#18212b'
-export const DIM = '#5a6672'
-export const GRID = '#dfe3e8'
-export const ALARM = '#b3270b'
+export const TEXT_COLOUR = '#18212b'
+export const DIM_TEXT_COLOUR = '#5a6672'
+export const GRID_COLOUR = '#dfe3e8'
+export const WARNING_COLOUR = '#b3270b'
 /** The approximate width of one character of the normal text, in pixels. */
-export const CHARACTER = 6.6
+export const SVG_CHARACTER_WIDTH_PX = 6.6
 
-export type Position = readonly [x: number, y: number]
+export type SvgPoint = readonly [x: number, y: number]
 type Attributes = Readonly<Record<string, string | number>>
 
 function element(name: string, attributes: Attributes, content = ''): string {
@@ -24,7 +24,7 @@ function element(name: string, attributes: Attributes, content = ''): string {
 const rounded = (value: number) => Math.round(value * 100) / 100
 
 /** @param about - describes the drawing for readers who cannot see it. */
-export function picture(about: string, [width, height]: Position, parts: readonly string[]): string {
+export function svgDocument(about: string, [width, height]: SvgPoint, parts: readonly string[]): string {
   const attributes = {
     xmlns: 'http://www.w3.org/2000/svg',
     viewBox: `0 0 ${width} ${height}`,
@@ -39,26 +39,29 @@ export function picture(about: string, [width, height]: Position, parts: readonl
   return `${element('svg', attributes, ['', background, ...parts, ''].join('\n'))}\n`
 }
 
-export const moved = ([x, y]: Position, parts: readonly string[]): string =>
+export const svgTranslate = ([x, y]: SvgPoint, parts: readonly string[]): string =>
   element('g', { transform: `translate(${rounded(x)} ${rounded(y)})` }, parts.join(''))
 
-export const text = ([x, y]: Position, words: string, attributes: Attributes = {}): string =>
-  element('text', { x, y, fill: DIM, ...attributes }, escapeHtml(words))
+export const svgText = ([x, y]: SvgPoint, words: string, attributes: Attributes = {}): string =>
+  element('text', { x, y, fill: DIM_TEXT_COLOUR, ...attributes }, escapeHtml(words))
 
-const pathOf = (positions: readonly Position[]) =>
+const pathOf = (positions: readonly SvgPoint[]) =>
   positions.map(([x, y], i) => `${i === 0 ? 'M' : 'L'}${rounded(x)} ${rounded(y)}`).join('')
 
-export const line = (positions: readonly Position[], stroke: string, attributes: Attributes = {}): string =>
-  element('path', { d: pathOf(positions), fill: 'none', stroke, ...attributes })
+export const svgLine = (
+  positions: readonly SvgPoint[],
+  stroke: string,
+  attributes: Attributes = {},
+): string => element('path', { d: pathOf(positions), fill: 'none', stroke, ...attributes })
 
-export const area = (positions: readonly Position[], fill: string, attributes: Attributes = {}): string =>
+export const svgArea = (positions: readonly SvgPoint[], fill: string, attributes: Attributes = {}): string =>
   element('path', { d: `${pathOf(positions)}Z`, fill, ...attributes })
 
-export const box = ([left, top]: Position, [right, bottom]: Position, attributes: Attributes): string =>
+export const svgRect = ([left, top]: SvgPoint, [right, bottom]: SvgPoint, attributes: Attributes): string =>
   element('rect', { x: left, y: top, width: right - left, height: bottom - top, ...attributes })
 
 /** The colour and the mark of a line. Colour is never the only cue. */
-export interface Look {
+export interface SeriesStyle {
   readonly colour: string
   /** The mark is a regular polygon with this many corners, turned by this share of a full circle. */
   readonly corners: number
@@ -66,7 +69,7 @@ export interface Look {
 }
 
 /** The colours are darker variants of the Okabe-Ito palette, which colour-blind readers can tell apart. */
-export const LOOKS: readonly Look[] = [
+export const SERIES_STYLES: readonly SeriesStyle[] = [
   { colour: '#0063a6', corners: 12, turn: 0 },
   { colour: '#c24a00', corners: 4, turn: 1 / 8 },
   { colour: '#d39a00', corners: 4, turn: 0 },
@@ -75,27 +78,31 @@ export const LOOKS: readonly Look[] = [
   { colour: '#33383f', corners: 5, turn: 0 },
 ]
 
-export function mark([x, y]: Position, { colour, corners, turn }: Look, isHollow = false): string {
+export function svgMarker(
+  [x, y]: SvgPoint,
+  { colour, corners, turn }: SeriesStyle,
+  isHollow = false,
+): string {
   const radius = 3.2 + 5 / corners
-  const positions = Array.from({ length: corners }, (_, i): Position => {
+  const positions = Array.from({ length: corners }, (_, i): SvgPoint => {
     const angle = 2 * Math.PI * (turn + i / corners)
     return [x + radius * Math.sin(angle), y - radius * Math.cos(angle)]
   })
-  return area(positions, isHollow ? '#fff' : colour, { stroke: colour })
+  return svgArea(positions, isHollow ? '#fff' : colour, { stroke: colour })
 }
 
 /** Draws the mark of a prediction. */
-export function cross([x, y]: Position, colour: string): string {
+export function svgCross([x, y]: SvgPoint, colour: string): string {
   const stroke = (dy: number) => `M${rounded(x - 4)} ${rounded(y - dy)}l8 ${2 * dy}`
   return element('path', { d: stroke(4) + stroke(-4), stroke: colour, 'stroke-width': 1.4 })
 }
 
 /** Breaks a text into lines that fit into this many pixels. */
-export function wrapped(words: string, width: number): string[] {
+export function wrapToWidth(words: string, width: number): string[] {
   const lines: string[] = []
   for (const word of words.split(/\s+/)) {
     const last = lines.at(-1)
-    if (last !== undefined && (last.length + 1 + word.length) * CHARACTER <= width)
+    if (last !== undefined && (last.length + 1 + word.length) * SVG_CHARACTER_WIDTH_PX <= width)
       lines[lines.length - 1] = `${last} ${word}`
     else lines.push(word)
   }

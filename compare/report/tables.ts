@@ -1,14 +1,14 @@
 /** The tables of a report, as rows of text. The terminal and the Markdown file show the same ones. */
-import { latencyText, rateText, timesText } from '../../runtime/number-text.ts'
+import { factorText, latencyText, rateText } from '../../runtime/number-text.ts'
 import type { Contender } from '../description/contenders.ts'
-import type { Case, Point } from '../description/experiment.ts'
+import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
 import type { MetricName } from '../description/metrics.ts'
-import { PARAMETERS } from '../description/parameters.ts'
-import type { Slice } from '../results.ts'
-import { medianOf, spreadText } from '../statistics.ts'
-import type { Analysis } from './analysis.ts'
-import { conditionsOf, labelOf, ratioText } from './captions.ts'
-import { predict, waitsFor } from './formulas.ts'
+import { SWEEP_PARAMETERS } from '../description/parameters.ts'
+import type { TimeSliceResult } from '../results.ts'
+import { formatMedianAndRange, medianOrZero } from '../statistics.ts'
+import type { ResultsAnalysis } from './analysis.ts'
+import { contenderLabel, describeSharedConditions, formatRatio } from './captions.ts'
+import { predictMetric, writesWaitForFaultyReplica } from './formulas.ts'
 import { METRICS } from './metrics.ts'
 
 export interface Table {
@@ -21,46 +21,46 @@ export interface Table {
 const BUSY_SHARE = 0.9
 
 /** Returns one table for each case. If there are several, a last table lists only their winners. */
-export function tablesOf(analysis: Analysis): Table[] {
+export function buildResultTables(analysis: ResultsAnalysis): Table[] {
   const cases = analysis.experiment.cases.filter(({ points }) => points.some(isMeasured(analysis)))
   const single = cases.filter(({ varies }) => varies === null)
   const tables = cases.map((one) => caseTable(analysis, one))
   return single.length > 1 ? [...tables, winnersTable(analysis, single)] : tables
 }
 
-const isMeasured = (analysis: Analysis) => (point: Point) =>
+const isMeasured = (analysis: ResultsAnalysis) => (point: MeasurementPoint) =>
   analysis.contenders.some((contender) => analysis.slicesOf(point, contender).length > 0)
 
-function caseTable(analysis: Analysis, one: Case): Table {
+function caseTable(analysis: ResultsAnalysis, one: ExperimentCase): Table {
   const { name, varies, show } = one
   const head = [
-    varies === null ? '' : PARAMETERS[varies].title,
+    varies === null ? '' : SWEEP_PARAMETERS[varies].title,
     'protocol',
     ...show.flatMap((metric) => [`${METRICS[metric].title} (range)`, 'formula']),
     'remarks',
   ]
   const rows = one.points.filter(isMeasured(analysis)).flatMap((point) => {
-    const x = varies === null || point.x === null ? '' : PARAMETERS[varies].text(point.x)
+    const x = varies === null || point.x === null ? '' : SWEEP_PARAMETERS[varies].text(point.x)
     return pointRows(analysis, one, point).map((row, i) => [i === 0 ? x : '', ...row])
   })
   const isFilled = (_: string, column: number) => rows.some((row) => (row[column] ?? '') !== '')
   return {
-    title: `${name === '' ? '' : `${name}: `}${conditionsOf(one).join(', ')}`,
+    title: `${name === '' ? '' : `${name}: `}${describeSharedConditions(one).join(', ')}`,
     head: head.filter(isFilled),
     rows: rows.map((row) => row.filter(isFilled)),
   }
 }
 
 /** Returns a row for each contender, one for the control, and one for the winner. */
-function pointRows(analysis: Analysis, one: Case, point: Point): string[][] {
+function pointRows(analysis: ResultsAnalysis, one: ExperimentCase, point: MeasurementPoint): string[][] {
   const figures = analysis.contenders.map((contender) => [
-    labelOf(contender),
+    contenderLabel(contender),
     ...one.show.flatMap((metric) => {
       const { text } = METRICS[metric]
       const figure = analysis.figure(point, contender, metric)
-      const predicted = predict({ analysis, one, point, contender }, metric)
+      const predicted = predictMetric({ analysis, one, point, contender }, metric)
       return [
-        figure === null ? 'not measured' : spreadText(figure, text),
+        figure === null ? 'not measured' : formatMedianAndRange(figure, text),
         predicted === null ? '' : text(predicted),
       ]
     }),
@@ -73,32 +73,38 @@ function pointRows(analysis: Analysis, one: Case, point: Point): string[][] {
   ]
   const control = row('control ÷ first', (metric) => {
     const ratio = analysis.control(point, metric)
-    return ratio === null ? 'not measured' : spreadText(ratio, ratioText)
+    return ratio === null ? 'not measured' : formatMedianAndRange(ratio, formatRatio)
   })
   const winner = row('→ winner', (metric) => verdictText(analysis, one, point, metric))
   return [...figures, control, ...(analysis.contenders.length > 1 ? [winner] : [])]
 }
 
-function verdictText(analysis: Analysis, one: Case, point: Point, metric: MetricName): string {
+function verdictText(
+  analysis: ResultsAnalysis,
+  one: ExperimentCase,
+  point: MeasurementPoint,
+  metric: MetricName,
+): string {
   const verdict = analysis.verdict(one, point, metric)
   if (verdict === null) return 'too few samples'
   const { leaders, lead } = verdict
   const areOverloaded = leaders.every((contender) => analysis.isOverloaded(point, contender))
   if (lead === null) return areOverloaded ? 'none: all are overloaded' : 'none: within the noise'
-  const margin = Number.isFinite(lead) ? `, by ${timesText(lead)}` : '; the rest is overloaded'
-  return `${leaders.map(labelOf).join(' = ')}${margin}`
+  const margin = Number.isFinite(lead) ? `, by ${factorText(lead)}` : '; the rest is overloaded'
+  return `${leaders.map(contenderLabel).join(' = ')}${margin}`
 }
 
 /** Lists what a reader must know before trusting a figure. */
-function remarksOn(analysis: Analysis, point: Point, contender: Contender): string[] {
+function remarksOn(analysis: ResultsAnalysis, point: MeasurementPoint, contender: Contender): string[] {
   const slices = analysis.slicesOf(point, contender)
   if (slices.length === 0) return []
-  const typical = (of: (slice: Slice) => number | null) => medianOf(slices.map((slice) => of(slice) ?? 0))
+  const typical = (of: (slice: TimeSliceResult) => number | null) =>
+    medianOrZero(slices.map((slice) => of(slice) ?? 0))
   const errors = slices.reduce((sum, slice) => sum + slice.errors, 0)
   const changed = slices.filter(({ events }) => events.length > 0).length
   const starts = new Set(slices.map(({ start }) => start)).size
   const [fault] = point.faults
-  const waits = fault === undefined ? null : waitsFor(contender, fault)
+  const waits = fault === undefined ? null : writesWaitForFaultyReplica(contender, fault)
   return [
     starts < analysis.experiment.starts ? `only ${starts} of ${analysis.experiment.starts} starts` : '',
     analysis.isOverloaded(point, contender) ? `overloaded at ${rateText(typical((s) => s.perSecond))}` : '',
@@ -112,7 +118,7 @@ function remarksOn(analysis: Analysis, point: Point, contender: Contender): stri
   ].filter((remark) => remark !== '')
 }
 
-function winnersTable(analysis: Analysis, cases: readonly Case[]): Table {
+function winnersTable(analysis: ResultsAnalysis, cases: readonly ExperimentCase[]): Table {
   const rows = cases.flatMap((one) =>
     one.points.flatMap((point) =>
       one.show.map((metric) => [one.name, METRICS[metric].title, verdictText(analysis, one, point, metric)]),
@@ -122,7 +128,7 @@ function winnersTable(analysis: Analysis, cases: readonly Case[]): Table {
 }
 
 /** Lists what each contender guarantees, and how it was run. */
-export function systemsTable({ results, contenders }: Analysis): Table {
+export function systemsTable({ results, contenders }: ResultsAnalysis): Table {
   const rows = contenders.flatMap(({ name, title, isLinearizable }) => {
     const record = results.systems.find(({ id }) => id === name)
     if (record === undefined) return []

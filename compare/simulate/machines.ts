@@ -1,29 +1,35 @@
 /**
  * Charges the costs of an experiment to a simulated cluster, and sends its messages over the narrow links.
  */
-import type { Batch } from '../../protocol/codec/batch.ts'
+import type { MessageBatch } from '../../protocol/codec/batch.ts'
 import { encodeChainPayloads } from '../../protocol/codec/chain-codec.ts'
 import { encodeClientPayloads, encodeServerPayloads } from '../../protocol/codec/client-codec.ts'
 import { FRAME_HEADER_BYTES } from '../../protocol/frame.ts'
-import type { Transit } from '../../sim/kernel/network-model.ts'
+import type { TransmissionCostModel } from '../../sim/kernel/network-model.ts'
 import type { SimProcess } from '../../sim/kernel/process.ts'
 import type { Scheduler } from '../../sim/kernel/scheduler.ts'
 import { STORE_LISTENER } from '../../sim/server/sim-data-server.ts'
-import type { Costs } from '../description/costs.ts'
-import type { Point } from '../description/experiment.ts'
-import { linkOf } from '../description/network.ts'
-import { type NarrowLink, NarrowLinks } from './narrow-links.ts'
+import type { SimulatedCosts } from '../description/costs.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
+import { findLinkConditions } from '../description/network.ts'
+import { type BandwidthLimitedLink, BandwidthLimitedLinks } from './bandwidth-limited-links.ts'
 
 /** Is told what the machines do, so that a page can draw it. Hosts have their names in the experiment. */
 export interface MachineWatcher {
   /** A message has passed its link's limits, and begins its latency. `arrivesUs` leaves out the jitter. */
-  onMessage(message: { from: string; to: string; batch: Batch; leftUs: number; arrivesUs: number }): void
+  onMessage(message: {
+    from: string
+    to: string
+    batch: MessageBatch
+    leftUs: number
+    arrivesUs: number
+  }): void
   /** A replica sends or receives `batch`. If that is null, it puts values into its store. */
-  onWork(work: { host: string; batch: Batch | null; fromUs: number; untilUs: number }): void
+  onWork(work: { host: string; batch: MessageBatch | null; fromUs: number; untilUs: number }): void
 }
 
 /** A replica or a client. */
-export interface Host {
+export interface SimulatedHost {
   /** The name in the experiment. The process of a replica may have another name. */
   readonly name: string
   readonly process: SimProcess
@@ -35,35 +41,35 @@ export interface Host {
 }
 
 interface Path {
-  readonly from: Host
-  readonly to: Host
+  readonly from: SimulatedHost
+  readonly to: SimulatedHost
   readonly delayUs: number
-  readonly narrow: NarrowLink | null
+  readonly narrow: BandwidthLimitedLink | null
   /** When the receiver has last read from this path's connection. */
   readAtUs: number
 }
 
-export class Machines implements Transit {
+export class SimulatedMachines implements TransmissionCostModel {
   watcher: MachineWatcher | null = null
   readonly #scheduler: Scheduler
-  readonly #costs: Costs
+  readonly #costs: SimulatedCosts
   readonly #cpuShare: number
   /** The paths between all hosts, by the names of their processes. */
   readonly #paths = new Map<string, ReadonlyMap<string, Path>>()
 
   constructor(
     scheduler: Scheduler,
-    hosts: readonly Host[],
-    { point, costs }: { point: Point; costs: Costs },
+    hosts: readonly SimulatedHost[],
+    { point, costs }: { point: MeasurementPoint; costs: SimulatedCosts },
   ) {
     this.#scheduler = scheduler
     this.#costs = costs
     this.#cpuShare = (point.cpuPercent ?? 100) / 100
-    const narrowLinks = new NarrowLinks(scheduler, point.network)
+    const narrowLinks = new BandwidthLimitedLinks(scheduler, point.network)
     for (const from of hosts) {
       const paths = hosts.map((to): [string, Path] => {
         const ends = { from: from.name, to: to.name }
-        const delayUs = linkOf(point.network, ends).delayMs * 1000
+        const delayUs = findLinkConditions(point.network, ends).delayMs * 1000
         return [to.process.name, { from, to, delayUs, narrow: narrowLinks.open(ends), readAtUs: -1 }]
       })
       this.#paths.set(from.process.name, new Map(paths))
@@ -71,7 +77,7 @@ export class Machines implements Transit {
   }
 
   /** A message leaves when its sender has done all earlier work, so no effect precedes its cost. */
-  carry(message: Parameters<Transit['carry']>[0], leave: () => void): (() => void) | null {
+  carry(message: Parameters<TransmissionCostModel['carry']>[0], leave: () => void): (() => void) | null {
     const path = this.#paths.get(message.from)?.get(message.to)
     if (path === undefined || message.listener !== STORE_LISTENER) {
       leave()
@@ -79,7 +85,7 @@ export class Machines implements Transit {
     }
     const { from, to, delayUs, narrow } = path
     const { messageUs, kilobyteUs, latencyUs } = this.#costs
-    const batch = message.payload as Batch
+    const batch = message.payload as MessageBatch
     const bytes = bytesOf(batch)
     const bytesUs = (kilobyteUs * bytes) / 1000
     const onPassed = () => {
@@ -107,12 +113,12 @@ export class Machines implements Transit {
   }
 
   /** Charges a replica for values that it has put into its store. */
-  onStored(host: Host, count: number): void {
+  onStored(host: SimulatedHost, count: number): void {
     if (count > 0) this.#work(host, count * this.#costs.storeUs, null)
   }
 
   /** Keeps a replica busy. @returns the time at which it has done this work. */
-  #work(host: Host, us: number, batch: Batch | null): number {
+  #work(host: SimulatedHost, us: number, batch: MessageBatch | null): number {
     if (!host.isReplica) return this.#scheduler.nowUs
     host.cpuUs += us
     const takesUs = (us * host.slowness) / this.#cpuShare
@@ -129,7 +135,7 @@ export class Machines implements Transit {
     return isShared ? 0 : this.#costs.messageUs
   }
 
-  #requestsUs(batch: Batch): number {
+  #requestsUs(batch: MessageBatch): number {
     if (batch.type !== 'client') return 0
     const { readUs, writeUs } = this.#costs
     return batch.messages.reduce((us, { type }) => us + (type === 'write' ? writeUs : readUs), 0)
@@ -137,7 +143,7 @@ export class Machines implements Transit {
 }
 
 /** Returns the size of a batch on a real connection. */
-function bytesOf(batch: Batch): number {
+function bytesOf(batch: MessageBatch): number {
   const payloads =
     batch.type === 'server'
       ? encodeServerPayloads(batch.messages)

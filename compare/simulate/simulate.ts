@@ -1,20 +1,20 @@
 /** Runs an experiment in the simulator. The same description gives the same results. */
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { Rng } from '../../sim/kernel/rng.ts'
-import type { OurContender } from '../description/contenders.ts'
-import { costsText, DEFAULT_COSTS } from '../description/costs.ts'
-import type { Experiment, Point } from '../description/experiment.ts'
-import type { Recorder, SystemRecord } from '../results.ts'
+import type { CatenaryContender } from '../description/contenders.ts'
+import { DEFAULT_COSTS, describeCosts } from '../description/costs.ts'
+import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
+import type { ResultsRecorder, SystemDescription } from '../results.ts'
 import { SimulatedRun } from './simulated-run.ts'
 
 interface Options {
-  readonly recorder: Recorder
+  readonly recorder: ResultsRecorder
   readonly signal: AbortSignal
 }
 
 /** One start of one contender, or of the control. */
 interface Entrant {
-  readonly contender: OurContender
+  readonly contender: CatenaryContender
   readonly isControl: boolean
   readonly start: number
 }
@@ -30,14 +30,14 @@ const RECORDS_MAX = { count: 100_000, bytes: 100e6 }
  *
  * @throws the signal's reason, if it is aborted.
  */
-export function simulate(experiment: Experiment, options: Options): Promise<void> {
+export function simulateExperiment(experiment: Experiment, options: Options): Promise<void> {
   return new Simulation(experiment, options).run()
 }
 
 class Simulation {
   readonly #experiment: Experiment
   readonly #options: Options
-  readonly #points: readonly Point[]
+  readonly #points: readonly MeasurementPoint[]
   readonly #problems = new Set<string>()
   #slices = 0
   #slicesDone = 0
@@ -63,7 +63,7 @@ class Simulation {
   }
 
   /** Measures the points of a group on one cluster, unless a slice leaves that cluster changed. */
-  async #measure(entrant: Entrant, group: readonly Point[]): Promise<void> {
+  async #measure(entrant: Entrant, group: readonly MeasurementPoint[]): Promise<void> {
     const { contender, isControl, start } = entrant
     const { recorder, signal } = this.#options
     const hasRecords = group.some(({ workload }) => workload.shares.update !== 1)
@@ -92,7 +92,7 @@ class Simulation {
     }
   }
 
-  #newRun({ contender, isControl, start }: Entrant, point: Point, slice: string): SimulatedRun {
+  #newRun({ contender, isControl, start }: Entrant, point: MeasurementPoint, slice: string): SimulatedRun {
     const { seed, costs } = this.#experiment
     const rng = new Rng(seed).fork(`${isControl ? 'control' : contender.name} ${start} ${slice}`)
     return new SimulatedRun({ contender, point, costs: costs ?? DEFAULT_COSTS, rng }, async (share) => {
@@ -105,7 +105,7 @@ class Simulation {
     })
   }
 
-  #roundsAt({ faults }: Point): number {
+  #roundsAt({ faults }: MeasurementPoint): number {
     return faults.length > 0 ? 1 : this.#experiment.rounds
   }
 
@@ -116,12 +116,12 @@ class Simulation {
     return found?.settings.seconds !== undefined
   }
 
-  #problem({ name: contender }: OurContender, what: string): void {
+  #problem({ name: contender }: CatenaryContender, what: string): void {
     if (!this.#problems.has(`${contender} ${what}`)) this.#options.recorder.problem({ contender, what })
     this.#problems.add(`${contender} ${what}`)
   }
 
-  #recordOf({ name, title, replication, readsAt, consistency }: OurContender): SystemRecord {
+  #recordOf({ name, title, replication, readsAt, consistency }: CatenaryContender): SystemDescription {
     const { points, costs } = this.#experiment
     const durabilities = new Set(points.map(({ durability }) => durability))
     return {
@@ -131,21 +131,21 @@ class Simulation {
       version: 'simulated',
       replicas: Math.max(...points.map(({ replicas }) => replicas)),
       durability: `${[...durabilities].join(' or ')}, on simulated disks`,
-      flags: [`--replication ${replication}`, '--group-commit-ms 0', costsText(costs ?? DEFAULT_COSTS)],
+      flags: [`--replication ${replication}`, '--group-commit-ms 0', describeCosts(costs ?? DEFAULT_COSTS)],
       client: `the native client, with ${consistency} reads at ${readsAt === 'any' ? 'any replica' : `the ${readsAt}`}`,
     }
   }
 }
 
-function withFewerRecords(point: Point): Point {
+function withFewerRecords(point: MeasurementPoint): MeasurementPoint {
   const { workload } = point
   const recordCount = Math.min(RECORDS_MAX.count, Math.floor(RECORDS_MAX.bytes / workload.valueBytes))
   return workload.recordCount <= recordCount ? point : { ...point, workload: { ...workload, recordCount } }
 }
 
 /** Groups the points that differ only in their load, so that they can use the same cluster. */
-function groupsOf(points: readonly Point[]): Point[][] {
-  const groups = new Map<string, Point[]>()
+function groupsOf(points: readonly MeasurementPoint[]): MeasurementPoint[][] {
+  const groups = new Map<string, MeasurementPoint[]>()
   for (const point of points) {
     const { recordCount, valueBytes } = point.workload
     const key = JSON.stringify({ ...point, x: 0, loop: 0, sliceMs: 0, workload: [recordCount, valueBytes] })

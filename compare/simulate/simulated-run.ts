@@ -1,20 +1,20 @@
 /** Sends the load of an experiment to a testbed, and takes its slices. */
 import { asRequestId } from '../../protocol/ids.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
-import type { Point } from '../description/experiment.ts'
-import { type CatenaryClient, submitTo } from '../load/catenary-operations.ts'
-import { loadOf } from '../load/load-of-point.ts'
-import { memberChange } from '../load/member-change.ts'
-import { type LoadClock, SliceLoad } from '../load/slice-load.ts'
-import type { Target, WireOperation } from '../load/target.ts'
-import type { Load } from '../load/task.ts'
-import type { Slice } from '../results.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
+import { type CatenaryClient, createCatenarySubmitter } from '../load/catenary-operations.ts'
+import { loadSpecForPoint } from '../load/load-of-point.ts'
+import type { LoadSpec } from '../load/load-spec.ts'
+import { describeMemberChange } from '../load/member-change.ts'
+import { type LoadClock, SliceLoadRunner } from '../load/slice-load.ts'
+import type { LoadTarget, SingleRequestOperation } from '../load/target.ts'
+import type { TimeSliceResult } from '../results.ts'
 import { OperationStream } from '../workload/operation-stream.ts'
 import { readShare } from '../workload/workloads.ts'
-import { closedSliceMs, openSliceMs, shortestSliceMs } from './slice-length.ts'
-import { type Client, Testbed, type TestbedOptions } from './testbed.ts'
+import { closedLoopSliceMs, openLoopSliceMs, shortestSliceMs } from './slice-length.ts'
+import { Testbed, type TestbedClient, type TestbedOptions } from './testbed.ts'
 
-export type Measurement = Omit<Slice, 'contender' | 'isControl' | 'point' | 'start' | 'round'>
+export type Measurement = Omit<TimeSliceResult, 'contender' | 'isControl' | 'point' | 'start' | 'round'>
 
 /** The members are looked at, and the caller may interrupt the run, after each step of this length. */
 const STEP_MS = 10
@@ -62,15 +62,16 @@ export class SimulatedRun {
    *
    * @throws {Error} the cluster has failed, or does not answer even a few requests.
    */
-  async measure(point: Point, { isWhole }: { readonly isWhole: boolean }): Promise<Measurement> {
+  async measure(point: MeasurementPoint, { isWhole }: { readonly isWhole: boolean }): Promise<Measurement> {
     const latencyMs = await this.#prime(point)
-    const load = { ...loadOf(point, this.#rng.below(2 ** 31)), leadInMs: LEAD_IN_MS + latencyMs }
+    const load = { ...loadSpecForPoint(point, this.#rng.below(2 ** 31)), leadInMs: LEAD_IN_MS + latencyMs }
     if (isWhole || load.hasTimeline) return this.#take(load)
-    if (load.loop.type === 'open') return this.#take({ ...load, measureMs: openSliceMs(point, load.loop) })
+    if (load.loop.type === 'open')
+      return this.#take({ ...load, measureMs: openLoopSliceMs(point, load.loop) })
     // The rate of a closed loop is not known in advance, so a short slice finds it out.
     const measureMs = shortestSliceMs(point)
     const first = await this.#take({ ...load, measureMs })
-    const neededMs = closedSliceMs(point, { ...load.loop, perSecond: first.perSecond })
+    const neededMs = closedLoopSliceMs(point, { ...load.loop, perSecond: first.perSecond })
     if (neededMs < 1.5 * measureMs || !this.isReusable) return first
     return this.#take({ ...load, measureMs: neededMs })
   }
@@ -94,7 +95,7 @@ export class SimulatedRun {
    *
    * @returns how long a request takes at most, while there is no load.
    */
-  async #prime({ workload, replicas }: Point): Promise<number> {
+  async #prime({ workload, replicas }: MeasurementPoint): Promise<number> {
     const stream = new OperationStream(workload, this.#rng.fork('priming'))
     const share = readShare(workload)
     const records = Array.from({ length: replicas }, (_, i) => stream.insertOf(i % workload.recordCount))
@@ -106,7 +107,10 @@ export class SimulatedRun {
   }
 
   /** Sends the operations through each target at once. @returns the time until the last answer. */
-  async #sendWave(targets: readonly Target[], operations: readonly WireOperation[]): Promise<number> {
+  async #sendWave(
+    targets: readonly LoadTarget[],
+    operations: readonly SingleRequestOperation[],
+  ): Promise<number> {
     const testbed = this.#testbed
     const beganMs = testbed.nowMs
     const wave = { left: targets.length * operations.length, endedMs: beganMs, error: null as string | null }
@@ -121,11 +125,11 @@ export class SimulatedRun {
     return wave.endedMs - beganMs
   }
 
-  async #take(load: Load): Promise<Measurement> {
+  async #take(load: LoadSpec): Promise<Measurement> {
     const testbed = this.#testbed
     for (const replica of testbed.replicas) replica.cpuUs = 0
     let beganMs = testbed.nowMs + load.leadInMs
-    const slice = new SliceLoad(load, this.#targets(), this.#clock, {
+    const slice = new SliceLoadRunner(load, this.#targets(), this.#clock, {
       stream: this.#streamOf(load),
       onBegin: () => {
         beganMs = testbed.nowMs
@@ -147,7 +151,7 @@ export class SimulatedRun {
       const now = testbed.members()
       if (now.join() === members.join()) continue
       members = now
-      const what = memberChange(positions, now) ?? 'the members were as in the beginning'
+      const what = describeMemberChange(positions, now) ?? 'the members were as in the beginning'
       events.push({ atMs: Math.max(0, Math.round(testbed.nowMs - beganMs)), what })
     }
     const figures = slice.finish()
@@ -159,7 +163,7 @@ export class SimulatedRun {
   }
 
   /** Slices of the same workload share their stream, so that no insert is repeated. */
-  #streamOf({ workload }: Load): OperationStream {
+  #streamOf({ workload }: LoadSpec): OperationStream {
     const stream =
       this.#streams.get(workload.name) ?? new OperationStream(workload, this.#rng.fork(workload.name))
     this.#streams.set(workload.name, stream)
@@ -171,15 +175,15 @@ export class SimulatedRun {
     await this.#onStep(share)
   }
 
-  #targets(): Target[] {
+  #targets(): LoadTarget[] {
     const { consistency } = this.#options.contender
     return this.#testbed.clients.map((client) => ({
-      submit: submitTo(this.#adapted(client), { policy: client.policy, consistency }),
+      submit: createCatenarySubmitter(this.#adapted(client), { policy: client.policy, consistency }),
       close: () => Promise.resolve(),
     }))
   }
 
-  #adapted(client: Client): CatenaryClient {
+  #adapted(client: TestbedClient): CatenaryClient {
     const { chains, scheduler } = this.#testbed.cluster
     return {
       newId: () => asRequestId(0), // the simulated client numbers its operations by itself

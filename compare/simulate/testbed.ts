@@ -7,30 +7,30 @@ import { CLIENT_TICK_MS } from '../../client/core/limits.ts'
 import type { Durability } from '../../protocol/cluster.ts'
 import { SimClient } from '../../sim/client/sim-client.ts'
 import { SimCluster } from '../../sim/cluster.ts'
-import { CALM } from '../../sim/cluster-shape.ts'
+import { FAULT_FREE_ENVIRONMENT } from '../../sim/cluster-shape.ts'
 import type { SimProcess } from '../../sim/kernel/process.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import type { SimDataServer } from '../../sim/server/sim-data-server.ts'
-import type { OurContender } from '../description/contenders.ts'
-import type { Costs } from '../description/costs.ts'
-import type { Point } from '../description/experiment.ts'
+import type { CatenaryContender } from '../description/contenders.ts'
+import type { SimulatedCosts } from '../description/costs.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
 import { clientName, replicaName } from '../description/network.ts'
-import { routeOf } from '../description/route.ts'
-import { LIMITS } from '../load/catenary-operations.ts'
-import { type Host, Machines, type MachineWatcher } from './machines.ts'
+import { replicasForClient } from '../description/route.ts'
+import { LOAD_CLIENT_LIMITS } from '../load/catenary-operations.ts'
+import { type MachineWatcher, type SimulatedHost, SimulatedMachines } from './machines.ts'
 
 export interface TestbedOptions {
-  readonly contender: OurContender
-  readonly point: Point
-  readonly costs: Costs
+  readonly contender: CatenaryContender
+  readonly point: MeasurementPoint
+  readonly costs: SimulatedCosts
   readonly rng: Rng
 }
 
-export interface Replica extends Host {
+export interface TestbedReplica extends SimulatedHost {
   readonly server: SimDataServer
 }
 
-export interface Client {
+export interface TestbedClient {
   readonly name: string
   /** The policy with which its reads follow the point's route. So do its writes, if any member takes them. */
   readonly policy: ReadPolicy
@@ -42,7 +42,7 @@ const DURABILITIES = {
   durable: 'sync',
   relaxed: 'interval',
   memory: 'memory',
-} as const satisfies Record<Point['durability'], Durability>
+} as const satisfies Record<MeasurementPoint['durability'], Durability>
 
 /** The time of a sync and the latency of the network vary evenly by this share, up and down. */
 const JITTER = 0.2
@@ -63,10 +63,10 @@ const SESSION_TIMEOUT_MS = 2000
 export class Testbed {
   readonly cluster: SimCluster
   /** The replicas by their position in the first chain at the end of `begin`. Before that it is empty. */
-  replicas: readonly Replica[] = []
-  clients: readonly Client[] = []
+  replicas: readonly TestbedReplica[] = []
+  clients: readonly TestbedClient[] = []
   readonly #options: TestbedOptions
-  #machines: Machines | null = null
+  #machines: SimulatedMachines | null = null
 
   constructor(options: TestbedOptions) {
     const { contender, point, costs, rng } = options
@@ -85,7 +85,7 @@ export class Testbed {
         iterationUs: costs.batching ? ITERATION_US : 0,
       },
       environment: {
-        ...CALM,
+        ...FAULT_FREE_ENVIRONMENT,
         latencyUs: around(costs.latencyUs),
         fsyncUs: around(costs.syncUs),
         slowMessageShare: 0,
@@ -126,10 +126,10 @@ export class Testbed {
   applyConditions(watcher: MachineWatcher | null = null): void {
     const { network, scheduler } = this.cluster
     const clients = this.clients.flatMap(({ name, processes }) =>
-      processes.map((process): Host => ({ name, process, isReplica: false, cpuUs: 0, slowness: 1 })),
+      processes.map((process): SimulatedHost => ({ name, process, isReplica: false, cpuUs: 0, slowness: 1 })),
     )
     const hosts = [...this.replicas, ...clients]
-    const machines = new Machines(scheduler, hosts, this.#options)
+    const machines = new SimulatedMachines(scheduler, hosts, this.#options)
     machines.watcher = watcher
     this.#machines = machines
     network.transit = machines
@@ -163,9 +163,9 @@ export class Testbed {
   }
 
   /** A client that keeps to some replicas has one process for each of them, as on real machines. */
-  #startClient(index: number): Client {
+  #startClient(index: number): TestbedClient {
     const { contender, point } = this.#options
-    const { positions, seeksFastest } = routeOf(point, index)
+    const { positions, seeksFastest } = replicasForClient(point, index)
     const name = clientName(index)
     const near = this.replicas.filter((_, position) => positions.includes(position))
     const isBound = contender.readsAt === 'any' && !seeksFastest && near.length < this.replicas.length
@@ -193,7 +193,7 @@ export class Testbed {
       servers: replicas.map(({ server }) => server.name),
       zone,
       exactlyOnce: true,
-      limits: LIMITS,
+      limits: LOAD_CLIENT_LIMITS,
       tickMs: CLIENT_TICK_MS,
       codec: false,
       caches: false,

@@ -1,17 +1,17 @@
 /** Catenary as a system to compare. All its protocols use the same logs, disks and client. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
+import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
 import type { Durability } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { LocalOperator } from '../../sim/local-cluster/local-operator.ts'
-import type { OurContender } from '../description/contenders.ts'
-import { isPlain } from '../description/network.ts'
-import { Links } from '../links/links.ts'
-import type { TargetSpec } from '../load/target.ts'
-import { missingBroker, startBroker } from './nats-broker.ts'
-import { builtFile, missingUnlessBuilt } from './own-program.ts'
-import type { ClientPlace, RunningSystem, System, SystemOptions } from './system.ts'
+import type { CatenaryContender } from '../description/contenders.ts'
+import { hasNoDelaysOrLimits } from '../description/network.ts'
+import { NetworkEmulator } from '../links/network-emulator.ts'
+import type { LoadTargetSpec } from '../load/target.ts'
+import { builtFilePath, checkFileIsBuilt } from './built-files.ts'
+import { checkBrokerInstalled, startBroker } from './nats-broker.ts'
+import type { ClientPlacement, RunningSystem, SystemOptions, SystemUnderTest } from './system.ts'
 
 const ENTRY = 'cli/main.js'
 const READY_MS = 90_000
@@ -23,47 +23,49 @@ const LOOK_EVERY_MS = 200
  */
 const STORE_DELAY_MS = 600_000
 
-export const DURABILITY: Readonly<Record<SystemOptions['durability'], { store: Durability; says: string }>> =
-  {
-    durable: { store: 'sync', says: 'sync: every replica that a write waits for has synced it' },
-    relaxed: { store: 'interval', says: 'interval: in the page cache, which is synced every 100 ms' },
-    memory: { store: 'memory', says: 'memory: never synced' },
-  }
-export const OWN_CLIENT = 'the core of Catenary’s own client, with one connection to each server'
+export const CATENARY_DURABILITY_MODES: Readonly<
+  Record<SystemOptions['durability'], { store: Durability; says: string }>
+> = {
+  durable: { store: 'sync', says: 'sync: every replica that a write waits for has synced it' },
+  relaxed: { store: 'interval', says: 'interval: in the page cache, which is synced every 100 ms' },
+  memory: { store: 'memory', says: 'memory: never synced' },
+}
+export const CATENARY_CLIENT_DESCRIPTION =
+  'the core of Catenary’s own client, with one connection to each server'
 
-type Flavour = Pick<OurContender, 'replication' | 'deployed'>
+type Flavour = Pick<CatenaryContender, 'replication' | 'deployed'>
 
-export function catenarySystem(flavour: Flavour): System {
+export function catenarySystem(flavour: Flavour): SystemUnderTest {
   const { deployed } = flavour
   return {
     lacks: deployed === 'redis' ? ['scan'] : [],
     refusal({ network, chains, faults }) {
-      if (deployed === 'nats' && !isPlain(network))
+      if (deployed === 'nats' && !hasNoDelaysOrLimits(network))
         return 'its messages pass a broker, and the experiment does not say where that is'
       if (deployed === 'redis' && (chains > 1 || faults.length > 0))
         return 'the Redis driver follows no redirects, so it cannot use several chains or survive a fault'
       return null
     },
-    missing: async () => missingUnlessBuilt(ENTRY) ?? (deployed === 'nats' ? missingBroker() : null),
+    missing: async () => checkFileIsBuilt(ENTRY) ?? (deployed === 'nats' ? checkBrokerInstalled() : null),
     start: (options) => start(flavour, options),
   }
 }
 
 async function start({ replication, deployed }: Flavour, options: SystemOptions): Promise<RunningSystem> {
   const { directory, replicas, chains = 1, relayedClients } = options
-  const durability = DURABILITY[options.durability]
+  const durability = CATENARY_DURABILITY_MODES[options.durability]
   const isBare = deployed === undefined
   const broker = deployed === 'nats' ? await startBroker(directory) : null
-  const links = relayedClients === undefined ? null : new Links()
+  const links = relayedClients === undefined ? null : new NetworkEmulator()
   let started: LocalCluster | null = null
   const stop = async () => {
     await started?.kill()
     await Promise.all([broker?.group.end(), links?.close()])
   }
   try {
-    const cluster = await layOutCluster({
+    const cluster = await prepareLocalCluster({
       directory,
-      entry: builtFile(ENTRY),
+      entry: builtFilePath(ENTRY),
       coordinators: 1,
       servers: replicas,
       chains,
@@ -100,18 +102,21 @@ async function start({ replication, deployed }: Flavour, options: SystemOptions)
       ...(deployed === 'nats' ? ['--transport nats://..., with one broker'] : []),
       'one coordinator',
     ]
-    const client = deployed === 'redis' ? 'RESP2, pipelined on one connection to each server' : OWN_CLIENT
+    const client =
+      deployed === 'redis' ? 'RESP2, pipelined on one connection to each server' : CATENARY_CLIENT_DESCRIPTION
     const version = packageVersion()
     return {
       record: { kind: 'catenary', version, replicas, durability: durability.says, flags, client },
       servers: cluster.servers.map(({ name, pid }) => ({ name, pid: pid ?? 0 })),
       members: async () =>
-        membersOf(await Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name)))),
+        servingMembersInOrder(
+          await Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name))),
+        ),
       target(place) {
         const via = links === null ? {} : { via: links.viaOf(place.name) }
         if (deployed === 'redis') return { ...redisTarget(cluster, place), ...via }
         const connect = { servers: cluster.clientServers, transport: broker?.url ?? 'tcp' }
-        return nativeTarget({ connect, ...via }, place)
+        return nativeClientTargetSpec({ connect, ...via }, place)
       },
       ...(links !== null && { links }),
       ...(isBare && { demoteSlowMembers: () => setDemoteSlow(cluster, true) }),
@@ -144,7 +149,7 @@ async function setDemoteSlow(cluster: LocalCluster, isOn: boolean): Promise<void
  *
  * @param statuses - null for a server that did not answer.
  */
-export function membersOf(statuses: readonly (DataServerStatus | null)[]): string[] {
+export function servingMembersInOrder(statuses: readonly (DataServerStatus | null)[]): string[] {
   const replicas = statuses.flatMap(
     (status) => status?.replicas.map((replica) => ({ ...replica, server: status.server })) ?? [],
   )
@@ -164,13 +169,13 @@ export function membersOf(statuses: readonly (DataServerStatus | null)[]): strin
   return [...members.filter((server) => server === leader), ...members.filter((server) => server !== leader)]
 }
 
-type NativeSpec = Extract<TargetSpec, { kind: 'catenary' }>
+type NativeSpec = Extract<LoadTargetSpec, { kind: 'catenary' }>
 
 /** A client keeps to one server by naming its zone, because each server has a zone of its own name. */
-export function nativeTarget(
+export function nativeClientTargetSpec(
   way: Pick<NativeSpec, 'connect' | 'via' | 'prefix'>,
-  { members, near, seeksFastest, reading }: ClientPlace,
-): TargetSpec {
+  { members, near, seeksFastest, reading }: ClientPlacement,
+): LoadTargetSpec {
   const { readsAt = 'any', consistency = 'strong' } = reading ?? {}
   const spec = { kind: 'catenary', ...way, consistency } as const
   if (readsAt !== 'any') return { ...spec, reads: readsAt }
@@ -184,7 +189,7 @@ export function nativeTarget(
   return clients.length === 1 && clients[0] !== undefined ? clients[0] : { kind: 'clients', clients }
 }
 
-function redisTarget(cluster: LocalCluster, { members, near }: ClientPlace) {
+function redisTarget(cluster: LocalCluster, { members, near }: ClientPlacement) {
   const [head = '', ...others] = members
   const addressOf = (server: string) => `127.0.0.1:${cluster.redisPort(server)}`
   const replicas = others.filter((server) => near.includes(server)).map(addressOf)

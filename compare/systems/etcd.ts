@@ -2,11 +2,17 @@
  * etcd, a Raft group. Linearizable reads use ReadIndex; serializable reads use a member's local
  * state.
  */
-import { missingUnless, outputOf, type Version, versionOf } from './installed.ts'
-import { askJson } from './peer-process.ts'
-import { type Peer, type PeerMember, peerSystem } from './peer-system.ts'
-import { releaseOf } from './releases.ts'
-import type { System, SystemOptions } from './system.ts'
+
+import { fetchJson } from './foreign-server-process.ts'
+import { type ForeignStore, type ForeignStoreMember, foreignStoreSystem } from './foreign-store.ts'
+import {
+  cachedProgramOutput,
+  checkMinimumVersion,
+  installedVersion,
+  type ProgramVersion,
+} from './installed.ts'
+import { releaseVersionAndYear } from './releases.ts'
+import type { SystemOptions, SystemUnderTest } from './system.ts'
 
 const READS = {
   linearizable: 'linearizable: the member asks the leader, which asks a majority (ReadIndex)',
@@ -14,17 +20,17 @@ const READS = {
 } as const
 
 /** The first version with the JSON API under /v3, which we use to find the leader. */
-const OLDEST: Version = [3, 4, 0]
+const OLDEST: ProgramVersion = [3, 4, 0]
 /** etcd keeps every revision, so a long comparison would exceed the default storage quota of 2 GiB. */
 const QUOTA_BYTES = 8 * 1024 ** 3
 
-const version = () => versionOf('etcd', ['--version'])
+const version = () => installedVersion('etcd', ['--version'])
 
 /** Recent versions can run without fsync. etcd cannot sync periodically: it syncs always or never. */
-const canSkipFsync = () => outputOf('etcd', ['--help'])?.includes('--unsafe-no-fsync') === true
+const canSkipFsync = () => cachedProgramOutput('etcd', ['--help'])?.includes('--unsafe-no-fsync') === true
 
-const clientUrl = ({ ports }: PeerMember) => `http://127.0.0.1:${ports[0]}`
-const peerUrl = ({ ports }: PeerMember) => `http://127.0.0.1:${ports[1]}`
+const clientUrl = ({ ports }: ForeignStoreMember) => `http://127.0.0.1:${ports[0]}`
+const peerUrl = ({ ports }: ForeignStoreMember) => `http://127.0.0.1:${ports[1]}`
 
 const settings = ({ durability }: SystemOptions): string[] => [
   `--quota-backend-bytes=${QUOTA_BYTES}`,
@@ -40,7 +46,7 @@ const SERVERS = {
     if (durability === 'relaxed') return 'it cannot sync periodically; use the durability durable or memory'
     return durability === 'memory' && !canSkipFsync() ? 'this version always syncs' : null
   },
-  missing: async () => missingUnless('etcd', version(), OLDEST),
+  missing: async () => checkMinimumVersion('etcd', version(), OLDEST),
   portsEach: 2,
   readyMs: 30_000,
   command: (member, all, options) => [
@@ -57,21 +63,21 @@ const SERVERS = {
   ],
   /** A member is ready when it knows a leader. */
   async isReady(member) {
-    const answer = await askJson(`${clientUrl(member)}/health`)
+    const answer = await fetchJson(`${clientUrl(member)}/health`)
     return (answer as { health?: unknown } | null)?.health === 'true'
   },
   async leads(member) {
-    const answer = await askJson(`${clientUrl(member)}/v3/maintenance/status`, {})
+    const answer = await fetchJson(`${clientUrl(member)}/v3/maintenance/status`, {})
     const { header, leader = '0' } = answer as { header?: { member_id?: string }; leader?: string }
     return header?.member_id === leader
   },
-} satisfies Partial<Peer>
+} satisfies Partial<ForeignStore>
 
-export const etcdSystem = (reads: keyof typeof READS): System =>
-  peerSystem({
+export const etcdSystem = (reads: keyof typeof READS): SystemUnderTest =>
+  foreignStoreSystem({
     ...SERVERS,
     describe: (options) => ({
-      ...releaseOf('etcd', version()),
+      ...releaseVersionAndYear('etcd', version()),
       reads: READS[reads],
       durability:
         options.durability === 'memory'

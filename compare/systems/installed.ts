@@ -1,13 +1,14 @@
 /** Finds out whether a program is installed, and which version. */
 import { spawnSync } from 'node:child_process'
-import { PEERS_ADVICE, serverPath } from './peer-process.ts'
+import { INSTALL_ADVICE, searchPathWithSbin } from './foreign-server-process.ts'
 
-export type Version = readonly [major: number, minor: number, patch: number]
+export type ProgramVersion = readonly [major: number, minor: number, patch: number]
 
 /** Formats a version. Null becomes `0.0.0`. */
-export const versionText = (version: Version | null): string => (version ?? [0, 0, 0]).join('.')
+export const formatProgramVersion = (version: ProgramVersion | null): string =>
+  (version ?? [0, 0, 0]).join('.')
 
-export function atLeast(version: Version, wanted: Version): boolean {
+export function isVersionAtLeast(version: ProgramVersion, wanted: ProgramVersion): boolean {
   for (let i = 0; i < 3; i++) {
     const difference = (version[i] ?? 0) - (wanted[i] ?? 0)
     if (difference !== 0) return difference > 0
@@ -18,8 +19,8 @@ export function atLeast(version: Version, wanted: Version): boolean {
 const outputs = new Map<string, string>()
 
 /** Returns the output of a program, or null if it is missing or fails. The result is cached. */
-export function outputOf(program: string, args: readonly string[]): string | null {
-  const PATH = serverPath()
+export function cachedProgramOutput(program: string, args: readonly string[]): string | null {
+  const PATH = searchPathWithSbin()
   const commandLine = [PATH, program, ...args].join(' ')
   const known = outputs.get(commandLine)
   if (known !== undefined) return known
@@ -31,18 +32,22 @@ export function outputOf(program: string, args: readonly string[]): string | nul
 }
 
 /** Returns the first version number, such as `1.2.3`, in a program's output, or null if there is none. */
-export function versionOf(program: string, args: readonly string[]): Version | null {
-  return versionIn(outputOf(program, args) ?? '')
+export function installedVersion(program: string, args: readonly string[]): ProgramVersion | null {
+  return parseProgramVersion(cachedProgramOutput(program, args) ?? '')
 }
 
-export function versionIn(text: string): Version | null {
+export function parseProgramVersion(text: string): ProgramVersion | null {
   const match = /(\d+)\.(\d+)\.(\d+)/.exec(text)
   return match === null ? null : [Number(match[1]), Number(match[2]), Number(match[3])]
 }
 
-/** Implements `System.missing` for a program with a minimum version. */
-export function missingUnless(program: string, version: Version | null, wanted: Version): string | null {
-  if (version === null) return `${program} is not installed: ${PEERS_ADVICE}`
-  if (atLeast(version, wanted)) return null
-  return `${program} ${versionText(version)} is too old, ${versionText(wanted)} is needed: ${PEERS_ADVICE}`
+/** Implements `SystemUnderTest.missing` for a program with a minimum version. */
+export function checkMinimumVersion(
+  program: string,
+  version: ProgramVersion | null,
+  wanted: ProgramVersion,
+): string | null {
+  if (version === null) return `${program} is not installed: ${INSTALL_ADVICE}`
+  if (isVersionAtLeast(version, wanted)) return null
+  return `${program} ${formatProgramVersion(version)} is too old, ${formatProgramVersion(wanted)} is needed: ${INSTALL_ADVICE}`
 }

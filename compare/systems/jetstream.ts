@@ -4,21 +4,27 @@
  */
 import { writeFile } from 'node:fs/promises'
 import { connect, DiscardPolicy, RetentionPolicy, StorageType } from 'nats'
-import { until } from '../until.ts'
-import { atLeast, missingUnless, type Version, versionOf, versionText } from './installed.ts'
-import { askJson } from './peer-process.ts'
-import { type PeerMember, peerSystem } from './peer-system.ts'
-import { releaseOf } from './releases.ts'
+import { retryUntilResult } from '../retry.ts'
+import { fetchJson } from './foreign-server-process.ts'
+import { type ForeignStoreMember, foreignStoreSystem } from './foreign-store.ts'
+import {
+  checkMinimumVersion,
+  formatProgramVersion,
+  installedVersion,
+  isVersionAtLeast,
+  type ProgramVersion,
+} from './installed.ts'
+import { releaseVersionAndYear } from './releases.ts'
 import type { SystemOptions } from './system.ts'
 
 const BUCKET = 'bench'
 const READY_MS = 30_000
 /** The first version with direct gets. */
-const OLDEST: Version = [2, 9, 0]
+const OLDEST: ProgramVersion = [2, 9, 0]
 /** The first version in which `sync_interval` can be set, including to `always`. */
-const SYNC_ALWAYS: Version = [2, 10, 0]
+const SYNC_ALWAYS: ProgramVersion = [2, 10, 0]
 /** The oldest version in which we have seen that only one of several updates of a revision wins. */
-const ONE_UPDATE_WINS: Version = [2, 10, 27]
+const ONE_UPDATE_WINS: ProgramVersion = [2, 10, 27]
 const REPLICAS_MAX = 5
 
 const DURABILITY = {
@@ -27,8 +33,8 @@ const DURABILITY = {
   memory: 'never synced (memory storage)',
 } as const
 
-const version = () => versionOf('nats-server', ['--version'])
-const has = (wanted: Version) => atLeast(version() ?? [0, 0, 0], wanted)
+const version = () => installedVersion('nats-server', ['--version'])
+const has = (wanted: ProgramVersion) => isVersionAtLeast(version() ?? [0, 0, 0], wanted)
 
 interface StreamStatus {
   readonly account_details?: readonly {
@@ -39,15 +45,15 @@ interface StreamStatus {
   }[]
 }
 
-export const jetstream = peerSystem({
+export const jetStreamSystem = foreignStoreSystem({
   id: 'jetstream',
   lacks: ['scan'],
   refusal({ durability, replicas }) {
     if (replicas > REPLICAS_MAX) return `a stream has at most ${REPLICAS_MAX} replicas`
     if (durability !== 'durable' || has(SYNC_ALWAYS)) return null
-    return `nats-server ${versionText(version())} cannot sync every write; install ${versionText(SYNC_ALWAYS)} or later, or use the durability relaxed`
+    return `nats-server ${formatProgramVersion(version())} cannot sync every write; install ${formatProgramVersion(SYNC_ALWAYS)} or later, or use the durability relaxed`
   },
-  missing: async () => missingUnless('nats-server', version(), OLDEST),
+  missing: async () => checkMinimumVersion('nats-server', version(), OLDEST),
   portsEach: 3,
   readyMs: READY_MS,
   async command({ name, directory, ports: [clientPort, clusterPort, httpPort] }, all, { durability }) {
@@ -66,13 +72,13 @@ export const jetstream = peerSystem({
   },
   /** A server is ready when its JetStream runs and has caught up with the other servers. */
   async isReady({ ports }) {
-    const answer = await askJson(`http://127.0.0.1:${ports[2]}/healthz`)
+    const answer = await fetchJson(`http://127.0.0.1:${ports[2]}/healthz`)
     return (answer as { status?: unknown } | null)?.status === 'ok'
   },
   prepare: makeBucket,
   /** If there is only one server, it is the leader, although JetStream does not report it as such. */
   async leads({ name, ports }) {
-    const status = (await askJson(
+    const status = (await fetchJson(
       `http://127.0.0.1:${ports[2]}/jsz?accounts=true&streams=true`,
     )) as StreamStatus
     const streams = (status.account_details ?? []).flatMap((account) => account.stream_detail ?? [])
@@ -81,7 +87,7 @@ export const jetstream = peerSystem({
     return bucket.cluster === undefined || bucket.cluster.leader === name
   },
   describe: ({ durability, replicas }) => ({
-    ...releaseOf('nats-server', version()),
+    ...releaseVersionAndYear('nats-server', version()),
     reads: `not linearizable: any replica answers from its own copy (direct get)${
       has(ONE_UPDATE_WINS) || replicas === 1
         ? ''
@@ -102,7 +108,7 @@ export const jetstream = peerSystem({
  * Creates the stream that backs the bucket. Retries, because the servers refuse until they have elected a
  * leader.
  */
-async function makeBucket(members: readonly PeerMember[], options: SystemOptions): Promise<void> {
+async function makeBucket(members: readonly ForeignStoreMember[], options: SystemOptions): Promise<void> {
   const servers = members.map(({ ports }) => `127.0.0.1:${ports[0]}`)
   const connection = await connect({ servers, timeout: 5000 })
   const stream = {
@@ -118,7 +124,7 @@ async function makeBucket(members: readonly PeerMember[], options: SystemOptions
     deny_delete: true,
   }
   try {
-    await until(`jetstream: no bucket with ${options.replicas} replicas`, READY_MS, async () =>
+    await retryUntilResult(`jetstream: no bucket with ${options.replicas} replicas`, READY_MS, async () =>
       (await connection.jetstreamManager()).streams.add(stream),
     )
   } finally {

@@ -1,16 +1,16 @@
 /** The server processes of one store. Either all of them start, or none is left running. */
-import { type PeerCommand, PeerProcess } from './peer-process.ts'
+import { type ForeignServerCommand, ForeignServerProcess } from './foreign-server-process.ts'
 
-export class PeerGroup {
-  readonly processes: readonly PeerProcess[]
+export class ForeignServerGroup {
+  readonly processes: readonly ForeignServerProcess[]
   readonly #readyMs: number
 
-  constructor(commands: readonly PeerCommand[], readyMs: number) {
-    this.processes = commands.map((command) => new PeerProcess(command))
+  constructor(commands: readonly ForeignServerCommand[], readyMs: number) {
+    this.processes = commands.map((command) => new ForeignServerProcess(command))
     this.#readyMs = readyMs
   }
 
-  get running(): PeerProcess[] {
+  get running(): ForeignServerProcess[] {
     return this.processes.filter((process) => process.running)
   }
 
@@ -44,7 +44,7 @@ export class PeerGroup {
     await Promise.all(this.processes.map((process) => process.end()))
   }
 
-  #named(name: string): PeerProcess {
+  #named(name: string): ForeignServerProcess {
     const found = this.processes.find((process) => process.name === name)
     if (found !== undefined) return found
     throw new Error(

@@ -1,13 +1,20 @@
 /** Redis or Valkey in two setups: a single server, and a master whose writes are synced on every replica. */
-import { atLeast, missingUnless, outputOf, type Version, versionIn } from './installed.ts'
-import { ask } from './peer-process.ts'
-import { type Peer, peerSystem } from './peer-system.ts'
-import { releaseOf } from './releases.ts'
+
+import { sendTcpRequest } from './foreign-server-process.ts'
+import { type ForeignStore, foreignStoreSystem } from './foreign-store.ts'
+import {
+  cachedProgramOutput,
+  checkMinimumVersion,
+  isVersionAtLeast,
+  type ProgramVersion,
+  parseProgramVersion,
+} from './installed.ts'
+import { releaseVersionAndYear } from './releases.ts'
 import type { SystemOptions } from './system.ts'
 
-const OLDEST: Version = [5, 0, 0]
+const OLDEST: ProgramVersion = [5, 0, 0]
 /** The first version with WAITAOF. */
-const WAITAOF: Version = [7, 2, 0]
+const WAITAOF: ProgramVersion = [7, 2, 0]
 const WAITAOF_ADVICE =
   'a Redis with WAITAOF (7.2 or later) is not installed: put redis-server 8 or valkey-server 9 on the PATH; conda-forge has both'
 
@@ -26,16 +33,18 @@ const DURABILITY = {
 /** Returns the first installed server that has WAITAOF, or else any that is installed. */
 function installed() {
   const servers = ['redis-server', 'valkey-server'].flatMap((program) => {
-    const output = outputOf(program, ['--version']) ?? ''
-    const version = versionIn(output)
+    const output = cachedProgramOutput(program, ['--version']) ?? ''
+    const version = parseProgramVersion(output)
     const product = output.startsWith('Valkey') ? 'Valkey' : 'Redis'
-    return version === null ? [] : [{ program, product, version, hasWaitAof: atLeast(version, WAITAOF) }]
+    return version === null
+      ? []
+      : [{ program, product, version, hasWaitAof: isVersionAtLeast(version, WAITAOF) }]
   })
   const none = { program: 'redis-server', product: 'Redis', version: null, hasWaitAof: false }
   return servers.find(({ hasWaitAof }) => hasWaitAof) ?? servers[0] ?? none
 }
 
-const release = () => releaseOf(installed().product, installed().version)
+const release = () => releaseVersionAndYear(installed().product, installed().version)
 
 const settings = ({ durability }: SystemOptions): string[] => [
   // Disable periodic snapshots. They do not make writes durable, and are not part of the comparison.
@@ -64,17 +73,17 @@ const SERVERS = {
   ],
   isReady: async ({ ports }) => /role:master|master_link_status:up/.test(await redisInfo(ports[0])),
   leads: async ({ ports }) => (await redisInfo(ports[0])).includes('role:master'),
-} satisfies Partial<Peer>
+} satisfies Partial<ForeignStore>
 
 /** One server, however many replicas the other systems have. It shows what replication costs at all. */
-export const redis = peerSystem({
+export const singleRedisSystem = foreignStoreSystem({
   ...SERVERS,
   size: () => 1,
   refusal: ({ faults }) =>
     faults.some(({ type, replica }) => type === 'kill' || replica > 0)
       ? 'it has only one server, so its only possible fault is a slow n1'
       : null,
-  missing: async () => missingUnless('redis-server', installed().version, OLDEST),
+  missing: async () => checkMinimumVersion('redis-server', installed().version, OLDEST),
   describe: (options) => ({
     ...release(),
     reads: 'linearizable, because there is only one copy',
@@ -85,7 +94,7 @@ export const redis = peerSystem({
   target: ({ leader }) => ({ kind: 'redis', endpoint: leader, wait: 0 }),
 })
 
-export const redisWaitAof = peerSystem({
+export const redisWaitAofSystem = foreignStoreSystem({
   ...SERVERS,
   refusal({ durability, replicas, faults }) {
     if (replicas < 2) return 'it needs at least two replicas; the protocol `redis` is a single server'
@@ -98,7 +107,7 @@ export const redisWaitAof = peerSystem({
   /** A replica syncs nothing until it has written its first file, some time after its link is up. */
   async prepare([master, ...replicas]) {
     const request = `SET ready 1\r\nDEL ready\r\nWAITAOF 1 ${replicas.length} 30000\r\nQUIT\r\n`
-    const answer = await ask(master?.ports[0] ?? 0, request, () => false, 35_000)
+    const answer = await sendTcpRequest(master?.ports[0] ?? 0, request, () => false, 35_000)
     if (!answer.includes(`:1\r\n:${replicas.length}\r\n`))
       throw new Error(`redis: the replicas do not sync: ${JSON.stringify(answer)}`)
   },
@@ -117,7 +126,9 @@ export const redisWaitAof = peerSystem({
 
 /** @throws where the server is still loading. */
 async function redisInfo(port = 0): Promise<string> {
-  const answer = await ask(port, 'INFO replication\r\nQUIT\r\n', (said) => said.endsWith('+OK\r\n'))
+  const answer = await sendTcpRequest(port, 'INFO replication\r\nQUIT\r\n', (said) =>
+    said.endsWith('+OK\r\n'),
+  )
   if (!answer.startsWith('$')) throw new Error(answer.trim() || 'no answer')
   return answer
 }

@@ -1,6 +1,6 @@
 /** The years in which versions of other projects' stores were released. Servers do not report them. */
-import type { SystemRecord } from '../results.ts'
-import { type Version, versionText } from './installed.ts'
+import type { SystemDescription } from '../results.ts'
+import { formatProgramVersion, type ProgramVersion } from './installed.ts'
 
 const YEARS: Readonly<Record<string, number>> = {
   'etcd 3.4.23': 2022,
@@ -19,9 +19,14 @@ const YEARS: Readonly<Record<string, number>> = {
   'ZooKeeper 3.9.6': 2026,
 }
 
-/** Returns the fields of a `SystemRecord` that name a release. The year is left out if it is not known. */
-export function releaseOf(product: string, version: Version | null): Pick<SystemRecord, 'version' | 'year'> {
-  const name = `${product} ${versionText(version)}`
+/**
+ * Returns the fields of a `SystemDescription` that name a release. The year is left out if it is not known.
+ */
+export function releaseVersionAndYear(
+  product: string,
+  version: ProgramVersion | null,
+): Pick<SystemDescription, 'version' | 'year'> {
+  const name = `${product} ${formatProgramVersion(version)}`
   const year = YEARS[name]
   return { version: name, ...(year !== undefined && { year }) }
 }

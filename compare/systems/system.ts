@@ -1,15 +1,17 @@
 /** What a store must offer to take part in an experiment on real processes. */
-import type { OurContender } from '../description/contenders.ts'
-import type { Point } from '../description/experiment.ts'
-import type { Network } from '../description/network.ts'
-import type { OperationType, TargetSpec } from '../load/target.ts'
-import type { SystemRecord } from '../results.ts'
+import type { CatenaryContender } from '../description/contenders.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
+import type { NetworkConditions } from '../description/network.ts'
+import type { LoadOperationType, LoadTargetSpec } from '../load/target.ts'
+import type { SystemDescription } from '../results.ts'
 
-export interface System {
+export interface SystemUnderTest {
   /** The operations that the system does not support. */
-  readonly lacks?: readonly OperationType[]
+  readonly lacks?: readonly LoadOperationType[]
   /** Says why the system cannot be measured at a point. Returns null if it can. */
-  refusal(point: Pick<Point, 'replicas' | 'chains' | 'durability' | 'network' | 'faults'>): string | null
+  refusal(
+    point: Pick<MeasurementPoint, 'replicas' | 'chains' | 'durability' | 'network' | 'faults'>,
+  ): string | null
   /** Returns null if the system is installed and recent enough, and otherwise advice on how to install it. */
   missing(): Promise<string | null>
   /**
@@ -21,7 +23,7 @@ export interface System {
 export interface SystemOptions {
   /** An empty directory for this system. The caller removes it. */
   readonly directory: string
-  readonly durability: Point['durability']
+  readonly durability: MeasurementPoint['durability']
   readonly replicas: number
   /** Default: 1. */
   readonly chains?: number
@@ -32,7 +34,7 @@ export interface SystemOptions {
 }
 
 export interface RunningSystem {
-  readonly record: Omit<SystemRecord, 'id' | 'title'>
+  readonly record: Omit<SystemDescription, 'id' | 'title'>
   /** The processes of the replicas. The runner limits, measures, slows down and kills them by their ids. */
   readonly servers: readonly { readonly name: string; readonly pid: number }[]
   /**
@@ -42,11 +44,11 @@ export interface RunningSystem {
    */
   members(): Promise<readonly string[]>
   /** Describes how one client reaches the system. */
-  target(client: ClientPlace): TargetSpec
+  target(client: ClientPlacement): LoadTargetSpec
   /** The relay that carries the system's connections, if it has one. */
   readonly links?: {
     readonly pid: number
-    setNetwork(network: Network, members: readonly string[]): Promise<void>
+    setNetwork(network: NetworkConditions, members: readonly string[]): Promise<void>
   }
   /** Lets the system replace slow members from now on, if it was started without that. */
   demoteSlowMembers?(): Promise<void>
@@ -55,7 +57,7 @@ export interface RunningSystem {
 }
 
 /** One client of an experiment. */
-export interface ClientPlace {
+export interface ClientPlacement {
   /** Its name in the experiment's network, such as `client1`. */
   readonly name: string
   /** The result of `members`. */
@@ -67,5 +69,5 @@ export interface ClientPlace {
   /** Whether a client that measures latencies finds the fastest member by itself, in place of `near`. */
   readonly seeksFastest?: boolean
   /** How it reads, if the system has several ways. Default: strong reads at any replica. */
-  readonly reading?: Pick<OurContender, 'readsAt' | 'consistency'>
+  readonly reading?: Pick<CatenaryContender, 'readsAt' | 'consistency'>
 }

@@ -2,12 +2,12 @@
 import { existsSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { delimiter } from 'node:path'
-import { until } from '../until.ts'
-import { missingUnless, outputOf, versionIn } from './installed.ts'
-import { ask, PEERS_ADVICE } from './peer-process.ts'
-import { type Peer, peerSystem } from './peer-system.ts'
-import { releaseOf } from './releases.ts'
-import type { System, SystemOptions } from './system.ts'
+import { retryUntilResult } from '../retry.ts'
+import { INSTALL_ADVICE, sendTcpRequest } from './foreign-server-process.ts'
+import { type ForeignStore, foreignStoreSystem } from './foreign-store.ts'
+import { cachedProgramOutput, checkMinimumVersion, parseProgramVersion } from './installed.ts'
+import { releaseVersionAndYear } from './releases.ts'
+import type { SystemOptions, SystemUnderTest } from './system.ts'
 
 const READS = {
   stale: 'not linearizable: a member answers from its own copy',
@@ -36,15 +36,17 @@ const MEASURED: JavaOptions = { heap: ['-Xms256m', '-Xmx2g'], tickMs: 2000 }
 
 function missing(): string | null {
   const absent = ownClassPath() === undefined ? [JAR, LOGGER_JAR].find((jar) => !existsSync(jar)) : undefined
-  if (absent !== undefined) return `zookeeper is not installed (no ${absent}): ${PEERS_ADVICE}`
-  if (outputOf('java', ['-version']) === null) return `java is not installed: ${PEERS_ADVICE}`
+  if (absent !== undefined) return `zookeeper is not installed (no ${absent}): ${INSTALL_ADVICE}`
+  if (cachedProgramOutput('java', ['-version']) === null) return `java is not installed: ${INSTALL_ADVICE}`
   if (ownClassPath() !== undefined && version() === null) return 'ZOOKEEPER_CLASSPATH has no ZooKeeper'
-  return missingUnless('zookeeper', version(), [3, 5, 0])
+  return checkMinimumVersion('zookeeper', version(), [3, 5, 0])
 }
 
 /** Asks the jar for its version. */
 const version = () =>
-  versionIn(outputOf('java', ['-cp', classPath(), 'org.apache.zookeeper.version.VersionInfoMain']) ?? '')
+  parseProgramVersion(
+    cachedProgramOutput('java', ['-cp', classPath(), 'org.apache.zookeeper.version.VersionInfoMain']) ?? '',
+  )
 
 const settings = ({ tickMs }: JavaOptions): string[] => [
   `tickTime=${tickMs}`,
@@ -61,7 +63,10 @@ const javaFlags = ({ heap }: JavaOptions, { durability }: SystemOptions): string
 ]
 
 /** @param java - options for the JVMs. Default: those that the comparison uses. */
-export const zookeeperPeer = (java: JavaOptions = MEASURED, reads: keyof typeof READS = 'stale'): Peer => ({
+export const zookeeperStore = (
+  java: JavaOptions = MEASURED,
+  reads: keyof typeof READS = 'stale',
+): ForeignStore => ({
   id: 'zookeeper',
   lacks: ['scan'],
   refusal: ({ durability }) =>
@@ -87,14 +92,14 @@ export const zookeeperPeer = (java: JavaOptions = MEASURED, reads: keyof typeof 
     const flags = [...javaFlags(java, options), logLevel, '-cp', classPath()]
     return ['java', ...flags, MAIN, `${directory}/zoo.cfg`]
   },
-  isReady: async ({ ports }) => (await modeOf(ports[0])) !== null,
+  isReady: async ({ ports }) => (await fetchZooKeeperMode(ports[0])) !== null,
   async leads({ name, ports }) {
-    const mode = await modeOf(ports[0])
+    const mode = await fetchZooKeeperMode(ports[0])
     if (mode === null) throw new Error(`${name} does not serve`)
     return mode !== 'follower'
   },
   describe: (options) => ({
-    ...releaseOf('ZooKeeper', version()),
+    ...releaseVersionAndYear('ZooKeeper', version()),
     reads: READS[reads],
     durability:
       options.durability === 'memory'
@@ -107,15 +112,15 @@ export const zookeeperPeer = (java: JavaOptions = MEASURED, reads: keyof typeof 
   target: ({ near }) => ({ kind: 'zookeeper', endpoints: near, reads }),
 })
 
-export const zookeeperSystem = (reads: keyof typeof READS): System =>
-  peerSystem(zookeeperPeer(MEASURED, reads))
+export const zookeeperSystem = (reads: keyof typeof READS): SystemUnderTest =>
+  foreignStoreSystem(zookeeperStore(MEASURED, reads))
 
 /** Waits until a member leads or follows. @throws where it does neither in time. */
 export const untilServing = (clientPort: number): Promise<string> =>
-  until(`port ${clientPort} does not serve`, READY_MS, () => modeOf(clientPort))
+  retryUntilResult(`port ${clientPort} does not serve`, READY_MS, () => fetchZooKeeperMode(clientPort))
 
 /** Returns `leader`, `follower` or `standalone`, or null while the member does not serve. */
-export async function modeOf(clientPort = 0): Promise<string | null> {
-  const answer = await ask(clientPort, 'srvr', () => false)
+export async function fetchZooKeeperMode(clientPort = 0): Promise<string | null> {
+  const answer = await sendTcpRequest(clientPort, 'srvr', () => false)
   return /^Mode: (\w+)$/m.exec(answer)?.[1] ?? null
 }

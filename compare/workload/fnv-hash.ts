@@ -41,21 +41,21 @@ export function fnvHash64(value: number, into: Hash64): void {
 }
 
 /** The hash modulo a count of at most 2^37. */
-export function remainder({ high, low }: Hash64, count: number): number {
+export function hashModulo({ high, low }: Hash64, count: number): number {
   const first = high % count
   const second = (first * 0x10000 + (low >>> 16)) % count
   return (second * 0x10000 + (low & 0xffff)) % count
 }
 
-export const toDecimal = ({ high, low }: Hash64): string =>
+export const hashToDecimal = ({ high, low }: Hash64): string =>
   high === 0 ? String(low) : String((BigInt(high) << 32n) | BigInt(low))
 
 /**
  * Name of a record: `user` and the hash of its number, so that the order of the names is not the order of
  * insertion (YCSB's `insertorder=hashed`).
  */
-export function keyName(record: number): string {
+export function ycsbKeyName(record: number): string {
   const hash: Hash64 = { high: 0, low: 0 }
   fnvHash64(record, hash)
-  return `user${toDecimal(hash)}`
+  return `user${hashToDecimal(hash)}`
 }

@@ -1,11 +1,11 @@
-import type { KeyChooser } from '../load/task.ts'
-import { fnvHash64, type Hash64, remainder } from './fnv-hash.ts'
-import { type Rng, ZIPFIAN_CONSTANT, Zipfian } from './zipfian.ts'
+import type { KeyDistributionSpec } from '../load/load-spec.ts'
+import { fnvHash64, type Hash64, hashModulo } from './fnv-hash.ts'
+import { type UniformRng, ZIPFIAN_CONSTANT, ZipfianGenerator } from './zipfian.ts'
 
 /** Draws the number of an existing record. `recordCount` is the current number of records. */
-export type DrawKey = (rng: Rng, recordCount: number) => number
+export type RandomKeyPicker = (rng: UniformRng, recordCount: number) => number
 
-const below = (rng: Rng, count: number) => Math.floor(rng.fraction() * count)
+const below = (rng: UniformRng, count: number) => Math.floor(rng.fraction() * count)
 
 /**
  * Returns a function that picks a random record for each operation of a workload. Records are numbered from 0
@@ -16,10 +16,10 @@ const below = (rng: Rng, count: number) => Math.floor(rng.fraction() * count)
  * includes them from the start, and is repeated if its record does not exist yet. So inserts do not change
  * which keys are popular (as in YCSB).
  */
-export function drawKeys(
-  chooser: KeyChooser,
+export function createKeyPicker(
+  chooser: KeyDistributionSpec,
   options: { recordCount: number; insertsExpected: number },
-): DrawKey {
+): RandomKeyPicker {
   const { recordCount, insertsExpected } = options
   if (recordCount < 1) throw new RangeError('a workload needs at least one record')
   switch (chooser.type) {
@@ -35,7 +35,7 @@ export function drawKeys(
       }
     }
     case 'latest': {
-      const zipfian = new Zipfian(recordCount, { constant: chooser.constant })
+      const zipfian = new ZipfianGenerator(recordCount, { constant: chooser.constant })
       return (rng, count) => {
         zipfian.grow(count)
         return count - 1 - zipfian.next(rng)
@@ -53,22 +53,26 @@ export function drawKeys(
  * YCSB's zipfian generator always picks one of this many numbers, and hashes it to choose a record. The hash
  * spreads the popular records over all keys.
  */
-export const SCRAMBLED_ITEMS = 10_000_000_000
+export const SCRAMBLED_ZIPFIAN_ITEM_COUNT = 10_000_000_000
 /**
- * The sum of 1 / i^0.99 for i from 1 to `SCRAMBLED_ITEMS`, which normalizes the zipfian probabilities. The
- * value is copied from YCSB.
+ * The sum of 1 / i^0.99 for i from 1 to `SCRAMBLED_ZIPFIAN_ITEM_COUNT`, which normalizes the zipfian
+ * probabilities. The value is copied from YCSB.
  */
-export const SCRAMBLED_ZETA = 26.46902820178302
+export const SCRAMBLED_ZIPFIAN_ZETA = 26.46902820178302
 
 /** YCSB's scrambled zipfian: popular items are spread over all records by a hash. */
-export function scrambledZipfian(recordCount: number, constant = ZIPFIAN_CONSTANT): (rng: Rng) => number {
-  // YCSB's upper bound is inclusive, so it picks from `SCRAMBLED_ITEMS + 1` items. Yet it normalizes with a
-  // precomputed sum (zeta) for only `SCRAMBLED_ITEMS` items. We copy this mismatch.
-  const known = constant === ZIPFIAN_CONSTANT ? { zeta: SCRAMBLED_ZETA } : {}
-  const zipfian = new Zipfian(SCRAMBLED_ITEMS + 1, { constant, ...known })
+export function scrambledZipfian(
+  recordCount: number,
+  constant = ZIPFIAN_CONSTANT,
+): (rng: UniformRng) => number {
+  // YCSB's upper bound is inclusive, so it picks from `SCRAMBLED_ZIPFIAN_ITEM_COUNT + 1` items. Yet it
+  // normalizes with a precomputed sum (zeta) for only `SCRAMBLED_ZIPFIAN_ITEM_COUNT` items. We copy this
+  // mismatch.
+  const known = constant === ZIPFIAN_CONSTANT ? { zeta: SCRAMBLED_ZIPFIAN_ZETA } : {}
+  const zipfian = new ZipfianGenerator(SCRAMBLED_ZIPFIAN_ITEM_COUNT + 1, { constant, ...known })
   const hash: Hash64 = { high: 0, low: 0 }
   return (rng) => {
     fnvHash64(zipfian.next(rng), hash)
-    return remainder(hash, recordCount)
+    return hashModulo(hash, recordCount)
   }
 }

@@ -1,8 +1,8 @@
-import type { Operation, OperationType, WireOperation } from '../load/target.ts'
-import type { WorkloadSpec } from '../load/task.ts'
-import { keyName } from './fnv-hash.ts'
-import { type DrawKey, drawKeys } from './key-chooser.ts'
-import type { Rng } from './zipfian.ts'
+import type { WorkloadSpec } from '../load/load-spec.ts'
+import type { LoadOperation, LoadOperationType, SingleRequestOperation } from '../load/target.ts'
+import { ycsbKeyName } from './fnv-hash.ts'
+import { createKeyPicker, type RandomKeyPicker } from './key-chooser.ts'
+import type { UniformRng } from './zipfian.ts'
 
 /**
  * The number of different values that writes use in turn. With a single value, a store that detects unchanged
@@ -14,7 +14,7 @@ const VALUES = 8
  * take gigabytes.
  */
 const KEPT_MAX = 1_000_000
-const TYPES = ['read', 'update', 'insert', 'scan', 'read-modify-write'] as const satisfies OperationType[]
+const TYPES = ['read', 'update', 'insert', 'scan', 'read-modify-write'] as const satisfies LoadOperationType[]
 const ROUNDING = 1e-9
 
 type KeptType = 'read' | 'update' | 'read-modify-write'
@@ -29,20 +29,20 @@ type KeptType = 'read' | 'update' | 'read-modify-write'
  */
 export class OperationStream {
   readonly #workload: WorkloadSpec
-  readonly #rng: Rng
-  readonly #draw: DrawKey
+  readonly #rng: UniformRng
+  readonly #draw: RandomKeyPicker
   readonly #values: readonly Uint8Array[]
-  readonly #types: readonly OperationType[]
-  readonly #readTypes: readonly OperationType[]
-  readonly #writeTypes: readonly OperationType[]
+  readonly #types: readonly LoadOperationType[]
+  readonly #readTypes: readonly LoadOperationType[]
+  readonly #writeTypes: readonly LoadOperationType[]
   /** The cumulative shares of the operation types, from 0 to 1. */
   readonly #bounds: readonly number[]
-  readonly #kept: Readonly<Record<KeptType, (Operation | null)[]>>
+  readonly #kept: Readonly<Record<KeptType, (LoadOperation | null)[]>>
   #nextInsert: number
   #recordCount: number
 
   /** @throws {RangeError} the shares do not add up to 1, or there is no record. */
-  constructor(workload: WorkloadSpec, rng: Rng) {
+  constructor(workload: WorkloadSpec, rng: UniformRng) {
     const { recordCount, shares } = workload
     this.#workload = workload
     this.#rng = rng
@@ -61,9 +61,9 @@ export class OperationStream {
     // Estimate the number of inserts as YCSB does: twice the insert share, times the number of operations. We
     // use `recordCount` as the number of operations, because the two are equal in YCSB's workload files.
     const insertsExpected = Math.ceil(2 * (shares.insert ?? 0) * recordCount)
-    this.#draw = drawKeys(workload.keys, { recordCount, insertsExpected })
+    this.#draw = createKeyPicker(workload.keys, { recordCount, insertsExpected })
     this.#values = Array.from({ length: VALUES }, () => randomValue(workload.valueBytes, rng))
-    const room = () => new Array<Operation | null>(Math.min(recordCount, KEPT_MAX)).fill(null)
+    const room = () => new Array<LoadOperation | null>(Math.min(recordCount, KEPT_MAX)).fill(null)
     const kept = (type: KeptType) => ((shares[type] ?? 0) > 0 ? room() : [])
     this.#kept = {
       read: kept('read'),
@@ -72,12 +72,12 @@ export class OperationStream {
     }
   }
 
-  next(): Operation {
+  next(): LoadOperation {
     return this.#ofType(this.#types.length === 1 ? this.#types[0] : this.#drawType())
   }
 
   /** Returns the next operation that writes, or the next one that only reads. The workload must have one. */
-  nextOfKind(isWrite: boolean): Operation {
+  nextOfKind(isWrite: boolean): LoadOperation {
     const types = isWrite ? this.#writeTypes : this.#readTypes
     let type = types[0]
     if (types.length > 1)
@@ -86,7 +86,7 @@ export class OperationStream {
     return this.#ofType(type)
   }
 
-  #ofType(type: OperationType | undefined): Operation {
+  #ofType(type: LoadOperationType | undefined): LoadOperation {
     switch (type) {
       case 'read':
       case 'update':
@@ -95,7 +95,7 @@ export class OperationStream {
       case 'insert':
         return this.insertOf(this.#nextInsert++)
       case 'scan': {
-        const key = keyName(this.#draw(this.#rng, this.#recordCount))
+        const key = ycsbKeyName(this.#draw(this.#rng, this.#recordCount))
         const limit = 1 + Math.floor(this.#rng.fraction() * this.#workload.scanLengthMax)
         return { type, key, limit }
       }
@@ -105,8 +105,8 @@ export class OperationStream {
   }
 
   /** The insert that brings a record into the store. */
-  insertOf(record: number): WireOperation {
-    return { type: 'insert', key: keyName(record), value: this.#value(record) }
+  insertOf(record: number): SingleRequestOperation {
+    return { type: 'insert', key: ycsbKeyName(record), value: this.#value(record) }
   }
 
   /** Call when an insert of this stream was acknowledged. From now on, one more record can be drawn. */
@@ -114,18 +114,19 @@ export class OperationStream {
     this.#recordCount++
   }
 
-  #drawType(): OperationType | undefined {
+  #drawType(): LoadOperationType | undefined {
     const fraction = this.#rng.fraction()
     const found = this.#bounds.findIndex((bound) => fraction < bound)
     return this.#types[found < 0 ? this.#types.length - 1 : found]
   }
 
-  #onRecord(type: KeptType, record: number): Operation {
+  #onRecord(type: KeptType, record: number): LoadOperation {
     const kept = this.#kept[type]
     const before = kept[record]
     if (before !== undefined && before !== null) return before
-    const key = keyName(record)
-    const operation: Operation = type === 'read' ? { type, key } : { type, key, value: this.#value(record) }
+    const key = ycsbKeyName(record)
+    const operation: LoadOperation =
+      type === 'read' ? { type, key } : { type, key, value: this.#value(record) }
     if (record < kept.length) kept[record] = operation
     return operation
   }
@@ -135,7 +136,7 @@ export class OperationStream {
   }
 }
 
-function randomValue(bytes: number, rng: Rng): Uint8Array {
+function randomValue(bytes: number, rng: UniformRng): Uint8Array {
   const value = new Uint8Array(bytes)
   for (let i = 0; i < bytes; i++) value[i] = Math.floor(rng.fraction() * 256)
   return value

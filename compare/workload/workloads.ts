@@ -1,18 +1,18 @@
 /** The workloads of a comparison, as data. */
-import type { KeyChooser, WorkloadSpec } from '../load/task.ts'
+import type { KeyDistributionSpec, WorkloadSpec } from '../load/load-spec.ts'
 import { ZIPFIAN_CONSTANT } from './zipfian.ts'
 
-export const RECORDS = 10_000
-const UNIFORM: KeyChooser = { type: 'uniform' }
+export const RECORD_COUNT_DEFAULT = 10_000
+const UNIFORM: KeyDistributionSpec = { type: 'uniform' }
 
 interface Shape {
   readonly valueBytes: number
   readonly recordCount?: number
-  readonly keys?: KeyChooser
+  readonly keys?: KeyDistributionSpec
 }
 
 /** Returns a workload of reads and overwrites in the given proportion. */
-export function mix(readPercent: number, shape: Shape): WorkloadSpec {
+export function readWriteWorkload(readPercent: number, shape: Shape): WorkloadSpec {
   const read = readPercent / 100
   return {
     name: readPercent === 100 ? 'reads' : readPercent === 0 ? 'writes' : `${readPercent} % reads`,
@@ -21,7 +21,7 @@ export function mix(readPercent: number, shape: Shape): WorkloadSpec {
       ...(readPercent < 100 ? { update: 1 - read } : {}),
     },
     keys: shape.keys ?? UNIFORM,
-    recordCount: shape.recordCount ?? RECORDS,
+    recordCount: shape.recordCount ?? RECORD_COUNT_DEFAULT,
     valueBytes: shape.valueBytes,
     scanLengthMax: 0,
   }
@@ -34,11 +34,11 @@ export const readShare = ({ shares }: WorkloadSpec): number => (shares.read ?? 0
 const YCSB_VALUE_BYTES = 1000
 const SCAN_LENGTH_MAX = 100
 
-const ZIPFIAN: KeyChooser = { type: 'zipfian', constant: ZIPFIAN_CONSTANT }
-const LATEST: KeyChooser = { type: 'latest', constant: ZIPFIAN_CONSTANT }
+const ZIPFIAN: KeyDistributionSpec = { type: 'zipfian', constant: ZIPFIAN_CONSTANT }
+const LATEST: KeyDistributionSpec = { type: 'latest', constant: ZIPFIAN_CONSTANT }
 
 /** The core workloads (Cooper et al., "Benchmarking Cloud Serving Systems with YCSB", SoCC 2010, table 2). */
-export const YCSB = {
+export const YCSB_WORKLOADS = {
   A: { what: 'update heavy', shares: { read: 0.5, update: 0.5 }, keys: ZIPFIAN },
   B: { what: 'read mostly', shares: { read: 0.95, update: 0.05 }, keys: ZIPFIAN },
   C: { what: 'read only', shares: { read: 1 }, keys: ZIPFIAN },
@@ -47,15 +47,15 @@ export const YCSB = {
   F: { what: 'read-modify-write', shares: { read: 0.5, 'read-modify-write': 0.5 }, keys: ZIPFIAN },
 } as const satisfies Record<string, Pick<WorkloadSpec, 'shares' | 'keys'> & { what: string }>
 
-export type YcsbLetter = keyof typeof YCSB
-export const YCSB_LETTERS = Object.keys(YCSB) as readonly YcsbLetter[]
+export type YcsbLetter = keyof typeof YCSB_WORKLOADS
+export const YCSB_LETTERS = Object.keys(YCSB_WORKLOADS) as readonly YcsbLetter[]
 
 /** @param options.valueBytes - Default: 1,000. */
-export function ycsb(
+export function ycsbWorkload(
   letter: YcsbLetter,
   options: { recordCount: number; valueBytes?: number },
 ): WorkloadSpec {
-  const { what, shares, keys } = YCSB[letter]
+  const { what, shares, keys } = YCSB_WORKLOADS[letter]
   return {
     name: `YCSB ${letter}: ${what}`,
     shares,

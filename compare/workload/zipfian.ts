@@ -4,7 +4,7 @@
  * 1)^constant. It is exact for items 0 and 1. The other items follow Gray's approximation, as in YCSB.
  */
 
-export interface Rng {
+export interface UniformRng {
   /** Returns a number from 0 (inclusive) to 1 (exclusive). */
   fraction(): number
 }
@@ -31,7 +31,7 @@ export function zeta(to: number, constant: number, from = 0): number {
   return sum + integral + ends + slopes
 }
 
-export class Zipfian {
+export class ZipfianGenerator {
   readonly #constant: number
   readonly #alpha: number
   readonly #zetaTwo: number
@@ -75,7 +75,7 @@ export class Zipfian {
     this.#prepare()
   }
 
-  next(rng: Rng): number {
+  next(rng: UniformRng): number {
     const fraction = rng.fraction()
     const share = fraction * this.#zeta
     if (share < 1) return 0

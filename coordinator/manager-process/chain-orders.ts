@@ -1,16 +1,16 @@
 /** Writes an operator's orders to add or remove chains and to move slots. The manager carries them out. */
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { type ClusterOptions, isWanted } from '../../protocol/cluster.ts'
+import { type ClusterOptions, isChainWanted } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
-import type { SlotOrder } from '../../protocol/orders.ts'
+import type { SlotMoveOrder } from '../../protocol/orders.ts'
 import { chainPath, PATHS, slotOrderPath, slotOrderToJson } from '../../runtime/cluster-znodes.ts'
-import { evenSlots } from '../manager/even-slots.ts'
+import { planEvenSlotMoves } from '../manager/even-slots.ts'
 import { chainIds } from '../manager/placement.ts'
 import { type ChainZnode, readChain } from './chain-znode.ts'
-import { changeCluster } from './cluster-znode.ts'
+import { changeClusterOptions } from './cluster-znode.ts'
 
-export const slotOrderStep = (order: Omit<SlotOrder, 'name'>): MultiStep => ({
+export const createSlotOrderStep = (order: Omit<SlotMoveOrder, 'name'>): MultiStep => ({
   type: 'create',
   path: slotOrderPath('order-'),
   data: slotOrderToJson(order),
@@ -23,10 +23,10 @@ export const slotOrderStep = (order: Omit<SlotOrder, 'name'>): MultiStep => ({
  *
  * @returns the chains that the cluster is to have.
  */
-export async function orderChains(client: CoordinatorClient, count: number): Promise<ChainId[]> {
+export async function orderChainCount(client: CoordinatorClient, count: number): Promise<ChainId[]> {
   await client.ensurePath(PATHS.slotOrders)
   let chosen: ChainId[] = []
-  await changeCluster(client, async (options, steps) => {
+  await changeClusterOptions(client, async (options, steps) => {
     const read = await Promise.all(chainIds(options.chainCount).map((chain) => readChain(client, chain)))
     const znodes = new Map(read.flatMap((znode) => (znode === null ? [] : [[znode.chain, znode]])))
     chosen = chooseChains(options, znodes, count)
@@ -34,13 +34,13 @@ export async function orderChains(client: CoordinatorClient, count: number): Pro
       const version = znodes.get(chain)?.dataVersion
       // This chain was marked for removal, and is now wanted again. The manager may be removing it right now,
       // so let the transaction fail if the chain's znode has changed.
-      if (version !== undefined && !isWanted(options, chain))
+      if (version !== undefined && !isChainWanted(options, chain))
         steps.push({ type: 'check', path: chainPath(chain), version })
     }
     steps.push(
-      ...evenSlots(new Map(chosen.map((chain) => [chain, znodes.get(chain)?.config?.slots ?? []]))).map(
-        slotOrderStep,
-      ),
+      ...planEvenSlotMoves(
+        new Map(chosen.map((chain) => [chain, znodes.get(chain)?.config?.slots ?? []])),
+      ).map(createSlotOrderStep),
     )
     const chainCount = new Set([...chainIds(options.chainCount), ...chosen]).size
     return { chainCount, unwantedChains: chainIds(chainCount).filter((chain) => !chosen.includes(chain)) }
@@ -67,7 +67,7 @@ export async function cancelSlotOrders(client: CoordinatorClient): Promise<Cance
   await client.ensurePath(PATHS.slotOrders)
   const cancelled: Cancelled = { orders: [], kept: [] }
   try {
-    await changeCluster(client, async ({ unwantedChains = [] }, steps) => {
+    await changeClusterOptions(client, async ({ unwantedChains = [] }, steps) => {
       cancelled.orders = [...(await client.getChildren(PATHS.slotOrders))].sort()
       for (const name of cancelled.orders) steps.push({ type: 'delete', path: slotOrderPath(name) })
       cancelled.kept = []

@@ -4,7 +4,7 @@ import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { clusterOptionsFromJson, PATHS } from '../../runtime/cluster-znodes.ts'
 
-export interface FoundCluster {
+export interface VersionedClusterOptions {
   readonly options: ClusterOptions
   /**
    * Version of the znode `/catenary/cluster`. The manager writes a chain's configuration only if that znode
@@ -19,7 +19,7 @@ export interface FoundCluster {
  * is created.
  * @returns null if the znode is missing. `options` is null if the znode holds no valid options.
  */
-export async function readCluster(
+export async function readClusterOptions(
   client: CoordinatorClient,
   onChange: () => void,
 ): Promise<{ readonly options: ClusterOptions | null; readonly version: number } | null> {
@@ -34,7 +34,7 @@ export async function readCluster(
 
 /** Writes the options of a new cluster. Returns false if another manager has written its options first. */
 export async function createCluster(client: CoordinatorClient, options: ClusterOptions): Promise<boolean> {
-  await ensureFolders(client)
+  await ensureParentZnodes(client)
   try {
     await client.create(PATHS.cluster, JSON.stringify(options))
     return true
@@ -48,7 +48,7 @@ export async function createCluster(client: CoordinatorClient, options: ClusterO
  * Creates the parents of the znodes that servers and managers write. If they exist, it takes one round trip
  * and writes nothing, because every manager does this before it can be elected.
  */
-export async function ensureFolders(client: CoordinatorClient): Promise<void> {
+export async function ensureParentZnodes(client: CoordinatorClient): Promise<void> {
   const { servers, incarnations, leases, fences, health, chains, manager, drain, orders, slotOrders } = PATHS
   const folders = [servers, incarnations, leases, fences, health, chains, manager, drain, orders, slotOrders]
   await Promise.all(
@@ -66,7 +66,7 @@ export async function ensureFolders(client: CoordinatorClient): Promise<void> {
  * it adds to `more` run in the same transaction.
  * @returns the options after the change.
  */
-export async function changeCluster(
+export async function changeClusterOptions(
   client: CoordinatorClient,
   change: (
     options: ClusterOptions,

@@ -9,40 +9,45 @@ import { type CoordinatorError, isCoordinatorError } from '../../client/coordina
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asMillis, type Millis } from '../../protocol/ids.ts'
 import { LEASE_MS_MAX } from '../../protocol/leases.ts'
-import type { ChainNote, SlotOrder } from '../../protocol/orders.ts'
-import { rangesText } from '../../protocol/slots.ts'
+import type { ChainStatusNote, SlotMoveOrder } from '../../protocol/orders.ts'
+import { formatSlotRanges } from '../../protocol/slots.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import {
   BALANCE_ORDER_PATH,
+  CLUSTER_ROOT_PATH,
   headOrderPath,
   notesToJson,
   PATHS,
   probationsToJson,
   resetPath,
   slotOrderPath,
-  TREE,
 } from '../../runtime/cluster-znodes.ts'
-import type { ControlPorts } from '../../runtime/control-ports.ts'
+import type { ControlEnvironment } from '../../runtime/control-environment.ts'
+import { canManagerSleep } from '../manager/idle.ts'
 import type { PlannerLimits } from '../manager/limits.ts'
 import { plan } from '../manager/planner.ts'
-import { isAtRest } from '../manager/rest.ts'
 import {
+  type ConfigProposal,
   type FenceWrite,
   type ManagerView,
-  type MoveNote,
+  type MoveStatusNote,
   newPlannerState,
   type Plan,
   type PlannerState,
-  type Proposal,
 } from '../manager/view.ts'
-import { Candidacy } from './candidacy.ts'
-import { closeTree } from './close-tree.ts'
-import { createCluster, ensureFolders, type FoundCluster, readCluster } from './cluster-znode.ts'
-import { Pace } from './pace.ts'
-import { fenceStepsOf, stepsOf } from './proposal-steps.ts'
-import { CLUSTER_QUOTA, guardQuota } from './quota-guard.ts'
+import {
+  createCluster,
+  ensureParentZnodes,
+  readClusterOptions,
+  type VersionedClusterOptions,
+} from './cluster-znode.ts'
+import { ManagerElection } from './manager-election.ts'
+import { PlanScheduler } from './plan-scheduler.ts'
+import { fenceTransaction, proposalTransaction } from './proposal-steps.ts'
+import { CLUSTER_QUOTA_PATH, protectQuotaZnode } from './quota-guard.ts'
+import { setAclRecursively } from './recursive-acl.ts'
 import type { ManagerStatus } from './status.ts'
-import { ownPart, TreeMirror } from './tree-mirror.ts'
+import { TreeMirror, withoutForeignChains } from './tree-mirror.ts'
 
 export interface ManagerOptions {
   /** Addresses of the coordinators. */
@@ -60,7 +65,7 @@ export interface ManagerOptions {
   readonly roundEveryMs?: number
 }
 
-interface ManagerPorts extends ControlPorts {
+interface ManagerPorts extends ControlEnvironment {
   /** Returns a cluster id that no other cluster has ever had. */
   readonly newClusterId: () => string
   /** The ACL for the cluster's znodes, or null if everybody may do everything. */
@@ -72,7 +77,7 @@ export interface Manager {
   stop(): Promise<void>
   /**
    * Tells the manager in which Raft term the coordinator in its own process leads, or null if it does not.
-   * The manager of the Raft leader takes office at once (see `Candidacy.claim`).
+   * The manager of the Raft leader takes office at once (see `ManagerElection.claim`).
    */
   onHostLeads(raftTerm: number | null): void
   status(): ManagerStatus
@@ -102,10 +107,10 @@ type Until = 'time passes' | 'something changes'
  * ends.
  */
 interface Term {
-  readonly candidacy: Candidacy
+  readonly candidacy: ManagerElection
   readonly mirror: TreeMirror
   /** The cluster's options, as this session has last seen them. */
-  cluster: FoundCluster | null
+  cluster: VersionedClusterOptions | null
   isClusterStale: boolean
   /** Whether the tree's ACLs have been restricted in this session (see `closeTree`). */
   isTreeClosed: boolean
@@ -128,17 +133,17 @@ export class ManagerLoop implements Manager {
   #term: Term | null = null
   /** The id of the first cluster that this manager saw. It never manages or creates another cluster. */
   #clusterId: string | null = null
-  readonly #pace: Pace
+  readonly #pace: PlanScheduler
   /**
    * True if our copy of the znodes may have missed changes, because the session is new or was disconnected.
    */
   #isBehind = true
   /** When the connection to the coordinators was lost, or null while there is one. */
   #lostAtMs: number | null = null
-  #waiting: readonly ChainNote[] = []
-  #misplaced: readonly ChainNote[] = []
-  #demoted: readonly ChainNote[] = []
-  #move: MoveNote | null = null
+  #waiting: readonly ChainStatusNote[] = []
+  #misplaced: readonly ChainStatusNote[] = []
+  #demoted: readonly ChainStatusNote[] = []
+  #move: MoveStatusNote | null = null
   #lastChange: string | null = null
   #problem: string | null = null
   #changes = 0
@@ -149,7 +154,7 @@ export class ManagerLoop implements Manager {
     this.#options = options
     this.#ports = ports
     this.#logger = ports.logger
-    this.#pace = new Pace(ports.timers)
+    this.#pace = new PlanScheduler(ports.timers)
     this.#client = this.#openSession()
     // An error from the coordinators only ends one pass of the loop. Any other error is a bug, such as a
     // violated invariant.
@@ -281,7 +286,7 @@ export class ManagerLoop implements Manager {
   async #closeTree(term: Term): Promise<void> {
     const { treeAcl } = this.#ports
     if (term.isTreeClosed || treeAcl === null) return
-    const { closed, refused } = await closeTree(this.#client, TREE, treeAcl)
+    const { closed, refused } = await setAclRecursively(this.#client, CLUSTER_ROOT_PATH, treeAcl)
     await this.#guardQuota(treeAcl)
     term.isTreeClosed = true
     if (closed > 0)
@@ -297,22 +302,27 @@ export class ManagerLoop implements Manager {
   }
 
   async #guardQuota(treeAcl: readonly Acl[]): Promise<void> {
-    const { isGuarded, deleted } = await guardQuota(this.#client, treeAcl)
+    const { isGuarded, deleted } = await protectQuotaZnode(this.#client, treeAcl)
     if (deleted.length > 0)
       this.#logger.warn(
         { znodes: deleted },
-        `somebody had set a quota on /catenary, which could stop the cluster: it has been deleted from ${CLUSTER_QUOTA}`,
+        `somebody had set a quota on /catenary, which could stop the cluster: it has been deleted from ${CLUSTER_QUOTA_PATH}`,
       )
     if (!isGuarded)
       this.#complain(
-        `${CLUSTER_QUOTA} is not the cluster's: whoever has it can set a quota on /catenary, and stop the cluster. Delete it as the ensemble's administrator`,
+        `${CLUSTER_QUOTA_PATH} is not the cluster's: whoever has it can set a quota on /catenary, and stop the cluster. Delete it as the ensemble's administrator`,
       )
   }
 
   #newTerm(): Term {
     const [client, onChange] = [this.#client, this.#pace.wakeUp]
     const mirror = new TreeMirror(client, onChange)
-    const candidacy = new Candidacy({ client, name: this.#options.name, onChange, onBug: this.#ports.onBug })
+    const candidacy = new ManagerElection({
+      client,
+      name: this.#options.name,
+      onChange,
+      onBug: this.#ports.onBug,
+    })
     return {
       candidacy,
       mirror,
@@ -330,9 +340,9 @@ export class ManagerLoop implements Manager {
    * cluster never creates another one. If the coordinators restarted without their data, a new cluster could
    * place its chains on empty servers, before the servers with the data have reconnected.
    */
-  async #findCluster(term: Term): Promise<FoundCluster | null> {
+  async #findCluster(term: Term): Promise<VersionedClusterOptions | null> {
     let hasChanged = false // the watch may fire while this method is still running
-    const found = await readCluster(this.#client, () => {
+    const found = await readClusterOptions(this.#client, () => {
       hasChanged = true
       term.isClusterStale = true
       this.#pace.wakeUp()
@@ -355,14 +365,14 @@ export class ManagerLoop implements Manager {
     // another cluster.
     const isAnother = known !== null && known !== options.clusterId && known !== options.replaced
     if (isAnother && term.cluster === null) return await this.#leaveOtherCluster(known, options.clusterId)
-    await ensureFolders(this.#client)
+    await ensureParentZnodes(this.#client)
     this.#clusterId = options.clusterId
     term.cluster = { options, version: found.version }
     term.isClusterStale = hasChanged
     return term.cluster
   }
 
-  async #createCluster(term: Term): Promise<FoundCluster | null> {
+  async #createCluster(term: Term): Promise<VersionedClusterOptions | null> {
     const mine: ClusterOptions = { clusterId: this.#ports.newClusterId(), ...this.#options.options }
     if (await createCluster(this.#client, mine))
       this.#logger.info(mine, `a new cluster: ${mine.chainCount} chains of ${mine.replicationFactor} members`)
@@ -387,10 +397,10 @@ export class ManagerLoop implements Manager {
   async #planAndWrite(
     term: Term,
     office: NonNullable<Term['office']>,
-    cluster: FoundCluster,
+    cluster: VersionedClusterOptions,
   ): Promise<Until> {
     await this.#catchUp()
-    const tree = ownPart(await term.mirror.refresh(), cluster.options)
+    const tree = withoutForeignChains(await term.mirror.refresh(), cluster.options)
     // The session may have expired while we read the tree. Then another manager leads.
     if (term !== this.#term || this.#client.state !== 'connected') return 'time passes'
     const nowMs = asMillis(this.#ports.timers.nowMs())
@@ -421,7 +431,9 @@ export class ManagerLoop implements Manager {
       this.#writeNotes(term, [...next.waiting, ...next.misplaced, ...next.demoted, ...progress]),
       this.#writeProbations(view, next),
     ])
-    return isAtRest(view, office.state, next) && !term.mirror.isStale ? 'something changes' : 'time passes'
+    return canManagerSleep(view, office.state, next) && !term.mirror.isStale
+      ? 'something changes'
+      : 'time passes'
   }
 
   /**
@@ -442,19 +454,19 @@ export class ManagerLoop implements Manager {
     }
   }
 
-  async #writeFence(fence: FenceWrite, cluster: FoundCluster): Promise<void> {
+  async #writeFence(fence: FenceWrite, cluster: VersionedClusterOptions): Promise<void> {
     try {
-      await this.#client.multi(fenceStepsOf(fence, cluster))
+      await this.#client.multi(fenceTransaction(fence, cluster))
       this.#logger.debug(`the fence of ${fence.server} is ${fence.isRaised ? 'raised' : 'lifted'}`)
     } catch (error) {
       if (!isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS', 'NO_NODE')) throw error // the view was old
     }
   }
 
-  async #write(proposal: Proposal, cluster: FoundCluster): Promise<void> {
+  async #write(proposal: ConfigProposal, cluster: VersionedClusterOptions): Promise<void> {
     const { chain, config, step, reason } = proposal
     try {
-      await this.#client.multi(stepsOf(proposal, cluster))
+      await this.#client.multi(proposalTransaction(proposal, cluster))
     } catch (error) {
       if (!isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS', 'NO_NODE')) throw error
       this.#logger.debug({ chain, epoch: config.epoch }, `not written, the view was old: ${reason}`)
@@ -474,7 +486,7 @@ export class ManagerLoop implements Manager {
    * Writes to `/catenary/notes` why chains are waiting, for example for a spare server. Operators and their
    * tools read that znode, because they do not know which manager leads and cannot see its log.
    */
-  async #writeNotes(term: Term, notes: readonly ChainNote[]): Promise<void> {
+  async #writeNotes(term: Term, notes: readonly ChainStatusNote[]): Promise<void> {
     const json = notesToJson(notes)
     if (json === term.notes) return
     term.notes = null
@@ -497,18 +509,18 @@ export class ManagerLoop implements Manager {
     }
   }
 
-  async #refuseReset({ chain, reason }: ChainNote): Promise<void> {
+  async #refuseReset({ chain, reason }: ChainStatusNote): Promise<void> {
     this.#logger.error({ chain }, `refused: ${reason}`)
     await this.#delete(resetPath(chain))
   }
 
-  async #endMove({ chain, reason }: ChainNote): Promise<void> {
+  async #endMove({ chain, reason }: ChainStatusNote): Promise<void> {
     this.#logger.info({ chain }, `the order to move the head has ended: ${reason}`)
     await this.#delete(headOrderPath(chain))
   }
 
-  async #endOrder({ name, to, slots }: SlotOrder): Promise<void> {
-    this.#logger.info({ chain: to }, `the order to move slots ${rangesText(slots)} to ${to} has ended`)
+  async #endOrder({ name, to, slots }: SlotMoveOrder): Promise<void> {
+    this.#logger.info({ chain: to }, `the order to move slots ${formatSlotRanges(slots)} to ${to} has ended`)
     await this.#delete(slotOrderPath(name))
   }
 

@@ -3,13 +3,13 @@
 import type { Logger } from 'pino'
 import type { Address } from '../../protocol/transport.ts'
 import { openHttpListener } from '../../runtime/http/listener.ts'
-import { nodeControlPorts } from '../../runtime/node-control-ports.ts'
-import { followUsers, guardOf } from '../../runtime/security/guard.ts'
+import { nodeControlEnvironment } from '../../runtime/node-control-environment.ts'
+import { createAccessControl, watchUsers } from '../../runtime/security/access-control.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { NodeTls, type TlsFiles } from '../../runtime/security/tls.ts'
 import type { ManagerOptions } from './manager-loop.ts'
 import { startManager } from './start-manager.ts'
-import { unreadyReason } from './status.ts'
+import { whyManagerNotReady } from './status.ts'
 
 /** @throws if the http port is in use. */
 export async function startManagerProcess(
@@ -29,11 +29,11 @@ export async function startManagerProcess(
 ): Promise<{ stop(): Promise<void> }> {
   const { http: listen, secret = null, formerSecret = null, tls: files = null, ...managerOptions } = options
   const tls = NodeTls.of(files, options.logger)
-  const guard = guardOf({ secret, former: formerSecret, tls, logger: options.logger })
+  const guard = createAccessControl({ secret, former: formerSecret, tls, logger: options.logger })
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
   const manager = startManager({ ...managerOptions, access })
-  const ports = nodeControlPorts(options.logger, access)
-  const session = followUsers(guard, [options.coordinator].flat(), ports)
+  const ports = nodeControlEnvironment(options.logger, access)
+  const session = watchUsers(guard, [options.coordinator].flat(), ports)
   const stop = async () => {
     await manager.stop()
     await session?.close()
@@ -48,7 +48,7 @@ export async function startManagerProcess(
       tls,
       status,
       unhealthy: () => null, // always healthy: a bug would end the process
-      unready: () => unreadyReason(status()),
+      unready: () => whyManagerNotReady(status()),
       metrics: async () => {
         const { managerMetrics } = await import('./metrics.ts')
         return managerMetrics(() => ({ status: { manager: status() } }))

@@ -2,7 +2,7 @@
  * The metrics of a chain manager. The manager may run in its own process or inside a coordinator's process.
  */
 
-import { counter, type Family, gauge, MetricPage } from '../../runtime/metrics/metric-page.ts'
+import { counter, gauge, type MetricFamily, MetricPage } from '../../runtime/metrics/metric-page.ts'
 import type { ManagerStatus } from './status.ts'
 
 interface ManagerView {
@@ -14,7 +14,7 @@ interface ManagerView {
 const gaugeOf = (name: string, help: string, value: (manager: ManagerStatus) => number) =>
   gauge(name, help, ({ status: { manager } }: ManagerView) => (manager === null ? null : value(manager)))
 
-export const MANAGER_FAMILIES: readonly Family<ManagerView>[] = [
+export const MANAGER_METRICS: readonly MetricFamily<ManagerView>[] = [
   gaugeOf('catenary_manager_leads', '1 for the leading manager', ({ leads }) => (leads ? 1 : 0)),
   gaugeOf('catenary_manager_connected', '1 while it has a session with the coordinators', ({ session }) =>
     session === 'connected' ? 1 : 0,
@@ -52,4 +52,4 @@ export const MANAGER_FAMILIES: readonly Family<ManagerView>[] = [
 ]
 
 export const managerMetrics = (look: () => ManagerView): MetricPage<ManagerView> =>
-  new MetricPage(MANAGER_FAMILIES, look)
+  new MetricPage(MANAGER_METRICS, look)

@@ -1,14 +1,17 @@
 import type { MultiStep } from '../../client/coordinator/api.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { chainPath, fencePath, PATHS, resetPath, syncedPath } from '../../runtime/cluster-znodes.ts'
-import type { FenceWrite, Proposal } from '../manager/view.ts'
-import type { FoundCluster } from './cluster-znode.ts'
+import { chainPath, fencePath, PATHS, reportsParentPath, resetPath } from '../../runtime/cluster-znodes.ts'
+import type { ConfigProposal, FenceWrite } from '../manager/view.ts'
+import type { VersionedClusterOptions } from './cluster-znode.ts'
 
 /**
  * Returns the transaction that writes a proposed chain configuration to its znode. The transaction fails if
  * the configuration has changed since the manager read it.
  */
-export function stepsOf(proposal: Proposal, { options, version }: FoundCluster): MultiStep[] {
+export function proposalTransaction(
+  proposal: ConfigProposal,
+  { options, version }: VersionedClusterOptions,
+): MultiStep[] {
   const { chain, config, expectedVersion, pair, fenced = [], step, reason } = proposal
   const path = chainPath(chain)
   // The reason is stored for people who read the znode, and for the log output of the chain's head. It is not
@@ -23,7 +26,10 @@ export function stepsOf(proposal: Proposal, { options, version }: FoundCluster):
   for (const fence of fenced)
     steps.push({ type: 'check', path: fencePath(fence.server), version: fence.version })
   if (expectedVersion === -1)
-    steps.push({ type: 'create', path, data: json }, { type: 'create', path: syncedPath(chain), data: null })
+    steps.push(
+      { type: 'create', path, data: json },
+      { type: 'create', path: reportsParentPath(chain), data: null },
+    )
   else steps.push({ type: 'setData', path, data: json, version: expectedVersion })
   if (pair !== undefined) {
     const { chain: other, expectedVersion: known } = pair
@@ -35,7 +41,10 @@ export function stepsOf(proposal: Proposal, { options, version }: FoundCluster):
 }
 
 /** Returns the transaction that raises or lifts a fence, unless it has changed since the manager read it. */
-export function fenceStepsOf({ server, isRaised, version }: FenceWrite, cluster: FoundCluster): MultiStep[] {
+export function fenceTransaction(
+  { server, isRaised, version }: FenceWrite,
+  cluster: VersionedClusterOptions,
+): MultiStep[] {
   const [path, data] = [fencePath(server), JSON.stringify({ isRaised })]
   return [
     { type: 'check', path: PATHS.cluster, version: cluster.version },

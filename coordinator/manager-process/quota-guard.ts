@@ -7,18 +7,18 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
-import { closeTree } from './close-tree.ts'
+import { setAclRecursively } from './recursive-acl.ts'
 
 const QUOTAS = '/zookeeper/quota'
-export const CLUSTER_QUOTA = `${QUOTAS}/catenary`
+export const CLUSTER_QUOTA_PATH = `${QUOTAS}/catenary`
 /**
- * Name of a dummy child that keeps other clients from deleting the znode `CLUSTER_QUOTA`. Any client may
+ * Name of a dummy child that keeps other clients from deleting the znode `CLUSTER_QUOTA_PATH`. Any client may
  * delete a child of `/zookeeper/quota`, but ZooKeeper never deletes a znode that has children.
  */
 const KEPT = 'kept'
 /**
- * Maximum number of attempts to protect the znode `CLUSTER_QUOTA`. An attempt fails if another client deletes
- * that znode before we have created its child `KEPT`.
+ * Maximum number of attempts to protect the znode `CLUSTER_QUOTA_PATH`. An attempt fails if another client
+ * deletes that znode before we have created its child `KEPT`.
  */
 const TRIES_MAX = 20
 
@@ -30,17 +30,20 @@ interface GuardedQuota {
 }
 
 /** @throws {CoordinatorError} the connection broke. */
-export async function guardQuota(client: CoordinatorClient, acl: readonly Acl[]): Promise<GuardedQuota> {
+export async function protectQuotaZnode(
+  client: CoordinatorClient,
+  acl: readonly Acl[],
+): Promise<GuardedQuota> {
   // A client with a chroot (a path prefix) cannot see `/zookeeper/quota`, so it has nothing to guard.
   if ((await client.exists(QUOTAS)) === null) return { isGuarded: true, deleted: [] }
   for (let tries = 0; tries < TRIES_MAX; tries++) {
     try {
-      await ensure(client, CLUSTER_QUOTA, acl)
-      const { refused } = await closeTree(client, CLUSTER_QUOTA, acl)
-      if (refused.includes(CLUSTER_QUOTA)) break
-      await ensure(client, `${CLUSTER_QUOTA}/${KEPT}`, acl)
-      const others = (await client.getChildren(CLUSTER_QUOTA)).filter((name) => name !== KEPT)
-      for (const name of others) await deleteAll(client, `${CLUSTER_QUOTA}/${name}`)
+      await ensure(client, CLUSTER_QUOTA_PATH, acl)
+      const { refused } = await setAclRecursively(client, CLUSTER_QUOTA_PATH, acl)
+      if (refused.includes(CLUSTER_QUOTA_PATH)) break
+      await ensure(client, `${CLUSTER_QUOTA_PATH}/${KEPT}`, acl)
+      const others = (await client.getChildren(CLUSTER_QUOTA_PATH)).filter((name) => name !== KEPT)
+      for (const name of others) await deleteAll(client, `${CLUSTER_QUOTA_PATH}/${name}`)
       return { isGuarded: true, deleted: others }
     } catch (error) {
       if (isCoordinatorError(error, 'NO_AUTH', 'QUOTA_EXCEEDED')) break

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import type { Logger } from '../../runtime/logger.ts'
-import { nodeControlPorts, type SessionAccess } from '../../runtime/node-control-ports.ts'
+import { nodeControlEnvironment, type SessionAccess } from '../../runtime/node-control-environment.ts'
 import { type Manager, ManagerLoop, type ManagerOptions } from './manager-loop.ts'
 
 /**
@@ -16,6 +16,6 @@ export function startManager({
   access = {},
   ...options
 }: ManagerOptions & { readonly logger: Logger; readonly access?: SessionAccess }): Manager {
-  const ports = nodeControlPorts(logger, access)
+  const ports = nodeControlEnvironment(logger, access)
   return new ManagerLoop(options, { ...ports, newClusterId: randomUUID, treeAcl: access.acl ?? null })
 }

@@ -29,7 +29,7 @@ export const managerStatusSchema = v.object({
 })
 
 /** @returns null if the manager is ready, else the reason that `/readyz` gives. */
-export function unreadyReason({ session, cluster }: ManagerStatus): string | null {
+export function whyManagerNotReady({ session, cluster }: ManagerStatus): string | null {
   if (session !== 'connected') return `no session with the coordinators: ${session}`
   return cluster === null ? 'the options of the cluster are not known yet' : null
 }

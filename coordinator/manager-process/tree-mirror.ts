@@ -18,31 +18,31 @@ import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../pr
 import type { HealthReport } from '../../protocol/health.ts'
 import { asChainId, asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { LEASE_MS_MAX } from '../../protocol/leases.ts'
-import type { DrainOrder, Orders, SlotOrder } from '../../protocol/orders.ts'
+import type { DrainOrder, OperatorOrders, SlotMoveOrder } from '../../protocol/orders.ts'
 import type { Probation } from '../../protocol/probation.ts'
 import {
   chainFromJson,
   chainPath,
+  clusterIdFromConfigJson,
   drainFromData,
   drainPath,
   fenceFromJson,
   fencePath,
   healthFromJson,
   healthPath,
+  leaseMsFromJson,
   leasePath,
   ordersFromData,
-  ownerFromJson,
   PATHS,
   probationsFromJson,
   registrationFromJson,
   reportFromJson,
+  reportsParentPath,
   resetFromJson,
   resetPath,
   serverPath,
   slotOrderFromJson,
   slotOrderPath,
-  statedMsFromJson,
-  syncedPath,
 } from '../../runtime/cluster-znodes.ts'
 import type { ChainView, FenceView, ManagerView } from '../manager/view.ts'
 
@@ -135,7 +135,10 @@ export class TreeMirror {
     ])
     if (!config) return null // the chain was deleted after we listed the chains
     return {
-      ...this.#saidBy(config, (json) => ({ config: chainFromJson(chain, json), owner: ownerFromJson(json) })),
+      ...this.#saidBy(config, (json) => ({
+        config: chainFromJson(chain, json),
+        owner: clusterIdFromConfigJson(json),
+      })),
       dataVersion: config.stat.version,
       reset: reset ? this.#saidBy(reset, resetFromJson) : null,
     }
@@ -180,7 +183,7 @@ export class TreeMirror {
   // Mutant: lease-read-before-fence
   async #readLease(server: ServerId): Promise<number> {
     const znode = await this.#read(leasePath(server), 'also when missing')
-    return znode === null ? LEASE_MS_MAX : this.#saidBy(znode, statedMsFromJson)
+    return znode === null ? LEASE_MS_MAX : this.#saidBy(znode, leaseMsFromJson)
   }
 
   async #readHealth(servers: TreeView['servers']): Promise<Map<ServerId, HealthReport>> {
@@ -212,7 +215,7 @@ export class TreeMirror {
     )
   }
 
-  async #readSlotOrders(): Promise<SlotOrder[]> {
+  async #readSlotOrders(): Promise<SlotMoveOrder[]> {
     const names = await this.#list(PATHS.slotOrders)
     const znodes = await Promise.all(names.map((name) => this.#read(slotOrderPath(name))))
     return names.flatMap((name, i) => {
@@ -221,7 +224,7 @@ export class TreeMirror {
     })
   }
 
-  async #readOrders(): Promise<Orders> {
+  async #readOrders(): Promise<OperatorOrders> {
     const names = await this.#list(PATHS.orders)
     const znodes = await Promise.all(names.map((name) => this.#read(`${PATHS.orders}/${name}`)))
     return ordersFromData(
@@ -230,7 +233,7 @@ export class TreeMirror {
   }
 
   async #readReports(chain: ChainId): Promise<ReplicaReport[]> {
-    const path = syncedPath(chain)
+    const path = reportsParentPath(chain)
     const ids = await this.#list(path)
     const znodes = await Promise.all(ids.map((id) => this.#read(`${path}/${id}`)))
     return znodes
@@ -348,7 +351,9 @@ export class TreeMirror {
       if (kind === 'drain') return id === '' || drains.has(asServerId(id))
       if (kind !== 'chains' || id === '') return true
       if (!keptChains.has(id)) return false
-      return server === undefined || cellOf(this.#children, syncedPath(id)).value?.includes(server) === true
+      return (
+        server === undefined || cellOf(this.#children, reportsParentPath(id)).value?.includes(server) === true
+      )
     }
     for (const cells of [this.#data, this.#children]) {
       for (const path of cells.keys()) if (!isKept(path)) cells.delete(path)
@@ -363,7 +368,7 @@ export class TreeMirror {
  * 3. In between, the manager changes those chains in the name of the new cluster. No server obeys them then,
  *    and a recovery that is repeated gives the same epoch to another configuration.
  */
-export function ownPart(tree: TreeView, { clusterId, replaced }: ClusterOptions): TreeView {
+export function withoutForeignChains(tree: TreeView, { clusterId, replaced }: ClusterOptions): TreeView {
   const chains = new Map(tree.chains)
   for (const [chain, view] of chains)
     if (![clusterId, replaced].includes(view.owner ?? clusterId)) chains.set(chain, { ...view, config: null })

@@ -3,9 +3,9 @@ import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { type ClusterOptions, newestOptions } from '../../protocol/cluster.ts'
-import { chainPath, PATHS, syncedPath } from '../../runtime/cluster-znodes.ts'
+import { chainPath, PATHS, reportsParentPath } from '../../runtime/cluster-znodes.ts'
 import { type ChainZnode, readChain } from './chain-znode.ts'
-import { ensureFolders, type FoundCluster, readCluster } from './cluster-znode.ts'
+import { ensureParentZnodes, readClusterOptions, type VersionedClusterOptions } from './cluster-znode.ts'
 
 /**
  * Maximum number of chains that are written in one transaction, because a transaction must fit into one
@@ -17,21 +17,21 @@ const CHAINS_AT_ONCE = 100
  * The cluster's options and chain configurations, as far as they could be recovered after the coordinators
  * lost them. They may be outdated.
  */
-export interface Kept {
+export interface RecoveredClusterState {
   readonly options: ClusterOptions
   readonly configurations: readonly ChainConfig[]
 }
 
 /** The present content of the tree, whatever cluster it belongs to. */
 interface OldTree {
-  readonly cluster: FoundCluster | null
+  readonly cluster: VersionedClusterOptions | null
   readonly chains: readonly ChainZnode[]
 }
 
 export async function readOldTree(client: CoordinatorClient): Promise<OldTree> {
-  await ensureFolders(client)
+  await ensureParentZnodes(client)
   await client.sync(PATHS.cluster)
-  const found = await readCluster(client, () => {})
+  const found = await readClusterOptions(client, () => {})
   const names = await client.getChildren(PATHS.chains)
   const chains = await Promise.all(names.map((chain) => readChain(client, chain)))
   if (found !== null && found.options === null)
@@ -49,10 +49,10 @@ export async function readOldTree(client: CoordinatorClient): Promise<OldTree> {
  *
  * @returns the chains that were written.
  */
-export async function writeTree(
+export async function writeRecoveredTree(
   client: CoordinatorClient,
   old: OldTree,
-  { options, configurations }: Kept,
+  { options, configurations }: RecoveredClusterState,
 ): Promise<readonly ChainConfig[]> {
   const { clusterId } = options
   const isOurs = old.cluster?.options.clusterId === clusterId
@@ -67,7 +67,7 @@ export async function writeTree(
     if (there !== undefined) return [{ type: 'setData', path, data, version: there.dataVersion }]
     return [
       { type: 'create', path, data },
-      { type: 'create', path: syncedPath(config.chain), data: null },
+      { type: 'create', path: reportsParentPath(config.chain), data: null },
     ]
   }
   for (let i = 0; i < written.length; i += CHAINS_AT_ONCE)
@@ -90,6 +90,6 @@ export async function writeTree(
     if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
     // While we were restoring the znodes, a newly elected manager found no cluster and created one. That
     // cluster is still empty, so overwrite it.
-    return writeTree(client, await readOldTree(client), { options, configurations })
+    return writeRecoveredTree(client, await readOldTree(client), { options, configurations })
   }
 }

@@ -1,21 +1,28 @@
 import {
   type ChainConfig,
-  isUnused,
+  hasNeverOwnedSlots,
   type Member,
-  rotated,
+  rotateHeadToTail,
   servingMembers,
 } from '../../protocol/chain-config.ts'
 import { invariant } from '../../protocol/invariants.ts'
-import { joinRanges, slotsIn } from '../../protocol/slots.ts'
-import { isHung } from './evidence.ts'
-import { droppedBy, isLive, isOfOtherCluster, type ManagerView, type Proposal, validReport } from './view.ts'
+import { countSlots, mergeRanges } from '../../protocol/slots.ts'
+import { hasHungDisk } from './health-reports.ts'
+import {
+  type ConfigProposal,
+  currentReport,
+  isMemberAlive,
+  isOfOtherCluster,
+  type ManagerView,
+  serversDroppedBy,
+} from './view.ts'
 
 /**
  * Checks a proposed chain configuration against the safety rules. The check shares no state with the planner:
  * it uses only the old configuration, the new one, and the manager's view of the cluster. A proposal that
  * fails is a bug, and must never be written.
  */
-export function checkProposal(view: ManagerView, proposal: Proposal): void {
+export function checkProposal(view: ManagerView, proposal: ConfigProposal): void {
   const chain = view.chains.get(proposal.chain)
   const before = chain?.config ?? null
   const after = proposal.config
@@ -28,7 +35,7 @@ export function checkProposal(view: ManagerView, proposal: Proposal): void {
   invariant('ServingNeverEmpty', servingMembers(after).length > 0, () => story(proposal))
   const stays = servingMembers(after).some(({ leaving }) => !leaving)
   invariant('ServingNeverEmpty', stays, () => `all who serve were asked to leave: ${story(proposal)}`)
-  const staying = servingMembers(after).filter((member) => !member.leaving && isLive(view, member))
+  const staying = servingMembers(after).filter((member) => !member.leaving && isMemberAlive(view, member))
   invariant('TwoServeOn', proposal.step !== 'demote' || staying.length >= 2, () => story(proposal))
   invariant('EpochFence', seeds || after.epoch === (before?.epoch ?? 0) + 1, () => story(proposal))
   for (const { server } of [...after.members, ...(after.joining ? [after.joining] : [])]) {
@@ -44,7 +51,7 @@ export function checkProposal(view: ManagerView, proposal: Proposal): void {
   for (const member of after.members) {
     const was = sameIncarnation(before, member)
     if (!member.serving || was?.serving) continue
-    const handedOff = was !== null && validReport(reports, before, member)?.state === 'serving'
+    const handedOff = was !== null && currentReport(reports, before, member)?.state === 'serving'
     invariant('HandoffBeforeServing', handedOff || isReturn(view, before, member), () => story(proposal))
   }
   checkDropped(view, proposal, before)
@@ -58,8 +65,8 @@ export function checkProposal(view: ManagerView, proposal: Proposal): void {
 }
 
 /** Checks that a proposal drops a member only while that server's fence is raised. */
-export function checkFenced(view: ManagerView, proposal: Proposal): void {
-  for (const server of droppedBy(view, proposal)) {
+export function checkDroppedAreFenced(view: ManagerView, proposal: ConfigProposal): void {
+  for (const server of serversDroppedBy(view, proposal)) {
     const fence = view.fences.get(server)
     const checked = proposal.fenced?.find((one) => one.server === server)
     const isFenced = fence?.isRaised === true && checked?.version === fence.version
@@ -73,16 +80,16 @@ export function checkFenced(view: ManagerView, proposal: Proposal): void {
  * - The two chains together own the same slots as before.
  * - The members of both chains stay the same.
  */
-function checkSlots(view: ManagerView, proposal: Proposal, before: ChainConfig): void {
+function checkSlots(view: ManagerView, proposal: ConfigProposal, before: ChainConfig): void {
   const { config, pair } = proposal
   const partner = pair === undefined ? null : (view.chains.get(pair.chain)?.config ?? null)
   // Count the moving hash slots as owned by the two chains of the move. After a recovery, one chain's
   // configuration may be from before the end of the move and the other's from after it. Then neither lists
   // these slots.
   const moving = pair === undefined ? [] : (before.moving?.slots ?? partner?.moving?.slots ?? [])
-  const had = joinRanges([...before.slots, ...(partner?.slots ?? []), ...moving])
-  const has = joinRanges([...config.slots, ...(pair?.config.slots ?? [])])
-  const isOnce = slotsIn(has) === slotsIn(config.slots) + slotsIn(pair?.config.slots ?? [])
+  const had = mergeRanges([...before.slots, ...(partner?.slots ?? []), ...moving])
+  const has = mergeRanges([...config.slots, ...(pair?.config.slots ?? [])])
+  const isOnce = countSlots(has) === countSlots(config.slots) + countSlots(pair?.config.slots ?? [])
   const isSame = JSON.stringify(had) === JSON.stringify(has)
   invariant('OneOwner', isSame && isOnce, () => `slots are lost or owned twice: ${story(proposal)}`)
   if (pair === undefined) {
@@ -100,7 +107,7 @@ function checkSlots(view: ManagerView, proposal: Proposal, before: ChainConfig):
  * Checks two rules. The order of members changes only by a rotation, in which the head becomes the tail. And
  * each dropped member is dead, was marked as leaving, or has a hung disk and gives way to one that returns.
  */
-function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig): void {
+function checkDropped(view: ManagerView, proposal: ConfigProposal, before: ChainConfig): void {
   const after = proposal.config
   const reports = view.chains.get(proposal.chain)?.reports ?? []
   const remaining = before.members.filter((member) => sameIncarnation(after, member) !== null)
@@ -108,12 +115,12 @@ function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig
   const inOrder = remaining.every((member, i) => kept[i]?.server === member.server)
   const isRotation =
     before.yielding === true &&
-    before.members.every((member) => validReport(reports, before, member) !== null) &&
-    JSON.stringify(after.members) === JSON.stringify(rotated(before.members))
+    before.members.every((member) => currentReport(reports, before, member) !== null) &&
+    JSON.stringify(after.members) === JSON.stringify(rotateHeadToTail(before.members))
   invariant('UpdatePropagation', inOrder || isRotation, () => `members changed positions: ${story(proposal)}`)
   for (const member of before.members) {
-    const givesWay = proposal.step === 'return' && isHung(view, member)
-    const mayGo = remaining.includes(member) || member.leaving || !isLive(view, member) || givesWay
+    const givesWay = proposal.step === 'return' && hasHungDisk(view, member)
+    const mayGo = remaining.includes(member) || member.leaving || !isMemberAlive(view, member) || givesWay
     invariant('ReadUnderLease', mayGo, () => `${member.server} was not asked to leave: ${story(proposal)}`)
   }
   const servesOn = servingMembers(before).some((member) => sameIncarnation(after, member)?.serving === true)
@@ -131,9 +138,9 @@ function isReturn(view: ManagerView, before: ChainConfig, member: Member): boole
   const held = view.servers.get(member.server)?.holds[before.chain]
   return (
     served.some(({ server }) => server === member.server) &&
-    !served.some((other) => isLive(view, other) && !isHung(view, other)) &&
-    isLive(view, member) &&
-    (held === undefined ? isUnused(before) : held.epoch >= 1)
+    !served.some((other) => isMemberAlive(view, other) && !hasHungDisk(view, other)) &&
+    isMemberAlive(view, member) &&
+    (held === undefined ? hasNeverOwnedSlots(before) : held.epoch >= 1)
   )
 }
 
@@ -141,8 +148,8 @@ function isReturn(view: ManagerView, before: ChainConfig, member: Member): boole
  * Checks that a chain is created only on empty servers or by an operator's reset, and never while a serving
  * member is alive.
  */
-function checkSeed(view: ManagerView, proposal: Proposal, before: ChainConfig | null): void {
-  const alone = before === null || !servingMembers(before).some((member) => isLive(view, member))
+function checkSeed(view: ManagerView, proposal: ConfigProposal, before: ChainConfig | null): void {
+  const alone = before === null || !servingMembers(before).some((member) => isMemberAlive(view, member))
   invariant('ServingNeverEmpty', alone, () => `a seed beside a living member: ${story(proposal)}`)
   if (proposal.step === 'reset') return
   const empty = [...view.servers.values()].every(({ holds }) => holds[proposal.chain] === undefined)
@@ -152,4 +159,5 @@ function checkSeed(view: ManagerView, proposal: Proposal, before: ChainConfig | 
 const sameIncarnation = (config: ChainConfig, { server, incarnation }: Member): Member | null =>
   config.members.find((member) => member.server === server && member.incarnation === incarnation) ?? null
 
-const story = ({ chain, config, step, reason }: Proposal) => `${chain}@${config.epoch} ${step}: ${reason}`
+const story = ({ chain, config, step, reason }: ConfigProposal) =>
+  `${chain}@${config.epoch} ${step}: ${reason}`

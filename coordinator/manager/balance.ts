@@ -1,24 +1,24 @@
 /**
  * Balances the load of the servers, by choosing which member to move next.
  *
- * A move is made only if it lowers the chain's cost (`strainOf`). That also lowers the cost of the whole
+ * A move is made only if it lowers the chain's cost (`placementCost`). That also lowers the cost of the whole
  * cluster: the sums, over all servers, of the squares of their members, bytes, heads and tails, compared in
  * this order. These sums cannot fall for ever, so balancing ends, and no move is undone while the chains keep
  * their sizes. Moving a head may take several rotations of its chain. After each rotation the manager chooses
  * the best move again, which gains at least as much as the remaining rotations would.
  */
 
-import { type ChainConfig, type Member, serversOf } from '../../protocol/chain-config.ts'
-import { isWanted, membersWanted } from '../../protocol/cluster.ts'
+import { type ChainConfig, type Member, toServerIds } from '../../protocol/chain-config.ts'
+import { isChainWanted, wantedMemberCount } from '../../protocol/cluster.ts'
 import { asIncarnation, type ChainId, type ServerId } from '../../protocol/ids.ts'
-import { Load, sparesFor, strainOf } from './placement.ts'
+import { eligibleSpares, placementCost, ServerLoads } from './placement.ts'
 import { observeProbations } from './probation.ts'
-import { isInSiteOrder, zoneOf } from './sites.ts'
+import { failureDomain, isInSiteOrder } from './sites.ts'
 import {
   type ChainView,
-  compareKeys,
+  compareTuples,
   isDraining,
-  isLive,
+  isMemberAlive,
   type ManagerView,
   newPlannerState,
   type PlannerState,
@@ -33,11 +33,11 @@ type Step = { readonly chain: ChainId } & (
   | { readonly head: ServerId }
 )
 
-export type Move = Step & { readonly reason: string }
+export type BalancingMove = Step & { readonly reason: string }
 
 /**
- * A possible balancing move. `rank` lists how the move changes each element of the chain's cost (`strainOf`),
- * and then the effort of the move. Lower is better.
+ * A possible balancing move. `rank` lists how the move changes each element of the chain's cost
+ * (`placementCost`), and then the effort of the move. Lower is better.
  */
 type Candidate = Step & { readonly rank: readonly number[] }
 
@@ -52,19 +52,23 @@ export const isBalancing = ({ options, orders }: ManagerView): boolean =>
  * Returns the best next move, or null if no move is an improvement. The manager makes one move at a time, and
  * only while all chains are healthy.
  */
-export function nextMove(view: ManagerView, state: PlannerState, load: Load): Move | null {
+export function nextBalancingMove(
+  view: ManagerView,
+  state: PlannerState,
+  load: ServerLoads,
+): BalancingMove | null {
   let best: Candidate | null = null
   for (const { config } of view.chains.values()) {
-    if (config === null || !isWanted(view.options, config.chain)) continue
+    if (config === null || !isChainWanted(view.options, config.chain)) continue
     load.remove(config)
-    const present = strainOf(view, load, config.chain, serversOf(config.members))
+    const present = placementCost(view, load, config.chain, toServerIds(config.members))
     const better = (servers: readonly ServerId[]) =>
-      strainOf(view, load, config.chain, servers).map((strain, i) => strain - (present[i] ?? 0))
+      placementCost(view, load, config.chain, servers).map((strain, i) => strain - (present[i] ?? 0))
     const candidates = replacements(view, state, load, config, better)
     if (!state.rotationBackoffs.has(config.chain)) candidates.push(...rotations(view, config, better))
     load.add(config)
     for (const candidate of candidates)
-      if (best === null || compareKeys(candidate.rank, best.rank) < 0) best = candidate
+      if (best === null || compareTuples(candidate.rank, best.rank) < 0) best = candidate
   }
   return best === null ? null : describeMove(best)
 }
@@ -80,20 +84,20 @@ type Better = (servers: readonly ServerId[]) => number[]
 function replacements(
   view: ManagerView,
   state: PlannerState,
-  load: Load,
+  load: ServerLoads,
   config: ChainConfig,
   better: Better,
 ): Candidate[] {
   const rankOf = (server: ServerId) => [load.members(server), load.stored(server), load.tails(server), server]
-  const spares = sparesFor({ view, state, load, config, staying: config.members })
-    .sort((a, b) => compareKeys(rankOf(a.server), rankOf(b.server)))
-    .filter((spare, i, all) => all.findIndex((other) => zoneOf(other) === zoneOf(spare)) === i)
-  const servers = serversOf(config.members)
+  const spares = eligibleSpares({ view, state, load, config, staying: config.members })
+    .sort((a, b) => compareTuples(rankOf(a.server), rankOf(b.server)))
+    .filter((spare, i, all) => all.findIndex((other) => failureDomain(other) === failureDomain(spare)) === i)
+  const servers = toServerIds(config.members)
   const candidates: Candidate[] = []
   for (const { server: joins } of spares) {
     for (const leaves of servers) {
       const gain = better([...servers.filter((server) => server !== leaves), joins])
-      if (compareKeys(gain.slice(0, 4), [0, 0, 0, 0]) < 0)
+      if (compareTuples(gain.slice(0, 4), [0, 0, 0, 0]) < 0)
         candidates.push({ chain: config.chain, joins, leaves, rank: [...gain, servers.length] })
     }
   }
@@ -105,7 +109,7 @@ function replacements(
  * rotations, in each of which the head becomes the tail. No move may leave the sites out of order.
  */
 function rotations(view: ManagerView, config: ChainConfig, better: Better): Candidate[] {
-  const servers = serversOf(config.members)
+  const servers = toServerIds(config.members)
   return servers.flatMap((head, steps) => {
     const after = [...servers.slice(steps), ...servers.slice(0, steps)]
     if (!isInSiteOrder(view, after)) return []
@@ -119,7 +123,9 @@ function rotations(view: ManagerView, config: ChainConfig, better: Better): Cand
 export const rotationBackoffNote = (chain: ChainId, { limits }: PlannerState): string =>
   `${chain} did not rotate in time; each try stops its writes, so the next one comes ${limits.rotationBackoffMs / 1000} s after that`
 
-/** For each element of a chain's cost (`strainOf`), the text that tells operators what a move improves. */
+/**
+ * For each element of a chain's cost (`placementCost`), the text that tells operators what a move improves.
+ */
 const GAINS = [
   'then its members fit the placement better',
   'then its members use more zones',
@@ -129,7 +135,7 @@ const GAINS = [
   'then tails are spread more evenly over the servers',
 ]
 
-function describeMove({ rank, ...move }: Candidate): Move {
+function describeMove({ rank, ...move }: Candidate): BalancingMove {
   const why = GAINS[rank.findIndex((change) => change < 0)]
   const what =
     'head' in move
@@ -142,25 +148,26 @@ function describeMove({ rank, ...move }: Candidate): Move {
  * Whether a chain is healthy and no change is in progress in it, not even a move of hash slots. Only then may
  * the load balancer move one of its members.
  */
-export function isSteady(view: ManagerView, { config }: Pick<ChainView, 'config'>): boolean {
+export function isChainSteady(view: ManagerView, { config }: Pick<ChainView, 'config'>): boolean {
   if (config === null || config.joining !== null || config.moving || config.yielding) return false
-  if (config.members.length > membersWanted(view.options, config.chain)) return false
+  if (config.members.length > wantedMemberCount(view.options, config.chain)) return false
   return config.members.every(
-    (member) => member.serving && !member.leaving && isLive(view, member) && !isDraining(view, member.server),
+    (member) =>
+      member.serving && !member.leaving && isMemberAlive(view, member) && !isDraining(view, member.server),
   )
 }
 
 /**
  * Predicts all balancing moves that the manager would make, in order, if nothing else changed in the cluster.
  */
-export function allMoves(view: ManagerView): Move[] {
+export function predictBalancingMoves(view: ManagerView): BalancingMove[] {
   const chains = new Map(view.chains)
-  const moves: Move[] = []
+  const moves: BalancingMove[] = []
   const state = newPlannerState()
   observeProbations(view, state)
   for (;;) {
     const now = { ...view, chains }
-    const move = nextMove(now, state, Load.of(now))
+    const move = nextBalancingMove(now, state, ServerLoads.of(now))
     const chain = move === null ? undefined : chains.get(move.chain)
     if (move === null || !chain?.config) return moves
     chains.set(move.chain, { ...chain, config: afterMove(chain.config, move) })
@@ -168,7 +175,7 @@ export function allMoves(view: ManagerView): Move[] {
   }
 }
 
-function afterMove(config: ChainConfig, move: Move): ChainConfig {
+function afterMove(config: ChainConfig, move: BalancingMove): ChainConfig {
   const { members } = config
   if ('head' in move) {
     const steps = members.findIndex(({ server }) => server === move.head)

@@ -1,28 +1,39 @@
 import type { Member } from '../../protocol/chain-config.ts'
 import {
-  type ChainCase,
-  type Change,
-  join,
-  leave,
-  othersServing,
-  release,
-  searchOf,
-  someoneLeaves,
-  stateOf,
+  askToLeave,
+  askToLeaveGracefully,
+  beginJoin,
+  type ChainContext,
+  type ConfigChange,
+  hasLeavingMember,
+  otherServingMembers,
+  reportedState,
   stayingMembers,
-  wantedOf,
-  withMember,
-} from './chain-case.ts'
-import { dropLeaving, keepOneStaying, markFailedNewcomer, markGone } from './drop-rules.ts'
-import { cancelBlamedJoin, demoteSlow, dropBlamed, keepCarrier, replaceHung } from './health-rules.ts'
-import { comeBack } from './last-member.ts'
+  targetMemberCount,
+  toSpareSearch,
+  withMemberChanged,
+} from './chain-context.ts'
+import {
+  cancelLeavesIfNoneStays,
+  dropLeavingMembers,
+  markDeadMembers,
+  markFailedNewcomer,
+} from './drop-rules.ts'
+import {
+  cancelFaultyJoin,
+  demoteSlowMember,
+  evictBlockingMember,
+  keepOnlyHealthyMember,
+  replaceHungMembers,
+} from './health-rules.ts'
+import { restoreDeadChain } from './last-member.ts'
 import { chooseSpare, whyNoSpare } from './placement.ts'
 import { raiseProtocolVersion } from './protocol-version.ts'
-import { moveHead, releaseSurplus, replacesMember, rotateChain } from './shape-rules.ts'
-import { orderSites, returnToSite } from './site-rules.ts'
-import { isDraining, isLive } from './view.ts'
+import { isReplacementJoin, moveHead, removeSurplusMember, rotateChain } from './shape-rules.ts'
+import { joinFromUnderfilledSite, restoreSiteOrder } from './site-rules.ts'
+import { isDraining, isMemberAlive } from './view.ts'
 
-type Rule = (chain: ChainCase) => Change | null
+type Rule = (chain: ChainContext) => ConfigChange | null
 
 /**
  * The rules that decide a chain's next configuration. The first rule that returns a change wins. First come
@@ -31,31 +42,31 @@ type Rule = (chain: ChainCase) => Change | null
  */
 const RULES: readonly Rule[] = [
   markServing,
-  keepOneStaying,
-  markGone,
+  cancelLeavesIfNoneStays,
+  markDeadMembers,
   markFailedNewcomer,
-  keepCarrier,
-  replaceHung,
-  dropLeaving,
-  dropBlamed,
-  cancelBlamedJoin,
+  keepOnlyHealthyMember,
+  replaceHungMembers,
+  dropLeavingMembers,
+  evictBlockingMember,
+  cancelFaultyJoin,
   tendJoiner,
   demoteFailed,
-  demoteSlow,
+  demoteSlowMember,
   addJoiner,
   drainMember,
   rotateChain,
-  releaseSurplus,
+  removeSurplusMember,
   moveHead,
-  returnToSite,
-  orderSites,
+  joinFromUnderfilledSite,
+  restoreSiteOrder,
   raiseProtocolVersion,
 ]
 
 /** Returns the next change for one chain, or null if there is nothing to do now. */
-export function nextChange(chain: ChainCase): Change | null {
+export function nextConfigChange(chain: ChainContext): ConfigChange | null {
   // Mutant: last-one-dropped
-  if (chain.liveServing.length === 0) return markServing(chain) ?? comeBack(chain)
+  if (chain.liveServing.length === 0) return markServing(chain) ?? restoreDeadChain(chain)
   for (const rule of RULES) {
     const change = rule(chain)
     if (change) return change
@@ -68,34 +79,37 @@ export function nextChange(chain: ChainCase): Change | null {
  * be for the current epoch, because a handoff in an older epoch does not count (invariant
  * HandoffBeforeServing).
  */
-function markServing(chain: ChainCase): Change | null {
+function markServing(chain: ChainContext): ConfigChange | null {
   const { config, view } = chain
   const ready = config.members.find(
     (member) =>
-      !member.serving && !member.leaving && isLive(view, member) && stateOf(chain, member) === 'serving',
+      !member.serving &&
+      !member.leaving &&
+      isMemberAlive(view, member) &&
+      reportedState(chain, member) === 'serving',
   )
   if (!ready) return null
   return {
     step: 'serve',
-    members: withMember(config, ready, { serving: true }),
+    members: withMemberChanged(config, ready, { serving: true }),
     reason: `${ready.server} was handed off to and serves ${config.chain} from now on`,
   }
 }
 
-function tendJoiner(chain: ChainCase): Change | null {
+function tendJoiner(chain: ChainContext): ConfigChange | null {
   const { config, view } = chain
   const { joining } = config
   if (!joining) return null
-  const cancel = (why: string): Change => ({
+  const cancel = (why: string): ConfigChange => ({
     step: 'cancel-join',
     joining: null,
     reason: `${joining.server} ${why}: it no longer joins ${config.chain}`,
   })
-  if (!isLive(view, joining)) return cancel('is gone')
-  const said = stateOf(chain, joining)
+  if (!isMemberAlive(view, joining)) return cancel('is gone')
+  const said = reportedState(chain, joining)
   if (said === 'failed') return cancel('failed to catch up')
   if (isDraining(view, joining.server)) return cancel('is being drained')
-  if (stayingMembers(chain).length >= wantedOf(chain) && !replacesMember(chain, joining))
+  if (stayingMembers(chain).length >= targetMemberCount(chain) && !isReplacementJoin(chain, joining))
     return cancel('is no longer needed')
   if (said !== 'synced') return null
   // Mutant: joiner-serves-at-once
@@ -113,11 +127,13 @@ function tendJoiner(chain: ChainCase): Change | null {
  * at once, because it may be healthy. For example, a former head reports `failed` if it was moved to the tail
  * while it still had uncommitted entries.
  */
-function demoteFailed(chain: ChainCase): Change | null {
-  const failed = chain.liveServing.find((member) => !member.leaving && stateOf(chain, member) === 'failed')
-  if (!failed || someoneLeaves(chain)) return null
-  if (othersServing(chain, failed).length > 0)
-    return release(chain, failed, 'reports that it cannot take part')
+function demoteFailed(chain: ChainContext): ConfigChange | null {
+  const failed = chain.liveServing.find(
+    (member) => !member.leaving && reportedState(chain, member) === 'failed',
+  )
+  if (!failed || hasLeavingMember(chain)) return null
+  if (otherServingMembers(chain, failed).length > 0)
+    return askToLeaveGracefully(chain, failed, 'reports that it cannot take part')
   chain.wait(
     `${failed.server} reports that it cannot take part, but nobody else serves ${chain.config.chain}`,
   )
@@ -125,14 +141,14 @@ function demoteFailed(chain: ChainCase): Change | null {
 }
 
 /** Starts a join if the chain has too few members. Servers join at the tail, one at a time. */
-function addJoiner(chain: ChainCase): Change | null {
+function addJoiner(chain: ChainContext): ConfigChange | null {
   const { config, load } = chain
   if (config.joining || config.members.some(({ serving }) => !serving)) return null
   // Wait until a leaving member has been dropped. It may rejoin in a moment and still has its data, whereas
   // another server would have to copy all data.
-  if (someoneLeaves(chain)) return null
-  const search = searchOf(chain)
-  const wanted = wantedOf(chain)
+  if (hasLeavingMember(chain)) return null
+  const search = toSpareSearch(chain)
+  const wanted = targetMemberCount(chain)
   const missing = wanted - search.staying.length
   if (missing <= 0) return null
   const spare = chooseSpare(search)
@@ -141,7 +157,7 @@ function addJoiner(chain: ChainCase): Change | null {
     return null
   }
   load.addJoin(spare.server)
-  return join(
+  return beginJoin(
     spare,
     `${config.chain} is ${missing} short of ${wanted} members: ${spare.server} joins at its tail`,
   )
@@ -152,21 +168,24 @@ function addJoiner(chain: ChainCase): Change | null {
  * until a replacement is serving, however long that takes, so that a drain never reduces the number of
  * serving members.
  */
-function drainMember(chain: ChainCase): Change | null {
+function drainMember(chain: ChainContext): ConfigChange | null {
   const { config, view } = chain
-  if (someoneLeaves(chain)) return null
+  if (hasLeavingMember(chain)) return null
   const isForced = ({ server }: Member) => view.drains.get(server) === 'at-once'
-  const drained = config.members.filter((member) => isLive(view, member) && isDraining(view, member.server))
+  const drained = config.members.filter(
+    (member) => isMemberAlive(view, member) && isDraining(view, member.server),
+  )
   const draining = drained.find(isForced) ?? drained[0]
   if (!draining) return null
   const { server } = draining
-  if (othersServing(chain, draining).length === 0) {
+  if (otherServingMembers(chain, draining).length === 0) {
     chain.wait(`${server} is to be drained, but nobody else serves ${config.chain}: start another server`)
     return null
   }
-  const wanted = wantedOf(chain)
+  const wanted = targetMemberCount(chain)
   const replaced = stayingMembers(chain).filter(({ serving }) => serving).length >= wanted
-  if (replaced || !draining.serving || isForced(draining)) return leave(chain, draining, 'is being drained')
+  if (replaced || !draining.serving || isForced(draining))
+    return askToLeave(chain, draining, 'is being drained')
   chain.wait(
     `${server} is to be drained, and serves ${config.chain} until ${wanted} others do; --force does not wait for that`,
   )

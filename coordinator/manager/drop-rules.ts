@@ -5,79 +5,86 @@
  */
 import type { Member } from '../../protocol/chain-config.ts'
 import { LEASE_MS } from '../../protocol/leases.ts'
-import { type ChainCase, type Change, release, restsOnHungDisks, stateOf, without } from './chain-case.ts'
-import { accuses, activeMembers, isHung } from './evidence.ts'
+import {
+  areAllServingDisksHung,
+  askToLeaveGracefully,
+  type ChainContext,
+  type ConfigChange,
+  membersWithout,
+  reportedState,
+} from './chain-context.ts'
 import { isLeaseOver } from './fences.ts'
-import { isDraining, isLive, namesOf, sessionTimeoutOf } from './view.ts'
+import { activeMembers, hasHungDisk, reportsUnreachable } from './health-reports.ts'
+import { formatServerIds, isDraining, isMemberAlive, longestSessionTimeoutMs } from './view.ts'
 
 /**
  * If all live serving members have been asked to leave, withdraws the request, so that the chain keeps
  * serving. This can happen when an operator asks one member to leave and the other members then die.
  */
-export function keepOneStaying({ config, liveServing }: ChainCase): Change | null {
+export function cancelLeavesIfNoneStays({ config, liveServing }: ChainContext): ConfigChange | null {
   if (!liveServing.every(({ leaving }) => leaving)) return null
   return {
     step: 'stay',
     members: config.members.map((one) => (liveServing.includes(one) ? { ...one, leaving: false } : one)),
-    reason: `${namesOf(liveServing)} must stay: nobody else serves ${config.chain}`,
+    reason: `${formatServerIds(liveServing)} must stay: nobody else serves ${config.chain}`,
   }
 }
 
 /** Marks the members whose sessions have ended, or whose servers have begun a new incarnation. */
-export function markGone(chain: ChainCase): Change | null {
+export function markDeadMembers(chain: ChainContext): ConfigChange | null {
   const { config, view } = chain
-  const gone = config.members.filter((member) => !member.leaving && !isLive(view, member))
+  const gone = config.members.filter((member) => !member.leaving && !isMemberAlive(view, member))
   if (gone.length === 0) return null
   return {
     step: 'leave',
     members: config.members.map((member) => (gone.includes(member) ? { ...member, leaving: true } : member)),
-    reason: `${namesOf(gone)} ${whyGone(chain, gone)}: to be dropped from ${config.chain}`,
+    reason: `${formatServerIds(gone)} ${whyGone(chain, gone)}: to be dropped from ${config.chain}`,
   }
 }
 
-const whyGone = ({ view }: ChainCase, gone: readonly Member[]): string =>
+const whyGone = ({ view }: ChainContext, gone: readonly Member[]): string =>
   gone.every(({ server }) => view.servers.has(server))
     ? 'restarted, or lost its session'
     : 'has lost its session'
 
-export function markFailedNewcomer(chain: ChainCase): Change | null {
+export function markFailedNewcomer(chain: ChainContext): ConfigChange | null {
   const failed = chain.config.members.find(
-    (member) => !member.serving && !member.leaving && stateOf(chain, member) === 'failed',
+    (member) => !member.serving && !member.leaving && reportedState(chain, member) === 'failed',
   )
-  return failed ? release(chain, failed, 'cannot take part') : null
+  return failed ? askToLeaveGracefully(chain, failed, 'cannot take part') : null
 }
 
 /**
  * Drops the leaving members whose leases are over, once the other members have given a sign of life. While
  * the disks of all others hang, a leaving member is kept, because it may yet carry the chain.
  */
-export function dropLeaving(chain: ChainCase): Change | null {
+export function dropLeavingMembers(chain: ChainContext): ConfigChange | null {
   const { config, state, view } = chain
   const dropped = config.members.filter(
     (member) => member.leaving && isLeaseOver(view, state, member.server) && !endsItsWork(chain, member),
   )
-  if (dropped.length === 0 || restsOnHungDisks(chain)) return null
+  if (dropped.length === 0 || areAllServingDisksHung(chain)) return null
   const waitedMs = Math.min(...dropped.map((member) => leavingForMs(chain, member)))
   const silent = dropped.some(({ serving }) => serving) ? silentMembers(chain, waitedMs) : []
   if (silent.length > 0) {
     if (waitedMs >= LEASE_MS)
       chain.wait(
-        `${config.chain} goes on without ${namesOf(dropped)} once the manager has heard from ${namesOf(silent)}`,
+        `${config.chain} goes on without ${formatServerIds(dropped)} once the manager has heard from ${formatServerIds(silent)}`,
       )
     return null
   }
-  const members = without(config, dropped)
-  const areGone = dropped.every((member) => !isLive(view, member))
+  const members = membersWithout(config, dropped)
+  const areGone = dropped.every((member) => !isMemberAlive(view, member))
   const why = areGone ? whyGone(chain, dropped) : 'has no lease any more'
   return {
     step: areGone ? 'drop-gone' : 'drop-left',
     members,
-    joining: config.joining && isLive(view, config.joining) ? config.joining : null,
-    reason: `${namesOf(dropped)} ${why}: dropped from ${config.chain}; ${namesOf(members, ' -> ')} remain`,
+    joining: config.joining && isMemberAlive(view, config.joining) ? config.joining : null,
+    reason: `${formatServerIds(dropped)} ${why}: dropped from ${config.chain}; ${formatServerIds(members, ' -> ')} remain`,
   }
 }
 
-const leavingForMs = ({ view, state, config }: ChainCase, { server }: Member): number =>
+const leavingForMs = ({ view, state, config }: ChainContext, { server }: Member): number =>
   view.nowMs - (state.leavingSinceMs.get(`${config.chain}/${server}`) ?? view.nowMs)
 
 /**
@@ -85,13 +92,15 @@ const leavingForMs = ({ view, state, config }: ChainCase, { server }: Member): n
  * so that no client is left in doubt. One that is dead, cut off or hung cannot. Safety does not rest on this
  * wait.
  */
-function endsItsWork(chain: ChainCase, member: Member): boolean {
+function endsItsWork(chain: ChainContext, member: Member): boolean {
   const { config, state, view } = chain
   const isOnPurpose = isDraining(view, member.server) || state.releases.get(config.chain) === member.server
-  const said = stateOf(chain, member)
-  if (!isOnPurpose || !isLive(view, member) || said === 'left' || said === 'failed') return false
-  const isAccused = activeMembers(view, config).some(({ server }) => accuses(view, server, member.server))
-  if (isAccused || isHung(view, member)) return false
+  const said = reportedState(chain, member)
+  if (!isOnPurpose || !isMemberAlive(view, member) || said === 'left' || said === 'failed') return false
+  const isAccused = activeMembers(view, config).some(({ server }) =>
+    reportsUnreachable(view, server, member.server),
+  )
+  if (isAccused || hasHungDisk(view, member)) return false
   // Mutant: leaver-not-awaited
   return leavingForMs(chain, member) < state.limits.leaveMs
 }
@@ -106,8 +115,8 @@ function endsItsWork(chain: ChainCase, member: Member): boolean {
  *
  * The manager waits for at most two session timeouts. A session that lasts longer belongs to a live server.
  */
-function silentMembers(chain: ChainCase, waitedMs: number): Member[] {
-  if (waitedMs >= (chain.state.limits.signOfLifeMs ?? 2 * sessionTimeoutOf(chain.view))) return []
+function silentMembers(chain: ChainContext, waitedMs: number): Member[] {
+  if (waitedMs >= (chain.state.limits.signOfLifeMs ?? 2 * longestSessionTimeoutMs(chain.view))) return []
   // Mutant: no-sign-of-life
-  return chain.liveServing.filter((member) => !member.leaving && stateOf(chain, member) === undefined)
+  return chain.liveServing.filter((member) => !member.leaving && reportedState(chain, member) === undefined)
 }

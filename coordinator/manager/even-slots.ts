@@ -1,6 +1,12 @@
 import type { ChainId } from '../../protocol/ids.ts'
-import type { SlotOrder } from '../../protocol/orders.ts'
-import { evenSlotRanges, joinRanges, rangesWithout, type SlotRange, slotsIn } from '../../protocol/slots.ts'
+import type { SlotMoveOrder } from '../../protocol/orders.ts'
+import {
+  countSlots,
+  evenSlotRanges,
+  mergeRanges,
+  type SlotRange,
+  subtractRanges,
+} from '../../protocol/slots.ts'
 
 /**
  * Returns the moves of hash slots after which all chains own equally many. As few slots move as possible.
@@ -8,20 +14,22 @@ import { evenSlotRanges, joinRanges, rangesWithout, type SlotRange, slotsIn } fr
  * @param owned - the slots that each chain has now; a new chain has none. Slots that none of these chains has
  * are also distributed.
  */
-export function evenSlots(owned: ReadonlyMap<ChainId, readonly SlotRange[]>): Omit<SlotOrder, 'name'>[] {
-  const shares = evenSlotRanges(owned.size).map((range) => slotsIn([range]))
+export function planEvenSlotMoves(
+  owned: ReadonlyMap<ChainId, readonly SlotRange[]>,
+): Omit<SlotMoveOrder, 'name'>[] {
+  const shares = evenSlotRanges(owned.size).map((range) => countSlots([range]))
   const chains = [...owned].map(([chain, slots], i) => ({
     chain,
     slots,
-    surplus: slotsIn(slots) - (shares[i] ?? 0),
+    surplus: countSlots(slots) - (shares[i] ?? 0),
   }))
-  const others = rangesWithout(evenSlotRanges(1), [...owned.values()].flat())
+  const others = subtractRanges(evenSlotRanges(1), [...owned.values()].flat())
   let free = [...others, ...chains.flatMap(({ slots, surplus }) => lastSlots(slots, surplus))]
   return chains.flatMap(({ chain: to, surplus }) => {
     if (surplus >= 0) return []
     const slots = lastSlots(free, -surplus)
     free = withoutLast(free, -surplus)
-    return [{ to, slots: joinRanges(slots) }]
+    return [{ to, slots: mergeRanges(slots) }]
   })
 }
 
@@ -40,7 +48,7 @@ function lastSlots(ranges: readonly SlotRange[], count: number): SlotRange[] {
 
 function withoutLast(ranges: readonly SlotRange[], count: number): SlotRange[] {
   const kept: SlotRange[] = []
-  let left = slotsIn(ranges) - count
+  let left = countSlots(ranges) - count
   for (const [first, last] of ranges) {
     if (left <= 0) break
     const to = Math.min(last, first + left - 1)

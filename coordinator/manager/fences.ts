@@ -8,14 +8,14 @@
  * The rules of the planner decide who is dropped. This file decides when.
  */
 import type { ServerId } from '../../protocol/ids.ts'
-import { checkFenced } from './assertions.ts'
+import { checkDroppedAreFenced } from './assertions.ts'
 import {
-  droppedBy,
+  type ConfigProposal,
   type FenceWrite,
   type ManagerView,
   type Plan,
   type PlannerState,
-  type Proposal,
+  serversDroppedBy,
 } from './view.ts'
 
 /** Notes when this manager first saw each raised fence. The fence was raised before that time. */
@@ -50,21 +50,24 @@ export function isLeaseOver(view: ManagerView, state: PlannerState, server: Serv
  *
  * @param leaving - the servers that are marked as leaving in a chain that can go on without them.
  */
-export function throughFences(
+export function gateProposalsOnFences(
   view: ManagerView,
   state: PlannerState,
-  { proposals, leaving }: { readonly proposals: readonly Proposal[]; readonly leaving: Iterable<ServerId> },
+  {
+    proposals,
+    leaving,
+  }: { readonly proposals: readonly ConfigProposal[]; readonly leaving: Iterable<ServerId> },
 ): Pick<Plan, 'proposals' | 'fences' | 'wakeAtMs'> {
   const wanted = new Set(leaving)
-  const ready: Proposal[] = []
+  const ready: ConfigProposal[] = []
   for (const proposal of proposals) {
-    const dropped = droppedBy(view, proposal)
+    const dropped = serversDroppedBy(view, proposal)
     for (const server of dropped) wanted.add(server)
     if (!dropped.every((server) => isLeaseOver(view, state, server))) continue
     const fenced = dropped.map((server) => ({ server, version: versionOf(view, server) }))
     ready.push(fenced.length === 0 ? proposal : { ...proposal, fenced })
   }
-  for (const proposal of ready) checkFenced(view, proposal)
+  for (const proposal of ready) checkDroppedAreFenced(view, proposal)
   // Mutant: fence-never-lifted
   const found = view.fences.keys()
   const fences = [...new Set([...wanted, ...found])]

@@ -1,15 +1,15 @@
 import {
-  isUnused,
-  type Joiner,
+  hasNeverOwnedSlots,
   type Member,
   protocolVersionOf,
-  serversOf,
+  type ServerIncarnation,
   servingMembers,
+  toServerIds,
 } from '../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
-import type { ChainCase, Change } from './chain-case.ts'
-import { isHung } from './evidence.ts'
-import { compareKeys, isLive, namesOf } from './view.ts'
+import type { ChainContext, ConfigChange } from './chain-context.ts'
+import { hasHungDisk } from './health-reports.ts'
+import { compareTuples, formatServerIds, isMemberAlive } from './view.ts'
 
 /**
  * Restores a chain that has lost all its serving members, for example in a power cut. No member is removed
@@ -21,21 +21,21 @@ import { compareKeys, isLive, namesOf } from './view.ts'
  * before it saw the newest configurations. But it must not be *newer*. That would show that the coordinators
  * have lost changes, and that their list of serving members is outdated.
  */
-export function comeBack(chain: ChainCase): Change | null {
+export function restoreDeadChain(chain: ChainContext): ConfigChange | null {
   const { config } = chain
   const serving = servingMembers(config)
   const back = restarted(chain)
   // A special case: the chain was just added, and its first members died before they had stored anything. The
   // chain was never used, so it can start again without data.
   const beginsAnew =
-    isUnused(config) &&
+    hasNeverOwnedSlots(config) &&
     back.length === serving.length &&
     back.every(({ registration }) => registration.holds[config.chain] === undefined)
   const [best] = back
     .filter(({ registration }) => beginsAnew || mayReturn(chain, registration))
-    .sort((a, b) => compareKeys(rank(chain, a), rank(chain, b)))
+    .sort((a, b) => compareTuples(rank(chain, a), rank(chain, b)))
   if (!best) {
-    const awaited = namesOf(serving, ' or ')
+    const awaited = formatServerIds(serving, ' or ')
     const empty = back.map(
       ({ registration }) => `${registration.server} is back, but ${whyNot(chain, registration)}`,
     )
@@ -50,25 +50,29 @@ export function comeBack(chain: ChainCase): Change | null {
     )
     return null
   }
-  return returnOf(chain, best.registration, `is back${beginsAnew ? '' : ' with its data'}`)
+  return restoreFromMember(chain, best.registration, `is back${beginsAnew ? '' : ' with its data'}`)
 }
 
 /** Returns the restarted member that could best carry the chain in place of members whose disks hang. */
-export function heirOf(chain: ChainCase): ServerRegistration | null {
+export function bestRestartedMember(chain: ChainContext): ServerRegistration | null {
   const [best] = restarted(chain)
-    .filter(({ registration }) => mayReturn(chain, registration) && !isHung(chain.view, registration))
-    .sort((a, b) => compareKeys(rank(chain, a), rank(chain, b)))
+    .filter(({ registration }) => mayReturn(chain, registration) && !hasHungDisk(chain.view, registration))
+    .sort((a, b) => compareTuples(rank(chain, a), rank(chain, b)))
   return best?.registration ?? null
 }
 
 /** Makes a restarted member the only one that serves. `how` continues a sentence that begins with its id. */
-export function returnOf({ config, view }: ChainCase, { server, incarnation }: Joiner, how: string): Change {
-  const others = serversOf(servingMembers(config)).filter((other) => other !== server)
-  const behind = config.members.filter((member) => !member.serving && isLive(view, member))
+export function restoreFromMember(
+  { config, view }: ChainContext,
+  { server, incarnation }: ServerIncarnation,
+  how: string,
+): ConfigChange {
+  const others = toServerIds(servingMembers(config)).filter((other) => other !== server)
+  const behind = config.members.filter((member) => !member.serving && isMemberAlive(view, member))
   return {
     step: 'return',
     members: [{ server, incarnation, serving: true, leaving: false }, ...behind],
-    joining: config.joining && isLive(view, config.joining) ? config.joining : null,
+    joining: config.joining && isMemberAlive(view, config.joining) ? config.joining : null,
     reason: `${server} ${how} and serves ${config.chain} again${
       others.length > 0 ? `; ${others.join(', ')} must rejoin` : ''
     }`,
@@ -76,10 +80,10 @@ export function returnOf({ config, view }: ChainCase, { server, incarnation }: J
 }
 
 /** Returns the serving members whose servers have registered again, as another incarnation. */
-const restarted = ({ config, view }: ChainCase): Returned[] =>
+const restarted = ({ config, view }: ChainContext): Returned[] =>
   servingMembers(config).flatMap((member) => {
     const registration = view.servers.get(member.server)
-    return registration === undefined || isLive(view, member) ? [] : [{ member, registration }]
+    return registration === undefined || isMemberAlive(view, member) ? [] : [{ member, registration }]
   })
 
 interface Returned {
@@ -92,13 +96,13 @@ interface Returned {
  * corrupt, if the server never was a member, or if it has seen a newer epoch than the configuration. Nor may
  * a server with an older protocol version than the chain's, because no other member could follow it.
  */
-const mayReturn = ({ config }: ChainCase, registration: ServerRegistration) => {
+const mayReturn = ({ config }: ChainContext, registration: ServerRegistration) => {
   if (protocolVersionOf(registration) < protocolVersionOf(config)) return false
   const held = registration.holds[config.chain]
   return held !== undefined && held.unreadable === undefined && held.epoch >= 1 && held.epoch <= config.epoch
 }
 
-const whyNot = ({ config }: ChainCase, registration: ServerRegistration) => {
+const whyNot = ({ config }: ChainContext, registration: ServerRegistration) => {
   if (protocolVersionOf(registration) < protocolVersionOf(config))
     return 'with an older version of the protocol: upgrade it'
   const held = registration.holds[config.chain]
@@ -111,7 +115,7 @@ const whyNot = ({ config }: ChainCase, registration: ServerRegistration) => {
  * Returns the sort key that decides which restarted member restores a chain that is down. The member with the
  * newest data comes first.
  */
-function rank({ config }: ChainCase, { registration }: Returned): (number | string)[] {
+function rank({ config }: ChainContext, { registration }: Returned): (number | string)[] {
   const held = registration.holds[config.chain]
   return [
     -(held?.epoch ?? 0),

@@ -1,25 +1,25 @@
 import {
   type ChainConfig,
+  findMember,
   type Member,
-  memberOf,
   protocolVersionOf,
-  serversOf,
+  toServerIds,
 } from '../../protocol/chain-config.ts'
-import { membersWanted, type ServerRegistration } from '../../protocol/cluster.ts'
+import { type ServerRegistration, wantedMemberCount } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
-import { evenSlotRanges, rangesWithout, type SlotRange } from '../../protocol/slots.ts'
+import { evenSlotRanges, type SlotRange, subtractRanges } from '../../protocol/slots.ts'
 import { FIRST_VERSION } from '../../protocol/versions.ts'
-import { wouldDrag, wouldRelieve } from './drag.ts'
-import { activeMembers } from './evidence.ts'
-import { whyUnfit } from './probation.ts'
-import { groupedBy, siteRank, unplacedCount, zoneOf } from './sites.ts'
-import { compareKeys, isDraining, type ManagerView, namesOf, type PlannerState } from './view.ts'
+import { activeMembers } from './health-reports.ts'
+import { whyUnfitToJoin } from './probation.ts'
+import { failureDomain, groupAdjacentBy, rankSiteForTail, unmetPlacementCount } from './sites.ts'
+import { wouldReplaceSlowMember, wouldSlowChain } from './slow-members.ts'
+import { compareTuples, formatServerIds, isDraining, type ManagerView, type PlannerState } from './view.ts'
 
 /**
  * Counts the load of each server. Heads handle writes, tails handle version queries, and all members handle
  * reads, so each role is balanced separately (docs/architecture/shards.md).
  */
-export class Load {
+export class ServerLoads {
   readonly #heads = new Map<ServerId, number>()
   readonly #tails = new Map<ServerId, number>()
   readonly #members = new Map<ServerId, number>()
@@ -27,8 +27,8 @@ export class Load {
   readonly #stored = new Map<ServerId, number>()
   #weights: ReadonlyMap<ChainId, number> = new Map()
 
-  static of(view: ManagerView): Load {
-    const load = new Load()
+  static of(view: ManagerView): ServerLoads {
+    const load = new ServerLoads()
     load.#weights = weightsOf(view)
     for (const { config } of view.chains.values()) if (config) load.add(config)
     return load
@@ -88,19 +88,19 @@ export const chainIds = (count: number): ChainId[] =>
 const wantedServers = (view: ManagerView): ServerRegistration[] =>
   [...view.servers.values()]
     .filter(({ server }) => !isDraining(view, server))
-    .sort((a, b) => compareKeys([a.server], [b.server]))
+    .sort((a, b) => compareTuples([a.server], [b.server]))
 
 /** Registered servers that may be given a new chain. */
 export const eligibleServers = (view: ManagerView): ServerRegistration[] =>
   wantedServers(view).filter((server) => !server.full && protocolVersionOf(server) >= FIRST_VERSION)
 
-const zoneCount = (servers: readonly ServerRegistration[]) => new Set(servers.map(zoneOf)).size
+const zoneCount = (servers: readonly ServerRegistration[]) => new Set(servers.map(failureDomain)).size
 
 const registrationsOf = (view: ManagerView, servers: readonly ServerId[]) =>
   servers.flatMap((server) => view.servers.get(server) ?? [])
 
 const countInZoneOf = (candidate: ServerRegistration, servers: readonly ServerRegistration[]) =>
-  servers.filter((server) => zoneOf(server) === zoneOf(candidate)).length
+  servers.filter((server) => failureDomain(server) === failureDomain(candidate)).length
 
 /** Returns how many zones a chain of `members` members could use. A placement limits that in each site. */
 function zonesPossible(view: ManagerView, members: number): number {
@@ -117,7 +117,7 @@ function zonesPossible(view: ManagerView, members: number): number {
  */
 export function couldBeSpreadBetter(view: ManagerView): boolean {
   const servers = eligibleServers(view)
-  const hasZones = servers.some((server) => zoneOf(server) !== '')
+  const hasZones = servers.some((server) => failureDomain(server) !== '')
   return view.options.chainCount > 1 || (hasZones && zoneCount(servers) < view.options.replicationFactor)
 }
 
@@ -126,10 +126,10 @@ export function couldBeSpreadBetter(view: ManagerView): boolean {
  * several members. Otherwise returns null. Members are moved only if balancing is ordered or enabled, because
  * a move copies all data.
  */
-export function whereCrowded(view: ManagerView, config: ChainConfig): string | null {
+export function zoneSpreadWarning(view: ManagerView, config: ChainConfig): string | null {
   const staying = config.members.filter(({ server, leaving }) => !leaving && !isDraining(view, server))
-  const homes = registrationsOf(view, serversOf(staying))
-  const members = membersWanted(view.options, config.chain)
+  const homes = registrationsOf(view, toServerIds(staying))
+  const members = wantedMemberCount(view.options, config.chain)
   const wanted = zonesPossible(view, members)
   const used = zoneCount(homes)
   if (used >= wanted || homes.length < members) return null
@@ -141,13 +141,13 @@ export function whereCrowded(view: ManagerView, config: ChainConfig): string | n
  * because all are empty. Servers are chosen by the placement first, and then to spread zones, heads and
  * tails, and members. Ties are broken round-robin, so that different chains have different neighbours.
  */
-export function firstConfig(view: ManagerView, load: Load, index: number): ChainConfig {
+export function firstConfig(view: ManagerView, load: ServerLoads, index: number): ChainConfig {
   const servers = eligibleServers(view)
   const size = Math.min(view.options.replicationFactor, servers.length)
   const chosen: ServerRegistration[] = []
   for (let position = 0; position < size; position++) {
     const rank = (candidate: ServerRegistration, order: number) => [
-      siteRank(view, serversOf(chosen), candidate.site),
+      rankSiteForTail(view, toServerIds(chosen), candidate.site),
       countInZoneOf(candidate, chosen),
       position === 0
         ? load.heads(candidate.server)
@@ -160,7 +160,7 @@ export function firstConfig(view: ManagerView, load: Load, index: number): Chain
     const best = servers
       .map((candidate, order) => ({ candidate, rank: rank(candidate, order) }))
       .filter(({ candidate }) => !chosen.includes(candidate))
-      .sort((a, b) => compareKeys(a.rank, b.rank))[0]
+      .sort((a, b) => compareTuples(a.rank, b.rank))[0]
     if (best) chosen.push(best.candidate)
   }
   const members = withNeighbours(chosen, load).map(
@@ -171,7 +171,7 @@ export function firstConfig(view: ManagerView, load: Load, index: number): Chain
     epoch: asEpoch(1),
     members,
     joining: null,
-    slots: freeSlots(view, index),
+    slots: initialSlots(view, index),
   }
   load.add(config)
   return config
@@ -181,9 +181,9 @@ export function firstConfig(view: ManagerView, load: Load, index: number): Chain
  * Orders the members of a new chain so that those of one site are neighbours. So are those of one zone,
  * unless the chain's tail would then be on a server that is the tail of more chains.
  */
-function withNeighbours(chosen: readonly ServerRegistration[], load: Load): ServerRegistration[] {
-  const bySite = groupedBy(chosen, ({ site }) => site)
-  const byZone = groupedBy(bySite, zoneOf)
+function withNeighbours(chosen: readonly ServerRegistration[], load: ServerLoads): ServerRegistration[] {
+  const bySite = groupAdjacentBy(chosen, ({ site }) => site)
+  const byZone = groupAdjacentBy(bySite, failureDomain)
   const tailsOf = ([tail]: readonly ServerRegistration[]) => (tail ? load.tails(tail.server) : 0)
   return tailsOf(byZone.slice(-1)) > tailsOf(bySite.slice(-1)) ? bySite : byZone
 }
@@ -198,16 +198,16 @@ function withNeighbours(chosen: readonly ServerRegistration[], load: Load): Serv
  * 5. How many other chains have their head on the first server.
  * 6. How many other chains have their tail on the last server.
  */
-export function strainOf(
+export function placementCost(
   view: ManagerView,
-  others: Load,
+  others: ServerLoads,
   chain: ChainId,
   members: readonly ServerId[],
 ): number[] {
   const [head] = members
   const tail = members.at(-1)
   return [
-    unplacedCount(view, members),
+    unmetPlacementCount(view, members),
     members.length - zoneCount(registrationsOf(view, members)),
     members.reduce((sum, server) => sum + others.members(server), 0),
     others.weight(chain) * members.reduce((sum, server) => sum + others.stored(server), 0),
@@ -221,7 +221,7 @@ export function strainOf(
  * zones, and the load is most even. On a tie the last member is chosen, so that the head stays. A member that
  * an operator has ordered to be the head is always kept.
  */
-export function leastNeeded(
+export function leastNeededMember(
   { view, load, config }: Pick<SpareSearch, 'view' | 'load' | 'config'>,
   members: readonly Member[],
 ): Member {
@@ -229,30 +229,30 @@ export function leastNeeded(
   const ranked = members.map((member, i) => {
     const others = members.filter((other) => other !== member).map(({ server }) => server)
     const isOrdered = view.orders.heads.get(config.chain) === member.server
-    return { member, rank: [Number(isOrdered), ...strainOf(view, load, config.chain, others), -i] }
+    return { member, rank: [Number(isOrdered), ...placementCost(view, load, config.chain, others), -i] }
   })
   load.add(config)
-  return ranked.reduce((best, one) => (compareKeys(one.rank, best.rank) < 0 ? one : best)).member
+  return ranked.reduce((best, one) => (compareTuples(one.rank, best.rank) < 0 ? one : best)).member
 }
 
 /**
  * Returns the initial hash slots of chain number `index`: its equal share, minus the slots that other chains
  * already own. So a chain that is added to a running cluster starts with none.
  */
-export function freeSlots(view: ManagerView, index: number): readonly SlotRange[] {
+export function initialSlots(view: ManagerView, index: number): readonly SlotRange[] {
   const own = evenSlotRanges(view.options.chainCount).slice(index, index + 1)
   const taken = [...view.chains.values()].flatMap(({ config }) =>
     config === null || config.chain === asChainId(`c${index}`)
       ? []
       : [...config.slots, ...(config.moving?.slots ?? [])],
   )
-  return rangesWithout(own, taken)
+  return subtractRanges(own, taken)
 }
 
 export interface SpareSearch {
   readonly view: ManagerView
   readonly state: PlannerState
-  readonly load: Load
+  readonly load: ServerLoads
   readonly config: ChainConfig
   /**
    * Members that will remain in the chain. A new member should come from a failure zone that none of them is
@@ -265,14 +265,14 @@ export interface SpareSearch {
  * Returns the servers that could join the chain: registered, not in the chain, not draining, healthy, not
  * on probation, with enough disk space, and supporting the chain's protocol version.
  */
-export const sparesFor = (search: SpareSearch): ServerRegistration[] =>
+export const eligibleSpares = (search: SpareSearch): ServerRegistration[] =>
   outsiders(search).filter(
     (server) => hasRoom(search, server) && !isTooOld(search, server) && whyKeptOut(search, server) === null,
   )
 
 const outsiders = ({ view, config }: SpareSearch): ServerRegistration[] =>
   wantedServers(view).filter(
-    ({ server }) => memberOf(config, server) === null && config.joining?.server !== server,
+    ({ server }) => findMember(config, server) === null && config.joining?.server !== server,
   )
 
 /**
@@ -293,7 +293,7 @@ const isTooOld = ({ config }: SpareSearch, server: ServerRegistration) =>
 function whyKeptOut(search: SpareSearch, server: ServerRegistration): string | null {
   const { view, state, config } = search
   if (state.backoffs.has(`${config.chain}/${server.server}`)) return 'could not join, and will be tried again'
-  const unfit = whyUnfit(view, state, config, server)
+  const unfit = whyUnfitToJoin(view, state, config, server)
   if (unfit !== null) return unfit === 'hung' ? 'has a hung disk' : `is ${unfit}`
   return joinsInVain(search, server) ? 'would not make the chain much faster' : null
 }
@@ -305,22 +305,23 @@ function whyKeptOut(search: SpareSearch, server: ServerRegistration): string | n
 function joinsInVain({ view, state, config }: SpareSearch, spare: ServerRegistration): boolean {
   const drags = state.drags.get(config.chain)
   const members = activeMembers(view, config).filter(({ server }) => !isDraining(view, server))
-  const isFull = members.length >= membersWanted(view.options, config.chain)
+  const isFull = members.length >= wantedMemberCount(view.options, config.chain)
   if (!isFull || !members.some(({ server }) => drags?.get(server)?.isProven)) return false
-  const servers = serversOf(members)
-  const fitsPlacement = unplacedCount(view, [...servers, spare.server]) < unplacedCount(view, servers)
-  return !fitsPlacement && !wouldRelieve(view, state.limits, members, spare)
+  const servers = toServerIds(members)
+  const fitsPlacement =
+    unmetPlacementCount(view, [...servers, spare.server]) < unmetPlacementCount(view, servers)
+  return !fitsPlacement && !wouldReplaceSlowMember(view, state.limits, members, spare)
 }
 
 /** Explains to operators why `chooseSpare` found no server. */
 export function whyNoSpare(search: SpareSearch): string {
-  if (sparesFor(search).length > 0) return 'the spare servers are busy with other joins'
+  if (eligibleSpares(search).length > 0) return 'the spare servers are busy with other joins'
   const others = outsiders(search)
   if (others.length === 0) return 'there is no spare server'
   const old = others.filter((server) => isTooOld(search, server))
-  if (old.length > 0) return `the chain uses a newer version of the protocol: upgrade ${namesOf(old)}`
+  if (old.length > 0) return `the chain uses a newer version of the protocol: upgrade ${formatServerIds(old)}`
   const failed = others.filter((server) => hasRoom(search, server))
-  if (failed.length === 0) return `there is no room on the disk of ${namesOf(others)}`
+  if (failed.length === 0) return `there is no room on the disk of ${formatServerIds(others)}`
   return failed.map((one) => `${one.server} ${whyKeptOut(search, one)}`).join(', ')
 }
 
@@ -335,14 +336,14 @@ export function whyNoSpare(search: SpareSearch): string {
  */
 export function chooseSpare(search: SpareSearch): ServerRegistration | null {
   const { view, state, load, config, staying } = search
-  const members = serversOf(staying)
+  const members = toServerIds(staying)
   const homes = registrationsOf(view, members)
   const rejoins = state.rejoins.get(config.chain)
   const rank = (candidate: ServerRegistration) => [
-    Number(wouldDrag(view, state.limits, staying, candidate)),
-    unplacedCount(view, [...members, candidate.server]),
+    Number(wouldSlowChain(view, state.limits, staying, candidate)),
+    unmetPlacementCount(view, [...members, candidate.server]),
     candidate.server === rejoins ? 0 : 1,
-    siteRank(view, members, candidate.site),
+    rankSiteForTail(view, members, candidate.site),
     countInZoneOf(candidate, homes),
     candidate.holds[config.chain] ? 0 : 1,
     load.members(candidate.server),
@@ -350,6 +351,8 @@ export function chooseSpare(search: SpareSearch): ServerRegistration | null {
     load.tails(candidate.server),
     candidate.server,
   ]
-  const roomy = sparesFor(search).filter(({ server }) => load.joins(server) < state.limits.joinsPerServerMax)
-  return roomy.sort((a, b) => compareKeys(rank(a), rank(b)))[0] ?? null
+  const roomy = eligibleSpares(search).filter(
+    ({ server }) => load.joins(server) < state.limits.joinsPerServerMax,
+  )
+  return roomy.sort((a, b) => compareTuples(rank(a), rank(b)))[0] ?? null
 }

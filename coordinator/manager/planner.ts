@@ -5,47 +5,47 @@
  * with an old view, or two managers at once, can do no harm.
  */
 
-import { type ChainConfig, serversOf } from '../../protocol/chain-config.ts'
+import { type ChainConfig, toServerIds } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
-import type { ChainNote, SlotOrder } from '../../protocol/orders.ts'
+import type { ChainStatusNote, SlotMoveOrder } from '../../protocol/orders.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { checkProposal } from './assertions.ts'
-import { isBalancing, isSteady, nextMove, rotationBackoffNote } from './balance.ts'
-import { type ChainCase, type Change, join, restsOnHungDisks } from './chain-case.ts'
-import { nextChange } from './chain-rules.ts'
-import { observeFences, throughFences } from './fences.ts'
-import { observe } from './memory.ts'
-import { isMoveOverdue, moveNoteOf, pauseNoteOf, watchMove } from './move-watch.ts'
+import { isBalancing, isChainSteady, nextBalancingMove, rotationBackoffNote } from './balance.ts'
+import { areAllServingDisksHung, beginJoin, type ChainContext, type ConfigChange } from './chain-context.ts'
+import { nextConfigChange } from './chain-rules.ts'
+import { gateProposalsOnFences, observeFences } from './fences.ts'
+import { currentMoveNote, isMoveOverdue, moveBackoffNote, trackMoveProgress } from './move-progress.ts'
 import {
   chainIds,
   couldBeSpreadBetter,
   eligibleServers,
   firstConfig,
-  Load,
-  whereCrowded,
+  ServerLoads,
+  zoneSpreadWarning,
 } from './placement.ts'
+import { updatePlannerTimers } from './planner-timers.ts'
 import { probationNotes } from './probation.ts'
-import { removalOf } from './removal.ts'
+import { planChainRemoval } from './removal.ts'
 import { resetChain } from './reset.ts'
-import { whereUnplaced } from './site-rules.ts'
-import { shortSites } from './sites.ts'
-import { planSlots } from './slot-moves.ts'
+import { placementWarning } from './site-rules.ts'
+import { underfilledSites } from './sites.ts'
+import { planSlotMoves } from './slot-moves.ts'
 import {
   type ChainView,
-  compareKeys,
-  isInGrace,
-  isLive,
+  type ConfigProposal,
+  compareTuples,
+  formatServerIds,
+  isInElectionGracePeriod,
+  isMemberAlive,
   isOfOtherCluster,
-  isOutdated,
+  isStoredEpochStale,
   type ManagerView,
-  type MoveNote,
-  mayBeOldCopy,
-  namesOf,
-  newestSeen,
+  type MoveStatusNote,
+  mayTreeBeStale,
+  newestEpochSeen,
   newPlannerState,
   type Plan,
   type PlannerState,
-  type Proposal,
 } from './view.ts'
 
 /**
@@ -75,14 +75,14 @@ export function plan(tree: ManagerView, state: PlannerState = newPlannerState())
     isBalanced: false,
   }
   const view = withoutOtherClusters(tree, draft)
-  observe(view, state)
+  updatePlannerTimers(view, state)
   observeFences(view, state)
-  const load = Load.of(view)
+  const load = ServerLoads.of(view)
   const wanted = chainIds(view.options.chainCount)
   const others = [...view.chains.keys()].filter((chain) => !wanted.includes(chain))
   const missing = wanted.filter((chain) => (view.chains.get(chain)?.dataVersion ?? -1) === -1)
   const readyToCreate = missing.length > 0 && hasGathered(view, state)
-  for (const [i, chain] of [...wanted, ...others.sort((a, b) => compareKeys([a], [b]))].entries()) {
+  for (const [i, chain] of [...wanted, ...others.sort((a, b) => compareTuples([a], [b]))].entries()) {
     const chainView = view.chains.get(chain) ?? { config: null, dataVersion: -1, reports: [], reset: null }
     if (chainView.reset) planReset(view, chain, chainView, i, draft)
     else if (chainView.config?.removed) continue
@@ -95,7 +95,7 @@ export function plan(tree: ManagerView, state: PlannerState = newPlannerState())
   }
   // Move no hash slots or members and remove no chains if the coordinators have lost changes. Their
   // configurations may then be wrong about which chain owns which slots.
-  const isTrusted = !isOutdated(view) && !mayBeOldCopy(view, state)
+  const isTrusted = !isStoredEpochStale(view) && !mayTreeBeStale(view, state)
   if (isTrusted) {
     planMoves(view, state, draft)
     planRemovals(view, state, draft)
@@ -107,18 +107,18 @@ export function plan(tree: ManagerView, state: PlannerState = newPlannerState())
     probations,
     demoted: probationNotes(view, state),
     ...notes,
-    ...throughFences(view, state, { proposals, leaving }),
+    ...gateProposalsOnFences(view, state, { proposals, leaving }),
   }
 }
 
 /** Moves one member to balance the servers' load, if all chains are healthy. */
-function planBalance(view: ManagerView, state: PlannerState, load: Load, draft: Draft): void {
+function planBalance(view: ManagerView, state: PlannerState, load: ServerLoads, draft: Draft): void {
   if (
     hasFixedMembers(view.options.replication) ||
-    ![...view.chains.values()].every((chain) => chain.config?.removed || isSteady(view, chain))
+    ![...view.chains.values()].every((chain) => chain.config?.removed || isChainSteady(view, chain))
   )
     return
-  const move = nextMove(view, state, load)
+  const move = nextBalancingMove(view, state, load)
   if (move === null) {
     for (const chain of state.rotationBackoffs.keys())
       draft.waiting.push({ chain, reason: rotationBackoffNote(chain, state) })
@@ -130,7 +130,7 @@ function planBalance(view: ManagerView, state: PlannerState, load: Load, draft: 
   const { reason } = move
   if ('head' in move) return propose(view, draft, { config, dataVersion }, { step: 'yield', reason })
   const joiner = view.servers.get(move.joins)
-  if (joiner !== undefined) propose(view, draft, { config, dataVersion }, join(joiner, reason))
+  if (joiner !== undefined) propose(view, draft, { config, dataVersion }, beginJoin(joiner, reason))
 }
 
 /**
@@ -138,20 +138,20 @@ function planBalance(view: ManagerView, state: PlannerState, load: Load, draft: 
  * changes one of the two chains, because both changes would write the same znode.
  */
 function planMoves(view: ManagerView, state: PlannerState, draft: Draft): void {
-  watchMove(view, state)
-  const { proposal, waiting, done } = planSlots(view, isMoveOverdue(state))
+  trackMoveProgress(view, state)
+  const { proposal, waiting, done } = planSlotMoves(view, isMoveOverdue(state))
   draft.doneOrders.push(...done)
   if (waiting !== null) draft.waiting.push(waiting)
   const next = proposal?.step === 'begin-move' ? proposal.config.moving : undefined
-  const pause = next === undefined ? null : pauseNoteOf(view, state, next)
-  draft.move = pause ?? moveNoteOf(state)
+  const pause = next === undefined ? null : moveBackoffNote(view, state, next)
+  draft.move = pause ?? currentMoveNote(state)
   if (draft.move?.isStalled) draft.waiting.push({ chain: draft.move.chain, reason: draft.move.reason })
   if (pause !== null) return
   // The operator has cancelled all orders, so a new order need not wait.
   if (draft.move === null && proposal === null && waiting === null) state.moveBackoff = null
   const chains = [proposal?.chain, proposal?.pair?.chain]
   if (proposal === null || draft.proposals.some(({ chain }) => chains.includes(chain))) return
-  if (proposal.step === 'begin-move' && isInGrace(view, state)) return
+  if (proposal.step === 'begin-move' && isInElectionGracePeriod(view, state)) return
   // If one of the two chains is changing its head, let that finish before moving hash slots.
   if (proposal.config.yielding || proposal.pair?.config.yielding) return
   if (proposal.step === 'end-move') state.moveEndedMs = view.nowMs
@@ -166,8 +166,8 @@ function planMoves(view: ManagerView, state: PlannerState, draft: Draft): void {
 
 function planRemovals(view: ManagerView, state: PlannerState, draft: Draft): void {
   for (const [chain, chainView] of view.chains) {
-    const next = removalOf(view, state, chainView)
-    if (isInGrace(view, state)) continue
+    const next = planChainRemoval(view, state, chainView)
+    if (isInElectionGracePeriod(view, state)) continue
     if (next === null || draft.proposals.some((one) => one.chain === chain || one.pair?.chain === chain))
       continue
     if (typeof next === 'string') draft.waiting.push({ chain, reason: next })
@@ -192,15 +192,15 @@ function withoutOtherClusters(view: ManagerView, draft: Draft): ManagerView {
 }
 
 interface Draft {
-  readonly proposals: Proposal[]
+  readonly proposals: ConfigProposal[]
   /** The servers that are marked as leaving, and so are to be fenced. */
   readonly leaving: ServerId[]
-  readonly waiting: ChainNote[]
-  readonly misplaced: ChainNote[]
-  readonly refusedResets: ChainNote[]
-  move: MoveNote | null
-  readonly doneOrders: SlotOrder[]
-  readonly endedMoves: ChainNote[]
+  readonly waiting: ChainStatusNote[]
+  readonly misplaced: ChainStatusNote[]
+  readonly refusedResets: ChainStatusNote[]
+  move: MoveStatusNote | null
+  readonly doneOrders: SlotMoveOrder[]
+  readonly endedMoves: ChainStatusNote[]
   isBalanced: boolean
 }
 
@@ -224,26 +224,28 @@ function hasGathered(view: ManagerView, state: PlannerState): boolean {
 
 /** Says how many servers a new chain needs, and where. Returns null if they have registered. */
 function missingServers(view: ManagerView): string | null {
-  const servers = serversOf(eligibleServers(view))
+  const servers = toServerIds(eligibleServers(view))
   const { replicationFactor } = view.options
   if (servers.length < replicationFactor) return `${replicationFactor} servers`
-  const [short] = shortSites(view, servers)
+  const [short] = underfilledSites(view, servers)
   return short === undefined ? null : `${short.wanted} of its servers in site ${short.site}`
 }
 
 function planCreation(
   view: ManagerView,
-  load: Load,
+  load: ServerLoads,
   chain: ChainId,
   index: number,
   ready: boolean,
   draft: Draft,
 ): void {
-  const holders = [...view.servers.values()].filter((one) => one.holds[chain] || newestSeen(one, chain) > 0)
+  const holders = [...view.servers.values()].filter(
+    (one) => one.holds[chain] || newestEpochSeen(one, chain) > 0,
+  )
   if (holders.length > 0) {
     // Do not create the chain. A first configuration is safe only on empty servers, but these servers have
     // data of the chain. So the chain existed, and the coordinators have lost its configuration.
-    const reason = `${chain} has no configuration, but ${namesOf(holders)} ${holders.length > 1 ? 'hold' : 'holds'} data of it: ${RECOVER}`
+    const reason = `${chain} has no configuration, but ${formatServerIds(holders)} ${holders.length > 1 ? 'hold' : 'holds'} data of it: ${RECOVER}`
     draft.waiting.push({ chain, reason })
     return
   }
@@ -257,8 +259,8 @@ function planCreation(
     return
   }
   const config = firstConfig(view, load, index)
-  const reason = `${chain} is created: ${namesOf(config.members, ' -> ')}, head first`
-  const proposal: Proposal = { chain, config, expectedVersion: -1, step: 'create', reason }
+  const reason = `${chain} is created: ${formatServerIds(config.members, ' -> ')}, head first`
+  const proposal: ConfigProposal = { chain, config, expectedVersion: -1, step: 'create', reason }
   checkProposal(view, proposal)
   draft.proposals.push(proposal)
 }
@@ -276,7 +278,13 @@ function planReset(
     return
   }
   const { config, reason } = outcome
-  const proposal: Proposal = { chain, config, expectedVersion: chainView.dataVersion, step: 'reset', reason }
+  const proposal: ConfigProposal = {
+    chain,
+    config,
+    expectedVersion: chainView.dataVersion,
+    step: 'reset',
+    reason,
+  }
   checkProposal(view, proposal)
   draft.proposals.push(proposal)
 }
@@ -284,36 +292,38 @@ function planReset(
 function planChange(
   view: ManagerView,
   state: PlannerState,
-  load: Load,
+  load: ServerLoads,
   chainView: ChainView & { readonly config: ChainConfig },
   draft: Draft,
 ): void {
   const { config } = chainView
-  const ahead = [...view.servers.values()].filter((server) => newestSeen(server, config.chain) > config.epoch)
+  const ahead = [...view.servers.values()].filter(
+    (server) => newestEpochSeen(server, config.chain) > config.epoch,
+  )
   if (ahead.length > 0) {
     // Some servers have seen a newer epoch, so our configuration is outdated. Change nothing: the members
     // that it lists may lack recent writes. They would serve stale data, or overwrite the newer data.
-    const reason = `${config.chain}: ${namesOf(ahead)} ${ahead.length > 1 ? 'have' : 'has'} seen a newer epoch than the configuration (${config.epoch}): the coordinators have lost changes. ${RECOVER}`
+    const reason = `${config.chain}: ${formatServerIds(ahead)} ${ahead.length > 1 ? 'have' : 'has'} seen a newer epoch than the configuration (${config.epoch}): the coordinators have lost changes. ${RECOVER}`
     draft.waiting.push({ chain: config.chain, reason })
     return
   }
-  if (mayBeOldCopy(view, state)) return
-  const chainCase: ChainCase = {
+  if (mayTreeBeStale(view, state)) return
+  const chainCase: ChainContext = {
     view,
     state,
     load,
     config,
     reports: chainView.reports,
-    liveServing: config.members.filter((member) => member.serving && isLive(view, member)),
-    inGrace: isInGrace(view, state),
+    liveServing: config.members.filter((member) => member.serving && isMemberAlive(view, member)),
+    inGrace: isInElectionGracePeriod(view, state),
     wait: (reason) => draft.waiting.push({ chain: config.chain, reason }),
     endMove: (reason) => draft.endedMoves.push({ chain: config.chain, reason }),
   }
-  const change = nextChange(chainCase)
-  if (chainCase.liveServing.length > 0 && !restsOnHungDisks(chainCase))
+  const change = nextConfigChange(chainCase)
+  if (chainCase.liveServing.length > 0 && !areAllServingDisksHung(chainCase))
     for (const { server, leaving } of change?.members ?? config.members)
       if (leaving) draft.leaving.push(server)
-  const crowded = change ? null : (whereUnplaced(view, config) ?? whereCrowded(view, config))
+  const crowded = change ? null : (placementWarning(view, config) ?? zoneSpreadWarning(view, config))
   if (crowded !== null) draft.misplaced.push({ chain: config.chain, reason: crowded })
   if (!change) return
   propose(view, draft, chainView, change)
@@ -323,16 +333,22 @@ function propose(
   view: ManagerView,
   draft: Draft,
   { config, dataVersion }: { readonly config: ChainConfig; readonly dataVersion: number },
-  change: Change,
+  change: ConfigChange,
 ): void {
   const { step, reason } = change
   const next = applied(config, change)
-  const proposal: Proposal = { chain: config.chain, config: next, expectedVersion: dataVersion, step, reason }
+  const proposal: ConfigProposal = {
+    chain: config.chain,
+    config: next,
+    expectedVersion: dataVersion,
+    step,
+    reason,
+  }
   checkProposal(view, proposal)
   draft.proposals.push(proposal)
 }
 
-const applied = ({ yielding: _, ...config }: ChainConfig, change: Change): ChainConfig => ({
+const applied = ({ yielding: _, ...config }: ChainConfig, change: ConfigChange): ChainConfig => ({
   ...config,
   ...(change.step === 'yield' && { yielding: true }),
   ...(change.protocolVersion !== undefined && { protocolVersion: change.protocolVersion }),

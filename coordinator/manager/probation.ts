@@ -3,18 +3,18 @@
  * records are stored at the coordinators. The clocks are not: a new manager starts them again, so a change of
  * the manager can only make a probation longer.
  */
-import type { ChainConfig, Joiner } from '../../protocol/chain-config.ts'
-import { membersWanted } from '../../protocol/cluster.ts'
+import type { ChainConfig, ServerIncarnation } from '../../protocol/chain-config.ts'
+import { wantedMemberCount } from '../../protocol/cluster.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
-import type { ChainNote } from '../../protocol/orders.ts'
-import type { Cause, Probation } from '../../protocol/probation.ts'
-import { demotesSlow, wouldDrag } from './drag.ts'
-import { activeMembers, isCut, isHung, isStalled } from './evidence.ts'
+import type { ChainStatusNote } from '../../protocol/orders.ts'
+import type { DemotionCause, Probation } from '../../protocol/probation.ts'
+import { activeMembers, hasHungDisk, isChainStalled, isLinkCut } from './health-reports.ts'
 import type { PlannerLimits } from './limits.ts'
-import { isDraining, type ManagerView, type PlannerState, type TimedProbation } from './view.ts'
+import { isSlowDemotionEnabled, wouldSlowChain } from './slow-members.ts'
+import { isDraining, type ManagerView, type PlannerState, type ProbationTimers } from './view.ts'
 
 /** Slowness never leaves a chain with fewer serving members than this. */
-export const SERVING_MIN = 2
+export const SERVING_MEMBERS_MIN = 2
 
 /** The evidence of a demotion is cut to this many characters, because all records must fit into one znode. */
 const WHY_LENGTH_MAX = 400
@@ -43,7 +43,7 @@ const bounded = ({ probationMaxMs }: PlannerLimits, record: Probation): Probatio
   lengthMs: Math.min(record.lengthMs, probationMaxMs),
 })
 
-const timed = ({ nowMs }: ManagerView, record: Probation): TimedProbation => ({
+const timed = ({ nowMs }: ManagerView, record: Probation): ProbationTimers => ({
   record,
   sinceMs: nowMs,
   well: null,
@@ -79,8 +79,8 @@ function isServed(
   view: ManagerView,
   state: PlannerState,
   config: ChainConfig,
-  probation: TimedProbation,
-  server: Joiner,
+  probation: ProbationTimers,
+  server: ServerIncarnation,
 ): boolean {
   const { record, sinceMs } = probation
   const { probationMs, goodProbesMaxMs } = state.limits
@@ -99,12 +99,12 @@ function flawOf(
   view: ManagerView,
   { limits }: PlannerState,
   config: ChainConfig,
-  server: Joiner,
-): Cause | null {
+  server: ServerIncarnation,
+): DemotionCause | null {
   const members = activeMembers(view, config).filter((member) => member.server !== server.server)
-  if (isHung(view, server)) return 'hung'
-  if (members.some((member) => isCut(view, member, server))) return 'unreachable'
-  return wouldDrag(view, limits, members, server) ? 'slow' : null
+  if (hasHungDisk(view, server)) return 'hung'
+  if (members.some((member) => isLinkCut(view, member, server))) return 'unreachable'
+  return wouldSlowChain(view, limits, members, server) ? 'slow' : null
 }
 
 /**
@@ -112,19 +112,19 @@ function flawOf(
  * probations. A chain with one serving member ignores slowness if it needs a second copy, because a slow one
  * is better than none.
  */
-export function whyUnfit(
+export function whyUnfitToJoin(
   view: ManagerView,
   state: PlannerState,
   config: ChainConfig,
-  server: Joiner,
-): Cause | 'on probation' | null {
+  server: ServerIncarnation,
+): DemotionCause | 'on probation' | null {
   const serving = activeMembers(view, config).filter((member) => member.serving)
   const needsCopy =
-    membersWanted(view.options, config.chain) > 1 || serving.some((one) => isDraining(view, one.server))
-  const takesSlow = (serving.length < SERVING_MIN && needsCopy) || !demotesSlow(view)
+    wantedMemberCount(view.options, config.chain) > 1 || serving.some((one) => isDraining(view, one.server))
+  const takesSlow = (serving.length < SERVING_MEMBERS_MIN && needsCopy) || !isSlowDemotionEnabled(view)
   const flaw = flawOf(view, state, config, server)
   if (flaw === 'hung' || flaw === 'unreachable') return flaw
-  if (isStalled(view, config)) return null
+  if (isChainStalled(view, config)) return null
   const probation = runningProbation(state, config.chain, server.server)
   if (probation !== null && !(probation.cause === 'slow' && takesSlow)) return 'on probation'
   return takesSlow ? null : flaw
@@ -136,7 +136,7 @@ function runningProbation({ probations }: PlannerState, chain: ChainId, server: 
 }
 
 /** Tells operators which of the running servers are on probation, and why. */
-export const probationNotes = (view: ManagerView, { probations }: PlannerState): ChainNote[] =>
+export const probationNotes = (view: ManagerView, { probations }: PlannerState): ChainStatusNote[] =>
   [...probations.values()].flatMap(({ record: { chain, server, why, lengthMs, isOver } }) => {
     if (isOver || !view.servers.has(server) || view.chains.get(chain)?.config?.removed) return []
     const reason = `${server} was demoted from ${chain}, because it ${why}. It may return after ${lengthMs / 1000} s, once its probes are good`

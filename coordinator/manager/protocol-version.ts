@@ -4,22 +4,23 @@
  */
 
 import { protocolVersionOf } from '../../protocol/chain-config.ts'
-import { isSteady } from './balance.ts'
-import { type ChainCase, type Change, wantedOf } from './chain-case.ts'
+import { isChainSteady } from './balance.ts'
+import { type ChainContext, type ConfigChange, targetMemberCount } from './chain-context.ts'
 
 /**
  * Raises a chain's protocol version when a rolling upgrade is over. After that, servers with an older release
- * cannot join the chain (see `sparesFor`).
+ * cannot join the chain (see `eligibleSpares`).
  *
  * The version is raised only if the chain has all its members. It is not enough that all registered servers
  * are upgraded: a server that is restarting is not registered, and may come back with its old release.
  */
-export function raiseProtocolVersion(chain: ChainCase): Change | null {
+export function raiseProtocolVersion(chain: ChainContext): ConfigChange | null {
   const { view, state, config } = chain
   const ofServers = [...view.servers.values()].map(protocolVersionOf)
   const protocolVersion = Math.min(state.limits.protocolVersionMax, ...ofServers)
   if (protocolVersion <= protocolVersionOf(config)) return null
-  if (chain.inGrace || config.members.length < wantedOf(chain) || !isSteady(view, chain)) return null
+  if (chain.inGrace || config.members.length < targetMemberCount(chain) || !isChainSteady(view, chain))
+    return null
   const reason = `all servers speak version ${protocolVersion} of the protocol: ${config.chain} uses it from now on`
   return { step: 'raise-version', protocolVersion, reason }
 }

@@ -44,7 +44,7 @@ interface RecoveredChains {
  * much. It is then higher than any epoch that those servers have seen. This matters because two
  * configurations of one chain must never have the same epoch.
  */
-export const EPOCHS_SKIPPED = 1_000_000
+export const FORCED_RECOVERY_EPOCH_JUMP = 1_000_000
 
 /**
  * Returns the configurations to continue from. This function is pure: the caller decides which servers are
@@ -74,7 +74,7 @@ export function recoverChains(
     const found = doubtsAbout(newest, heard)
     doubts.push(...found)
     const epochs = heard.map(({ held }) => held.get(chain) ?? 0)
-    const epoch = Math.max(newest.epoch, ...epochs) + EPOCHS_SKIPPED
+    const epoch = Math.max(newest.epoch, ...epochs) + FORCED_RECOVERY_EPOCH_JUMP
     configurations.push(found.length === 0 ? newest : { ...newest, epoch: asEpoch(epoch) })
   }
   return { configurations, doubts, unknown }
@@ -85,7 +85,10 @@ export function recoverChains(
  * even in the servers' own options: if the coordinators were restored from an old backup, the servers have
  * adopted the old options from it.
  */
-export function withKnownChains(options: ClusterOptions, heard: readonly ServerReport[]): ClusterOptions {
+export function withRaisedChainCount(
+  options: ClusterOptions,
+  heard: readonly ServerReport[],
+): ClusterOptions {
   const chainCount = heard
     .flatMap(({ configurations }) => configurations)
     .reduce((count, { chain }) => Math.max(count, Number(chain.slice(1)) + 1 || 0), options.chainCount)

@@ -1,20 +1,26 @@
 /** Removes chains that an operator no longer wants, once they have no slots (docs/architecture/shards.md). */
-import { isWanted } from '../../protocol/cluster.ts'
+import { isChainWanted } from '../../protocol/cluster.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
-import { type ChainView, type ManagerView, type PlannerState, type Proposal, validReport } from './view.ts'
+import {
+  type ChainView,
+  type ConfigProposal,
+  currentReport,
+  type ManagerView,
+  type PlannerState,
+} from './view.ts'
 
 /**
  * Returns the proposal that removes a chain, or a message that says what the removal waits for. Returns null
  * if the chain is not to be removed.
  */
-export function removalOf(
+export function planChainRemoval(
   view: ManagerView,
   { emptySinceMs, limits }: PlannerState,
   { config, dataVersion }: ChainView,
-): Proposal | string | null {
+): ConfigProposal | string | null {
   if (config === null) return null
   const { chain, epoch, slots, moved } = config
-  if (config.removed || isWanted(view.options, chain) || slots.length > 0 || isMoving(view, chain)) {
+  if (config.removed || isChainWanted(view.options, chain) || slots.length > 0 || isMoving(view, chain)) {
     emptySinceMs.delete(chain)
     return null
   }
@@ -25,7 +31,7 @@ export function removalOf(
   // Wait until all members of the chain that received the hash slots know that the move has ended. Otherwise
   // a recovery from the servers' configurations could give the slots back to the removed chain.
   const { config: heir = null, reports = [] } = (moved && view.chains.get(moved.with)) ?? {}
-  const late = heir?.members.find((member) => validReport(reports, heir, member) === null)
+  const late = heir?.members.find((member) => currentReport(reports, heir, member) === null)
   if (late !== undefined) return `${chain} will be removed when ${late.server} has heard where its slots are`
   return {
     chain,

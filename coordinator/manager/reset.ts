@@ -1,8 +1,8 @@
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
 import { hasFixedMembers, isLeaderless } from '../../protocol/replication.ts'
-import { freeSlots } from './placement.ts'
-import { type ChainView, isLive, type ManagerView, namesOf, newestSeen } from './view.ts'
+import { initialSlots } from './placement.ts'
+import { type ChainView, formatServerIds, isMemberAlive, type ManagerView, newestEpochSeen } from './view.ts'
 
 type ResetOutcome = { readonly config: ChainConfig; readonly reason: string } | { readonly refused: string }
 
@@ -32,22 +32,22 @@ export function resetChain(
     }
   }
   const alive = config?.members.find(
-    (member) => isLive(view, member) && (member.serving || member.server !== seed.server),
+    (member) => isMemberAlive(view, member) && (member.serving || member.server !== seed.server),
   )
   if (alive)
     return { refused: `reset of ${chain}: member ${alive.server} is alive; stop or drain it instead` }
   const held = seed.holds[chain]
   const what = held ? `epoch ${held.epoch}, last ${held.last}, commit ${held.commit}` : 'NOTHING of it'
   // Choose an epoch above every epoch that any server has seen, in case the coordinator has lost changes.
-  const epochs = [...view.servers.values()].map((server) => newestSeen(server, chain))
-  const lost = config ? namesOf(config.members) : 'nobody'
+  const epochs = [...view.servers.values()].map((server) => newestEpochSeen(server, chain))
+  const lost = config ? formatServerIds(config.members) : 'nobody'
   return {
     config: {
       chain,
       epoch: asEpoch(Math.max(config?.epoch ?? 0, ...epochs) + 1),
       members: [{ server: seed.server, incarnation: seed.incarnation, serving: true, leaving: false }],
       joining: null,
-      slots: config?.slots ?? freeSlots(view, index),
+      slots: config?.slots ?? initialSlots(view, index),
       ...(config?.moving !== undefined && { moving: config.moving }),
       ...(config?.moved !== undefined && { moved: config.moved }),
       ...(config?.givenUpTo !== undefined && { givenUpTo: config.givenUpTo }),

@@ -2,53 +2,59 @@
 
 import {
   type ChainConfig,
+  findMember,
   headOf,
-  type Joiner,
   type Member,
-  memberOf,
-  rotated,
-  serversOf,
+  rotateHeadToTail,
+  type ServerIncarnation,
+  toServerIds,
 } from '../../protocol/chain-config.ts'
 import type { ServerId } from '../../protocol/ids.ts'
 import { isBalancing } from './balance.ts'
 import {
-  type ChainCase,
-  type Change,
-  release,
-  someoneLeaves,
-  stateOf,
+  askToLeaveGracefully,
+  type ChainContext,
+  type ConfigChange,
+  hasLeavingMember,
+  reportedState,
   stayingMembers,
-  wantedOf,
-} from './chain-case.ts'
-import { leastNeeded } from './placement.ts'
-import { improvesPlacement, maySpareOne, rejoinStray, rotate } from './site-rules.ts'
-import { headSiteOf, siteOf, strayCount } from './sites.ts'
+  targetMemberCount,
+} from './chain-context.ts'
+import { leastNeededMember } from './placement.ts'
+import { beginRotation, hasAllMembers, improvesPlacement, rejoinOutOfOrderMember } from './site-rules.ts'
+import { countOutOfOrderMembers, preferredHeadSite, siteOfServer } from './sites.ts'
 import type { ManagerView } from './view.ts'
 
 /** Whether all members are serving, and no server is joining or leaving. */
-const isCalm = (chain: ChainCase): boolean =>
+const isCalm = (chain: ChainContext): boolean =>
   chain.config.joining === null &&
-  !someoneLeaves(chain) &&
+  !hasLeavingMember(chain) &&
   chain.config.members.every(({ serving }) => serving)
 
 /**
  * Asks a member to leave if the chain has more members than it should. Members leave one at a time, and only
  * while all are serving, so that enough of them keep serving.
  */
-export function releaseSurplus(chain: ChainCase): Change | null {
+export function removeSurplusMember(chain: ChainContext): ConfigChange | null {
   // If a member drags, it may be the one that has to go, and not the spare that has just come to replace it.
   if (!isCalm(chain) || chain.state.drags.has(chain.config.chain)) return null
   const staying = stayingMembers(chain)
-  const wanted = wantedOf(chain)
+  const wanted = targetMemberCount(chain)
   if (staying.length <= wanted) return null
-  return release(chain, leastNeeded(chain, staying), `is not needed, because ${wanted} members are wanted`)
+  return askToLeaveGracefully(
+    chain,
+    leastNeededMember(chain, staying),
+    `is not needed, because ${wanted} members are wanted`,
+  )
 }
 
 /** Whether a server is joining a full chain in order to replace a member, for placement or load balancing. */
-export function replacesMember(chain: ChainCase, joiner: Joiner): boolean {
+export function isReplacementJoin(chain: ChainContext, joiner: ServerIncarnation): boolean {
   if (improvesPlacement(chain, joiner.server)) return true
   const newcomer: Member = { ...joiner, serving: true, leaving: false }
-  return isBalancing(chain.view) && leastNeeded(chain, [...stayingMembers(chain), newcomer]) !== newcomer
+  return (
+    isBalancing(chain.view) && leastNeededMember(chain, [...stayingMembers(chain), newcomer]) !== newcomer
+  )
 }
 
 /**
@@ -60,18 +66,18 @@ export function replacesMember(chain: ChainCase, joiner: Joiner): boolean {
  * pieces. They leave and join again, one at a time.
  */
 // Mutant: rotation-without-yielding
-export function moveHead(chain: ChainCase): Change | null {
+export function moveHead(chain: ChainContext): ConfigChange | null {
   const { config, view } = chain
   const next = view.orders.heads.get(config.chain)
   if (next === undefined || !isCalm(chain) || config.yielding || config.moving) return null
-  const refusal = whyNotHead(view, config, next)
+  const refusal = whyCannotBeHead(view, config, next)
   const reason = `${next} is to be the head of ${config.chain}`
   if (refusal !== null) chain.endMove(refusal)
-  else if (strayCount(view, serversOf(config.members), next) > 0) {
-    if (maySpareOne(chain)) return rejoinStray(chain, next) ?? rotate(chain, reason)
+  else if (countOutOfOrderMembers(view, toServerIds(config.members), next) > 0) {
+    if (hasAllMembers(chain)) return rejoinOutOfOrderMember(chain, next) ?? beginRotation(chain, reason)
     chain.endMove(`${reason}, but a member would have to join again for that, and the chain cannot spare one`)
   } else if (headOf(config)?.server === next) chain.endMove(`${next} is the head of ${config.chain}`)
-  else return rotate(chain, reason)
+  else return beginRotation(chain, reason)
   return null
 }
 
@@ -80,14 +86,14 @@ export function moveHead(chain: ChainCase): Change | null {
  * must first have seen the configuration that asked the head to stop. Otherwise a member could miss one
  * rotation, and then see two at once. Any other change of the configuration cancels the rotation.
  */
-export function rotateChain(chain: ChainCase): Change | null {
+export function rotateChain(chain: ChainContext): ConfigChange | null {
   const { config, state, view } = chain
   const [head, next] = config.members
   if (!config.yielding || head === undefined) return null
-  const haveHeard = config.members.every((member) => stateOf(chain, member) !== undefined)
-  if (haveHeard && stateOf(chain, head) === 'yielded') {
+  const haveHeard = config.members.every((member) => reportedState(chain, member) !== undefined)
+  if (haveHeard && reportedState(chain, head) === 'yielded') {
     const reason = `${head.server} has ended its writes: it is the tail of ${config.chain}, and ${next?.server} the head`
-    return { step: 'rotate', members: rotated(config.members), reason }
+    return { step: 'rotate', members: rotateHeadToTail(config.members), reason }
   }
   if (view.nowMs - (state.yieldingSinceMs.get(config.chain) ?? view.nowMs) >= state.limits.yieldMs) {
     state.rotationBackoffs.set(config.chain, view.nowMs + state.limits.rotationBackoffMs)
@@ -101,12 +107,12 @@ export function rotateChain(chain: ChainCase): Change | null {
 }
 
 /** Returns the reason why a server cannot become the head of a chain, or null if it can. */
-export function whyNotHead(view: ManagerView, config: ChainConfig, server: ServerId): string | null {
-  const member = memberOf(config, server)
+export function whyCannotBeHead(view: ManagerView, config: ChainConfig, server: ServerId): string | null {
+  const member = findMember(config, server)
   if (member === null || !member.serving || member.leaving)
     return `${server} does not serve ${config.chain}, so it cannot be its head`
-  const site = headSiteOf(view, serversOf(config.members))
-  if (site !== undefined && site !== siteOf(view, server))
+  const site = preferredHeadSite(view, toServerIds(config.members))
+  if (site !== undefined && site !== siteOfServer(view, server))
     return `${server} is not in site ${site}, where the head of ${config.chain} belongs: \`catenary settings --placement\` can put another site first`
   return null
 }

@@ -6,74 +6,83 @@
  *    a rejoin: the one whose tail ends the longest piece of a stray's site.
  * 3. Without strays, some rotation of the chain is in order.
  */
-import { type ChainConfig, type Member, serversOf } from '../../protocol/chain-config.ts'
+import { type ChainConfig, type Member, toServerIds } from '../../protocol/chain-config.ts'
 import type { ServerId } from '../../protocol/ids.ts'
-import { isSteady, rotationBackoffNote } from './balance.ts'
+import { isChainSteady, rotationBackoffNote } from './balance.ts'
 import {
-  type ChainCase,
-  type Change,
-  join,
-  release,
-  searchOf,
+  askToLeaveGracefully,
+  beginJoin,
+  type ChainContext,
+  type ConfigChange,
   stayingMembers,
-  wantedOf,
-} from './chain-case.ts'
+  targetMemberCount,
+  toSpareSearch,
+} from './chain-context.ts'
 import { chooseSpare, eligibleServers } from './placement.ts'
-import { countIn, isInSiteOrder, shortSites, siteOf, strayCount, unplacedCount } from './sites.ts'
-import { isDraining, isLive, type ManagerView } from './view.ts'
+import {
+  countInSite,
+  countOutOfOrderMembers,
+  isInSiteOrder,
+  siteOfServer,
+  underfilledSites,
+  unmetPlacementCount,
+} from './sites.ts'
+import { isDraining, isMemberAlive, type ManagerView } from './view.ts'
 
 /** Whether the chain is healthy, no change is in progress, and no operator is moving its head. */
-const isIdle = (chain: ChainCase): boolean =>
-  isSteady(chain.view, chain) && !chain.view.orders.heads.has(chain.config.chain)
+const isIdle = (chain: ChainContext): boolean =>
+  isChainSteady(chain.view, chain) && !chain.view.orders.heads.has(chain.config.chain)
 
 /**
  * Lets a server join a full chain if its site lacks members, for example after that site was lost. When it
- * serves, `releaseSurplus` removes the member that has held the copy meanwhile.
+ * serves, `removeSurplusMember` removes the member that has held the copy meanwhile.
  */
-export function returnToSite(chain: ChainCase): Change | null {
+export function joinFromUnderfilledSite(chain: ChainContext): ConfigChange | null {
   const { config, load, view } = chain
-  const members = serversOf(config.members)
-  const unplaced = unplacedCount(view, members)
+  const members = toServerIds(config.members)
+  const unplaced = unmetPlacementCount(view, members)
   if (!isIdle(chain) || !hasMemberToSpare(view, members) || unplaced === 0) return null
-  const spare = chooseSpare(searchOf(chain))
-  if (spare === null || unplacedCount(view, [...members, spare.server]) === unplaced) return null
+  const spare = chooseSpare(toSpareSearch(chain))
+  if (spare === null || unmetPlacementCount(view, [...members, spare.server]) === unplaced) return null
   load.addJoin(spare.server)
-  return join(
+  return beginJoin(
     spare,
     `${config.chain} lacks a member in site ${spare.site}: ${spare.server} joins at its tail`,
   )
 }
 
 /** Whether the server joins a full chain to take the place of a member that is in the wrong site. */
-export function improvesPlacement(chain: ChainCase, server: ServerId): boolean {
+export function improvesPlacement(chain: ChainContext, server: ServerId): boolean {
   const { view } = chain
-  const members = serversOf(stayingMembers(chain))
+  const members = toServerIds(stayingMembers(chain))
   return (
     hasMemberToSpare(view, members) &&
-    unplacedCount(view, [...members, server]) < unplacedCount(view, members)
+    unmetPlacementCount(view, [...members, server]) < unmetPlacementCount(view, members)
   )
 }
 
 /** Whether some member could leave, and no site would lack more members than before. */
 const hasMemberToSpare = (view: ManagerView, members: readonly ServerId[]): boolean =>
   members.some((server) => {
-    const site = siteOf(view, server)
+    const site = siteOfServer(view, server)
     const wanted = view.options.placement?.find((one) => one.site === site)?.members ?? 0
-    return countIn(view, members, site) > wanted
+    return countInSite(view, members, site) > wanted
   })
 
 /** Restores the order of the sites, which a join at the tail or a change of the placement has disturbed. */
-export function orderSites(chain: ChainCase): Change | null {
+export function restoreSiteOrder(chain: ChainContext): ConfigChange | null {
   const { config, view } = chain
-  const members = serversOf(config.members)
+  const members = toServerIds(config.members)
   if (isInSiteOrder(view, members) || !isIdle(chain)) return null
-  if (strayCount(view, members) > 0 && !maySpareOne(chain)) return null
-  return rejoinStray(chain) ?? rotate(chain, `${config.chain} rotates to put its sites in order`)
+  if (countOutOfOrderMembers(view, members) > 0 && !hasAllMembers(chain)) return null
+  return (
+    rejoinOutOfOrderMember(chain) ?? beginRotation(chain, `${config.chain} rotates to put its sites in order`)
+  )
 }
 
 /** Whether the chain has all its members, so that it may do without one of them for a moment. */
-export const maySpareOne = (chain: ChainCase): boolean =>
-  isSteady(chain.view, chain) && chain.config.members.length === wantedOf(chain)
+export const hasAllMembers = (chain: ChainContext): boolean =>
+  isChainSteady(chain.view, chain) && chain.config.members.length === targetMemberCount(chain)
 
 /**
  * Asks a member to leave and to join again at the tail, if that lowers the number of strays. The member keeps
@@ -81,35 +90,41 @@ export const maySpareOne = (chain: ChainCase): boolean =>
  *
  * @param head - the member that is to be the head, if any. It never leaves.
  */
-export function rejoinStray(chain: ChainCase, head?: ServerId): Change | null {
+export function rejoinOutOfOrderMember(chain: ChainContext, head?: ServerId): ConfigChange | null {
   const { config, state, view } = chain
-  const members = serversOf(config.members)
-  const strays = strayCount(view, members, head)
+  const members = toServerIds(config.members)
+  const strays = countOutOfOrderMembers(view, members, head)
   const helps = ({ server }: Member) => {
     const others = members.filter((other) => other !== server)
-    const isReplaceable = server !== head && countIn(view, others, siteOf(view, server)) > 0
-    return isReplaceable && strayCount(view, [...others, server], head) < strays
+    const isReplaceable = server !== head && countInSite(view, others, siteOfServer(view, server)) > 0
+    return isReplaceable && countOutOfOrderMembers(view, [...others, server], head) < strays
   }
   const stray = config.members.findLast(helps)
   if (stray === undefined) return null
   state.rejoins.set(config.chain, stray.server)
-  return release(chain, stray, `is to join again next to the others of site ${siteOf(view, stray.server)}`)
+  return askToLeaveGracefully(
+    chain,
+    stray,
+    `is to join again next to the others of site ${siteOfServer(view, stray.server)}`,
+  )
 }
 
 /** Begins a rotation, unless the last one has failed a moment ago. */
-export function rotate({ config, state, wait }: ChainCase, reason: string): Change | null {
+export function beginRotation({ config, state, wait }: ChainContext, reason: string): ConfigChange | null {
   if (!state.rotationBackoffs.has(config.chain)) return { step: 'yield', reason }
   wait(rotationBackoffNote(config.chain, state))
   return null
 }
 
 /** Returns a warning for operators if the chain does not have the members that the placement asks for. */
-export function whereUnplaced(view: ManagerView, config: ChainConfig): string | null {
-  const staying = config.members.filter((member) => isLive(view, member) && !isDraining(view, member.server))
-  const eligible = serversOf(eligibleServers(view))
-  const stories = shortSites(view, serversOf(staying)).map(({ site, wanted, count }) => {
+export function placementWarning(view: ManagerView, config: ChainConfig): string | null {
+  const staying = config.members.filter(
+    (member) => isMemberAlive(view, member) && !isDraining(view, member.server),
+  )
+  const eligible = toServerIds(eligibleServers(view))
+  const stories = underfilledSites(view, toServerIds(staying)).map(({ site, wanted, count }) => {
     const remedy =
-      countIn(view, eligible, site) < wanted
+      countInSite(view, eligible, site) < wanted
         ? `start a server with --site ${site}, or change \`catenary settings --placement\``
         : 'a server there joins as soon as it can'
     return `${config.chain} has ${count} of ${wanted} members in site ${site}: ${remedy}`

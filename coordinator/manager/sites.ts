@@ -10,48 +10,55 @@ import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { ServerId } from '../../protocol/ids.ts'
 import type { ManagerView } from './view.ts'
 
-export const siteOf = (view: ManagerView, server: ServerId): string | undefined =>
+export const siteOfServer = (view: ManagerView, server: ServerId): string | undefined =>
   view.servers.get(server)?.site
 
 /** Returns a server's failure domain. Zones of different sites differ, even if they have the same name. */
-export const zoneOf = ({ site, zone }: Pick<ServerRegistration, 'site' | 'zone'>): string =>
+export const failureDomain = ({ site, zone }: Pick<ServerRegistration, 'site' | 'zone'>): string =>
   site === undefined ? zone : `${site}/${zone}`
 
-export const countIn = (view: ManagerView, servers: readonly ServerId[], site: string | undefined): number =>
-  servers.filter((server) => siteOf(view, server) === site).length
+export const countInSite = (
+  view: ManagerView,
+  servers: readonly ServerId[],
+  site: string | undefined,
+): number => servers.filter((server) => siteOfServer(view, server) === site).length
 
 /** Returns the sites in which these servers are fewer than the placement asks for. */
-export const shortSites = (view: ManagerView, servers: readonly ServerId[]) =>
+export const underfilledSites = (view: ManagerView, servers: readonly ServerId[]) =>
   (view.options.placement ?? [])
-    .map(({ site, members }) => ({ site, wanted: members, count: countIn(view, servers, site) }))
+    .map(({ site, members }) => ({ site, wanted: members, count: countInSite(view, servers, site) }))
     .filter(({ wanted, count }) => count < wanted)
 
 /** Returns how many members the placement asks for in vain, if a chain consists of these servers. */
-export const unplacedCount = (view: ManagerView, servers: readonly ServerId[]): number =>
-  shortSites(view, servers).reduce((sum, { wanted, count }) => sum + wanted - count, 0)
+export const unmetPlacementCount = (view: ManagerView, servers: readonly ServerId[]): number =>
+  underfilledSites(view, servers).reduce((sum, { wanted, count }) => sum + wanted - count, 0)
 
 /**
  * Ranks a site as the home of the next tail. Lower is better. Sites that lack members come first, and among
  * them the site of the present tail, because it stays in one piece.
  */
-export function siteRank(view: ManagerView, members: readonly ServerId[], site: string | undefined): number {
-  const short = shortSites(view, members)
+export function rankSiteForTail(
+  view: ManagerView,
+  members: readonly ServerId[],
+  site: string | undefined,
+): number {
+  const short = underfilledSites(view, members)
   const position = short.findIndex((one) => one.site === site)
   const tail = members.at(-1)
   if (position < 0) return short.length
-  return tail !== undefined && siteOf(view, tail) === site ? -1 : position
+  return tail !== undefined && siteOfServer(view, tail) === site ? -1 : position
 }
 
 /** Returns the site in which the head belongs: the first of the placement that has one of these members. */
-export const headSiteOf = (view: ManagerView, members: readonly ServerId[]): string | undefined =>
-  view.options.placement?.find(({ site }) => countIn(view, members, site) > 0)?.site
+export const preferredHeadSite = (view: ManagerView, members: readonly ServerId[]): string | undefined =>
+  view.options.placement?.find(({ site }) => countInSite(view, members, site) > 0)?.site
 
 /**
  * Returns the site of each member, or an empty list if a member has none. The order of such a chain is left
  * alone, so that it is not rearranged at every step while an operator gives its servers their sites.
  */
 function sitesOf(view: ManagerView, members: readonly ServerId[]): string[] {
-  const sites = members.flatMap((server) => siteOf(view, server) ?? [])
+  const sites = members.flatMap((server) => siteOfServer(view, server) ?? [])
   return sites.length === members.length ? sites : []
 }
 
@@ -60,7 +67,7 @@ export function isInSiteOrder(view: ManagerView, members: readonly ServerId[]): 
   const sites = sitesOf(view, members)
   if (sites.length === 0) return true
   const pieces = sites.filter((site, i) => site !== sites[i - 1])
-  return pieces.length === new Set(sites).size && sites[0] === (headSiteOf(view, members) ?? sites[0])
+  return pieces.length === new Set(sites).size && sites[0] === (preferredHeadSite(view, members) ?? sites[0])
 }
 
 /**
@@ -69,11 +76,15 @@ export function isInSiteOrder(view: ManagerView, members: readonly ServerId[]): 
  *
  * @param head - the member that is to be the head, if any. The piece of its site must begin with it.
  */
-export function strayCount(view: ManagerView, members: readonly ServerId[], head?: ServerId): number {
+export function countOutOfOrderMembers(
+  view: ManagerView,
+  members: readonly ServerId[],
+  head?: ServerId,
+): number {
   const sites = sitesOf(view, members)
   const longest = new Map<string, number>()
   for (const [start, site] of sites.entries()) {
-    if (head !== undefined && site === siteOf(view, head) && members[start] !== head) continue
+    if (head !== undefined && site === siteOfServer(view, head) && members[start] !== head) continue
     let length = 1
     while (length < sites.length && sites[(start + length) % sites.length] === site) length++
     longest.set(site, Math.max(length, longest.get(site) ?? 0))
@@ -82,6 +93,9 @@ export function strayCount(view: ManagerView, members: readonly ServerId[], head
 }
 
 /** Puts the items with the same key next to each other. The groups and the items in them keep their order. */
-export function groupedBy<Item>(items: readonly Item[], keyOf: (item: Item) => string | undefined): Item[] {
+export function groupAdjacentBy<Item>(
+  items: readonly Item[],
+  keyOf: (item: Item) => string | undefined,
+): Item[] {
   return [...new Set(items.map(keyOf))].flatMap((key) => items.filter((item) => keyOf(item) === key))
 }

@@ -5,23 +5,35 @@
  * to exactly one chain.
  */
 
-import { type ChainConfig, headOf, lastMoveOf, type SlotMove } from '../../protocol/chain-config.ts'
-import { isWanted } from '../../protocol/cluster.ts'
+import { type ChainConfig, headOf, lastMoveNumber, type SlotMove } from '../../protocol/chain-config.ts'
+import { isChainWanted } from '../../protocol/cluster.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
-import type { ChainNote, SlotOrder } from '../../protocol/orders.ts'
-import { PROTOCOLS, supports } from '../../protocol/replication.ts'
-import { commonRanges, joinRanges, rangesHaveAll, rangesWithout, slotsIn } from '../../protocol/slots.ts'
-import { storyOf } from './move-watch.ts'
-import { isLive, type ManagerView, type Proposal, type ProposalStep, validReport } from './view.ts'
+import type { ChainStatusNote, SlotMoveOrder } from '../../protocol/orders.ts'
+import { PROTOCOLS, supportsFeature } from '../../protocol/replication.ts'
+import {
+  countSlots,
+  intersectRanges,
+  mergeRanges,
+  rangesContainAll,
+  subtractRanges,
+} from '../../protocol/slots.ts'
+import { describeSlotMove } from './move-progress.ts'
+import {
+  type ConfigChangeKind,
+  type ConfigProposal,
+  currentReport,
+  isMemberAlive,
+  type ManagerView,
+} from './view.ts'
 
 interface SlotPlan {
-  readonly proposal: Proposal | null
-  readonly waiting: ChainNote | null
+  readonly proposal: ConfigProposal | null
+  readonly waiting: ChainStatusNote | null
   /**
    * Operators' orders to move hash slots that are no longer needed: each has been carried out, or its target
    * chain is being removed.
    */
-  readonly done: readonly SlotOrder[]
+  readonly done: readonly SlotMoveOrder[]
 }
 
 interface Known {
@@ -32,9 +44,9 @@ interface Known {
 /**
  * Plans the next step of moving hash slots between chains. Only one move runs at a time.
  *
- * @param isOverdue - whether the present move has stalled until its deadline (`move-watch.ts`).
+ * @param isOverdue - whether the present move has stalled until its deadline (`move-progress.ts`).
  */
-export function planSlots(view: ManagerView, isOverdue: boolean): SlotPlan {
+export function planSlotMoves(view: ManagerView, isOverdue: boolean): SlotPlan {
   const chains = new Map<ChainId, Known>()
   for (const [chain, { config, dataVersion }] of view.chains)
     if (config !== null) chains.set(chain, { config, expectedVersion: dataVersion })
@@ -50,50 +62,50 @@ const waits = (chain: ChainId, reason: string): SlotPlan => ({
 })
 
 function beginNext(view: ManagerView, chains: ReadonlyMap<ChainId, Known>): SlotPlan {
-  const done: SlotOrder[] = []
+  const done: SlotMoveOrder[] = []
   for (const order of [...(view.slotOrders ?? []), ...leftBehind(view, chains)]) {
     const to = chains.get(order.to)
     if (to === undefined)
       return { ...waits(order.to, `${order.to} is to get slots, and does not exist`), done }
     const from = [...chains.values()].find(
-      ({ config }) => config.chain !== order.to && commonRanges(config.slots, order.slots).length > 0,
+      ({ config }) => config.chain !== order.to && intersectRanges(config.slots, order.slots).length > 0,
     )
     if (from === undefined || !takesSlots(view, to.config)) {
       done.push(order)
       continue
     }
-    const last = Math.max(...[...chains.values()].map(({ config }) => lastMoveOf(config)))
-    const obstacle = whySlotsStay(view) ?? whoLags(view, chains, last)
+    const last = Math.max(...[...chains.values()].map(({ config }) => lastMoveNumber(config)))
+    const obstacle = whySlotsCannotMove(view) ?? whoLags(view, chains, last)
     if (obstacle !== null) return { ...waits(order.to, obstacle), done }
-    const slots = commonRanges(from.config.slots, order.slots)
+    const slots = intersectRanges(from.config.slots, order.slots)
     const move = { number: last + 1, from: from.config.chain, to: order.to, slots }
     const begun = ({ config }: Known) => ({ ...config, moving: move })
-    const reason = `${storyOf(move)}: the copying begins`
+    const reason = `${describeSlotMove(move)}: the copying begins`
     return { proposal: both(from, to, begun(from), begun(to), 'begin-move', reason), waiting: null, done }
   }
   return { proposal: null, waiting: null, done }
 }
 
 const takesSlots = ({ options }: ManagerView, { chain, removed }: ChainConfig): boolean =>
-  !removed && isWanted(options, chain)
+  !removed && isChainWanted(options, chain)
 
 /**
  * Returns an order that takes the remaining hash slots away from chains that are to be removed. The slots go
  * to the surviving chain that has the fewest. This is a fallback, in case the operator's orders were lost or
  * left out some slots.
  */
-function leftBehind(view: ManagerView, chains: ReadonlyMap<ChainId, Known>): SlotOrder[] {
+function leftBehind(view: ManagerView, chains: ReadonlyMap<ChainId, Known>): SlotMoveOrder[] {
   const configs = [...chains.values()].map(({ config }) => config)
-  const slots = joinRanges(configs.flatMap((config) => (takesSlots(view, config) ? [] : config.slots)))
+  const slots = mergeRanges(configs.flatMap((config) => (takesSlots(view, config) ? [] : config.slots)))
   const [least] = configs
     .filter((config) => takesSlots(view, config))
-    .sort((a, b) => slotsIn(a.slots) - slotsIn(b.slots))
+    .sort((a, b) => countSlots(a.slots) - countSlots(b.slots))
   return slots.length === 0 || least === undefined ? [] : [{ name: 'left-behind', to: least.chain, slots }]
 }
 
 /** Returns the reason why slots cannot move in this cluster, or null if they can. */
-export function whySlotsStay({ options }: ManagerView): string | null {
-  if (supports(PROTOCOLS[options.replication], 'slot-moves')) return null
+export function whySlotsCannotMove({ options }: ManagerView): string | null {
+  if (supportsFeature(PROTOCOLS[options.replication], 'slot-moves')) return null
   return `slots only move between chains, and this cluster has --replication ${options.replication}`
 }
 
@@ -105,9 +117,9 @@ export function whySlotsStay({ options }: ManagerView): string | null {
  */
 function whoLags(view: ManagerView, chains: ReadonlyMap<ChainId, Known>, last: number): string | null {
   for (const [chain, { config }] of last === 0 ? [] : chains) {
-    if (lastMoveOf(config) !== last) continue
+    if (lastMoveNumber(config) !== last) continue
     const reports = view.chains.get(chain)?.reports ?? []
-    const late = config.members.find((member) => validReport(reports, config, member) === null)
+    const late = config.members.find((member) => currentReport(reports, config, member) === null)
     if (late !== undefined) return `${late.server} has not heard of the end of move ${last} yet`
   }
   return null
@@ -121,12 +133,12 @@ function goOn(
 ): SlotPlan {
   const [from, to] = [chains.get(move.from), chains.get(move.to)]
   if (from === undefined || to === undefined)
-    return waits(move.to, `${storyOf(move)}, and one of the two has no configuration`)
+    return waits(move.to, `${describeSlotMove(move)}, and one of the two has no configuration`)
   const decided = decisionOf(from.config, to.config, move)
   const isOrdered =
     takesSlots(view, to.config) &&
     [...(view.slotOrders ?? []), ...leftBehind(view, chains)].some(
-      (order) => order.to === move.to && rangesHaveAll(order.slots, move.slots),
+      (order) => order.to === move.to && rangesContainAll(order.slots, move.slots),
     )
   // Mutant: stalled-move-stays
   const ifUnfinished = isOverdue ? 'cancel' : null
@@ -134,21 +146,21 @@ function goOn(
     decided ?? (isOrdered ? (isWhole(view, from.config, to.config, move) ? 'end' : ifUnfinished) : 'cancel')
   if (decision === null) return { proposal: handover(view, from, to.config, move), waiting: null, done: [] }
   const isEnd = decision === 'end'
-  const fromSlots = rangesWithout(from.config.slots, move.slots)
-  const toSlots = rangesWithout(to.config.slots, move.slots)
+  const fromSlots = subtractRanges(from.config.slots, move.slots)
+  const toSlots = subtractRanges(to.config.slots, move.slots)
   const proposal = both(
     from,
     to,
     ended(
       isEnd ? withGivenUpTo(view, from.config, move) : from.config,
       move,
-      isEnd ? fromSlots : joinRanges([...fromSlots, ...move.slots]),
+      isEnd ? fromSlots : mergeRanges([...fromSlots, ...move.slots]),
     ),
-    ended(to.config, move, isEnd ? joinRanges([...toSlots, ...move.slots]) : toSlots),
+    ended(to.config, move, isEnd ? mergeRanges([...toSlots, ...move.slots]) : toSlots),
     isEnd ? 'end-move' : 'cancel-move',
     isEnd
-      ? `${storyOf(move)}: ${move.to} has them now`
-      : `${storyOf(move)}: taken back${isOverdue ? ' because it has stalled' : ''}, ${move.from} keeps them`,
+      ? `${describeSlotMove(move)}: ${move.to} has them now`
+      : `${describeSlotMove(move)}: taken back${isOverdue ? ' because it has stalled' : ''}, ${move.from} keeps them`,
   )
   return { proposal, waiting: null, done: [] }
 }
@@ -158,16 +170,16 @@ function goOn(
  * from then on, so the move must be able to end soon: the copy has caught up, and no member of either chain
  * is about to change.
  */
-function handover(view: ManagerView, from: Known, to: ChainConfig, move: SlotMove): Proposal | null {
+function handover(view: ManagerView, from: Known, to: ChainConfig, move: SlotMove): ConfigProposal | null {
   const { config, expectedVersion } = from
   const { chain, epoch, moving, members } = config
   const head = headOf(config)
   if (moving?.handover || head === null) return null
   // Mutant: handover-before-caught-up
   const isCaughtUp =
-    validReport(view.chains.get(chain)?.reports ?? [], config, head)?.caughtUp === move.number
+    currentReport(view.chains.get(chain)?.reports ?? [], config, head)?.caughtUp === move.number
   const areReady = [...members, ...to.members].every(
-    (one) => one.serving && !one.leaving && isLive(view, one),
+    (one) => one.serving && !one.leaving && isMemberAlive(view, one),
   )
   if (!isCaughtUp || !areReady) return null
   return {
@@ -175,7 +187,7 @@ function handover(view: ManagerView, from: Known, to: ChainConfig, move: SlotMov
     config: { ...config, epoch: asEpoch(epoch + 1), moving: { ...move, handover: true } },
     expectedVersion,
     step: 'hand-over',
-    reason: `${storyOf(move)}: the copy has caught up, so ${chain} is to give them up`,
+    reason: `${describeSlotMove(move)}: the copy has caught up, so ${chain} is to give them up`,
   }
 }
 
@@ -187,8 +199,8 @@ function handover(view: ManagerView, from: Known, to: ChainConfig, move: SlotMov
 function decisionOf(from: ChainConfig, to: ChainConfig, move: SlotMove): 'end' | 'cancel' | null {
   if (from.moving?.number === move.number && to.moving?.number === move.number) return null
   const [left, has] = from.moving?.number === move.number ? [to, true] : [from, false]
-  if (lastMoveOf(left) < move.number) return 'cancel'
-  return commonRanges(left.slots, move.slots).length > 0 === has ? 'end' : 'cancel'
+  if (lastMoveNumber(left) < move.number) return 'cancel'
+  return intersectRanges(left.slots, move.slots).length > 0 === has ? 'end' : 'cancel'
 }
 
 /**
@@ -200,7 +212,7 @@ function decisionOf(from: ChainConfig, to: ChainConfig, move: SlotMove): 'end' |
 const isWhole = (view: ManagerView, from: ChainConfig, to: ChainConfig, move: SlotMove): boolean =>
   [from, to].every((config) =>
     config.members.every((member) => {
-      const took = validReport(view.chains.get(config.chain)?.reports ?? [], config, member)?.took
+      const took = currentReport(view.chains.get(config.chain)?.reports ?? [], config, member)?.took
       if (took?.move !== move.number) return false
       // Mutant: map-without-epoch
       return took.epoch === from.epoch
@@ -213,7 +225,7 @@ const isWhole = (view: ManagerView, from: ChainConfig, to: ChainConfig, move: Sl
  * version to tell whether it has seen all of the chain's changes.
  */
 function withGivenUpTo(view: ManagerView, from: ChainConfig, move: SlotMove): ChainConfig {
-  if (lastMoveOf(from) >= move.number) return from
+  if (lastMoveNumber(from) >= move.number) return from
   const { took } =
     view.chains
       .get(move.to)
@@ -237,9 +249,9 @@ function both(
   to: Known,
   nextFrom: ChainConfig,
   nextTo: ChainConfig,
-  step: ProposalStep,
+  step: ConfigChangeKind,
   reason: string,
-): Proposal {
+): ConfigProposal {
   const write = ({ config: { chain, epoch }, expectedVersion }: Known, config: ChainConfig) => ({
     chain,
     config: { ...config, epoch: asEpoch(epoch + 1) },

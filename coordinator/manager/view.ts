@@ -2,12 +2,18 @@ import type { ChainConfig, SlotMove } from '../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, Incarnation, Millis, ServerId } from '../../protocol/ids.ts'
-import type { Fence } from '../../protocol/leases.ts'
-import type { ChainNote, DrainOrder, Orders, ResetOrder, SlotOrder } from '../../protocol/orders.ts'
+import type { LeaseFence } from '../../protocol/leases.ts'
+import type {
+  ChainStatusNote,
+  DrainOrder,
+  OperatorOrders,
+  ResetOrder,
+  SlotMoveOrder,
+} from '../../protocol/orders.ts'
 import type { Probation } from '../../protocol/probation.ts'
 import { PLANNER_LIMITS, type PlannerLimits } from './limits.ts'
 
-export const NO_ORDERS: Orders = { heads: new Map(), balance: false }
+export const NO_ORDERS: OperatorOrders = { heads: new Map(), balance: false }
 
 export interface ChainView {
   /** The configuration, or null if there is none yet or the znode's content is invalid. */
@@ -20,7 +26,7 @@ export interface ChainView {
   readonly reset: ResetOrder | null
 }
 
-export interface FenceView extends Fence {
+export interface FenceView extends LeaseFence {
   /** dataVersion of the fence's znode. */
   readonly version: number
   /** The length of the server's lease, as it was read after the fence. It is read only for a raised fence. */
@@ -46,7 +52,7 @@ export interface ManagerView {
   readonly chains: ReadonlyMap<ChainId, ChainView>
   /** The servers that an operator has ordered to leave all their chains, and how soon each must leave. */
   readonly drains: ReadonlyMap<ServerId, DrainOrder>
-  readonly orders: Orders
+  readonly orders: OperatorOrders
   /** The fence of each server that has one. */
   readonly fences: ReadonlyMap<ServerId, FenceView>
   /**
@@ -57,10 +63,10 @@ export interface ManagerView {
   /** The probations that are stored at the coordinators. Absent: there are none. */
   readonly probations?: readonly Probation[]
   /** Orders to move slots, the oldest first. Absent: there are none. */
-  readonly slotOrders?: readonly SlotOrder[]
+  readonly slotOrders?: readonly SlotMoveOrder[]
 }
 
-export type ProposalStep =
+export type ConfigChangeKind =
   | 'create'
   | 'join'
   | 'cancel-join'
@@ -90,7 +96,7 @@ interface ConfigWrite {
 }
 
 /** One configuration to be written by compare-and-set. */
-export interface Proposal extends ConfigWrite {
+export interface ConfigProposal extends ConfigWrite {
   /**
    * The configuration of a second chain, to be written in the same transaction. A move of hash slots changes
    * two chains at once.
@@ -98,53 +104,53 @@ export interface Proposal extends ConfigWrite {
   readonly pair?: ConfigWrite
   /** The fences of the dropped members. The transaction checks that they still have these versions. */
   readonly fenced?: readonly { readonly server: ServerId; readonly version: number }[]
-  readonly step: ProposalStep
+  readonly step: ConfigChangeKind
   /** A sentence that explains the change to operators. */
   readonly reason: string
 }
 
 /** A fence to be raised or lifted by compare-and-set. */
-export interface FenceWrite extends Fence {
+export interface FenceWrite extends LeaseFence {
   readonly server: ServerId
   /** The dataVersion that the fence's znode must still have, or -1 if it must not exist. */
   readonly version: number
 }
 
 /** The state of the slot move that is under way, or that is the next to begin. */
-export interface MoveNote extends ChainNote {
+export interface MoveStatusNote extends ChainStatusNote {
   readonly copiedBytes: number
   readonly isStalled: boolean
 }
 
 export interface Plan {
   /** Each chain has at most one proposal. */
-  readonly proposals: readonly Proposal[]
+  readonly proposals: readonly ConfigProposal[]
   /** The fences to raise and to lift. They are written before the proposals. */
   readonly fences: readonly FenceWrite[]
   /** When the next lease ends that a drop waits for, or infinity if there is none. */
   readonly wakeAtMs: number
   /** Chains that are waiting for something, each with the reason. */
-  readonly waiting: readonly ChainNote[]
+  readonly waiting: readonly ChainStatusNote[]
   /** Chains that lack members in a site, or are spread over fewer failure zones than are available. */
-  readonly misplaced: readonly ChainNote[]
+  readonly misplaced: readonly ChainStatusNote[]
   /** The running servers that are on probation, each with the evidence for its demotion. */
-  readonly demoted: readonly ChainNote[]
+  readonly demoted: readonly ChainStatusNote[]
   /** All probations, as the coordinators are to store them. */
   readonly probations: readonly Probation[]
   /**
    * Chains for which the manager has refused an operator's reset order. The znodes of these orders must be
    * deleted, so that the orders are not obeyed later.
    */
-  readonly refusedResets: readonly ChainNote[]
+  readonly refusedResets: readonly ChainStatusNote[]
   /** The present slot move, if there is one. A stalled move is also among `waiting`. */
-  readonly move: MoveNote | null
+  readonly move: MoveStatusNote | null
   /** Orders to move slots that have been carried out: their znodes are to be deleted. */
-  readonly doneOrders: readonly SlotOrder[]
+  readonly doneOrders: readonly SlotMoveOrder[]
   /**
    * Chains for which an operator's order to change the head is done, or is impossible. The znodes of these
    * orders must be deleted.
    */
-  readonly endedMoves: readonly ChainNote[]
+  readonly endedMoves: readonly ChainStatusNote[]
   /** Whether the order to balance was carried out: its znode is to be deleted. */
   readonly isBalanced: boolean
 }
@@ -156,7 +162,7 @@ export interface Slowdown {
 }
 
 /** How long a server has made a chain slow. */
-export interface Drag {
+export interface SlownessRecord {
   /** The part of the manager's patience that the server had used up at `atMs`, from 0 to 1. */
   readonly share: number
   readonly atMs: number
@@ -169,7 +175,7 @@ export interface Drag {
 }
 
 /** A probation, with the times that only this manager knows. */
-export interface TimedProbation {
+export interface ProbationTimers {
   readonly record: Probation
   /** When the record was made, or first read. */
   readonly sinceMs: number
@@ -180,7 +186,7 @@ export interface TimedProbation {
 }
 
 /** What the manager has seen of the slot move that is under way. */
-export interface MoveWatch {
+export interface MoveProgress {
   move: SlotMove
   /** The newest `steps` that the head of the new chain has reported, or 0. */
   steps: number
@@ -212,7 +218,7 @@ export interface PlannerState {
   gathering: { readonly sinceMs: number; readonly count: number; readonly quietSinceMs: number } | null
   /** When this manager last proposed to end a move of slots. */
   moveEndedMs: number
-  moveWatch: MoveWatch | null
+  moveWatch: MoveProgress | null
   moveBackoff: MoveBackoff | null
   /** Since when each member has been marked as leaving. The key is `chain/server`. */
   readonly leavingSinceMs: Map<string, number>
@@ -221,19 +227,19 @@ export interface PlannerState {
   /** Since when each chain that is to be removed has had no slots. */
   readonly emptySinceMs: Map<ChainId, number>
   /**
-   * When the manager first saw each charge against a server (see blame.ts). `isOpen` says whether the last
-   * plan has seen it too.
+   * When the manager first saw each charge against a server (see fault-evidence.ts). `isOpen` says whether
+   * the last plan has seen it too.
    */
   readonly hearings: Map<string, { readonly sinceMs: number; isOpen: boolean }>
   /** The servers that make each chain slow, or did so a moment ago. */
-  readonly drags: Map<ChainId, ReadonlyMap<ServerId, Drag>>
+  readonly drags: Map<ChainId, ReadonlyMap<ServerId, SlownessRecord>>
   /** The last demotion of each server from each chain. The key is `chain/server`. */
-  readonly probations: Map<string, TimedProbation>
+  readonly probations: Map<string, ProbationTimers>
   /** Whether the probations that earlier managers have stored were taken over. */
   hasReadProbations: boolean
   /** When each server that has failed to join a chain may try again. The key is `chain/server`. */
   readonly backoffs: Map<string, number>
-  /** For each chain, the member that was asked to leave although it works (see `release`). */
+  /** For each chain, the member that was asked to leave although it works (see `askToLeaveGracefully`). */
   readonly releases: Map<ChainId, ServerId>
   /** For each chain, the member that was asked to leave so that it joins again at the tail. */
   readonly rejoins: Map<ChainId, ServerId>
@@ -279,37 +285,40 @@ export const isOfOtherCluster = ({ options }: ManagerView, { clusterId }: Server
  * The longest time until a dead server's session expires. A running server keeps the timeout that its session
  * began with, even if an operator has changed the setting since.
  */
-export const sessionTimeoutOf = ({ options, servers }: ManagerView): number =>
+export const longestSessionTimeoutMs = ({ options, servers }: ManagerView): number =>
   Math.max(options.sessionTimeoutMs, ...[...servers.values()].map((server) => server.sessionTimeoutMs ?? 0))
 
 /** Whether the manager was elected so recently that some servers may not have registered yet. */
-export const isInGrace = (view: ManagerView, { limits }: Pick<PlannerState, 'limits'>): boolean =>
-  view.nowMs - view.electedAtMs < (limits.graceMs ?? sessionTimeoutOf(view))
+export const isInElectionGracePeriod = (
+  view: ManagerView,
+  { limits }: Pick<PlannerState, 'limits'>,
+): boolean => view.nowMs - view.electedAtMs < (limits.graceMs ?? longestSessionTimeoutMs(view))
 
 /**
  * Whether the manager has found the tree so recently that it may be an old copy, and no server has had the
- * time to say so. The registrations are then old, too, so `isOutdated` cannot tell. No chain may change yet:
+ * time to say so. The registrations are then old, too, so `isStoredEpochStale` cannot tell. No chain may
+ * change yet:
  * 1. The copy has epoch 17, in which n3 serves. Epoch 19 has dropped n3, and writes have committed since.
  * 2. The manager writes epochs 18 and 19 of its own, for example for a server that joins.
  * 3. The servers register. None has seen an epoch above 19, so n3 may restore the chain without those writes.
  */
 // Mutant: old-copy-outruns-servers
-export function mayBeOldCopy(view: ManagerView, { limits }: Pick<PlannerState, 'limits'>): boolean {
+export function mayTreeBeStale(view: ManagerView, { limits }: Pick<PlannerState, 'limits'>): boolean {
   const { nowMs, foundAtMs } = view
-  return foundAtMs !== undefined && nowMs - foundAtMs < (limits.graceMs ?? sessionTimeoutOf(view))
+  return foundAtMs !== undefined && nowMs - foundAtMs < (limits.graceMs ?? longestSessionTimeoutMs(view))
 }
 
 /**
  * Whether a member is alive: its server is registered, and has the same incarnation (run of the process) as
  * when it entered the chain.
  */
-export const isLive = (
+export const isMemberAlive = (
   view: ManagerView,
   who: { readonly server: ServerId; readonly incarnation: Incarnation },
 ) => view.servers.get(who.server)?.incarnation === who.incarnation
 
 /** Returns the servers whose members a proposal drops, or replaces by another incarnation. */
-export const droppedBy = ({ chains }: ManagerView, { chain, config }: Proposal): ServerId[] =>
+export const serversDroppedBy = ({ chains }: ManagerView, { chain, config }: ConfigProposal): ServerId[] =>
   (chains.get(chain)?.config?.members ?? [])
     .filter(
       (old) =>
@@ -318,27 +327,31 @@ export const droppedBy = ({ chains }: ManagerView, { chain, config }: Proposal):
     .map(({ server }) => server)
 
 /** Lists the ids of these servers, for a message to operators. */
-export const namesOf = (servers: readonly { readonly server: ServerId }[], separator = ', '): string =>
-  servers.map(({ server }) => server).join(separator)
+export const formatServerIds = (
+  servers: readonly { readonly server: ServerId }[],
+  separator = ', ',
+): string => servers.map(({ server }) => server).join(separator)
 
 /** The newest epoch of a chain that this server has seen, or 0 if it has seen none. */
-export const newestSeen = ({ holds, seen }: ServerRegistration, chain: ChainId): number =>
+export const newestEpochSeen = ({ holds, seen }: ServerRegistration, chain: ChainId): number =>
   Math.max(holds[chain]?.epoch ?? 0, seen?.[chain] ?? 0)
 
 /**
  * Whether any server has seen a chain epoch that is newer than the one stored at the coordinators. If so, the
  * coordinators may have lost changes.
  */
-export const isOutdated = ({ servers, chains }: ManagerView): boolean =>
+export const isStoredEpochStale = ({ servers, chains }: ManagerView): boolean =>
   [...servers.values()].some((server) =>
-    [...chains].some(([chain, { config }]) => config !== null && newestSeen(server, chain) > config.epoch),
+    [...chains].some(
+      ([chain, { config }]) => config !== null && newestEpochSeen(server, chain) > config.epoch,
+    ),
   )
 
 /**
  * Returns a member's report about its replica, or null if it has no current one. A report from an earlier run
  * (incarnation) of the server, or for another epoch, is stale and must be ignored.
  */
-export const validReport = (
+export const currentReport = (
   reports: readonly ReplicaReport[],
   config: ChainConfig,
   who: { readonly server: ServerId; readonly incarnation: Incarnation },
@@ -351,7 +364,7 @@ export const validReport = (
 /**
  * Compares two tuples element by element. Unlike `localeCompare`, it gives the same order on every machine.
  */
-export function compareKeys(a: readonly (number | string)[], b: readonly (number | string)[]): number {
+export function compareTuples(a: readonly (number | string)[], b: readonly (number | string)[]): number {
   for (const [i, x] of a.entries()) {
     const y = b[i]
     if (y === undefined || x > y) return 1

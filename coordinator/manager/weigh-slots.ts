@@ -3,7 +3,7 @@
  * requests.
  */
 import type { ChainId } from '../../protocol/ids.ts'
-import { joinRanges, type SlotRange, sumOver } from '../../protocol/slots.ts'
+import { mergeRanges, type SlotRange, sumOverSlots } from '../../protocol/slots.ts'
 
 interface WeighedMove {
   readonly from: ChainId
@@ -34,7 +34,7 @@ const HOLES_MAX = 3
  *
  * @param weights - the load of each slot.
  */
-export function evenWeights(
+export function planWeightedSlotMoves(
   owned: ReadonlyMap<ChainId, readonly SlotRange[]>,
   weights: readonly number[],
 ): WeighedMove[] {
@@ -45,7 +45,7 @@ export function evenWeights(
         slots: ranges.flatMap(([first, last]) =>
           Array.from({ length: last - first + 1 }, (_, i) => first + i),
         ),
-        weight: sumOver(ranges, weights),
+        weight: sumOverSlots(ranges, weights),
       }),
     )
     .sort((a, b) => b.weight - a.weight)
@@ -85,5 +85,5 @@ function shift(giver: Scale, taker: Scale, mean: number, weights: readonly numbe
   }
   const gone = new Set(taken.slice(0, count))
   giver.slots = giver.slots.filter((slot) => !gone.has(slot))
-  return joinRanges([...gone].map((slot) => [slot, slot]))
+  return mergeRanges([...gone].map((slot) => [slot, slot]))
 }

@@ -4,9 +4,9 @@
  */
 
 import { coordinator } from '../../client/coordinator/client.ts'
-import { plainHost } from '../../protocol/address.ts'
-import type { SessionAccess } from '../../runtime/node-control-ports.ts'
-import { configOf, type EnsembleRow } from '../znodes/ensemble-rows.ts'
+import { unbracketedHost } from '../../protocol/address.ts'
+import type { SessionAccess } from '../../runtime/node-control-environment.ts'
+import { type EnsembleRow, parseEnsembleConfig } from '../znodes/ensemble-rows.ts'
 import type { EnsembleMember } from './options.ts'
 
 const PATIENCE_MS = 10_000
@@ -17,7 +17,7 @@ const PATIENCE_MS = 10_000
  * @param access - the TLS settings and credentials for the connection.
  * @throws if no server answers within ten seconds, or the znode lists no members.
  */
-export async function membersOf(
+export async function fetchEnsembleMembers(
   servers: readonly string[],
   access: SessionAccess,
 ): Promise<readonly EnsembleMember[]> {
@@ -31,18 +31,18 @@ export async function membersOf(
   })
   try {
     const { data } = await Promise.race([read(client), late])
-    const config = configOf(new TextDecoder().decode(data))
+    const config = parseEnsembleConfig(new TextDecoder().decode(data))
     if (config === null) throw new Error(`--join: ${servers.join(', ')} name no members in /zookeeper/config`)
-    return config.rows.map(memberOfRow)
+    return config.rows.map(rowToEnsembleMember)
   } finally {
     clearTimeout(timer)
     await client.close()
   }
 }
 
-export const memberOfRow = ({ number, host, peerPort, clientPort }: EnsembleRow): EnsembleMember => ({
+export const rowToEnsembleMember = ({ number, host, peerPort, clientPort }: EnsembleRow): EnsembleMember => ({
   id: `coordinator-${number}`,
-  host: plainHost(host),
+  host: unbracketedHost(host),
   peerPort,
   clientPort,
 })

@@ -4,14 +4,14 @@
  */
 
 import type { Logger } from 'pino'
-import { addressText } from '../../protocol/address.ts'
+import { formatAddress } from '../../protocol/address.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { checkNodeName } from '../../protocol/transport.ts'
 import { openHttpListener } from '../../runtime/http/listener.ts'
-import { nodeControlPorts, type SessionAccess } from '../../runtime/node-control-ports.ts'
+import { nodeControlEnvironment, type SessionAccess } from '../../runtime/node-control-environment.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
-import { followUsers, guardOf } from '../../runtime/security/guard.ts'
-import { linkProof, noteBroker } from '../../runtime/security/link-proof.ts'
+import { createAccessControl, watchUsers } from '../../runtime/security/access-control.ts'
+import { createLinkAuthentication, warnIfBrokerUsed } from '../../runtime/security/link-authentication.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { NodeTls, type TlsFiles } from '../../runtime/security/tls.ts'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
@@ -19,10 +19,10 @@ import { diskSpaceAt } from '../../runtime/storage/disk-space.ts'
 import { checkTransport } from '../../transport/open-client.ts'
 import type { Manager, ManagerOptions } from '../manager-process/manager-loop.ts'
 import { startManager } from '../manager-process/start-manager.ts'
-import { membersOf } from './ask-members.ts'
+import { fetchEnsembleMembers } from './ask-members.ts'
 import { type Coordinator, startCoordinator } from './coordinator.ts'
-import { type EnsembleMember, type ListenerSettings, ownMember, refuseFreePorts } from './options.ts'
-import { type CoordinatorStatus, unreadyReason } from './status.ts'
+import { checkPortsAreFixed, type EnsembleMember, findOwnMember, type ListenerSettings } from './options.ts'
+import { type CoordinatorStatus, whyCoordinatorNotReady } from './status.ts'
 
 interface CoordinatorProcessOptions {
   readonly id: string
@@ -72,12 +72,12 @@ export async function startCoordinatorProcess(
   checkNodeName('node', id)
   checkNodeName('cluster', options.clusterName)
   checkTransport(options.transport)
-  ownMember(options) // validate the member list before creating a directory
-  refuseFreePorts({ ...options, joins: join !== null })
+  findOwnMember(options) // validate the member list before creating a directory
+  checkPortsAreFixed({ ...options, joins: join !== null })
   const data = openDataDirectory({ path: options.dataPath, kind: 'coordinator', id, logger })
-  if (secret !== null) noteBroker(options.transport, logger)
+  if (secret !== null) warnIfBrokerUsed(options.transport, logger)
   const tls = NodeTls.of(options.tls ?? null, logger)
-  const guard = guardOf({ secret, former: options.formerSecret ?? null, tls, logger })
+  const guard = createAccessControl({ secret, former: options.formerSecret ?? null, tls, logger })
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
   const members = await knownMembers(options, data, join, access)
   let manager: Manager | null = null
@@ -91,7 +91,7 @@ export async function startCoordinatorProcess(
     transport: options.transport,
     joins: join !== null,
     // Only processes of the cluster may connect to the peer port, not users of the store.
-    ...(secret !== null && { proof: linkProof(secret, null) }),
+    ...(secret !== null && { proof: createLinkAuthentication(secret, null) }),
     tls,
     ...options.limits,
     ...(guard.tree.acl && { trusted: guard.tree.acl.map((entry) => entry.id) }),
@@ -106,9 +106,9 @@ export async function startCoordinatorProcess(
   })
   // The manager connects to the coordinators that the Raft log lists, in preference to those in the options.
   // The options may still name a coordinator that has been removed, and whose znodes are stale.
-  const known = member.memberAddresses.map(addressText)
+  const known = member.memberAddresses.map(formatAddress)
   const named = members.map(({ host, clientPort }) =>
-    addressText({ host, port: clientPort || member.clientAddress.port }),
+    formatAddress({ host, port: clientPort || member.clientAddress.port }),
   )
   const addresses = known.length > 0 ? known : [...named, ...(join ?? [])]
   const manage: CoordinatorProcess['manage'] = (settings) => {
@@ -118,7 +118,7 @@ export async function startCoordinatorProcess(
   }
   const limits = options.gatherMs === undefined ? {} : { gatherMs: options.gatherMs }
   if (options.manager !== null) manage({ options: options.manager, limits })
-  const session = followUsers(guard, addresses, nodeControlPorts(logger, access))
+  const session = watchUsers(guard, addresses, nodeControlEnvironment(logger, access))
   const http = await openHttpListener({
     host: options.httpHost,
     port: options.httpPort,
@@ -159,14 +159,14 @@ function httpAnswers(parts: {
   const status = (): CoordinatorStatus => ({
     ...member.status(),
     version: packageVersion(),
-    ensemble: member.memberAddresses.map(addressText),
+    ensemble: member.memberAddresses.map(formatAddress),
     disk: diskSpaceAt(dataPath),
     manager: manager()?.status() ?? null,
   })
   return {
     status,
     unhealthy: () => member.status().failure,
-    unready: () => unreadyReason(member.status()),
+    unready: () => whyCoordinatorNotReady(member.status()),
     metrics: async () => {
       const { coordinatorMetrics } = await import('./metrics.ts')
       return coordinatorMetrics(() => ({
@@ -192,6 +192,6 @@ async function knownMembers(
   access: SessionAccess,
 ): Promise<readonly EnsembleMember[]> {
   if (join === null || data.clusterId !== null) return members
-  const others = await membersOf(join, access)
+  const others = await fetchEnsembleMembers(join, access)
   return [...members, ...others.filter((other) => !members.some(({ id }) => id === other.id))]
 }

@@ -7,24 +7,24 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { nodeTimers } from '../../client/node-timers.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import type { Address, Transport } from '../../protocol/transport.ts'
-import { closedLines } from '../../runtime/closed-lines.ts'
+import { closedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
 import { LatencyHistogram } from '../../runtime/latency.ts'
 import type { Wal } from '../../runtime/storage/wal/wal.ts'
 import { Certificates } from '../../transport/certificates.ts'
 import { openServerTransport } from '../../transport/open-server.ts'
 import type { MemberId } from '../raft/ids.ts'
 import { asMemberId } from '../raft/ids.ts'
-import { newestOf } from '../raft/membership.ts'
+import { newestMembership } from '../raft/membership.ts'
 import { ListenerListener } from '../zookeeper/listener.ts'
 import { CoordinatorMember } from './member.ts'
-import { addressesOf } from './member-addresses.ts'
-import type { MemberPorts, PeerPort } from './member-ports.ts'
-import { type CoordinatorOptions, ownMember, refuseFreePorts } from './options.ts'
+import { parseMemberAddresses } from './member-addresses.ts'
+import type { MemberEnvironment, PeerSender } from './member-environment.ts'
+import { type CoordinatorOptions, checkPortsAreFixed, findOwnMember } from './options.ts'
 import { PeerLinks } from './peer-links.ts'
-import { decodePayload } from './peer-messages.ts'
-import { processFactsOf } from './process-facts.ts'
+import { decodeCoordinatorPayload } from './peer-messages.ts'
+import { collectProcessFacts } from './process-facts.ts'
 import { openRaftWal } from './raft-wal.ts'
-import { SECRETS } from './secrets.ts'
+import { NODE_ENSEMBLE_CRYPTO } from './secrets.ts'
 import { SnapshotFiles } from './snapshot-files.ts'
 import type { MemberStatus } from './status.ts'
 
@@ -64,7 +64,7 @@ const SOLE_ELECTION_MS_MAX = 1000
  * const member = await startCoordinator({ id: 'coordinator-1', members, clusterName: 'main', data, logger })
  */
 export async function startCoordinator(options: CoordinatorOptions): Promise<Coordinator> {
-  ownMember(options) // validate the member list before creating anything
+  findOwnMember(options) // validate the member list before creating anything
   const coordinator = new MemberHost(options)
   try {
     await coordinator.start()
@@ -106,11 +106,11 @@ class MemberHost implements Coordinator {
   }
 
   get memberAddresses(): readonly Address[] {
-    const members = this.#member === null ? [] : newestOf(this.#member.raft.memberships).members
+    const members = this.#member === null ? [] : newestMembership(this.#member.raft.memberships).members
     // For this coordinator itself, use the address that it really listens on. The address in the log may
     // differ, and the manager in this process must be able to connect.
     return members.flatMap((member) =>
-      member.id === this.#options.id ? this.clientAddress : (addressesOf(member)?.client ?? []),
+      member.id === this.#options.id ? this.clientAddress : (parseMemberAddresses(member)?.client ?? []),
     )
   }
 
@@ -126,10 +126,10 @@ class MemberHost implements Coordinator {
   /** Recovers from disk, connects to the peers, and then accepts clients. */
   async start(): Promise<void> {
     const { clientListen, tls = null, logger } = this.#options
-    const own = ownMember(this.#options)
+    const own = findOwnMember(this.#options)
     const member = this.#options.data.read(() => this.#recover())
     this.#member = member
-    refuseFreePorts(this.#options, newestOf(member.raft.memberships).members.length)
+    checkPortsAreFixed(this.#options, newestMembership(member.raft.memberships).members.length)
     await this.#openPeers(member)
     const listener = new ListenerListener(member.listener, logger, tls)
     this.#listener = listener
@@ -176,7 +176,7 @@ class MemberHost implements Coordinator {
       data,
       logger,
     } = this.#options
-    const own = ownMember(this.#options)
+    const own = findOwnMember(this.#options)
     const { transport, address } = await openServerTransport({
       transport: kind,
       self: id,
@@ -189,10 +189,13 @@ class MemberHost implements Coordinator {
       events: {
         onPayload: (from, payload, { member: isMember }) => {
           if (!isMember) throw new FrameError('it is no process of this cluster')
-          member.onPayload(asMemberId(from), decodePayload(payload))
+          member.onPayload(asMemberId(from), decodeCoordinatorPayload(payload))
         },
         onDown: (peer, _reason, isRefused) => member.onLinkLost(asMemberId(peer), isRefused),
-        onProtocolError: closedLines(logger, 'peer connection closed: not our protocol, or nobody of ours'),
+        onProtocolError: closedConnectionLogger(
+          logger,
+          'peer connection closed: not our protocol, or nobody of ours',
+        ),
       },
     })
     this.#transport = transport
@@ -203,14 +206,14 @@ class MemberHost implements Coordinator {
     }
   }
 
-  get #ports(): MemberPorts {
+  get #ports(): MemberEnvironment {
     const { data, logger } = this.#options
     return {
       timers: nodeTimers,
       wallMs: () => Date.now(),
       atIterationEnd: (run) => void setImmediate(run),
       rng: { next: () => Math.random() },
-      secrets: SECRETS,
+      secrets: NODE_ENSEMBLE_CRYPTO,
       identity: data,
       peers: this.#peers,
       snapshots: this.#snapshots,
@@ -218,17 +221,17 @@ class MemberHost implements Coordinator {
         this.#snapshotting = this.#snapshots.write(meta, parts).then(() => done(null), done)
       },
       logger,
-      processFacts: processFactsOf(this.#options, () => this.#clientAddress?.port ?? 0),
+      processFacts: collectProcessFacts(this.#options, () => this.#clientAddress?.port ?? 0),
       onLeading: (term) => this.#options.onLeading?.(term),
       onFailure: (error) => this.#onFailure(error),
     }
   }
 
   /** The member's link to its peers. Messages are dropped until the transport is open. */
-  readonly #peers: PeerPort = {
+  readonly #peers: PeerSender = {
     learn: (members) => {
       for (const member of members) {
-        const addresses = addressesOf(member)
+        const addresses = parseMemberAddresses(member)
         if (addresses !== null && member.id !== this.#options.id)
           this.#transport?.setAddress(member.id, addresses.peer)
       }

@@ -1,11 +1,11 @@
 import {
-  intAt,
   JuteError,
   JuteReader,
   JuteWriter,
   type RecordOf,
+  readInt32At,
   readRecord,
-  record,
+  recordLayout,
   writeRecord,
 } from '../../protocol/zookeeper/jute.ts'
 
@@ -13,7 +13,7 @@ import {
  * The identity of an ensemble (a group of coordinators with one Raft log). It is chosen once and stored in
  * the log, so all members share it.
  */
-export interface Ensemble {
+export interface EnsembleIdentity {
   /** A unique id, so that the data of two ensembles is never mixed. */
   readonly id: string
   /**
@@ -24,17 +24,17 @@ export interface Ensemble {
 }
 
 /** Functions that need true random numbers and a keyed hash. */
-export interface Secrets {
-  newEnsemble(): Ensemble
+export interface EnsembleCrypto {
+  newEnsemble(): EnsembleIdentity
   /** The password of a session: the same on every member, so that a client may resume anywhere. */
-  passwordOf(ensemble: Ensemble, session: bigint): Uint8Array
-  isPasswordOf(ensemble: Ensemble, session: bigint, password: Uint8Array | null): boolean
+  passwordOf(ensemble: EnsembleIdentity, session: bigint): Uint8Array
+  isPasswordOf(ensemble: EnsembleIdentity, session: bigint, password: Uint8Array | null): boolean
 }
 
 const MAGIC = 0x43544e45 // "CTNE" in ASCII; no znode command begins with these bytes
 const FORMAT = 1
 
-const FOUNDING = record('Founding', [
+const FOUNDING = recordLayout('Founding', [
   ['magic', 'int'],
   ['format', 'int'],
   ['id', 'ustring'],
@@ -45,7 +45,7 @@ const FOUNDING = record('Founding', [
  * Encodes the log entry that gives a new ensemble its id and secret. If the log has several such entries, the
  * first one is used.
  */
-export function encodeFounding({ id, secret }: Ensemble): Uint8Array {
+export function encodeFoundingEntry({ id, secret }: EnsembleIdentity): Uint8Array {
   const writer = new JuteWriter()
   writeRecord(writer, FOUNDING, { magic: MAGIC, format: FORMAT, id, secret })
   return writer.take()
@@ -56,8 +56,8 @@ export function encodeFounding({ id, secret }: Ensemble): Uint8Array {
  * other entry.
  * @throws {JuteError} if the founding entry has an unknown format.
  */
-export function decodeFounding(bytes: Uint8Array): Ensemble | null {
-  if (bytes.length < 4 || intAt(bytes, 0) !== MAGIC) return null
+export function decodeFoundingEntry(bytes: Uint8Array): EnsembleIdentity | null {
+  if (bytes.length < 4 || readInt32At(bytes, 0) !== MAGIC) return null
   const { format, id, secret }: RecordOf<typeof FOUNDING> = readRecord(new JuteReader(bytes), FOUNDING)
   if (format !== FORMAT || secret === null) throw new JuteError(`unknown founding entry: format ${format}`)
   return { id, secret: secret.slice() }

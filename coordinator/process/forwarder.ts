@@ -11,10 +11,10 @@ import { FrameError } from '../../protocol/frame.ts'
 import { JuteError } from '../../protocol/zookeeper/jute.ts'
 import type { MemberId, ProposalId, Term } from '../raft/ids.ts'
 import { asProposalId } from '../raft/ids.ts'
-import { type Command, decodeCommand, encodeCommand, stampTime } from '../znodes/command.ts'
-import { type Ensemble, encodeFounding } from './ensemble.ts'
+import { decodeCommand, encodeCommand, stampTime, type ZnodeCommand } from '../znodes/command.ts'
+import { type EnsembleIdentity, encodeFoundingEntry } from './ensemble.ts'
 
-export interface ForwarderServices {
+export interface LeaderForwarderServices {
   /** Sends a command to the leader, if that is another member. */
   sendCommand(leader: MemberId, command: Uint8Array): void
   /** Tells the coordinator that forwarded a command that we did not add it to the Raft log. */
@@ -43,17 +43,17 @@ interface Leadership {
   readonly term: Term
 }
 
-export class Forwarder {
+export class LeaderForwarder {
   readonly #self: MemberId
   readonly #number: number
-  readonly #services: ForwarderServices
+  readonly #services: LeaderForwarderServices
   /** The last known leader. Pending commands were sent to it. */
   #leadership: Leadership | null = null
   /** True while this coordinator knows of no current leader, for example during an election. */
   #leaderless = true
   #leads = false
   /** Commands of our clients that arrived while there was no leader. They are sent once there is one. */
-  #unsent: Command[] = []
+  #unsent: ZnodeCommand[] = []
   /**
    * Commands that this coordinator, as the leader, will propose to Raft in one batch at the end of this event
    * loop iteration.
@@ -66,11 +66,11 @@ export class Forwarder {
    */
   readonly #pending = new Map<number, number>()
   /** The command that opens each connection's session, while it is sent but not yet applied. */
-  readonly #openings = new Map<number, Command>()
+  readonly #openings = new Map<number, ZnodeCommand>()
   /** Connections whose command to open a session may have been lost. */
   readonly #lostOpenings = new Set<number>()
 
-  constructor(options: { self: MemberId; number: number; services: ForwarderServices }) {
+  constructor(options: { self: MemberId; number: number; services: LeaderForwarderServices }) {
     this.#self = options.self
     this.#number = options.number
     this.#services = options.services
@@ -84,7 +84,7 @@ export class Forwarder {
   }
 
   /** Forwards a command of a client of this member. */
-  forward(command: Command): void {
+  forward(command: ZnodeCommand): void {
     if (this.#leaderless || this.#leadership === null) {
       this.#unsent.push(command)
       return
@@ -95,7 +95,7 @@ export class Forwarder {
     this.#send(command, this.#leadership.leader)
   }
 
-  #send(command: Command, leader: MemberId): void {
+  #send(command: ZnodeCommand, leader: MemberId): void {
     const bytes = encodeCommand(command)
     const connection = command.owner?.connection ?? 0
     if (leader === this.#self) this.#add(command.session, { bytes, from: null, connection })
@@ -175,8 +175,8 @@ export class Forwarder {
     this.#candidates.push({ bytes, from: null, connection: 0 })
   }
 
-  found(ensemble: Ensemble): void {
-    this.#candidates.push({ bytes: encodeFounding(ensemble), from: null, connection: 0 })
+  found(ensemble: EnsembleIdentity): void {
+    this.#candidates.push({ bytes: encodeFoundingEntry(ensemble), from: null, connection: 0 })
   }
 
   /**
@@ -203,7 +203,7 @@ export class Forwarder {
   }
 
   /** Records that an entry was applied, in case it is a pending command of one of our clients. */
-  onApplied(command: Command): void {
+  onApplied(command: ZnodeCommand): void {
     const { owner } = command
     if (owner === null || owner.member !== this.#number) return
     if (isOpening(command) && !this.#openings.delete(owner.connection)) return // the command was sent twice
@@ -252,9 +252,10 @@ export class Forwarder {
   }
 }
 
-const isOpening = ({ op }: Command): boolean => op.type === 'create-session' || op.type === 'resume-session'
+const isOpening = ({ op }: ZnodeCommand): boolean =>
+  op.type === 'create-session' || op.type === 'resume-session'
 
-function decodeForwarded(bytes: Uint8Array): Command {
+function decodeForwarded(bytes: Uint8Array): ZnodeCommand {
   try {
     return decodeCommand(bytes)
   } catch (cause) {

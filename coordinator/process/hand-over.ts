@@ -11,7 +11,7 @@ const HAND_OVER_LOOK_MS = 5
  *
  * @param done - called when this member no longer leads, or after one second. It may be called synchronously.
  */
-export function handOver(raftHost: RaftHost, timers: Timers, done: () => void): void {
+export function handOverLeadership(raftHost: RaftHost, timers: Timers, done: () => void): void {
   const { role, voters } = raftHost.raft
   const others = role.type === 'leader' ? [...role.progress] : []
   const [best] = others.filter(([id]) => voters.includes(id)).sort(([, a], [, b]) => b.match - a.match)

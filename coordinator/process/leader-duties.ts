@@ -2,12 +2,12 @@
  * The work that the ensemble's leader starts itself. It initialises a new ensemble, stores the list of
  * members, carries out a `reconfig`, and expires sessions and znodes. All of this goes through the log.
  */
-import { type MemberRow, newestOf } from '../raft/membership.ts'
-import { LIMITS } from '../znodes/limits.ts'
-import { overduePaths } from '../znodes/reaper.ts'
-import type { Forwarder } from './forwarder.ts'
-import { foundingRow, type OwnPorts, withPorts } from './member-addresses.ts'
-import type { MemberPorts } from './member-ports.ts'
+import { newestMembership, type RaftMember } from '../raft/membership.ts'
+import { ZNODE_LIMITS } from '../znodes/limits.ts'
+import { expiredZnodePaths } from '../znodes/reaper.ts'
+import type { LeaderForwarder } from './forwarder.ts'
+import { initialRaftMember, type OwnPorts, withPorts } from './member-addresses.ts'
+import type { MemberEnvironment } from './member-environment.ts'
 import type { MemberSettings } from './options.ts'
 import type { RaftHost } from './raft-host.ts'
 import { Reconfigurer } from './reconfigurer.ts'
@@ -19,10 +19,10 @@ const RECONFIG_PATIENCE_MS = 30_000
 
 interface LeaderParts {
   readonly settings: MemberSettings
-  readonly ports: MemberPorts
+  readonly ports: MemberEnvironment
   readonly machine: StateMachine
   readonly sessions: SessionKeeper
-  readonly forwarder: Forwarder
+  readonly forwarder: LeaderForwarder
   readonly raftHost: RaftHost
 }
 
@@ -59,7 +59,7 @@ export class LeaderDuties {
     const { containerCheckMs = CONTAINER_CHECK_MS } = settings
     if (raftHost.raft.role.type !== 'leader' || nowMs - this.#reapedMs < containerCheckMs) return
     this.#reapedMs = nowMs
-    forwarder.reap(overduePaths(machine.tree, ports.wallMs(), LIMITS.reapedPerCheckMax))
+    forwarder.reap(expiredZnodePaths(machine.tree, ports.wallMs(), ZNODE_LIMITS.reapedPerCheckMax))
   }
 
   /**
@@ -91,10 +91,10 @@ export class LeaderDuties {
     const { settings, machine, forwarder, raftHost } = this.#parts
     const { role, commit, memberships } = raftHost.raft
     if (role.type !== 'leader') return
-    const { index, members } = newestOf(memberships)
+    const { index, members } = newestMembership(memberships)
     if (index === 0) {
       if (commit >= role.noopIndex)
-        raftHost.changeMembership(this.#withOwnPorts(settings.members.map(foundingRow)))
+        raftHost.changeMembership(this.#withOwnPorts(settings.members.map(initialRaftMember)))
       return
     }
     if (this.#ownPorts !== null && commit >= Math.max(index, role.noopIndex)) {
@@ -107,7 +107,7 @@ export class LeaderDuties {
   }
 
   /** Applies the ports that `storePorts` was given, once. */
-  #withOwnPorts(members: readonly MemberRow[]): readonly MemberRow[] {
+  #withOwnPorts(members: readonly RaftMember[]): readonly RaftMember[] {
     const ports = this.#ownPorts
     this.#ownPorts = null
     return ports === null || members.length > 1 ? members : members.map((member) => withPorts(member, ports))

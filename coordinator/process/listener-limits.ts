@@ -1,6 +1,6 @@
 import { PACKET_BYTES_MAX } from '../../protocol/zookeeper/frames.ts'
-import { SUPER } from '../znodes/identities.ts'
-import { DEFAULT_WORDS } from '../zookeeper/four-letter-words.ts'
+import { SUPERUSER } from '../znodes/identities.ts'
+import { DEFAULT_FOUR_LETTER_WORDS } from '../zookeeper/four-letter-words.ts'
 import type { ListenerLimits } from '../zookeeper/service.ts'
 import type { MemberSettings } from './options.ts'
 
@@ -19,7 +19,7 @@ const SLOW_CLIENT_MS = 30_000
 const HELD_BYTES_MAX = 256 * 1024 * 1024
 
 /** The least and the greatest session timeout that clients are granted. */
-export function sessionBounds(
+export function sessionTimeoutBounds(
   settings: Pick<MemberSettings, 'zookeeperTickMs' | 'minSessionTimeoutMs' | 'maxSessionTimeoutMs'>,
 ): ListenerLimits['sessionTimeout'] {
   const { zookeeperTickMs: tickMs = ZOOKEEPER_TICK_MS } = settings
@@ -33,12 +33,12 @@ export function listenerLimits(settings: MemberSettings): ListenerLimits & { rea
   const tickMs = settings.zookeeperTickMs ?? ZOOKEEPER_TICK_MS
   return {
     tickMs,
-    sessionTimeout: sessionBounds(settings),
+    sessionTimeout: sessionTimeoutBounds(settings),
     maxClientConnections: settings.maxClientConnections ?? MAX_CLIENT_CONNECTIONS,
     packetBytesMax: settings.packetBytesMax ?? PACKET_BYTES_MAX,
-    fourLetterWords: settings.fourLetterWords ?? DEFAULT_WORDS,
+    fourLetterWords: settings.fourLetterWords ?? DEFAULT_FOUR_LETTER_WORDS,
     superDigest: settings.superDigest ?? null,
-    trusted: [...(settings.trusted ?? []), ...(settings.superDigest === undefined ? [] : [SUPER])],
+    trusted: [...(settings.trusted ?? []), ...(settings.superDigest === undefined ? [] : [SUPERUSER])],
     checkTicket: settings.checkTicket,
     extendedTypesEnabled: settings.extendedTypesEnabled ?? true,
     heldBytesMax: settings.heldBytesMax ?? HELD_BYTES_MAX,

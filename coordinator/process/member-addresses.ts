@@ -1,25 +1,30 @@
 /** Converts between the members of a Raft configuration and the rows of ZooKeeper's `/zookeeper/config`. */
 
-import { hostText, plainHost } from '../../protocol/address.ts'
+import { bracketedHost, unbracketedHost } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { asMemberId } from '../raft/ids.ts'
-import type { MemberRow } from '../raft/membership.ts'
-import { type EnsembleRow, electionPortBeside, rowOf, textOfRow } from '../znodes/ensemble-rows.ts'
-import { type EnsembleMember, memberNumberOf } from './options.ts'
+import type { RaftMember } from '../raft/membership.ts'
+import {
+  type EnsembleRow,
+  formatEnsembleRow,
+  parseEnsembleRow,
+  placeholderElectionPort,
+} from '../znodes/ensemble-rows.ts'
+import { type EnsembleMember, parseMemberNumber } from './options.ts'
 
 /**
  * Returns a coordinator's entry for the first Raft configuration of a new ensemble. If all coordinators run
  * in one process, they have no addresses, and placeholders are used.
  */
-export function foundingRow(member: Pick<EnsembleMember, 'id'> & Partial<EnsembleMember>): MemberRow {
+export function initialRaftMember(member: Pick<EnsembleMember, 'id'> & Partial<EnsembleMember>): RaftMember {
   const { id, host = id, peerPort = 1, clientPort = 1 } = member
   const ensembleRow: EnsembleRow = {
-    number: memberNumberOf(id),
-    host: hostText(host),
+    number: parseMemberNumber(id),
+    host: bracketedHost(host),
     peerPort: peerPort || 1,
-    electionPort: electionPortBeside(peerPort || 1),
+    electionPort: placeholderElectionPort(peerPort || 1),
     role: 'participant',
-    clientHost: hostText(host),
+    clientHost: bracketedHost(host),
     clientPort: clientPort || 1,
   }
   return { id: asMemberId(id), voter: true, address: rowText(ensembleRow) }
@@ -31,14 +36,14 @@ export function foundingRow(member: Pick<EnsembleMember, 'id'> & Partial<Ensembl
  * `voter`.
  */
 const rowText = (row: EnsembleRow): string =>
-  textOfRow({ ...row, role: 'participant' }).replace(/^[^=]*=/, '')
+  formatEnsembleRow({ ...row, role: 'participant' }).replace(/^[^=]*=/, '')
 
 /**
  * Converts a line of `/zookeeper/config` to a Raft member. A new member's id gets the same prefix as the ids
  * in `like`: if they include `coordinator-1`, then number 4 becomes `coordinator-4`.
  */
-export function memberRowOf(row: EnsembleRow, like: readonly MemberRow[]): MemberRow {
-  const known = like.find(({ id }) => memberNumberOf(id) === row.number)
+export function toRaftMember(row: EnsembleRow, like: readonly RaftMember[]): RaftMember {
+  const known = like.find(({ id }) => parseMemberNumber(id) === row.number)
   const name = (like[0]?.id ?? 'coordinator-1').replace(/\d+$/, '')
   return {
     id: known?.id ?? asMemberId(`${name}${row.number}`),
@@ -51,11 +56,11 @@ export function memberRowOf(row: EnsembleRow, like: readonly MemberRow[]): Membe
  * Gives each member an election port that differs from its peer port, as ZooKeeper's clients require.
  * Returns null if no member needs this correction.
  */
-export function withElectionPorts(members: readonly MemberRow[]): readonly MemberRow[] | null {
+export function withElectionPorts(members: readonly RaftMember[]): readonly RaftMember[] | null {
   const corrected = members.map((member) => {
-    const row = rowOf(`server.${memberNumberOf(member.id)}=${member.address}`)
+    const row = parseEnsembleRow(`server.${parseMemberNumber(member.id)}=${member.address}`)
     if (row === null || row.peerPort !== row.electionPort) return member
-    return { ...member, address: rowText({ ...row, electionPort: electionPortBeside(row.peerPort) }) }
+    return { ...member, address: rowText({ ...row, electionPort: placeholderElectionPort(row.peerPort) }) }
   })
   return corrected.some((member, n) => member !== members[n]) ? corrected : null
 }
@@ -67,12 +72,12 @@ export interface OwnPorts {
 }
 
 /** Returns a member with these ports in its address. If it has them already, returns the same object. */
-export function withPorts(member: MemberRow, ports: OwnPorts): MemberRow {
-  const row = rowOf(`server.${memberNumberOf(member.id)}=${member.address}`)
+export function withPorts(member: RaftMember, ports: OwnPorts): RaftMember {
+  const row = parseEnsembleRow(`server.${parseMemberNumber(member.id)}=${member.address}`)
   if (row === null) return member
   const [peerPort, clientPort] = [ports.peerPort ?? row.peerPort, ports.clientPort]
   if (row.peerPort === peerPort && row.clientPort === clientPort) return member
-  const electionPort = electionPortBeside(peerPort)
+  const electionPort = placeholderElectionPort(peerPort)
   return { ...member, address: rowText({ ...row, peerPort, electionPort, clientPort }) }
 }
 
@@ -80,22 +85,22 @@ export function withPorts(member: MemberRow, ports: OwnPorts): MemberRow {
  * Converts Raft members to the lines of `/zookeeper/config`. A voter becomes a `participant`, and any other
  * member an `observer`.
  */
-export function ensembleRowsOf(members: readonly MemberRow[]): EnsembleRow[] {
+export function toEnsembleRows(members: readonly RaftMember[]): EnsembleRow[] {
   return members.flatMap(({ id, voter, address }) => {
-    const row = rowOf(`server.${memberNumberOf(id)}=${address}`)
+    const row = parseEnsembleRow(`server.${parseMemberNumber(id)}=${address}`)
     return row === null ? [] : [{ ...row, role: voter ? 'participant' : 'observer' } as const]
   })
 }
 
 /** Returns a member's peer address and client address, or null if its stored address cannot be parsed. */
-export function addressesOf({
+export function parseMemberAddresses({
   id,
   address,
-}: MemberRow): { readonly peer: Address; readonly client: Address } | null {
-  const row = rowOf(`server.${memberNumberOf(id)}=${address}`)
+}: RaftMember): { readonly peer: Address; readonly client: Address } | null {
+  const row = parseEnsembleRow(`server.${parseMemberNumber(id)}=${address}`)
   if (row === null) return null
   return {
-    peer: { host: plainHost(row.host), port: row.peerPort },
-    client: { host: plainHost(row.clientHost), port: row.clientPort },
+    peer: { host: unbracketedHost(row.host), port: row.peerPort },
+    client: { host: unbracketedHost(row.clientHost), port: row.clientPort },
   }
 }

@@ -1,6 +1,6 @@
 /** Collects a coordinator's status, for `/status` and for ZooKeeper's admin commands such as `srvr`. */
 import { asLogIndex } from '../raft/ids.ts'
-import { type Raft, statusOf } from '../raft/state.ts'
+import { type Raft, raftStatus } from '../raft/state.ts'
 import type { WatchTable } from '../znodes/watches.ts'
 import type { ServerFacts } from '../zookeeper/server-view.ts'
 import type { ZookeeperListener } from '../zookeeper/service.ts'
@@ -8,7 +8,7 @@ import type { StateMachine } from './state-machine.ts'
 import type { MemberStatus } from './status.ts'
 
 /** The parts of a member that its status is read from. */
-export interface View {
+export interface MemberStatusSource {
   readonly raft: Raft
   readonly machine: StateMachine
   readonly watches: WatchTable
@@ -19,9 +19,9 @@ export interface View {
   readonly failure: Error | null
 }
 
-export function statusIn(view: View): MemberStatus {
+export function buildMemberStatus(view: MemberStatusSource): MemberStatus {
   const { raft, machine, watches, listener, failure } = view
-  const { self, role, term, leader, commit, last, snapshot, peers } = statusOf(raft)
+  const { self, role, term, leader, commit, last, snapshot, peers } = raftStatus(raft)
   const { entries, bytes } = machine.sinceSnapshot
   return {
     member: self,
@@ -83,9 +83,15 @@ function ephemeralCount({ tree }: StateMachine): number {
 }
 
 /** Collects the numbers that ZooKeeper's admin commands (four-letter words such as `srvr`) report. */
-export function factsIn({ raft, machine, elections, upMs, serving }: View): ServerFacts {
+export function collectServerFacts({
+  raft,
+  machine,
+  elections,
+  upMs,
+  serving,
+}: MemberStatusSource): ServerFacts {
   const { tree } = machine
-  const { peers, commit, snapshot } = statusOf(raft)
+  const { peers, commit, snapshot } = raftStatus(raft)
   return {
     serving,
     mode: modeOf(raft),

@@ -16,27 +16,27 @@ import { asError } from '../../runtime/as-error.ts'
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import { asMemberId, asReadId, type MemberId, type ReadId, type WriteId } from '../raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS } from '../raft/limits.ts'
-import { newestOf } from '../raft/membership.ts'
+import { newestMembership } from '../raft/membership.ts'
 import type { Raft } from '../raft/state.ts'
-import type { Command } from '../znodes/command.ts'
-import type { QueueEvent, QueueOutbox } from '../znodes/queue-events.ts'
+import type { ZnodeCommand } from '../znodes/command.ts'
+import type { RequestQueueEvent, RequestQueueOutbox } from '../znodes/queue-events.ts'
 import { RequestQueue } from '../znodes/request-queue.ts'
-import { memoryOf, type ZnodeTree } from '../znodes/tree.ts'
+import { treeMemoryBytes, type ZnodeTree } from '../znodes/tree.ts'
 import { WatchTable } from '../znodes/watches.ts'
 import { NO_PROCESS_FACTS } from '../zookeeper/server-view.ts'
 import { type ListenerServices, ZookeeperListener } from '../zookeeper/service.ts'
 import { ConnectionNumbers } from './connection-numbers.ts'
-import type { Ensemble } from './ensemble.ts'
-import { Forwarder, type ForwarderServices } from './forwarder.ts'
-import { handOver } from './hand-over.ts'
+import type { EnsembleIdentity } from './ensemble.ts'
+import { LeaderForwarder, type LeaderForwarderServices } from './forwarder.ts'
+import { handOverLeadership } from './hand-over.ts'
 import { LeaderDuties } from './leader-duties.ts'
 import { listenerLimits } from './listener-limits.ts'
 import type { OwnPorts } from './member-addresses.ts'
-import type { MemberPorts, Recovered } from './member-ports.ts'
-import { factsIn, statusIn, type View } from './member-status.ts'
-import { type MemberSettings, memberNumberOf } from './options.ts'
-import type { PeerMessage, PeerPayload } from './peer-messages.ts'
-import { RaftHost, type RaftUser } from './raft-host.ts'
+import type { MemberEnvironment, RecoveredRaftState } from './member-environment.ts'
+import { buildMemberStatus, collectServerFacts, type MemberStatusSource } from './member-status.ts'
+import { type MemberSettings, parseMemberNumber } from './options.ts'
+import type { CoordinatorMessage, CoordinatorPayload } from './peer-messages.ts'
+import { RaftHost, type RaftHostCallbacks } from './raft-host.ts'
 import { SessionKeeper } from './session-keeper.ts'
 import { SnapshotTaker } from './snapshot-taker.ts'
 import { StateMachine } from './state-machine.ts'
@@ -56,13 +56,13 @@ export class CoordinatorMember {
   /** Accepts the connections of clients. */
   readonly listener: ZookeeperListener
   readonly #settings: MemberSettings
-  readonly #ports: MemberPorts
+  readonly #ports: MemberEnvironment
   readonly #self: MemberId
   readonly #machine = new StateMachine()
   readonly #watches = new WatchTable()
   readonly #sessions = new SessionKeeper(() => this.#machine.tree.sessions.values())
   readonly #numbers: ConnectionNumbers
-  readonly #forwarder: Forwarder
+  readonly #forwarder: LeaderForwarder
   readonly #queue: RequestQueue
   readonly #raftHost: RaftHost
   readonly #duties: LeaderDuties
@@ -99,16 +99,16 @@ export class CoordinatorMember {
    * @throws {JuteError} if the snapshot cannot be read. Also throws the error of `adoptCluster` if the data
    * belongs to another ensemble.
    */
-  constructor(settings: MemberSettings, ports: MemberPorts, recovered: Recovered) {
+  constructor(settings: MemberSettings, ports: MemberEnvironment, recovered: RecoveredRaftState) {
     this.#settings = settings
     this.#ports = ports
     this.#startedMs = ports.timers.nowMs()
     this.#self = asMemberId(settings.id)
-    const number = memberNumberOf(settings.id)
+    const number = parseMemberNumber(settings.id)
     if (recovered.snapshot !== null) this.#machine.restore(recovered.snapshot)
     if (this.#machine.ensemble !== null) ports.identity.adoptCluster(this.#machine.ensemble.id)
     this.#numbers = new ConnectionNumbers(ports.identity)
-    this.#forwarder = new Forwarder({ self: this.#self, number, services: this.#ways })
+    this.#forwarder = new LeaderForwarder({ self: this.#self, number, services: this.#ways })
     this.#queue = new RequestQueue({
       member: number,
       tree: this.#machine.tree,
@@ -183,7 +183,7 @@ export class CoordinatorMember {
   // Inputs.
 
   /** @throws {FrameError} if the payload is malformed, or its sender is not a member of this ensemble. */
-  onPayload(from: MemberId, { ensembleId, messages }: PeerPayload): void {
+  onPayload(from: MemberId, { ensembleId, messages }: CoordinatorPayload): void {
     if (this.#stopped) return
     const isMember = this.#knows(from)
     // Reject members of another ensemble: one of them could win an election here, with its foreign log.
@@ -201,10 +201,10 @@ export class CoordinatorMember {
   }
 
   #knows(peer: MemberId): boolean {
-    return newestOf(this.raft.memberships).members.some(({ id }) => id === peer)
+    return newestMembership(this.raft.memberships).members.some(({ id }) => id === peer)
   }
 
-  #onPeerMessage(from: MemberId, message: PeerMessage): void {
+  #onPeerMessage(from: MemberId, message: CoordinatorMessage): void {
     switch (message.type) {
       case 'raft':
         this.#raftHost.step({ type: 'message', from, message: message.message })
@@ -316,12 +316,12 @@ export class CoordinatorMember {
     const { memberships } = this.raft
     if (memberships === this.#learnt) return
     this.#learnt = memberships
-    this.#ports.peers.learn?.(newestOf(memberships).members)
+    this.#ports.peers.learn?.(newestMembership(memberships).members)
   }
 
   // Callbacks that carry out the effects of Raft and of the request queue.
 
-  readonly #raftUser: RaftUser = {
+  readonly #raftUser: RaftHostCallbacks = {
     send: (to, message) => {
       this.#ports.peers.send(to, { type: 'raft', message })
       if (!this.#endsTurn) this.#touched()
@@ -390,7 +390,7 @@ export class CoordinatorMember {
    * administrator is configured. Otherwise nobody could do it, because the ACL of `/zookeeper/config` allows
    * only administrators.
    */
-  #ofOperator(command: Command): Command {
+  #ofOperator(command: ZnodeCommand): ZnodeCommand {
     const { op, owner } = command
     if (op.type !== 'reconfig' || owner === null) return command
     const { trusted, superDigest } = this.#settings
@@ -403,7 +403,7 @@ export class CoordinatorMember {
    * Binds the data directory to this ensemble. Fails if it belongs to another one, because their data must
    * never mix.
    */
-  #adopt({ id }: Ensemble): void {
+  #adopt({ id }: EnsembleIdentity): void {
     try {
       this.#ports.identity.adoptCluster(id)
     } catch (error) {
@@ -411,7 +411,7 @@ export class CoordinatorMember {
     }
   }
 
-  readonly #ways: ForwarderServices = {
+  readonly #ways: LeaderForwarderServices = {
     sendCommand: (leader, command) => this.#ports.peers.send(leader, { type: 'forward', command }),
     sendRejected: (member, connection) => this.#ports.peers.send(member, { type: 'rejected', connection }),
     heard: (session) => this.#sessions.heard(session, this.#nowMs),
@@ -420,7 +420,7 @@ export class CoordinatorMember {
     wallMs: () => this.#ports.wallMs(),
   }
 
-  readonly #queueOutbox: QueueOutbox = {
+  readonly #queueOutbox: RequestQueueOutbox = {
     forward: (command) => this.#forwarder.forward(this.#ofOperator(command)),
     askReadIndex: (token) => this.#raftHost.askRead(asReadId(token)),
     connected: (connection, session, timeoutMs) => this.listener.connected(connection, session, timeoutMs),
@@ -437,7 +437,7 @@ export class CoordinatorMember {
   }
 
   readonly #listenerServices: ListenerServices = {
-    step: (event: QueueEvent) => {
+    step: (event: RequestQueueEvent) => {
       if (event.type === 'connection-lost') this.#forwarder.drop(event.connection)
       this.#queue.step(event)
     },
@@ -452,7 +452,7 @@ export class CoordinatorMember {
     passwordOf: (session) => this.#ports.secrets.passwordOf(this.#ensemble, session),
     isPasswordOf: (session, password) => this.#ports.secrets.isPasswordOf(this.#ensemble, session, password),
     view: () => ({
-      facts: factsIn(this.#view),
+      facts: collectServerFacts(this.#view),
       processFacts: this.#ports.processFacts ?? NO_PROCESS_FACTS,
       sessions: [...this.#machine.tree.sessions.values()],
       watches: this.#watches,
@@ -463,7 +463,7 @@ export class CoordinatorMember {
 
   #isFull(): boolean {
     const { treeBytesMax = TREE_BYTES_MAX } = this.#settings
-    const isFull = memoryOf(this.#machine.tree) >= treeBytesMax
+    const isFull = treeMemoryBytes(this.#machine.tree) >= treeBytesMax
     if (isFull && !this.#wasFull)
       this.#ports.logger.error(
         { treeBytesMax, znodes: this.#machine.tree.nodes.size },
@@ -482,7 +482,7 @@ export class CoordinatorMember {
     }
   }
 
-  get #ensemble(): Ensemble {
+  get #ensemble(): EnsembleIdentity {
     const { ensemble } = this.#machine
     if (ensemble === null) throw new Error('a session before the ensemble was founded')
     return ensemble
@@ -516,7 +516,7 @@ export class CoordinatorMember {
     return this.#leader !== null && this.#machine.ensemble !== null && this.#failure === null
   }
 
-  get #view(): View {
+  get #view(): MemberStatusSource {
     return {
       raft: this.raft,
       machine: this.#machine,
@@ -530,7 +530,7 @@ export class CoordinatorMember {
   }
 
   status(): MemberStatus {
-    return statusIn(this.#view)
+    return buildMemberStatus(this.#view)
   }
 
   // Shutdown.
@@ -549,7 +549,7 @@ export class CoordinatorMember {
    * second.
    */
   handOver(done: () => void): void {
-    handOver(this.#raftHost, this.#ports.timers, done)
+    handOverLeadership(this.#raftHost, this.#ports.timers, done)
     this.#touched()
   }
 

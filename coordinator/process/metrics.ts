@@ -1,38 +1,49 @@
 /** The metrics of a coordinator. docs/METRICS.md says for each what to do when it is bad. */
 
 import type { LatencyHistogram } from '../../runtime/latency.ts'
-import { CERTIFICATE_FAMILIES, type CertificateView } from '../../runtime/metrics/certificate-metrics.ts'
-import { diskFamilies } from '../../runtime/metrics/disk-metrics.ts'
-import { counter, type Family, gauge, MetricPage, type Row } from '../../runtime/metrics/metric-page.ts'
-import { MANAGER_FAMILIES } from '../manager-process/metrics.ts'
-import { type CoordinatorStatus, unreadyReason } from './status.ts'
+import {
+  CERTIFICATE_METRICS,
+  type CertificateMetricsSource,
+} from '../../runtime/metrics/certificate-metrics.ts'
+import { diskMetrics } from '../../runtime/metrics/disk-metrics.ts'
+import {
+  counter,
+  gauge,
+  type MetricFamily,
+  MetricPage,
+  type MetricSample,
+} from '../../runtime/metrics/metric-page.ts'
+import { MANAGER_METRICS } from '../manager-process/metrics.ts'
+import { type CoordinatorStatus, whyCoordinatorNotReady } from './status.ts'
 
-export interface CoordinatorView extends CertificateView {
+export interface CoordinatorMetricsSource extends CertificateMetricsSource {
   readonly status: CoordinatorStatus
   /** Latencies by operation, from the arrival of the packet to the reply. */
   readonly operationTimes: ReadonlyMap<string, LatencyHistogram>
   readonly syncTimes: LatencyHistogram
 }
 
-export const coordinatorMetrics = (look: () => CoordinatorView): MetricPage<CoordinatorView> =>
-  new MetricPage([...MEMBER, ...CERTIFICATE_FAMILIES, ...RAFT, ...MANAGER_FAMILIES], look)
+export const coordinatorMetrics = (
+  look: () => CoordinatorMetricsSource,
+): MetricPage<CoordinatorMetricsSource> =>
+  new MetricPage([...MEMBER, ...CERTIFICATE_METRICS, ...RAFT, ...MANAGER_METRICS], look)
 
 type NumberIn<Status> = { [Name in keyof Status]: Status[Name] extends number ? Name : never }[keyof Status]
 
 /** Returns a function that reads one numeric field of the coordinator's status. */
 const the =
   (name: NumberIn<CoordinatorStatus>) =>
-  ({ status }: CoordinatorView): number =>
+  ({ status }: CoordinatorMetricsSource): number =>
     status[name]
 
-const MEMBER: readonly Family<CoordinatorView>[] = [
+const MEMBER: readonly MetricFamily<CoordinatorMetricsSource>[] = [
   gauge('catenary_ready', '1 if /readyz answers 200', ({ status }) =>
-    unreadyReason(status) === null ? 1 : 0,
+    whyCoordinatorNotReady(status) === null ? 1 : 0,
   ),
   gauge('catenary_storage_ok', '0 after the disk has failed', ({ status }) =>
     status.failure === null ? 1 : 0,
   ),
-  ...diskFamilies<CoordinatorView>(({ status }) => status.disk),
+  ...diskMetrics<CoordinatorMetricsSource>(({ status }) => status.disk),
   {
     type: 'histogram',
     name: 'catenary_coordinator_request_seconds',
@@ -55,12 +66,12 @@ const MEMBER: readonly Family<CoordinatorView>[] = [
   gauge('catenary_coordinator_data_bytes', 'Size of all paths and data', the('dataBytes')),
 ]
 
-const RAFT: readonly Family<CoordinatorView>[] = [
+const RAFT: readonly MetricFamily<CoordinatorMetricsSource>[] = [
   gauge('catenary_raft_term', 'Raft’s term', the('term')),
   gauge(
     'catenary_raft_role',
     '1 for the role of this member: leader, follower, candidate, pre-candidate, learner',
-    ({ status }): Row[] => [[{ role: status.role }, 1]],
+    ({ status }): MetricSample[] => [[{ role: status.role }, 1]],
   ),
   gauge('catenary_raft_has_leader', '1 if a leader is known', ({ status }) =>
     status.leader === null ? 0 : 1,
@@ -72,6 +83,6 @@ const RAFT: readonly Family<CoordinatorView>[] = [
   counter('catenary_raft_snapshot_index', 'End of the last snapshot', the('snapshotIndex')),
   gauge('catenary_raft_log_bytes', 'Commands that a restart has to apply', the('logBytes')),
   gauge('catenary_raft_peer_lag_entries', 'At the leader: entries that a member lacks', ({ status }) =>
-    status.peers.map(({ member, lag }): Row => [{ member }, lag]),
+    status.peers.map(({ member, lag }): MetricSample => [{ member }, lag]),
   ),
 ]

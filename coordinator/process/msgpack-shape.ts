@@ -35,7 +35,7 @@ const PLAIN: ReadonlyMap<number, Rest> = new Map<number, Rest>([
  * @throws {FrameError} if the payload is not exactly one msgpack value of the allowed types, or if an array
  * has fewer items than its header claims.
  */
-export function checkShape(payload: Uint8Array): void {
+export function checkMsgpackShape(payload: Uint8Array): void {
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)
   /** Number of items still to come, for each open array. */
   const open: number[] = []

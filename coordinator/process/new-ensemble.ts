@@ -10,18 +10,18 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 import { asLogIndex, asMemberId, asTerm, asWriteId } from '../raft/ids.ts'
-import { encodeMembership, type MemberRow } from '../raft/membership.ts'
+import { encodeMembership, type RaftMember } from '../raft/membership.ts'
 import { type CommandOp, encodeCommand } from '../znodes/command.ts'
-import { parentOf } from '../znodes/paths.ts'
+import { parentPath } from '../znodes/paths.ts'
 import { nodeAt } from '../znodes/tree.ts'
-import { memberNumberOf } from './options.ts'
+import { parseMemberNumber } from './options.ts'
 import { openRaftWal } from './raft-wal.ts'
-import { SECRETS } from './secrets.ts'
+import { NODE_ENSEMBLE_CRYPTO } from './secrets.ts'
 import { SnapshotFiles } from './snapshot-files.ts'
 import { StateMachine } from './state-machine.ts'
 
 /** Reads and writes the znodes in the data directory of a coordinator that is not running. */
-export interface StoppedTree {
+export interface OfflineZnodeTree {
   /** Returns a znode's data, or null if the znode does not exist or has no data. */
   read(path: string): string | null
   childrenOf(path: string): readonly string[]
@@ -30,7 +30,7 @@ export interface StoppedTree {
 }
 
 interface NewEnsemble {
-  readonly member: MemberRow
+  readonly member: RaftMember
   /** The other members of the old ensemble. Their messages are ignored from now on. */
   readonly left: readonly string[]
   readonly znodes: number
@@ -42,10 +42,10 @@ interface NewEnsemble {
  * @throws if the directory is in use or holds no data of this coordinator, or if its log or snapshots cannot
  * be opened.
  */
-export async function foundNewEnsemble(options: {
+export async function createNewEnsemble(options: {
   readonly id: string
   readonly dataPath: string
-  readonly revise: (tree: StoppedTree) => Promise<void>
+  readonly revise: (tree: OfflineZnodeTree) => Promise<void>
 }): Promise<NewEnsemble> {
   const { id, dataPath, revise } = options
   if (!existsSync(join(dataPath, 'identity.json')))
@@ -67,7 +67,7 @@ export async function foundNewEnsemble(options: {
       snapshots.newest,
     )
     try {
-      const state = new StoppedState(memberNumberOf(id), stored.hardState.term + 1)
+      const state = new StoppedState(parseMemberNumber(id), stored.hardState.term + 1)
       if (snapshot !== null) state.machine.restore(snapshot)
       for (const entry of stored.entries)
         if (entry.index > state.machine.applied.lastIndex) state.machine.apply(entry)
@@ -76,9 +76,9 @@ export async function foundNewEnsemble(options: {
       if (own === undefined || state.machine.ensemble === null)
         throw new Error(`${dataPath} has never belonged to an ensemble: name the directory of another member`)
       await state.edit(revise)
-      const member: MemberRow = { ...own, id: asMemberId(id), voter: true }
+      const member: RaftMember = { ...own, id: asMemberId(id), voter: true }
       state.append(encodeMembership([member]))
-      const ensemble = SECRETS.newEnsemble()
+      const ensemble = NODE_ENSEMBLE_CRYPTO.newEnsemble()
       state.machine.refound(ensemble)
       const { meta, parts } = state.snapshot()
       await snapshots.write(meta, parts)
@@ -117,7 +117,7 @@ class StoppedState {
   }
 
   /** Runs `work` in a temporary session, because every change of the tree needs a session. */
-  async edit(work: (tree: StoppedTree) => Promise<void>): Promise<void> {
+  async edit(work: (tree: OfflineZnodeTree) => Promise<void>): Promise<void> {
     const { machine } = this
     const owner = { member: this.#member, connection: Number.MAX_SAFE_INTEGER }
     let session = 0n
@@ -135,7 +135,7 @@ class StoppedState {
       childrenOf: (path) => [...(nodeAt(machine.tree, path)?.children ?? [])],
       write: (path, text) => {
         const data = new TextEncoder().encode(text)
-        const acl = nodeAt(machine.tree, parentOf(path))?.acl ?? []
+        const acl = nodeAt(machine.tree, parentPath(path))?.acl ?? []
         const isThere = nodeAt(machine.tree, path) !== undefined
         const { err } = run(
           isThere

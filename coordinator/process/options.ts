@@ -1,8 +1,8 @@
 import type { Logger } from 'pino'
 import type { TicketVerdict } from '../../protocol/ticket.ts'
 import type { Address } from '../../protocol/transport.ts'
-import type { Id } from '../../protocol/zookeeper/records.ts'
-import type { LinkProof } from '../../runtime/security/link-proof.ts'
+import type { AclIdentity } from '../../protocol/zookeeper/records.ts'
+import type { LinkAuthentication } from '../../runtime/security/link-authentication.ts'
 import type { NodeTls } from '../../runtime/security/tls.ts'
 import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
@@ -56,7 +56,7 @@ export interface MemberSettings {
   readonly maxClientConnections?: number
   /**
    * ZooKeeper's `jute.maxbuffer`: the maximum size of a packet. A larger packet closes its connection. At
-   * most `PACKET_BYTES_MOST`. Default: 1,048,575.
+   * most `PACKET_BYTES_CEILING`. Default: 1,048,575.
    */
   readonly packetBytesMax?: number
   /**
@@ -72,7 +72,7 @@ export interface MemberSettings {
    * Identities that only the cluster's processes and its operators can authenticate with. Such a connection
    * bypasses all ACLs, and does not count towards `maxClientConnections`. Default: none.
    */
-  readonly trusted?: readonly Id[]
+  readonly trusted?: readonly AclIdentity[]
   /** Checks a user's ticket, which gives an admin the `trusted` identities. Default: all are refused. */
   readonly checkTicket?: (login: string) => TicketVerdict
   /** ZooKeeper's `extendedTypesEnabled`: clients may create TTL znodes. Default, unlike ZooKeeper's: true. */
@@ -137,7 +137,7 @@ export interface CoordinatorOptions extends MemberSettings {
   /** TLS at the client port, and between members over tcp. Default: null, unencrypted. */
   readonly tls?: NodeTls | null
   /** How coordinators authenticate to each other. Default: no authentication. */
-  readonly proof?: LinkProof
+  readonly proof?: LinkAuthentication
   readonly logger: Logger
   /**
    * When the log is synced. Default: `sync`. With any other policy, a power cut may lose acknowledged writes
@@ -159,7 +159,7 @@ const NUMBER = /-(\d{1,3})$/
  * Returns the number at the end of a member's id.
  * @throws {RangeError} if the id does not end in a number from 1 to 127.
  */
-export function memberNumberOf(id: string): number {
+export function parseMemberNumber(id: string): number {
   const number = Number(NUMBER.exec(id)?.[1] ?? 0)
   if (number < 1 || number > 127)
     throw new RangeError(
@@ -172,14 +172,14 @@ export function memberNumberOf(id: string): number {
  * Returns this member's entry in `members`.
  * @throws {RangeError} if it is not in the list, or a member number is used twice.
  */
-export function ownMember<Row extends Pick<EnsembleMember, 'id'>>({
+export function findOwnMember<Row extends Pick<EnsembleMember, 'id'>>({
   id,
   members,
 }: {
   readonly id: string
   readonly members: readonly Row[]
 }): Row {
-  const numbers = new Set(members.map((member) => memberNumberOf(member.id)))
+  const numbers = new Set(members.map((member) => parseMemberNumber(member.id)))
   if (numbers.size !== members.length)
     throw new RangeError('members: two coordinators have the same number at the end of their ids')
   const own = members.find((member) => member.id === id)
@@ -194,7 +194,7 @@ export function ownMember<Row extends Pick<EnsembleMember, 'id'>>({
  * @param storedCount - the number of members in this coordinator's log.
  * @throws {RangeError} that names the port.
  */
-export function refuseFreePorts(
+export function checkPortsAreFixed(
   options: Pick<CoordinatorOptions, 'members' | 'joins' | 'transport'>,
   storedCount = 0,
 ): void {

@@ -4,10 +4,10 @@
  */
 
 import type { Transport } from '../../protocol/transport.ts'
-import { entryBytes } from '../raft/entry.ts'
+import { raftEntryBytes } from '../raft/entry.ts'
 import type { MemberId } from '../raft/ids.ts'
 import { asMemberId } from '../raft/ids.ts'
-import { encodePayload, type PeerMessage, toWireArray } from './peer-messages.ts'
+import { type CoordinatorMessage, encodeCoordinatorPayload, toWireArray } from './peer-messages.ts'
 
 /**
  * A batch is sent when it reaches this size. Even with one more maximum-size message, it stays far below the
@@ -32,7 +32,7 @@ export class PeerLinks {
     this.#ensembleId = ensembleId
   }
 
-  send(to: MemberId, message: PeerMessage): void {
+  send(to: MemberId, message: CoordinatorMessage): void {
     let batch = this.#batches.get(to)
     if (batch === undefined) {
       batch = { arrays: [], bytes: 0 }
@@ -56,18 +56,18 @@ export class PeerLinks {
   }
 
   #sendBatch(to: MemberId, batch: Batch): void {
-    if (!this.#transport.send(to, encodePayload(this.#ensembleId(), batch.arrays)))
+    if (!this.#transport.send(to, encodeCoordinatorPayload(this.#ensembleId(), batch.arrays)))
       this.#refused.add(asMemberId(to))
     batch.arrays = []
     batch.bytes = 0
   }
 }
 
-function bytesOf(peerMessage: PeerMessage): number {
+function bytesOf(peerMessage: CoordinatorMessage): number {
   if (peerMessage.type === 'forward') return 16 + peerMessage.command.length
   if (peerMessage.type !== 'raft') return 64
   const { message } = peerMessage
   if (message.type === 'snapshot-chunk') return 64 + message.bytes.length
   if (message.type !== 'append-entries') return 64
-  return message.entries.reduce((bytes, entry) => bytes + 24 + entryBytes(entry), 64)
+  return message.entries.reduce((bytes, entry) => bytes + 24 + raftEntryBytes(entry), 64)
 }

@@ -2,9 +2,9 @@
 import { Packr } from 'msgpackr'
 import { FrameError } from '../../protocol/frame.ts'
 import { fromWire, type RaftMessage, toWire } from '../raft/messages.ts'
-import { checkShape } from './msgpack-shape.ts'
+import { checkMsgpackShape } from './msgpack-shape.ts'
 
-export type PeerMessage =
+export type CoordinatorMessage =
   | { readonly type: 'raft'; readonly message: RaftMessage }
   /**
    * Asks the leader to propose a command that a client sent to a follower. The message may get lost. The
@@ -25,7 +25,7 @@ const CODES = { forward: 100, rejected: 101, heard: 102 } as const
 const packr = new Packr({ useRecords: false, int64AsType: 'number', copyBuffers: true })
 
 /** Encodes a message as an array: its type code, then its fields in a fixed order. */
-export function toWireArray(message: PeerMessage): unknown[] {
+export function toWireArray(message: CoordinatorMessage): unknown[] {
   switch (message.type) {
     case 'raft':
       return toWire(message.message)
@@ -39,24 +39,26 @@ export function toWireArray(message: PeerMessage): unknown[] {
 }
 
 /** A batch of messages from one coordinator to another. */
-export interface PeerPayload {
+export interface CoordinatorPayload {
   /**
    * The sender's ensemble id, or empty if it does not know it yet. Payloads from another ensemble must be
    * ignored.
    */
   readonly ensembleId: string
-  readonly messages: readonly PeerMessage[]
+  readonly messages: readonly CoordinatorMessage[]
 }
 
-export const encodePayload = (ensembleId: string, arrays: readonly (readonly unknown[])[]): Uint8Array =>
-  packr.pack([ensembleId, ...arrays])
+export const encodeCoordinatorPayload = (
+  ensembleId: string,
+  arrays: readonly (readonly unknown[])[],
+): Uint8Array => packr.pack([ensembleId, ...arrays])
 
 /** @throws {FrameError} not a payload of a coordinator. */
-export function decodePayload(payload: Uint8Array): PeerPayload {
+export function decodeCoordinatorPayload(payload: Uint8Array): CoordinatorPayload {
   // Use a plain Uint8Array. msgpackr returns bytes in the class of its input, and the callers do not expect a
   // Buffer.
   const source = new Uint8Array(payload.buffer, payload.byteOffset, payload.byteLength)
-  checkShape(source)
+  checkMsgpackShape(source)
   let arrays: unknown
   try {
     arrays = packr.unpack(source)
@@ -68,7 +70,7 @@ export function decodePayload(payload: Uint8Array): PeerPayload {
   return { ensembleId, messages: rest.map(fromWireArray) }
 }
 
-function fromWireArray(array: unknown): PeerMessage {
+function fromWireArray(array: unknown): CoordinatorMessage {
   const [code, value] = Array.isArray(array) ? array : []
   if (code === CODES.forward && value instanceof Uint8Array) return { type: 'forward', command: value }
   if (code === CODES.rejected && Number.isSafeInteger(value)) return { type: 'rejected', connection: value }

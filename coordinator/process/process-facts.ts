@@ -3,15 +3,15 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
-import { hostText } from '../../protocol/address.ts'
+import { bracketedHost } from '../../protocol/address.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { diskSpaceAt } from '../../runtime/storage/disk-space.ts'
-import { electionPortBeside } from '../znodes/ensemble-rows.ts'
-import type { Pairs, ProcessFacts } from '../zookeeper/server-view.ts'
+import { placeholderElectionPort } from '../znodes/ensemble-rows.ts'
+import type { NameValuePairs, ProcessFacts } from '../zookeeper/server-view.ts'
 import { listenerLimits } from './listener-limits.ts'
-import { type CoordinatorOptions, memberNumberOf, ownMember } from './options.ts'
+import { type CoordinatorOptions, findOwnMember, parseMemberNumber } from './options.ts'
 
-export function processFactsOf(options: CoordinatorOptions, clientPort: () => number): ProcessFacts {
+export function collectProcessFacts(options: CoordinatorOptions, clientPort: () => number): ProcessFacts {
   const walPath = join(options.data.path, 'wal')
   const snapshots = join(options.data.path, 'snapshots')
   return {
@@ -44,7 +44,7 @@ function fileDescriptors(): { readonly open: number; readonly max: number } | nu
   return { open, max: Number(max ?? 0) }
 }
 
-function configurationOf(options: CoordinatorOptions, clientPort: number): Pairs {
+function configurationOf(options: CoordinatorOptions, clientPort: number): NameValuePairs {
   const { sessionTimeout, maxClientConnections, packetBytesMax, tickMs } = listenerLimits(options)
   const { path } = options.data
   return [
@@ -58,13 +58,13 @@ function configurationOf(options: CoordinatorOptions, clientPort: number): Pairs
     ['minSessionTimeout', sessionTimeout.minMs],
     ['maxSessionTimeout', sessionTimeout.maxMs],
     ['jute.maxbuffer', packetBytesMax],
-    ['serverId', memberNumberOf(options.id)],
-    ['peerPort', ownMember(options).peerPort],
+    ['serverId', parseMemberNumber(options.id)],
+    ['peerPort', findOwnMember(options).peerPort],
     ...options.members.map(
       ({ id, host, peerPort, clientPort: port }) =>
         [
-          `server.${memberNumberOf(id)}`,
-          `${hostText(host)}:${peerPort}:${electionPortBeside(peerPort)}:participant;${hostText(host)}:${port}`,
+          `server.${parseMemberNumber(id)}`,
+          `${bracketedHost(host)}:${peerPort}:${placeholderElectionPort(peerPort)}:participant;${bracketedHost(host)}:${port}`,
         ] as const,
     ),
   ]

@@ -15,12 +15,12 @@ import type {
 import type { LogIndex, MemberId, ProposalId, ReadId, Term, WriteId } from '../raft/ids.ts'
 import { asProposalId } from '../raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../raft/limits.ts'
-import type { MemberRow, Membership } from '../raft/membership.ts'
+import type { Membership, RaftMember } from '../raft/membership.ts'
 import type { RaftMessage } from '../raft/messages.ts'
 import { createRaft, type Raft } from '../raft/state.ts'
 import { step } from '../raft/step.ts'
 import type { RaftStorage } from './raft-storage.ts'
-import { WaitingMessages } from './waiting-messages.ts'
+import { MessagesAwaitingDisk } from './waiting-messages.ts'
 
 /** The snapshots on disk. An error from these methods means that the disk cannot be trusted. */
 export interface SnapshotStore {
@@ -47,7 +47,7 @@ export interface SnapshotStore {
 }
 
 /** Callbacks from `RaftHost` to the coordinator that owns it. They must not call `RaftHost` synchronously. */
-export interface RaftUser {
+export interface RaftHostCallbacks {
   /** Queues a message to another coordinator. It is sent at the end of this event loop iteration. */
   send(to: MemberId, message: RaftMessage): void
   commit(entries: readonly LogEntry[]): void
@@ -87,7 +87,7 @@ interface RaftHostOptions {
   readonly storage: RaftStorage
   readonly snapshots: SnapshotStore
   readonly rng: Rng
-  readonly user: RaftUser
+  readonly user: RaftHostCallbacks
 }
 
 /** The proposal id for membership changes. No client's proposal has this id. */
@@ -97,8 +97,8 @@ export class RaftHost implements RaftOutbox {
   readonly raft: Raft
   readonly #storage: RaftStorage
   readonly #snapshots: SnapshotStore
-  readonly #user: RaftUser
-  readonly #messages: WaitingMessages
+  readonly #user: RaftHostCallbacks
+  readonly #messages: MessagesAwaitingDisk
   /** Snapshot chunks that followers need. They are read from disk at the end of this event loop iteration. */
   #snapshotReads: {
     readonly to: MemberId
@@ -115,7 +115,7 @@ export class RaftHost implements RaftOutbox {
     this.#storage = options.storage
     this.#snapshots = options.snapshots
     this.#user = options.user
-    this.#messages = new WaitingMessages((to, message) => this.#user.send(to, message))
+    this.#messages = new MessagesAwaitingDisk((to, message) => this.#user.send(to, message))
     this.raft = createRaft({
       self: options.self,
       voters: options.voters,
@@ -147,7 +147,7 @@ export class RaftHost implements RaftOutbox {
   }
 
   /** Proposes a new list of members. Check `raft.memberships` to see whether it was accepted. */
-  changeMembership(members: readonly MemberRow[]): void {
+  changeMembership(members: readonly RaftMember[]): void {
     this.step({ type: 'change-membership', id: NOBODYS_PROPOSAL, members })
   }
 

@@ -27,7 +27,7 @@ export interface RecordLog {
 }
 
 /** The state that a restart finds. */
-export interface StoredRaft {
+export interface StoredRaftState {
   readonly hardState: HardState
   readonly entries: readonly LogEntry[]
 }
@@ -75,12 +75,12 @@ export class RaftStorage {
     readonly where: string
     readonly records: Iterable<WalRecord>
     readonly snapshot: SnapshotMeta
-  }): { storage: RaftStorage; stored: StoredRaft } {
+  }): { storage: RaftStorage; stored: StoredRaftState } {
     const storage = new RaftStorage(options.log, options.where)
     return { storage, stored: storage.#recover(options.records, options.snapshot) }
   }
 
-  #recover(records: Iterable<WalRecord>, snapshot: SnapshotMeta): StoredRaft {
+  #recover(records: Iterable<WalRecord>, snapshot: SnapshotMeta): StoredRaftState {
     const entries: LogEntry[] = []
     let needed = EMPTY_SNAPSHOT
     for (const { type, payload, position } of records) {

@@ -1,7 +1,7 @@
 import { type FsyncPolicy, openWal, type Wal } from '../../runtime/storage/wal/wal.ts'
 import type { SnapshotMeta } from '../raft/entry.ts'
 import type { WriteId } from '../raft/ids.ts'
-import { RaftStorage, type StoredRaft } from './raft-storage.ts'
+import { RaftStorage, type StoredRaftState } from './raft-storage.ts'
 
 interface RaftWalOptions {
   readonly directory: string
@@ -28,7 +28,7 @@ interface RaftWalOptions {
 export function openRaftWal(
   options: RaftWalOptions,
   newestSnapshot: SnapshotMeta,
-): { storage: RaftStorage; stored: StoredRaft; wal: Wal } {
+): { storage: RaftStorage; stored: StoredRaftState; wal: Wal } {
   const { onDurable, ...walOptions } = options
   let storage: RaftStorage | null = null
   const { wal, replay } = openWal({

@@ -4,14 +4,14 @@
  * are old voters removed.
  */
 import type { LogIndex, MemberId } from '../raft/ids.ts'
-import type { MemberRow, Membership } from '../raft/membership.ts'
-import { newestOf } from '../raft/membership.ts'
-import type { Leader, Raft } from '../raft/state.ts'
-import { rowsIn } from '../znodes/ensemble-rows.ts'
-import { memberRowOf, withElectionPorts } from './member-addresses.ts'
+import type { Membership, RaftMember } from '../raft/membership.ts'
+import { newestMembership } from '../raft/membership.ts'
+import type { LeaderState, Raft } from '../raft/state.ts'
+import { parseEnsembleRows } from '../znodes/ensemble-rows.ts'
+import { toRaftMember, withElectionPorts } from './member-addresses.ts'
 
 type ReconfigStep =
-  | { readonly type: 'change'; readonly members: readonly MemberRow[] }
+  | { readonly type: 'change'; readonly members: readonly RaftMember[] }
   /** Abort the `reconfig`, because the requested members are not available. */
   | { readonly type: 'abandon' }
 
@@ -46,7 +46,7 @@ export class Reconfigurer {
   /** Returns what the leader should do now, if anything. Call it often. */
   next(raft: Raft, wanted: string | null, nowMs: number): ReconfigStep | null {
     const { role, memberships } = raft
-    const current = newestOf(memberships)
+    const current = newestMembership(memberships)
     if (wanted === null || role.type !== 'leader') {
       this.#wanted = null
       this.#retires = null
@@ -60,7 +60,7 @@ export class Reconfigurer {
     }
     if (this.#abandoned) return null
     if (!isSteady(raft, role)) return null
-    const goal = (rowsIn(wanted) ?? []).map((row) => memberRowOf(row, current.members))
+    const goal = (parseEnsembleRows(wanted) ?? []).map((row) => toRaftMember(row, current.members))
     const step = this.#step(raft, role, { goal, now: current.members }, nowMs)
     this.#abandoned = step?.type === 'abandon'
     return step
@@ -80,8 +80,8 @@ export class Reconfigurer {
 
   #step(
     raft: Raft,
-    leader: Leader,
-    { goal, now }: { readonly goal: readonly MemberRow[]; readonly now: readonly MemberRow[] },
+    leader: LeaderState,
+    { goal, now }: { readonly goal: readonly RaftMember[]; readonly now: readonly RaftMember[] },
     nowMs: number,
   ): ReconfigStep | null {
     const prepared = withLearners(now, goal)
@@ -99,8 +99,8 @@ export class Reconfigurer {
    */
   #retirement(
     raft: Raft,
-    leader: Leader,
-    { goal, now }: { readonly goal: readonly MemberRow[]; readonly now: readonly MemberRow[] },
+    leader: LeaderState,
+    { goal, now }: { readonly goal: readonly RaftMember[]; readonly now: readonly RaftMember[] },
     nowMs: number,
   ): ReconfigStep | null {
     const leaving = now.filter(({ id, voter }) => voter && !isVoterIn(goal, id))
@@ -119,7 +119,7 @@ export class Reconfigurer {
     return { type: 'change', members: wanted === undefined ? others : [...others, wanted] }
   }
 
-  #keepsPace(raft: Raft, leader: Leader, id: MemberId, nowMs: number): boolean {
+  #keepsPace(raft: Raft, leader: LeaderState, id: MemberId, nowMs: number): boolean {
     const progress = leader.progress.get(id)
     if (progress === undefined || progress.mode.type === 'snapshot') return false
     const round = this.#rounds.get(id)
@@ -130,14 +130,14 @@ export class Reconfigurer {
 }
 
 /** Whether the last change is committed, so that the next one may begin. */
-const isSteady = ({ commit, memberships }: Raft, { noopIndex, transfer }: Leader): boolean =>
-  newestOf(memberships).index <= commit && noopIndex <= commit && transfer === null
+const isSteady = ({ commit, memberships }: Raft, { noopIndex, transfer }: LeaderState): boolean =>
+  newestMembership(memberships).index <= commit && noopIndex <= commit && transfer === null
 
 /**
  * Returns the first step from the members `now` towards `goal`. It adds new members as learners (non-voting
  * members), updates addresses, and drops unwanted learners. The set of voters does not change.
  */
-function withLearners(now: readonly MemberRow[], goal: readonly MemberRow[]): readonly MemberRow[] {
+function withLearners(now: readonly RaftMember[], goal: readonly RaftMember[]): readonly RaftMember[] {
   const kept = now.filter(({ id, voter }) => voter || goal.some((row) => row.id === id))
   const moved = kept.map((row) => {
     const wanted = goal.find(({ id }) => id === row.id)
@@ -147,12 +147,12 @@ function withLearners(now: readonly MemberRow[], goal: readonly MemberRow[]): re
   return [...moved, ...added.map((row) => ({ ...row, voter: false }))]
 }
 
-const isVoterIn = (rows: readonly MemberRow[], id: MemberId): boolean =>
+const isVoterIn = (rows: readonly RaftMember[], id: MemberId): boolean =>
   rows.some((row) => row.id === id && row.voter)
 
-const replaced = (rows: readonly MemberRow[], by: MemberRow): readonly MemberRow[] =>
+const replaced = (rows: readonly RaftMember[], by: RaftMember): readonly RaftMember[] =>
   rows.map((row) => (row.id === by.id ? by : row))
 
-const isSame = (a: readonly MemberRow[], b: readonly MemberRow[]): boolean =>
+const isSame = (a: readonly RaftMember[], b: readonly RaftMember[]): boolean =>
   a.length === b.length &&
   a.every((row) => b.some((o) => o.id === row.id && o.voter === row.voter && o.address === row.address))

@@ -3,7 +3,7 @@
  * Times come from this process's monotonic clock.
  */
 import type { ApplyResult } from '../znodes/apply.ts'
-import type { Command } from '../znodes/command.ts'
+import type { ZnodeCommand } from '../znodes/command.ts'
 import { SessionClock } from '../znodes/session-clock.ts'
 import type { Session } from '../znodes/tree.ts'
 
@@ -40,7 +40,7 @@ export class SessionKeeper {
     if (this.#leads) this.#clock.touch(session, nowMs)
   }
 
-  onApplied({ op }: Command, { opened, closed }: ApplyResult, nowMs: number): void {
+  onApplied({ op }: ZnodeCommand, { opened, closed }: ApplyResult, nowMs: number): void {
     if (!this.#leads) return
     if (opened !== 0n && 'timeoutMs' in op) this.#clock.open(opened, op.timeoutMs, nowMs)
     for (const session of closed) this.#clock.close(session)

@@ -1,5 +1,5 @@
 import type { SnapshotMeta } from '../raft/entry.ts'
-import type { MemberPorts } from './member-ports.ts'
+import type { MemberEnvironment } from './member-environment.ts'
 import type { MemberSettings } from './options.ts'
 import type { StateMachine, StateSnapshot } from './state-machine.ts'
 
@@ -8,7 +8,7 @@ const SNAPSHOT_BYTES = 64 * 1024 * 1024
 
 interface SnapshotTakerOptions {
   readonly settings: MemberSettings
-  readonly ports: MemberPorts
+  readonly ports: MemberEnvironment
   readonly machine: StateMachine
   /** Called when the snapshot is durable, so that the entries that it covers may be deleted. */
   readonly taken: (meta: SnapshotMeta) => void

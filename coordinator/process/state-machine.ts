@@ -9,27 +9,27 @@ import {
   JuteReader,
   JuteWriter,
   readRecord,
-  record,
+  recordLayout,
   writeRecord,
 } from '../../protocol/zookeeper/jute.ts'
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import { asLogIndex } from '../raft/ids.ts'
 import { decodeMembership, encodeMembership, type Membership } from '../raft/membership.ts'
 import { EMPTY_SNAPSHOT } from '../raft/state.ts'
-import { type ApplyResult, apply } from '../znodes/apply.ts'
-import { type Command, decodeCommand } from '../znodes/command.ts'
+import { type ApplyResult, applyToTree } from '../znodes/apply.ts'
+import { decodeCommand, type ZnodeCommand } from '../znodes/command.ts'
+import { IncrementalSnapshot } from '../znodes/incremental-snapshot.ts'
 import { applyConfiguration } from '../znodes/reconfig.ts'
 import { restoreTree } from '../znodes/snapshot.ts'
-import { SnapshotWalk } from '../znodes/snapshot-walk.ts'
 import { newTree, type ZnodeTree } from '../znodes/tree.ts'
-import { decodeFounding, type Ensemble } from './ensemble.ts'
-import { ensembleRowsOf } from './member-addresses.ts'
+import { decodeFoundingEntry, type EnsembleIdentity } from './ensemble.ts'
+import { toEnsembleRows } from './member-addresses.ts'
 
 /**
  * A command that does nothing. It is applied in place of log entries that are not znode commands: a leader's
  * no-op, the entry with the ensemble's id, and membership changes.
  */
-const NOTHING: Command = {
+const NOTHING: ZnodeCommand = {
   timeWallMs: 0,
   session: 0n,
   owner: null,
@@ -39,14 +39,14 @@ const NOTHING: Command = {
 }
 
 /** The header of a snapshot. The encoded znodes come after it. */
-const HEADER = record('StateHeader', [
+const HEADER = recordLayout('StateHeader', [
   ['format', 'int'],
   ['ensembleId', 'ustring'],
   ['secret', 'buffer'],
 ])
 const FORMAT = 2
 /** The list of coordinators, and the target list of a membership change (`reconfig`) in progress. */
-const MEMBERS = record('Members', [
+const MEMBERS = recordLayout('Members', [
   ['index', 'long'],
   ['members', 'buffer'],
   ['reconfig', 'ustring'],
@@ -63,11 +63,11 @@ export interface StateSnapshot {
 
 export class StateMachine {
   #tree: ZnodeTree = newTree()
-  #ensemble: Ensemble | null = null
+  #ensemble: EnsembleIdentity | null = null
   #applied: SnapshotMeta = EMPTY_SNAPSHOT
   #membership: Membership | null = null
   /** The snapshot that is being taken. */
-  #walk: SnapshotWalk | null = null
+  #walk: IncrementalSnapshot | null = null
   #entriesSince = 0
   #bytesSince = 0
 
@@ -76,7 +76,7 @@ export class StateMachine {
   }
 
   /** The ensemble's id and secret, or `null` until the log entry that sets them has been applied. */
-  get ensemble(): Ensemble | null {
+  get ensemble(): EnsembleIdentity | null {
     return this.#ensemble
   }
 
@@ -99,19 +99,19 @@ export class StateMachine {
    * changes nothing else.
    */
   apply({ index, term, command: bytes }: LogEntry): {
-    readonly command: Command
+    readonly command: ZnodeCommand
     readonly result: ApplyResult
   } {
-    const founding = bytes === null ? null : decodeFounding(bytes)
+    const founding = bytes === null ? null : decodeFoundingEntry(bytes)
     this.#ensemble ??= founding
     const members = decodeMembership(bytes)
     const isOurs = bytes === null || founding !== null || members !== null
     const command = isOurs ? NOTHING : decodeCommand(bytes)
     this.#walk?.keep(command)
-    let result = apply(this.#tree, index, command)
+    let result = applyToTree(this.#tree, index, command)
     if (members !== null) {
       this.#membership = { index, members }
-      const rows = ensembleRowsOf(members)
+      const rows = toEnsembleRows(members)
       result = { ...result, ...applyConfiguration(this.#tree, { rows, zxid: index }) }
     }
     this.#applied = { lastIndex: index, lastTerm: term }
@@ -124,7 +124,7 @@ export class StateMachine {
    * Replaces the ensemble's id and secret. This is used on a stopped coordinator, to start a new ensemble
    * from its data after a majority was lost.
    */
-  refound(ensemble: Ensemble): void {
+  refound(ensemble: EnsembleIdentity): void {
     this.#ensemble = ensemble
   }
 
@@ -134,7 +134,7 @@ export class StateMachine {
    * reset.
    */
   beginSnapshot(): StateSnapshot {
-    const walk = new SnapshotWalk(this.#tree)
+    const walk = new IncrementalSnapshot(this.#tree)
     this.#walk = walk
     this.#entriesSince = 0
     this.#bytesSince = 0

@@ -71,5 +71,5 @@ export const coordinatorStatusSchema = v.object({
 })
 
 /** @returns null if the coordinator is ready, else the reason that `/readyz` gives. */
-export const unreadyReason = ({ failure, leader }: MemberStatus): string | null =>
+export const whyCoordinatorNotReady = ({ failure, leader }: MemberStatus): string | null =>
   failure ?? (leader === null ? 'no leader of the coordinators is known' : null)

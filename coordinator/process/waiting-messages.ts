@@ -12,7 +12,7 @@ interface WaitingMessage {
  * Holds back messages that depend on state which is not on disk yet. Each message is sent once its write, and
  * all earlier writes, are durable (Raft, Figure 2).
  */
-export class WaitingMessages {
+export class MessagesAwaitingDisk {
   readonly #send: (to: MemberId, message: RaftMessage) => void
   #durable = NO_WRITE
   /** Messages that wait for a disk write, oldest first. */

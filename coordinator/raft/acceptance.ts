@@ -3,26 +3,26 @@
  * our term.
  */
 import { invariant } from '../../protocol/invariants.ts'
-import { entryBytes, type LogEntry } from './entry.ts'
+import { type LogEntry, raftEntryBytes } from './entry.ts'
 import type { RaftOutbox } from './events.ts'
 import type { LogIndex, MemberId } from './ids.ts'
 import { asLogIndex, NO_INDEX } from './ids.ts'
 import type { RaftLog } from './log.ts'
-import type { AppendEntries, Conflict, Matched } from './messages.ts'
+import type { AppendConflict, AppendEntries, AppendMatched } from './messages.ts'
 import type { Raft } from './state.ts'
-import { afterAllWrites, appendToLog, commitUpTo, truncateLog } from './state.ts'
+import { appendToLog, commitUpTo, newestPendingWrite, truncateLog } from './state.ts'
 
 export function onAppendEntries(raft: Raft, from: MemberId, message: AppendEntries, out: RaftOutbox): void {
   const outcome = conflictOf(raft, message) ?? accept(raft, message, out)
   // The reply waits for all pending disk writes, not only for those that this message caused. It also
   // acknowledges entries from earlier messages, and those must be durable too.
   // Mutant: acks-before-the-disk
-  const afterWrite = afterAllWrites(raft)
+  const afterWrite = newestPendingWrite(raft)
   out.send(from, { type: 'append-reply', term: raft.term, round: message.round, outcome }, afterWrite)
 }
 
 /** Returns the conflict with the leader's log at `prevIndex`, or `null` if the logs agree there. */
-function conflictOf({ log, commit }: Raft, { prevIndex, prevTerm }: AppendEntries): Conflict | null {
+function conflictOf({ log, commit }: Raft, { prevIndex, prevTerm }: AppendEntries): AppendConflict | null {
   // `prevIndex` lies inside our snapshot, so there is no conflict. A snapshot holds only committed entries,
   // and every leader has all of those (LeaderCompleteness).
   if (prevIndex < log.base.lastIndex) return null
@@ -37,7 +37,7 @@ function conflictOf({ log, commit }: Raft, { prevIndex, prevTerm }: AppendEntrie
   return { type: 'conflict', prevIndex, xTerm: ours, xIndex: log.firstOfTermAt(prevIndex), xLen: log.last }
 }
 
-function accept(raft: Raft, { prevIndex, entries, commit }: AppendEntries, out: RaftOutbox): Matched {
+function accept(raft: Raft, { prevIndex, entries, commit }: AppendEntries, out: RaftOutbox): AppendMatched {
   const agreed = asLogIndex(prevIndex + entries.length)
   const fresh = entries.slice(countHeld(raft.log, entries))
   if (fresh.length > 0) appendFresh(raft, fresh, out)
@@ -60,7 +60,7 @@ function countHeld(log: RaftLog, entries: readonly LogEntry[]): number {
       const [ours] = log.slice(entry.index, entry.index)
       invariant(
         'LogMatching',
-        ours !== undefined && entryBytes(ours) === entryBytes(entry),
+        ours !== undefined && raftEntryBytes(ours) === raftEntryBytes(entry),
         () => `entry ${entry.index} of term ${entry.term} differs from ours`,
       )
     }

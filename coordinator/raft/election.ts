@@ -9,20 +9,20 @@ import type { LogIndex, MemberId, Term } from './ids.ts'
 import { asLogIndex, asTerm } from './ids.ts'
 import { checkRaftLimits, type RaftLimits } from './limits.ts'
 import type { RaftLog } from './log.ts'
-import { newestOf, votersIn } from './membership.ts'
+import { newestMembership, votersIn } from './membership.ts'
 import type { PreVoteReply, PreVoteRequest, VoteReply, VoteRequest } from './messages.ts'
-import { newProgress } from './progress.ts'
+import { newFollowerProgress } from './progress.ts'
 import { refuseLeaderReads } from './read-index.ts'
 import { replicateToAll } from './replication.ts'
-import type { Leader, Raft } from './state.ts'
+import type { LeaderState, Raft } from './state.ts'
 import {
-  afterAllWrites,
   appendToLog,
-  drawElectionTimeout,
-  followersOf,
   isVoter,
-  peersOf,
-  quorumOf,
+  newestPendingWrite,
+  otherVoters,
+  quorumSize,
+  randomElectionTimeout,
+  replicationTargets,
   setHardState,
 } from './state.ts'
 
@@ -72,7 +72,7 @@ export function onElectionTick(raft: Raft, out: RaftOutbox): void {
  * Departs: Raft notices a dead leader only by the election timeout. A wrong report still deposes nobody,
  * because a pre-vote needs a majority of members that have all lost the leader.
  */
-export function onMemberGone(raft: Raft, member: MemberId, out: RaftOutbox): void {
+export function onMemberProcessEnded(raft: Raft, member: MemberId, out: RaftOutbox): void {
   if (raft.role.type !== 'follower' || raft.leader !== member) return
   raft.leader = null
   raft.vacancy = { leader: member, term: raft.term, ticks: 0 }
@@ -107,7 +107,7 @@ function mayStand(raft: Raft): boolean {
   const before = raft.memberships.at(-2)
   return (
     before !== undefined &&
-    newestOf(raft.memberships).index > raft.commit &&
+    newestMembership(raft.memberships).index > raft.commit &&
     votersIn(before).includes(raft.self)
   )
 }
@@ -133,14 +133,14 @@ function startPreVote(raft: Raft, out: RaftOutbox): void {
   raft.leader = null
   raft.role = { type: 'pre-candidate', grants: new Set(isVoter(raft) ? [raft.self] : []) }
   const { term, log } = raft
-  for (const to of peersOf(raft)) {
+  for (const to of otherVoters(raft)) {
     out.send(
       to,
       { type: 'pre-vote-request', term, lastIndex: log.last, lastTerm: log.lastTerm },
-      afterAllWrites(raft),
+      newestPendingWrite(raft),
     )
   }
-  if (raft.role.grants.size >= quorumOf(raft)) startElection(raft, { transfer: false }, out)
+  if (raft.role.grants.size >= quorumSize(raft)) startElection(raft, { transfer: false }, out)
 }
 
 export function onPreVoteRequest(raft: Raft, from: MemberId, request: PreVoteRequest, out: RaftOutbox): void {
@@ -148,7 +148,7 @@ export function onPreVoteRequest(raft: Raft, from: MemberId, request: PreVoteReq
   out.send(
     from,
     { type: 'pre-vote-reply', term: raft.term, forTerm: request.term, granted },
-    afterAllWrites(raft),
+    newestPendingWrite(raft),
   )
 }
 
@@ -157,7 +157,7 @@ export function onPreVoteReply(raft: Raft, from: MemberId, reply: PreVoteReply, 
   if (raft.role.type !== 'pre-candidate' || !reply.granted || reply.forTerm !== raft.term) return
   if (!raft.voters.includes(from)) return
   raft.role.grants.add(from)
-  if (raft.role.grants.size < quorumOf(raft)) return
+  if (raft.role.grants.size < quorumSize(raft)) return
   const extraTicks = distanceTicks(raft)
   startElection(raft, { transfer: false }, out)
   raft.electionTimeout += extraTicks
@@ -181,7 +181,7 @@ function startElection(raft: Raft, { transfer }: { readonly transfer: boolean },
   // The candidate counts its own vote only when that vote is on disk.
   raft.role = { type: 'candidate', grants: new Set(), voteWrite }
   const { term, log } = raft
-  for (const to of peersOf(raft)) {
+  for (const to of otherVoters(raft)) {
     const request: VoteRequest = {
       type: 'vote-request',
       term,
@@ -189,7 +189,7 @@ function startElection(raft: Raft, { transfer }: { readonly transfer: boolean },
       lastTerm: log.lastTerm,
       transfer,
     }
-    out.send(to, request, afterAllWrites(raft))
+    out.send(to, request, newestPendingWrite(raft))
   }
 }
 
@@ -203,28 +203,28 @@ export function onVoteRequest(raft: Raft, from: MemberId, request: VoteRequest, 
     raft.electionElapsed = 0
     if (raft.votedFor === null) setHardState(raft, { term: raft.term, votedFor: from }, out)
   }
-  out.send(from, { type: 'vote-reply', term: raft.term, granted }, afterAllWrites(raft))
+  out.send(from, { type: 'vote-reply', term: raft.term, granted }, newestPendingWrite(raft))
 }
 
 export function onVoteReply(raft: Raft, from: MemberId, reply: VoteReply, out: RaftOutbox): void {
   // Ignore a stale reply, a refusal, and a reply from a non-voter.
   if (raft.role.type !== 'candidate' || !reply.granted || !raft.voters.includes(from)) return
   raft.role.grants.add(from)
-  if (raft.role.grants.size >= quorumOf(raft)) becomeLeader(raft, out)
+  if (raft.role.grants.size >= quorumSize(raft)) becomeLeader(raft, out)
 }
 
 /** Counts a candidate's vote for itself, now that the vote is on disk. */
 export function onVoteDurable(raft: Raft, out: RaftOutbox): void {
   if (raft.role.type !== 'candidate' || !raft.writes.isDurable(raft.role.voteWrite)) return
   if (isVoter(raft)) raft.role.grants.add(raft.self)
-  if (raft.role.grants.size >= quorumOf(raft)) becomeLeader(raft, out)
+  if (raft.role.grants.size >= quorumSize(raft)) becomeLeader(raft, out)
 }
 
 function becomeLeader(raft: Raft, out: RaftOutbox): void {
   const noopIndex = asLogIndex(raft.log.last + 1)
-  const leader: Leader = {
+  const leader: LeaderState = {
     type: 'leader',
-    progress: new Map(followersOf(raft).map((peer) => [peer, newProgress(raft.log.last)])),
+    progress: new Map(replicationTargets(raft).map((peer) => [peer, newFollowerProgress(raft.log.last)])),
     noopIndex,
     round: 1,
     snapshotSerial: 0,
@@ -246,7 +246,7 @@ function becomeLeader(raft: Raft, out: RaftOutbox): void {
  * A leader steps down if no majority has answered within an election timeout, so that its clients try another
  * member (thesis §6.2).
  */
-export function checkQuorum(raft: Raft, leader: Leader, out: RaftOutbox): void {
+export function checkQuorum(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
   leader.quorumElapsed += 1
   if (leader.quorumElapsed < raft.limits.electionTicksMin) return
   leader.quorumElapsed = 0
@@ -255,7 +255,7 @@ export function checkQuorum(raft: Raft, leader: Leader, out: RaftOutbox): void {
     if (progress.heard && raft.voters.includes(id)) heard += 1
     progress.heard = false
   }
-  if (heard < quorumOf(raft)) stepDown(raft, out)
+  if (heard < quorumSize(raft)) stepDown(raft, out)
 }
 
 /** Resigns as leader, and stays in the same term. */
@@ -274,7 +274,7 @@ export function onTimeoutNow(raft: Raft, from: MemberId, out: RaftOutbox): void 
 
 export function restartElectionTimer(raft: Raft): void {
   raft.electionElapsed = 0
-  raft.electionTimeout = drawElectionTimeout(raft.rng, raft.limits)
+  raft.electionTimeout = randomElectionTimeout(raft.rng, raft.limits)
 }
 
 /**
@@ -294,5 +294,5 @@ export function setTimeouts(
   if (isSame) return
   raft.limits = { ...raft.limits, ...timeouts }
   checkRaftLimits(raft.limits)
-  raft.electionTimeout = drawElectionTimeout(raft.rng, raft.limits)
+  raft.electionTimeout = randomElectionTimeout(raft.rng, raft.limits)
 }

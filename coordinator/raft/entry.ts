@@ -14,4 +14,4 @@ export interface SnapshotMeta {
 }
 
 /** Size of an entry for all byte limits: the length of its command. */
-export const entryBytes = (entry: LogEntry): number => (entry.command === null ? 0 : entry.command.length)
+export const raftEntryBytes = (entry: LogEntry): number => (entry.command === null ? 0 : entry.command.length)

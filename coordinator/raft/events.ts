@@ -1,6 +1,6 @@
 import type { LogEntry, SnapshotMeta } from './entry.ts'
 import type { LogIndex, MemberId, ProposalId, ReadId, Term, WriteId } from './ids.ts'
-import type { MemberRow } from './membership.ts'
+import type { RaftMember } from './membership.ts'
 import type { RaftMessage } from './messages.ts'
 
 /**
@@ -68,7 +68,7 @@ export type RaftEvent =
    * Proposes a new list of members, which may add or remove at most one voter. The answer is `proposed` or
    * `rejectProposal`.
    */
-  | { readonly type: 'change-membership'; readonly id: ProposalId; readonly members: readonly MemberRow[] }
+  | { readonly type: 'change-membership'; readonly id: ProposalId; readonly members: readonly RaftMember[] }
 
 export interface SnapshotPart {
   readonly meta: SnapshotMeta

@@ -1,5 +1,5 @@
 import { invariant } from '../../protocol/invariants.ts'
-import { entryBytes, type LogEntry, type SnapshotMeta } from './entry.ts'
+import { type LogEntry, raftEntryBytes, type SnapshotMeta } from './entry.ts'
 import { EntryList } from './entry-list.ts'
 import type { LogIndex, Term } from './ids.ts'
 import { asLogIndex, NO_INDEX } from './ids.ts'
@@ -22,12 +22,12 @@ export class RaftLog {
 
   /**
    * Skips the entries that the snapshot covers. Drops all entries if they conflict with the snapshot (see
-   * `isReplaced`).
+   * `isLogReplacedBySnapshot`).
    */
   constructor(snapshot: SnapshotMeta, entries: readonly LogEntry[]) {
     this.#snapshot = snapshot
     this.#base = snapshot
-    if (!isReplaced(snapshot, entries))
+    if (!isLogReplacedBySnapshot(snapshot, entries))
       this.append(entries.filter((entry) => entry.index > snapshot.lastIndex))
   }
 
@@ -109,7 +109,7 @@ export class RaftLog {
         entry.index === this.last + 1 && entry.term >= this.lastTerm,
         () => `entry ${entry.index} of term ${entry.term} after ${this.last} of term ${this.lastTerm}`,
       )
-      this.#bytesThrough.push(this.#bytesThroughAt(this.#entries.length - 1) + entryBytes(entry))
+      this.#bytesThrough.push(this.#bytesThroughAt(this.#entries.length - 1) + raftEntryBytes(entry))
       this.#entries.push(entry)
     }
   }
@@ -183,7 +183,7 @@ export class RaftLog {
  * with the snapshot at the snapshot's last index. It is left on disk if the process crashes after storing the
  * leader's snapshot, but before deleting the old log.
  */
-export function isReplaced(snapshot: SnapshotMeta, entries: readonly LogEntry[]): boolean {
+export function isLogReplacedBySnapshot(snapshot: SnapshotMeta, entries: readonly LogEntry[]): boolean {
   const first = entries[0]
   if (first === undefined || first.index > snapshot.lastIndex) return false
   return entries[snapshot.lastIndex - first.index]?.term !== snapshot.lastTerm

@@ -7,10 +7,10 @@ import { restartElectionTimer, stepDown } from './election.ts'
 import type { RaftOutbox, RejectReason } from './events.ts'
 import type { MemberId, ProposalId } from './ids.ts'
 import { asLogIndex, NO_WRITE } from './ids.ts'
-import type { MemberRow } from './membership.ts'
-import { encodeMembership, newestOf, votersChanged } from './membership.ts'
+import type { RaftMember } from './membership.ts'
+import { countChangedVoters, encodeMembership, newestMembership } from './membership.ts'
 import { replicateToAll } from './replication.ts'
-import type { Leader, Raft } from './state.ts'
+import type { LeaderState, Raft } from './state.ts'
 import { appendToLog, isVoter } from './state.ts'
 
 /**
@@ -20,7 +20,7 @@ import { appendToLog, isVoter } from './state.ts'
  */
 export function onChangeMembership(
   raft: Raft,
-  { id, members }: { readonly id: ProposalId; readonly members: readonly MemberRow[] },
+  { id, members }: { readonly id: ProposalId; readonly members: readonly RaftMember[] },
   out: RaftOutbox,
 ): void {
   const reason = refusal(raft, members)
@@ -33,27 +33,27 @@ export function onChangeMembership(
   replicateToAll(raft, raft.role, out)
 }
 
-function refusal(raft: Raft, members: readonly MemberRow[]): RejectReason | null {
+function refusal(raft: Raft, members: readonly RaftMember[]): RejectReason | null {
   const { role, commit } = raft
   if (role.type !== 'leader') return 'not-leader'
   if (role.transfer !== null) return 'transferring'
-  const current = newestOf(raft.memberships)
+  const current = newestMembership(raft.memberships)
   // The previous change must be committed, and so must an entry of our own term. Otherwise two leaders could
   // each start a change that the other has not seen, and both changes could be committed (the bug in the
   // first version of the thesis, corrected in 2015).
   if (current.index > commit || role.noopIndex > commit) return 'change-pending'
   const ids = new Set(members.map(({ id }) => id))
   const usable = ids.size === members.length && members.some(({ voter }) => voter)
-  return usable && votersChanged(current, members) <= 1 ? null : 'not-one-change'
+  return usable && countChangedVoters(current, members) <= 1 ? null : 'not-one-change'
 }
 
 /**
  * Runs at the leader after every step. It replicates to new members, forgets members that a committed change
  * removed, and resigns if it was removed itself.
  */
-export function advanceMembership(raft: Raft, leader: Leader, out: RaftOutbox): void {
+export function advanceMembership(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
   const { memberships, commit } = raft
-  const { index, members } = newestOf(memberships)
+  const { index, members } = newestMembership(memberships)
   if (index > commit) return // keep replicating to removed members, so that they learn of their removal
   const belongs = (id: MemberId): boolean => members.some((member) => member.id === id)
   for (const id of leader.progress.keys()) if (!belongs(id)) leader.progress.delete(id)

@@ -10,7 +10,7 @@ import type { LogIndex, MemberId } from './ids.ts'
 import { asLogIndex, asMemberId, NO_INDEX } from './ids.ts'
 
 /** One member in a configuration. */
-export interface MemberRow {
+export interface RaftMember {
   readonly id: MemberId
   /**
    * False for a learner: it receives the log, but does not vote or count towards a majority (thesis §4.2.1).
@@ -26,11 +26,11 @@ export interface MemberRow {
 export interface Membership {
   readonly index: LogIndex
   /** Sorted by id. */
-  readonly members: readonly MemberRow[]
+  readonly members: readonly RaftMember[]
 }
 
 /** The initial configuration of a new ensemble. */
-export const foundingMembership = (voters: readonly MemberId[]): Membership => ({
+export const initialMembership = (voters: readonly MemberId[]): Membership => ({
   index: NO_INDEX,
   members: sorted(voters.map((id) => ({ id, voter: true, address: '' }))),
 })
@@ -38,7 +38,7 @@ export const foundingMembership = (voters: readonly MemberId[]): Membership => (
 export const votersIn = ({ members }: Membership): MemberId[] =>
   members.flatMap(({ id, voter }) => (voter ? [id] : []))
 
-function sorted(members: readonly MemberRow[]): MemberRow[] {
+function sorted(members: readonly RaftMember[]): RaftMember[] {
   return [...members].sort((a, b) => (a.id < b.id ? -1 : 1))
 }
 
@@ -47,16 +47,16 @@ const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
 /** Encodes a configuration as the command of a log entry. No other command begins with `MAGIC`. */
-export function encodeMembership(members: readonly MemberRow[]): Uint8Array {
+export function encodeMembership(members: readonly RaftMember[]): Uint8Array {
   const rows = sorted(members).map(({ id, voter, address }) => [id, voter, address])
   return encoder.encode(MAGIC + JSON.stringify(rows))
 }
 
 /** Returns the members in a configuration entry, or null for any other entry. */
-export function decodeMembership(command: Uint8Array | null): readonly MemberRow[] | null {
+export function decodeMembership(command: Uint8Array | null): readonly RaftMember[] | null {
   if (command === null || command.length < MAGIC.length) return null
   for (let n = 0; n < MAGIC.length; n += 1) if (command[n] !== MAGIC.charCodeAt(n)) return null
-  return membersOf(JSON.parse(decoder.decode(command.subarray(MAGIC.length))))
+  return parseRaftMembers(JSON.parse(decoder.decode(command.subarray(MAGIC.length))))
 }
 
 const rowsSchema = v.array(v.tuple([v.string(), v.boolean(), v.string()]))
@@ -65,7 +65,7 @@ const rowsSchema = v.array(v.tuple([v.string(), v.boolean(), v.string()]))
  * Parses members from `[id, voter, address]` arrays, the form sent with a snapshot. Returns null for invalid
  * input.
  */
-export function membersOf(raw: unknown): readonly MemberRow[] | null {
+export function parseRaftMembers(raw: unknown): readonly RaftMember[] | null {
   if (!v.is(rowsSchema, raw)) return null
   const members = raw.map(([id, voter, address]) => ({ id: asMemberId(id), voter, address }))
   return new Set(members.map(({ id }) => id)).size === members.length ? sorted(members) : null
@@ -90,7 +90,7 @@ const KEPT = 64
 /**
  * Adds the configurations in `entries` to a history. A history is ordered oldest first, and is never empty.
  */
-export function extended(
+export function extendMembershipHistory(
   history: readonly Membership[],
   entries: readonly LogEntry[],
 ): readonly Membership[] {
@@ -99,13 +99,16 @@ export function extended(
 }
 
 /** Drops the configurations at index `from` and later. They were never committed. */
-export function truncatedFrom(history: readonly Membership[], from: LogIndex): readonly Membership[] {
+export function truncateMembershipHistory(
+  history: readonly Membership[],
+  from: LogIndex,
+): readonly Membership[] {
   const kept = history.filter(({ index }) => index < from)
   return kept.length === 0 ? history.slice(0, 1) : kept
 }
 
 /** Returns the newest configuration of a history. */
-export function newestOf(history: readonly Membership[]): Membership {
+export function newestMembership(history: readonly Membership[]): Membership {
   return history.at(-1) ?? { index: NO_INDEX, members: [] }
 }
 
@@ -119,7 +122,7 @@ export function membershipAt(history: readonly Membership[], lastIndex: LogIndex
 }
 
 /** Counts the members that are voters in one of the two configurations but not in the other. */
-export function votersChanged(a: Membership, b: readonly MemberRow[]): number {
+export function countChangedVoters(a: Membership, b: readonly RaftMember[]): number {
   const before = new Set(votersIn(a))
   const after = b.filter(({ voter }) => voter).map(({ id }) => id)
   const shared = after.filter((id) => before.has(id)).length

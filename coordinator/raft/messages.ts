@@ -7,7 +7,7 @@ import type { LogEntry, SnapshotMeta } from './entry.ts'
 import type { LogIndex, Term } from './ids.ts'
 import { asLogIndex, asTerm } from './ids.ts'
 import type { Membership } from './membership.ts'
-import { membersOf } from './membership.ts'
+import { parseRaftMembers } from './membership.ts'
 
 /** "Would you vote for me in the term after `term`?" Changes nothing at the receiver (Raft thesis §9.6). */
 export interface PreVoteRequest {
@@ -67,7 +67,7 @@ export interface AppendEntries {
  * over all entries of a term in one round trip, instead of one entry (Raft §5.3, end). The names of the
  * fields, and `xLen` itself, come from the Raft lecture of MIT's course 6.824, and not from the paper.
  */
-export interface Conflict {
+export interface AppendConflict {
   readonly type: 'conflict'
   /** The `prevIndex` that did not match. */
   readonly prevIndex: LogIndex
@@ -80,7 +80,7 @@ export interface Conflict {
 }
 
 /** The follower's log equals the leader's up to `index`, and is durable up to there. */
-export interface Matched {
+export interface AppendMatched {
   readonly type: 'matched'
   readonly index: LogIndex
 }
@@ -89,7 +89,7 @@ export interface AppendReply {
   readonly type: 'append-reply'
   readonly term: Term
   readonly round: number
-  readonly outcome: Matched | Conflict
+  readonly outcome: AppendMatched | AppendConflict
 }
 
 /** InstallSnapshot (Raft §7). */
@@ -231,12 +231,12 @@ const membership: Field<Membership | null> = nullable({
   unpack(raw) {
     if (!Array.isArray(raw) || raw.length !== 2) return undefined
     const at = index.unpack(raw[0])
-    const members = membersOf(raw[1])
+    const members = parseRaftMembers(raw[1])
     return at === undefined || members === null ? undefined : { index: at, members }
   },
 })
 
-const outcome: Field<Matched | Conflict> = {
+const outcome: Field<AppendMatched | AppendConflict> = {
   pack: (value) =>
     value.type === 'matched' ? [value.index] : [value.prevIndex, value.xTerm, value.xIndex, value.xLen],
   unpack(raw) {
@@ -281,7 +281,7 @@ const SHAPES: { readonly [Type in RaftMessageType]: Shape<Extract<RaftMessage, {
   'append-entries': {
     code: 5,
     fields: { term, round: count, prevIndex: index, prevTerm: term, commit: index, entries },
-    valid: continuesLog,
+    valid: hasConsecutiveEntries,
   },
   'append-reply': { code: 6, fields: { term, round: count, outcome } },
   'snapshot-chunk': {
@@ -302,7 +302,7 @@ const SHAPES: { readonly [Type in RaftMessageType]: Shape<Extract<RaftMessage, {
  * Checks that the entries follow `prevIndex` without a gap, and that their terms never decrease and never
  * exceed the leader's term.
  */
-export function continuesLog(message: AppendEntries): boolean {
+export function hasConsecutiveEntries(message: AppendEntries): boolean {
   let previous: { readonly term: Term; readonly index: LogIndex } = {
     term: message.prevTerm,
     index: message.prevIndex,

@@ -27,7 +27,7 @@ type ReplicationMode =
   /** The follower needs entries that have been compacted, so the leader sends a snapshot. */
   | { readonly type: 'snapshot'; readonly transfer: SnapshotTransfer }
 
-export interface Progress {
+export interface FollowerProgress {
   /** Highest index up to which the follower's log is known to equal ours and to be durable. */
   match: LogIndex
   /** The next entry to send. Always above `match`. */
@@ -41,7 +41,7 @@ export interface Progress {
   mode: ReplicationMode
 }
 
-export function newProgress(last: LogIndex): Progress {
+export function newFollowerProgress(last: LogIndex): FollowerProgress {
   return {
     match: NO_INDEX,
     next: asLogIndex(last + 1),
@@ -52,17 +52,17 @@ export function newProgress(last: LogIndex): Progress {
   }
 }
 
-export function becomeProbing(progress: Progress, next: number): void {
+export function becomeProbing(progress: FollowerProgress, next: number): void {
   progress.next = asLogIndex(Math.max(next, progress.match + 1))
   progress.mode = { type: 'probing', awaitingReply: false }
 }
 
-export function becomePipelining(progress: Progress): void {
+export function becomePipelining(progress: FollowerProgress): void {
   progress.next = asLogIndex(Math.max(progress.next, progress.match + 1))
   progress.mode = { type: 'pipelining' }
 }
 
-export function becomeSnapshotting(progress: Progress): SnapshotTransfer {
+export function becomeSnapshotting(progress: FollowerProgress): SnapshotTransfer {
   const transfer: SnapshotTransfer = { meta: null, offset: 0, reading: true, serial: 0, ticks: 0 }
   progress.mode = { type: 'snapshot', transfer }
   return transfer

@@ -10,8 +10,8 @@ import type { LogIndex, MemberId, ReadId } from './ids.ts'
 import { NO_WRITE } from './ids.ts'
 import type { ReadIndexReply, ReadIndexRequest } from './messages.ts'
 import { announceCommit, sendHeartbeats } from './replication.ts'
-import type { Leader, Raft, ReadRequest } from './state.ts'
-import { afterAllWrites, reachedByQuorum } from './state.ts'
+import type { LeaderState, PendingReadIndex, Raft } from './state.ts'
+import { newestPendingWrite, reachedByQuorum } from './state.ts'
 
 export function onReadIndex(raft: Raft, id: ReadId, out: RaftOutbox): void {
   const { reads, limits, role } = raft
@@ -30,7 +30,7 @@ const forwardedBy = ({ reads }: Raft): number =>
     reads.waiting.length + (reads.asked?.ids.length ?? 0),
   )
 
-const pendingAt = ({ reads }: Leader): number =>
+const pendingAt = ({ reads }: LeaderState): number =>
   reads.waiting.length + (reads.confirming?.requests.length ?? 0)
 
 /**
@@ -48,7 +48,7 @@ export function onReadIndexRequest(
     out.send(
       from,
       { type: 'read-index-reply', term: raft.term, incarnation, batch, index: null },
-      afterAllWrites(raft),
+      newestPendingWrite(raft),
     )
     return
   }
@@ -63,7 +63,7 @@ export function onReadIndexRequest(
  * Runs at the leader at the end of every step. Answers the reads that a quorum has confirmed, and starts the
  * next heartbeat round.
  */
-export function serveReads(raft: Raft, leader: Leader, out: RaftOutbox): void {
+export function serveReads(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
   answerConfirmed(raft, leader, out)
   const { reads } = leader
   if (reads.confirming !== null || reads.waiting.length === 0) return
@@ -76,7 +76,7 @@ export function serveReads(raft: Raft, leader: Leader, out: RaftOutbox): void {
   answerConfirmed(raft, leader, out) // a single voter is a quorum by itself
 }
 
-function answerConfirmed(raft: Raft, leader: Leader, out: RaftOutbox): void {
+function answerConfirmed(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
   const { confirming } = leader.reads
   if (confirming === null) return
   const confirmed = reachedByQuorum(raft, (voter) =>
@@ -88,7 +88,7 @@ function answerConfirmed(raft: Raft, leader: Leader, out: RaftOutbox): void {
   for (const request of confirming.requests) answer(raft, request, confirming.index, out)
 }
 
-function answer(raft: Raft, request: ReadRequest, index: LogIndex, out: RaftOutbox): void {
+function answer(raft: Raft, request: PendingReadIndex, index: LogIndex, out: RaftOutbox): void {
   if (request.type === 'local') return out.readReady(request.id, index)
   const { incarnation, batch } = request
   announceCommit(raft, request.from, index, out)
@@ -112,7 +112,7 @@ export function answerUnderLease(
  * Called when a leader steps down: refuses the pending reads of its own clients. Reads that a follower
  * forwarded need no reply, because the follower refuses them itself when it learns of the next leader.
  */
-export function refuseLeaderReads({ reads }: Leader, out: RaftOutbox): void {
+export function refuseLeaderReads({ reads }: LeaderState, out: RaftOutbox): void {
   for (const request of [...(reads.confirming?.requests ?? []), ...reads.waiting]) {
     if (request.type === 'local') out.readRefused(request.id)
   }
@@ -158,7 +158,7 @@ export function forwardReads(raft: Raft, out: RaftOutbox): void {
 
 function sendBatch(raft: Raft, leader: MemberId, out: RaftOutbox): void {
   const { incarnation, batch } = raft.reads
-  const after = raft.readsSkipDisk ? NO_WRITE : afterAllWrites(raft)
+  const after = raft.readsSkipDisk ? NO_WRITE : newestPendingWrite(raft)
   out.send(leader, { type: 'read-index-request', term: raft.term, incarnation, batch }, after)
 }
 

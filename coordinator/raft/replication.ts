@@ -9,10 +9,10 @@ import type { Proposal, RaftOutbox, RejectReason } from './events.ts'
 import type { LogIndex, MemberId } from './ids.ts'
 import { asLogIndex, NO_TERM, NO_WRITE } from './ids.ts'
 import type { RaftLog } from './log.ts'
-import type { AppendReply, Conflict } from './messages.ts'
-import type { Progress } from './progress.ts'
+import type { AppendConflict, AppendReply } from './messages.ts'
+import type { FollowerProgress } from './progress.ts'
 import { becomePipelining, becomeProbing, becomeSnapshotting } from './progress.ts'
-import type { Leader, Raft } from './state.ts'
+import type { LeaderState, Raft } from './state.ts'
 import { appendToLog, commitUpTo, reachedByQuorum } from './state.ts'
 
 export function onPropose(raft: Raft, commands: readonly Proposal[], out: RaftOutbox): void {
@@ -42,7 +42,7 @@ export function onPropose(raft: Raft, commands: readonly Proposal[], out: RaftOu
 
 function rejection(
   raft: Raft,
-  leader: Leader,
+  leader: LeaderState,
   command: Uint8Array,
   uncommitted: { readonly entries: number; readonly bytes: number },
 ): RejectReason | null {
@@ -54,12 +54,12 @@ function rejection(
   return full ? 'overloaded' : null
 }
 
-export function replicateToAll(raft: Raft, leader: Leader, out: RaftOutbox): void {
+export function replicateToAll(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
   for (const to of leader.progress.keys()) replicateTo(raft, leader, to, out)
 }
 
 /** Sends a follower as many entries as the limits allow, and the commit index if it has advanced. */
-export function replicateTo(raft: Raft, leader: Leader, to: MemberId, out: RaftOutbox): void {
+export function replicateTo(raft: Raft, leader: LeaderState, to: MemberId, out: RaftOutbox): void {
   const progress = leader.progress.get(to)
   if (progress === undefined || progress.mode.type === 'snapshot') return
   if (progress.next <= raft.log.base.lastIndex) return beginSnapshot(raft, to, progress, out)
@@ -88,7 +88,10 @@ export function announceCommit(raft: Raft, to: MemberId, index: LogIndex, out: R
 }
 
 /** Returns the size limit of the next batch, or `null` if nothing is left to send or the pipeline is full. */
-function roomInPipeline(raft: Raft, progress: Progress): { entriesMax: number; bytesMax: number } | null {
+function roomInPipeline(
+  raft: Raft,
+  progress: FollowerProgress,
+): { entriesMax: number; bytesMax: number } | null {
   if (progress.next > raft.log.last) return null
   const { inflightEntriesMax, inflightBytesMax, batchEntriesMax, batchBytesMax } = raft.limits
   const lastSent = asLogIndex(progress.next - 1)
@@ -99,9 +102,9 @@ function roomInPipeline(raft: Raft, progress: Progress): { entriesMax: number; b
 
 function sendAppend(
   raft: Raft,
-  leader: Leader,
+  leader: LeaderState,
   to: MemberId,
-  progress: Progress,
+  progress: FollowerProgress,
   entries: readonly LogEntry[],
   out: RaftOutbox,
 ): void {
@@ -120,7 +123,7 @@ function sendAppend(
   )
 }
 
-export function onHeartbeatTick(raft: Raft, leader: Leader, out: RaftOutbox): void {
+export function onHeartbeatTick(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
   leader.heartbeatElapsed += 1
   if (leader.heartbeatElapsed >= raft.limits.heartbeatTicks) sendHeartbeats(raft, leader, out)
 }
@@ -129,7 +132,7 @@ export function onHeartbeatTick(raft: Raft, leader: Leader, out: RaftOutbox): vo
  * Starts a new heartbeat round. A heartbeat has `prevIndex = next - 1`, so its reply shows whether all
  * earlier entries arrived. This detects lost entries even when no new entry follows them.
  */
-export function sendHeartbeats(raft: Raft, leader: Leader, out: RaftOutbox): void {
+export function sendHeartbeats(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
   leader.heartbeatElapsed = 0
   leader.round += 1
   for (const [to, progress] of leader.progress) {
@@ -140,7 +143,7 @@ export function sendHeartbeats(raft: Raft, leader: Leader, out: RaftOutbox): voi
 
 export function onAppendReply(
   raft: Raft,
-  leader: Leader,
+  leader: LeaderState,
   from: MemberId,
   reply: AppendReply,
   out: RaftOutbox,
@@ -153,12 +156,12 @@ export function onAppendReply(
   // `match`, so that the lost entries are sent again. Entries that were already committed stay committed.
   if (outcome.type === 'conflict' && reply.round > progress.round && outcome.xLen < progress.match)
     progress.match = outcome.xLen
-  heardFrom(progress, reply.round)
-  if (reply.outcome.type === 'matched') onMatched(raft, leader, from, reply.outcome.index, out)
+  recordFollowerContact(progress, reply.round)
+  if (reply.outcome.type === 'matched') onAppendMatched(raft, leader, from, reply.outcome.index, out)
   else onConflict(raft, leader, from, reply.outcome, out)
 }
 
-export function heardFrom(progress: Progress, round: number): void {
+export function recordFollowerContact(progress: FollowerProgress, round: number): void {
   progress.heard = true
   progress.round = Math.max(progress.round, round)
 }
@@ -167,9 +170,9 @@ export function heardFrom(progress: Progress, round: number): void {
  * The follower durably holds our log up to `index`. That stays true, so a late or repeated reply does no
  * harm.
  */
-export function onMatched(
+export function onAppendMatched(
   raft: Raft,
-  leader: Leader,
+  leader: LeaderState,
   from: MemberId,
   index: LogIndex,
   out: RaftOutbox,
@@ -189,19 +192,25 @@ export function onMatched(
   replicateTo(raft, leader, from, out)
 }
 
-function onConflict(raft: Raft, leader: Leader, from: MemberId, conflict: Conflict, out: RaftOutbox): void {
+function onConflict(
+  raft: Raft,
+  leader: LeaderState,
+  from: MemberId,
+  conflict: AppendConflict,
+  out: RaftOutbox,
+): void {
   const progress = leader.progress.get(from)
   if (progress === undefined || progress.mode.type === 'snapshot') return
   // Ignore a stale report of a log conflict. Either the follower has acknowledged that index since then, or
   // we are already retrying from that index or an earlier one.
   if (conflict.prevIndex <= progress.match || conflict.prevIndex >= progress.next) return
   if (progress.mode.type === 'probing' && conflict.prevIndex !== progress.next - 1) return
-  becomeProbing(progress, Math.min(nextAfterConflict(raft.log, conflict), conflict.prevIndex))
+  becomeProbing(progress, Math.min(nextIndexAfterConflict(raft.log, conflict), conflict.prevIndex))
   replicateTo(raft, leader, from, out)
 }
 
 /** Returns the index to try after a conflict. It skips back a whole term at a time (Raft §5.3, end). */
-export function nextAfterConflict(log: RaftLog, conflict: Conflict): number {
+export function nextIndexAfterConflict(log: RaftLog, conflict: AppendConflict): number {
   // The follower's log is too short: continue at its end.
   if (conflict.xTerm === null || conflict.xIndex === null) return conflict.xLen + 1
   // If we have entries of the conflicting term, the logs may agree up to the last of them. Otherwise skip all
@@ -215,7 +224,7 @@ export function nextAfterConflict(log: RaftLog, conflict: Conflict): number {
  * committed by counting copies, and it commits all entries before it. An entry of an older term can still be
  * overwritten even if a majority has it (Raft §5.4.2, Figure 8).
  */
-export function advanceCommit(raft: Raft, leader: Leader, out: RaftOutbox): void {
+export function advanceCommit(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
   const { durableLast } = raft.writes
   const reached = asLogIndex(
     reachedByQuorum(raft, (voter) =>
@@ -229,7 +238,7 @@ export function advanceCommit(raft: Raft, leader: Leader, out: RaftOutbox): void
   if (raft.hasEagerFollowers) replicateToAll(raft, leader, out) // their clients wait for the commit index
 }
 
-function beginSnapshot(raft: Raft, to: MemberId, progress: Progress, out: RaftOutbox): void {
+function beginSnapshot(raft: Raft, to: MemberId, progress: FollowerProgress, out: RaftOutbox): void {
   becomeSnapshotting(progress)
   out.readSnapshot(to, { meta: null, offset: 0, bytesMax: raft.limits.snapshotChunkBytesMax })
 }

@@ -8,16 +8,16 @@ import type { SnapshotMeta } from './entry.ts'
 import type { RaftOutbox, SnapshotPart } from './events.ts'
 import type { LogIndex, MemberId } from './ids.ts'
 import { NO_WRITE } from './ids.ts'
-import { membershipAt, newestOf } from './membership.ts'
+import { membershipAt, newestMembership } from './membership.ts'
 import type { SnapshotChunk, SnapshotReply } from './messages.ts'
-import type { Progress, SnapshotTransfer } from './progress.ts'
+import type { FollowerProgress, SnapshotTransfer } from './progress.ts'
 import { becomeProbing } from './progress.ts'
-import { heardFrom, onMatched } from './replication.ts'
-import type { IncomingSnapshot, Leader, Raft } from './state.ts'
-import { adoptMemberships, afterAllWrites, commitUpTo } from './state.ts'
+import { onAppendMatched, recordFollowerContact } from './replication.ts'
+import type { IncomingSnapshot, LeaderState, Raft } from './state.ts'
+import { adoptMemberships, commitUpTo, newestPendingWrite } from './state.ts'
 
 /** Deletes the entries that the new snapshot `meta` covers, except a few for followers that lag a little. */
-export function onCompacted(raft: Raft, meta: SnapshotMeta): void {
+export function onLogCompacted(raft: Raft, meta: SnapshotMeta): void {
   const { log, limits } = raft
   if (meta.lastIndex <= log.snapshot.lastIndex) return // a newer snapshot came from the leader meanwhile
   invariant(
@@ -36,7 +36,7 @@ export function onCompacted(raft: Raft, meta: SnapshotMeta): void {
  * A leader deletes nothing here while a follower can still use older entries. Otherwise a follower whose
  * snapshot takes longer than `bytesMax` bytes last would get one snapshot after another.
  */
-export function retainEntries({ log, limits, role }: Raft, bytesMax: number): void {
+export function trimRaftLogToBytes({ log, limits, role }: Raft, bytesMax: number): void {
   const { base, snapshot } = log
   if (log.bytesBetween(base.lastIndex, snapshot.lastIndex) <= bytesMax * (1 + 1 / 8)) return
   for (const progress of role.type === 'leader' ? role.progress.values() : []) {
@@ -49,13 +49,13 @@ export function retainEntries({ log, limits, role }: Raft, bytesMax: number): vo
 }
 
 /** Returns the index after which a follower needs entries. A snapshot counts once the follower takes it. */
-function neededAfter({ mode, match }: Progress): LogIndex {
+function neededAfter({ mode, match }: FollowerProgress): LogIndex {
   if (mode.type !== 'snapshot' || mode.transfer.offset === 0) return match
   return mode.transfer.meta?.lastIndex ?? match
 }
 
 /** Runs at the leader on each tick. Resends a chunk if the chunk or its reply seems to be lost. */
-export function onSnapshotTick(raft: Raft, leader: Leader, out: RaftOutbox): void {
+export function onSnapshotTick(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
   for (const [to, progress] of leader.progress) {
     if (progress.mode.type !== 'snapshot') continue
     const { transfer } = progress.mode
@@ -122,21 +122,21 @@ export function onSnapshotChunkRead(raft: Raft, to: MemberId, part: SnapshotPart
  */
 export function onSnapshotReply(
   raft: Raft,
-  leader: Leader,
+  leader: LeaderState,
   from: MemberId,
   reply: SnapshotReply,
   out: RaftOutbox,
 ): void {
   const progress = leader.progress.get(from)
   if (progress === undefined) return
-  heardFrom(progress, reply.round)
+  recordFollowerContact(progress, reply.round)
   if (reply.installed) {
     const ends =
       progress.mode.type === 'snapshot' && (progress.mode.transfer.meta?.lastIndex ?? 0) <= reply.lastIndex
     // Continue with the entries that follow the installed snapshot. If we have deleted those meanwhile, the
     // follower will be sent a newer snapshot.
     if (ends) becomeProbing(progress, reply.lastIndex + 1)
-    return onMatched(raft, leader, from, reply.lastIndex, out)
+    return onAppendMatched(raft, leader, from, reply.lastIndex, out)
   }
   if (progress.mode.type !== 'snapshot') return
   const { transfer } = progress.mode
@@ -158,7 +158,7 @@ export function onSnapshotChunk(raft: Raft, from: MemberId, chunk: SnapshotChunk
   out.send(
     from,
     { type: 'snapshot-reply', term, round, serial, lastIndex, installed, nextOffset },
-    afterAllWrites(raft),
+    newestPendingWrite(raft),
   )
 }
 
@@ -183,7 +183,7 @@ function takeChunk(raft: Raft, chunk: SnapshotChunk, out: RaftOutbox): boolean {
   }
   raft.incoming = null
   raft.log.reset(meta)
-  adoptMemberships(raft, [chunk.membership ?? newestOf(raft.memberships)])
+  adoptMemberships(raft, [chunk.membership ?? newestMembership(raft.memberships)])
   raft.staleLogFrom = null // installing the snapshot also deletes the stale log
   raft.commit = meta.lastIndex
   out.installSnapshot({ meta, offset, bytes, done }, raft.writes.replaced(meta.lastIndex))

@@ -4,12 +4,18 @@ import type { LogIndex, MemberId, ReadId, Term, WriteId } from './ids.ts'
 import { asLogIndex, asTerm, asWriteId, NO_INDEX } from './ids.ts'
 import type { RaftLimits } from './limits.ts'
 import { checkRaftLimits } from './limits.ts'
-import { isReplaced, RaftLog } from './log.ts'
+import { isLogReplacedBySnapshot, RaftLog } from './log.ts'
 import type { Membership } from './membership.ts'
-import { extended, foundingMembership, newestOf, truncatedFrom, votersIn } from './membership.ts'
-import type { Progress } from './progress.ts'
-import { newProgress } from './progress.ts'
-import { WriteLedger } from './write-ledger.ts'
+import {
+  extendMembershipHistory,
+  initialMembership,
+  newestMembership,
+  truncateMembershipHistory,
+  votersIn,
+} from './membership.ts'
+import { PendingDiskWrites } from './pending-disk-writes.ts'
+import type { FollowerProgress } from './progress.ts'
+import { newFollowerProgress } from './progress.ts'
 
 /** One member of the ensemble. Only `step` changes it. */
 export interface Raft {
@@ -31,7 +37,7 @@ export interface Raft {
   readonly log: RaftLog
 
   // The fields from here on are kept only in memory.
-  readonly writes: WriteLedger
+  readonly writes: PendingDiskWrites
   /**
    * The first index of an obsolete log that is still on disk, or null. Such a log is left if the process
    * crashes after storing the leader's snapshot, but before deleting the old log. It is deleted when the next
@@ -40,7 +46,7 @@ export interface Raft {
   staleLogFrom: LogIndex | null
   /** Everything up to here is committed, and was given to the state machine. */
   commit: LogIndex
-  role: Role
+  role: RoleState
   /** The leader of this term, or null if we do not know it. */
   leader: MemberId | null
   /** Ticks since we last received a message from the leader, granted a vote or started an election. */
@@ -64,19 +70,19 @@ interface Vacancy {
   ticks: number
 }
 
-export type Role =
+export type RoleState =
   | { readonly type: 'follower' }
   | { readonly type: 'pre-candidate'; readonly grants: Set<MemberId> }
   | { readonly type: 'candidate'; readonly grants: Set<MemberId>; readonly voteWrite: WriteId }
-  | Leader
+  | LeaderState
 
-export interface Leader {
+export interface LeaderState {
   readonly type: 'leader'
   /**
    * Replication progress of every other member, learners included. A removed member stays here until its
    * removal is committed.
    */
-  readonly progress: Map<MemberId, Progress>
+  readonly progress: Map<MemberId, FollowerProgress>
   /**
    * Index of this term's no-op. Once it is committed, our commit index covers everything that earlier leaders
    * committed (Raft §8).
@@ -95,7 +101,7 @@ export interface Leader {
  * A request to the leader for the index that a linearizable read must wait for. It comes from a client of the
  * leader itself, or from a follower, for a batch of its clients' reads.
  */
-export type ReadRequest =
+export type PendingReadIndex =
   | { readonly type: 'local'; readonly id: ReadId }
   | {
       readonly type: 'forwarded'
@@ -110,11 +116,11 @@ interface LeaderReads {
    * already in flight cannot confirm them: followers may have answered it before these reads began, and may
    * have elected another leader since.
    */
-  waiting: ReadRequest[]
+  waiting: PendingReadIndex[]
   confirming: {
     readonly round: number
     readonly index: LogIndex
-    readonly requests: readonly ReadRequest[]
+    readonly requests: readonly PendingReadIndex[]
   } | null
 }
 
@@ -185,25 +191,27 @@ export function createRaft(options: RaftOptions): Raft {
     throw new RangeError(`voters: ${voters.join(', ')}: one is named twice`)
   const log = new RaftLog(snapshot, options.entries)
   const held = log.slice(asLogIndex(log.base.lastIndex + 1), log.last)
-  const memberships = extended([options.membership ?? foundingMembership(voters)], held)
+  const memberships = extendMembershipHistory([options.membership ?? initialMembership(voters)], held)
   return {
     self,
     limits,
     hasEagerFollowers: options.hasEagerFollowers ?? true,
     readsSkipDisk: options.readsSkipDisk ?? false,
     rng,
-    voters: votersIn(newestOf(memberships)),
+    voters: votersIn(newestMembership(memberships)),
     memberships,
     term: hardState.term,
     votedFor: hardState.votedFor,
     log,
-    writes: new WriteLedger(log.last),
-    staleLogFrom: isReplaced(snapshot, options.entries) ? (options.entries[0]?.index ?? null) : null,
+    writes: new PendingDiskWrites(log.last),
+    staleLogFrom: isLogReplacedBySnapshot(snapshot, options.entries)
+      ? (options.entries[0]?.index ?? null)
+      : null,
     commit: snapshot.lastIndex,
     role: { type: 'follower' },
     leader: null,
     electionElapsed: 0,
-    electionTimeout: drawElectionTimeout(rng, limits),
+    electionTimeout: randomElectionTimeout(rng, limits),
     vacancy: null,
     incoming: null,
     reads: {
@@ -216,16 +224,17 @@ export function createRaft(options: RaftOptions): Raft {
   }
 }
 
-export function drawElectionTimeout(rng: Rng, limits: RaftLimits): number {
+export function randomElectionTimeout(rng: Rng, limits: RaftLimits): number {
   const { electionTicksMin, electionTicksMax } = limits
   return electionTicksMin + Math.floor(rng.next() * (electionTicksMax - electionTicksMin + 1))
 }
 
-export const quorumOf = (raft: Raft): number => Math.floor(raft.voters.length / 2) + 1
-export const peersOf = (raft: Raft): readonly MemberId[] => raft.voters.filter((voter) => voter !== raft.self)
+export const quorumSize = (raft: Raft): number => Math.floor(raft.voters.length / 2) + 1
+export const otherVoters = (raft: Raft): readonly MemberId[] =>
+  raft.voters.filter((voter) => voter !== raft.self)
 /** The members to which a leader sends the log: everybody else, learners included. */
-export const followersOf = (raft: Raft): readonly MemberId[] =>
-  newestOf(raft.memberships)
+export const replicationTargets = (raft: Raft): readonly MemberId[] =>
+  newestMembership(raft.memberships)
     .members.map(({ id }) => id)
     .filter((id) => id !== raft.self)
 export const isVoter = (raft: Raft): boolean => raft.voters.includes(raft.self)
@@ -233,7 +242,7 @@ export const isVoter = (raft: Raft): boolean => raft.voters.includes(raft.self)
 /** Returns the highest value that a majority of voters has reached. For the values 9, 7 and 4, it is 7. */
 export function reachedByQuorum(raft: Raft, reached: (voter: MemberId) => number): number {
   const values = raft.voters.map(reached).sort((a, b) => b - a)
-  return values[quorumOf(raft) - 1] ?? 0
+  return values[quorumSize(raft) - 1] ?? 0
 }
 
 /**
@@ -259,7 +268,7 @@ export function appendToLog(
   truncateFrom: LogIndex | null = null,
 ): void {
   raft.log.append(entries)
-  adoptMemberships(raft, extended(raft.memberships, entries))
+  adoptMemberships(raft, extendMembershipHistory(raft.memberships, entries))
   const write = raft.writes.issueLog(raft.log.last)
   const drop = raft.staleLogFrom ?? truncateFrom
   raft.staleLogFrom = null
@@ -272,7 +281,7 @@ export function appendToLog(
 export function truncateLog(raft: Raft, from: LogIndex): void {
   raft.log.truncateFrom(from)
   raft.writes.truncated(asLogIndex(from - 1))
-  adoptMemberships(raft, truncatedFrom(raft.memberships, from))
+  adoptMemberships(raft, truncateMembershipHistory(raft.memberships, from))
 }
 
 /**
@@ -282,10 +291,10 @@ export function truncateLog(raft: Raft, from: LogIndex): void {
 export function adoptMemberships(raft: Raft, memberships: readonly Membership[]): void {
   if (memberships === raft.memberships) return
   raft.memberships = memberships
-  raft.voters = votersIn(newestOf(memberships))
+  raft.voters = votersIn(newestMembership(memberships))
   if (raft.role.type !== 'leader') return
-  for (const id of followersOf(raft)) {
-    if (!raft.role.progress.has(id)) raft.role.progress.set(id, newProgress(raft.log.last))
+  for (const id of replicationTargets(raft)) {
+    if (!raft.role.progress.has(id)) raft.role.progress.set(id, newFollowerProgress(raft.log.last))
   }
 }
 
@@ -301,7 +310,7 @@ export function commitUpTo(raft: Raft, index: LogIndex, out: RaftOutbox): void {
  * Returns the newest write that is not durable yet, or 0. A message that depends on our persistent state must
  * wait for this write.
  */
-export const afterAllWrites = (raft: Raft): WriteId => raft.writes.lastPending ?? asWriteId(0)
+export const newestPendingWrite = (raft: Raft): WriteId => raft.writes.lastPending ?? asWriteId(0)
 
 /** A member's state, for status pages and metrics. */
 export interface RaftStatus {
@@ -329,7 +338,7 @@ export interface RaftStatus {
   }[]
 }
 
-export function statusOf(raft: Raft): RaftStatus {
+export function raftStatus(raft: Raft): RaftStatus {
   const progress = raft.role.type === 'leader' ? [...raft.role.progress] : []
   return {
     self: raft.self,
@@ -337,7 +346,7 @@ export function statusOf(raft: Raft): RaftStatus {
     term: raft.term,
     leader: raft.leader,
     voters: raft.voters,
-    membership: newestOf(raft.memberships),
+    membership: newestMembership(raft.memberships),
     last: raft.log.last,
     durable: raft.writes.durableLast,
     commit: raft.commit,

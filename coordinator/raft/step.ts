@@ -10,7 +10,7 @@ import {
   checkQuorum,
   hasLiveLeader,
   onElectionTick,
-  onMemberGone,
+  onMemberProcessEnded,
   onPreVoteReply,
   onPreVoteRequest,
   onTimeoutNow,
@@ -33,14 +33,14 @@ import {
 } from './read-index.ts'
 import { advanceCommit, onAppendReply, onHeartbeatTick, onPropose } from './replication.ts'
 import {
-  onCompacted,
+  onLogCompacted,
   onSnapshotChunk,
   onSnapshotChunkRead,
   onSnapshotReply,
   onSnapshotTick,
 } from './snapshot.ts'
 import type { Raft } from './state.ts'
-import { afterAllWrites } from './state.ts'
+import { newestPendingWrite } from './state.ts'
 import { continueTransfer, onTransferLeadership, onTransferTick } from './transfer.ts'
 
 /**
@@ -71,13 +71,13 @@ function dispatch(raft: Raft, event: RaftEvent, out: RaftOutbox): void {
     case 'read-index':
       return onReadIndex(raft, event.id, out)
     case 'compacted':
-      return onCompacted(raft, event.meta)
+      return onLogCompacted(raft, event.meta)
     case 'snapshot-chunk-read':
       return onSnapshotChunkRead(raft, event.to, event, out)
     case 'transfer-leadership':
       return onTransferLeadership(raft, event.to, out)
     case 'member-gone':
-      return onMemberGone(raft, event.member, out)
+      return onMemberProcessEnded(raft, event.member, out)
     case 'change-membership':
       return onChangeMembership(raft, event, out)
     default:
@@ -183,7 +183,7 @@ function onFollowerReply(
 function onStaleMessage(raft: Raft, from: MemberId, message: RaftMessage, out: RaftOutbox): void {
   switch (message.type) {
     case 'vote-request':
-      return out.send(from, { type: 'vote-reply', term: raft.term, granted: false }, afterAllWrites(raft))
+      return out.send(from, { type: 'vote-reply', term: raft.term, granted: false }, newestPendingWrite(raft))
     case 'append-entries':
     case 'snapshot-chunk':
       return deposeStaleLeader(raft, from, message, out)
@@ -208,7 +208,7 @@ function deposeStaleLeader(
   out: RaftOutbox,
 ): void {
   const { term } = raft
-  const after = afterAllWrites(raft)
+  const after = newestPendingWrite(raft)
   if (message.type === 'append-entries') {
     const outcome = { type: 'matched', index: NO_INDEX } as const
     return out.send(from, { type: 'append-reply', term, round: 0, outcome }, after)

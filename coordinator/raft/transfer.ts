@@ -4,7 +4,7 @@ import type { RaftOutbox } from './events.ts'
 import type { MemberId } from './ids.ts'
 import { NO_WRITE } from './ids.ts'
 import { replicateTo } from './replication.ts'
-import type { Leader, Raft } from './state.ts'
+import type { LeaderState, Raft } from './state.ts'
 
 /**
  * Starts to transfer the leadership to the member `to`. From now on proposals are rejected, so that this
@@ -23,13 +23,13 @@ export function onTransferLeadership(raft: Raft, to: MemberId, out: RaftOutbox):
  * makes it start an election. This is repeated after each of its replies, because the message may have been
  * lost.
  */
-export function continueTransfer(raft: Raft, leader: Leader, from: MemberId, out: RaftOutbox): void {
+export function continueTransfer(raft: Raft, leader: LeaderState, from: MemberId, out: RaftOutbox): void {
   if (leader.transfer?.to !== from || leader.progress.get(from)?.match !== raft.log.last) return
   out.send(from, { type: 'timeout-now', term: raft.term }, NO_WRITE)
 }
 
 /** Aborts the transfer if the target does not take over in time. We stay the leader. */
-export function onTransferTick(raft: Raft, leader: Leader): void {
+export function onTransferTick(raft: Raft, leader: LeaderState): void {
   if (leader.transfer === null) return
   leader.transfer.ticks += 1
   if (leader.transfer.ticks >= raft.limits.electionTicksMax) leader.transfer = null

@@ -3,9 +3,9 @@
  * does: each znode has its own list, and inherits nothing from its parent.
  */
 import { PERMS } from '../../protocol/zookeeper/ops.ts'
-import type { Acl, Id } from '../../protocol/zookeeper/records.ts'
-import { type Identities, identitiesIn, SUPER, userOf } from './identities.ts'
-import { isInNetwork, networkOf } from './networks.ts'
+import type { Acl, AclIdentity } from '../../protocol/zookeeper/records.ts'
+import { type Identities, identityUserName, parseIdentities, SUPERUSER } from './identities.ts'
+import { isInNetwork, parseNetwork } from './networks.ts'
 
 export const OPEN_ACL: readonly Acl[] = [{ perms: PERMS.all, id: { scheme: 'world', id: 'anyone' } }]
 export const READ_ONLY_ACL: readonly Acl[] = [{ perms: PERMS.read, id: { scheme: 'world', id: 'anyone' } }]
@@ -17,7 +17,7 @@ export const READ_ONLY_ACL: readonly Acl[] = [{ perms: PERMS.read, id: { scheme:
 const ID_FORMS: Readonly<Record<string, (id: string) => boolean>> = {
   world: (id) => id === 'anyone',
   digest: (id) => id.split(':').length === 2,
-  ip: (id) => networkOf(id) !== null,
+  ip: (id) => parseNetwork(id) !== null,
   x509: (id) => id !== '',
 }
 
@@ -26,13 +26,13 @@ const ID_FORMS: Readonly<Record<string, (id: string) => boolean>> = {
  * duplicates are dropped, and the order is kept. Returns `null` if the ACL is malformed, or uses `auth` on a
  * connection that has not authenticated.
  */
-export function aclToStore(acl: readonly Acl[], identities: Identities | null): readonly Acl[] | null {
-  if (identities === null) return acl.length === 0 ? null : storedAcl(acl)
+export function resolveAcl(acl: readonly Acl[], identities: Identities | null): readonly Acl[] | null {
+  if (identities === null) return acl.length === 0 ? null : deduplicateAcl(acl)
   const list: Acl[] = []
   for (const entry of acl) {
     const { scheme, id } = entry.id
     if (scheme === 'auth') {
-      const shown = identitiesIn(identities).filter((identity) => identity.scheme === 'digest')
+      const shown = parseIdentities(identities).filter((identity) => identity.scheme === 'digest')
       if (shown.length === 0) return null
       list.push(...shown.map((identity) => ({ perms: entry.perms, id: identity })))
       continue
@@ -41,14 +41,14 @@ export function aclToStore(acl: readonly Acl[], identities: Identities | null): 
     if (isForm === undefined || !isForm(id)) return null
     list.push(entry)
   }
-  return list.length === 0 ? null : storedAcl(list)
+  return list.length === 0 ? null : deduplicateAcl(list)
 }
 
 /**
  * Removes duplicates from an ACL that is already validated. Nearly every znode has the open ACL, which allows
  * everything. To save memory, all those znodes share one ACL object.
  */
-export function storedAcl(acl: readonly Acl[]): readonly Acl[] {
+export function deduplicateAcl(acl: readonly Acl[]): readonly Acl[] {
   const kept = new Map<string, Acl>()
   for (const entry of acl) kept.set(`${entry.perms} ${entry.id.scheme} ${entry.id.id}`, entry)
   const list = [...kept.values()]
@@ -65,12 +65,12 @@ function isOpen([first, ...others]: readonly Acl[]): boolean {
  */
 export function isAllowed(acl: readonly Acl[], perms: number, identities: Identities | null): boolean {
   if (acl === OPEN_ACL || identities === null) return true
-  const shown = identitiesIn(identities)
-  if (shown.some(({ scheme }) => scheme === SUPER.scheme)) return true
+  const shown = parseIdentities(identities)
+  if (shown.some(({ scheme }) => scheme === SUPERUSER.scheme)) return true
   return acl.some((entry) => (entry.perms & perms) !== 0 && names(entry.id, shown))
 }
 
-function names({ scheme, id }: Id, shown: readonly Id[]): boolean {
+function names({ scheme, id }: AclIdentity, shown: readonly AclIdentity[]): boolean {
   if (scheme === 'world') return id === 'anyone'
   return shown.some((identity) => {
     if (identity.scheme !== scheme) return false
@@ -82,5 +82,5 @@ function names({ scheme, id }: Id, shown: readonly Id[]): boolean {
 export const withoutDigests = (acl: readonly Acl[]): readonly Acl[] =>
   acl.map((entry) => {
     if (entry.id.scheme !== 'digest') return entry
-    return { perms: entry.perms, id: { scheme: 'digest', id: `${userOf(entry.id)}:x` } }
+    return { perms: entry.perms, id: { scheme: 'digest', id: `${identityUserName(entry.id)}:x` } }
   })

@@ -4,12 +4,12 @@
  */
 import { invariant, unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
-import type { Response, WriteRequest } from '../../protocol/zookeeper/ops.ts'
-import type { Command } from './command.ts'
-import { reap } from './reaper.ts'
+import type { WriteRequest, ZkResponse } from '../../protocol/zookeeper/ops.ts'
+import type { ZnodeCommand } from './command.ts'
+import { deleteIfExpired } from './reaper.ts'
 import { abandonReconfig, beginReconfig, type ReconfigProgress } from './reconfig.ts'
-import type { Transaction } from './transaction.ts'
-import type { Change, Edit, Owner, Session, ZnodeTree } from './tree.ts'
+import type { ZnodeTransaction } from './transaction.ts'
+import type { Session, SessionOwner, TreeEdit, ZnodeChange, ZnodeTree } from './tree.ts'
 import { applyMulti, applyOp, endSession, setAcl } from './writes.ts'
 
 export interface ApplyResult {
@@ -22,14 +22,14 @@ export interface ApplyResult {
   readonly status: 'applied' | 'ignored-duplicate' | 'ignored-gap'
   readonly err: ZkErrorCode
   /** The response to a client's request that succeeded. */
-  readonly response: Response | null
+  readonly response: ZkResponse | null
   /**
    * The id of the session that a create-session or resume-session command has opened; 0n for all other
    * commands.
    */
   readonly opened: bigint
   /** The changes, in the order in which watches must fire. */
-  readonly changes: readonly Change[]
+  readonly changes: readonly ZnodeChange[]
   /** Sessions that ended. */
   readonly closed: readonly bigint[]
   /** Set if the entry starts or ends a `reconfig` (a change of the set of coordinators). */
@@ -45,7 +45,7 @@ type Effects = Partial<Omit<ApplyResult, 'zxid'>>
  * @example
  * const result = apply(tree, entry.index, decodeCommand(entry.bytes))
  */
-export function apply(tree: ZnodeTree, zxid: number, command: Command): ApplyResult {
+export function applyToTree(tree: ZnodeTree, zxid: number, command: ZnodeCommand): ApplyResult {
   invariant('ZxidMonotone', zxid > tree.zxid, () => `entry ${zxid} after ${tree.zxid}`)
   const effects = applyCommand(tree, zxid, command)
   tree.zxid = zxid
@@ -56,21 +56,21 @@ export function apply(tree: ZnodeTree, zxid: number, command: Command): ApplyRes
   return effects.reconfig === undefined ? result : { ...result, reconfig: effects.reconfig }
 }
 
-function applyCommand(tree: ZnodeTree, zxid: number, command: Command): Effects {
+function applyCommand(tree: ZnodeTree, zxid: number, command: ZnodeCommand): Effects {
   const { op, owner } = command
   if (op.type === 'noop') return {}
   if (op.type === 'abandon-reconfig') return abandonReconfig(tree)
   if (op.type === 'create-session') return createSession(tree, zxid, command, op.timeoutMs)
   const { timeWallMs, identities } = command
   if (op.type === 'reap') {
-    const edit: Edit = { tree, zxid, timeWallMs, changes: [], undo: [] }
-    reap(edit, op.path)
+    const edit: TreeEdit = { tree, zxid, timeWallMs, changes: [], undo: [] }
+    deleteIfExpired(edit, op.path)
     return { changes: edit.changes }
   }
   const session = tree.sessions.get(command.session)
   if (session === undefined) return { err: ZK_ERRORS.SessionExpired }
   if (op.type === 'resume-session') return resumeSession(session, owner, op.timeoutMs)
-  const txn: Transaction = { tree, zxid, timeWallMs, changes: [], undo: [], session, identities }
+  const txn: ZnodeTransaction = { tree, zxid, timeWallMs, changes: [], undo: [], session, identities }
   if (op.type === 'expire-session') return finishSession(txn, null)
   if (!isOwner(session, owner)) return { err: ZK_ERRORS.SessionMoved }
   if (command.order <= session.order) return { status: 'ignored-duplicate' }
@@ -80,7 +80,7 @@ function applyCommand(tree: ZnodeTree, zxid: number, command: Command): Effects 
   return applyRequest(txn, op)
 }
 
-function applyRequest(txn: Transaction, op: WriteRequest): Effects {
+function applyRequest(txn: ZnodeTransaction, op: WriteRequest): Effects {
   switch (op.type) {
     case 'closeSession':
       return finishSession(txn, { type: 'closeSession' })
@@ -105,7 +105,7 @@ function applyRequest(txn: Transaction, op: WriteRequest): Effects {
   }
 }
 
-function finishSession(txn: Transaction, response: Response | null): Effects {
+function finishSession(txn: ZnodeTransaction, response: ZkResponse | null): Effects {
   endSession(txn)
   return { response, changes: txn.changes, closed: [txn.session.id] }
 }
@@ -113,11 +113,11 @@ function finishSession(txn: Transaction, response: Response | null): Effects {
 function createSession(
   tree: ZnodeTree,
   zxid: number,
-  { owner, timeWallMs }: Command,
+  { owner, timeWallMs }: ZnodeCommand,
   timeoutMs: number,
 ): Effects {
   if (owner === null) return { err: ZK_ERRORS.BadArguments }
-  let id = sessionIdOf({ member: owner.member, zxid, timeWallMs })
+  let id = buildSessionId({ member: owner.member, zxid, timeWallMs })
   while (tree.sessions.has(id)) id++ // session ids can collide if the clock was set back
   tree.sessions.set(id, {
     id,
@@ -135,7 +135,7 @@ function createSession(
  * 40 bits of the time and 16 bits of the zxid (the log index). The zxid alone is not enough: coordinators
  * that were restored from an old backup reuse zxids, and two clients would then share a session.
  */
-export const sessionIdOf = (from: {
+export const buildSessionId = (from: {
   readonly member: number
   readonly zxid: number
   readonly timeWallMs: number
@@ -144,7 +144,7 @@ export const sessionIdOf = (from: {
   return BigInt.asIntN(64, (member << 56n) | (BigInt.asUintN(40, time) << 16n) | BigInt.asUintN(16, zxid))
 }
 
-function resumeSession(session: Session, owner: Owner | null, timeoutMs: number): Effects {
+function resumeSession(session: Session, owner: SessionOwner | null, timeoutMs: number): Effects {
   if (owner === null) return { err: ZK_ERRORS.BadArguments }
   if (isOwner(session, owner)) return { opened: session.id } // the command was forwarded twice
   // An old connection must not get the session back. Its delayed writes could then be applied after the
@@ -162,7 +162,7 @@ function resumeSession(session: Session, owner: Owner | null, timeoutMs: number)
   return { opened: session.id }
 }
 
-function isOwner(session: Session, owner: Owner | null): boolean {
+function isOwner(session: Session, owner: SessionOwner | null): boolean {
   return (
     owner !== null && session.owner.member === owner.member && session.owner.connection === owner.connection
   )

@@ -1,22 +1,22 @@
 import {
-  encoded,
+  encodeWithWriter,
   JuteError,
   JuteReader,
-  type Layout,
-  putLong,
+  type RecordLayout,
   type RecordOf,
   readRecord,
-  record,
+  recordLayout,
   writeFields,
+  writeInt64At,
   writeRecord,
 } from '../../protocol/zookeeper/jute.ts'
 import { OPS, type WriteOpName, type WriteRequest } from '../../protocol/zookeeper/ops.ts'
-import { EMPTY, PATH_RECORD } from '../../protocol/zookeeper/records.ts'
-import { type Identities, identitiesFrom } from './identities.ts'
-import type { Owner } from './tree.ts'
+import { EMPTY_RECORD, PATH_RECORD } from '../../protocol/zookeeper/records.ts'
+import { asIdentities, type Identities } from './identities.ts'
+import type { SessionOwner } from './tree.ts'
 
 /** The content of a log entry: one change to the tree or to its sessions. */
-export interface Command {
+export interface ZnodeCommand {
   /**
    * Wall clock time, which the leader sets when it proposes the command (`stampTime`). It becomes the
    * creation or modification time of the znodes that the command writes.
@@ -28,7 +28,7 @@ export interface Command {
    * The connection that sent the request, or `null` for a command of the ensemble itself (expire-session,
    * reap and noop).
    */
-  readonly owner: Owner | null
+  readonly owner: SessionOwner | null
   /**
    * The number of this write among the writes of its connection: 1, 2, ... A command that is not the next in
    * this order is ignored. So a coordinator can safely forward a command twice. 0 for create-session,
@@ -64,7 +64,7 @@ export type CommandOp =
   | { readonly type: 'abandon-reconfig' }
   | { readonly type: 'noop' }
 
-const TIMEOUT = record('Timeout', [['timeoutMs', 'int']])
+const TIMEOUT = recordLayout('Timeout', [['timeoutMs', 'int']])
 
 const clientOp = <N extends WriteOpName>(name: N) => ({ code: OPS[name].code, layout: OPS[name].request })
 
@@ -72,26 +72,27 @@ const clientOp = <N extends WriteOpName>(name: N) => ({ code: OPS[name].code, la
  * Codes of the operations in the log. Client operations keep ZooKeeper's codes. Our own codes are -1000 and
  * below.
  */
-const COMMAND_OPS: { readonly [N in CommandOp['type']]: { readonly code: number; readonly layout: Layout } } =
-  {
-    create: clientOp('create'),
-    create2: clientOp('create2'),
-    delete: clientOp('delete'),
-    setData: clientOp('setData'),
-    check: clientOp('check'),
-    multi: clientOp('multi'),
-    setACL: clientOp('setACL'),
-    createContainer: clientOp('createContainer'),
-    createTTL: clientOp('createTTL'),
-    reconfig: clientOp('reconfig'),
-    closeSession: clientOp('closeSession'),
-    noop: { code: -1000, layout: EMPTY },
-    'create-session': { code: -1001, layout: TIMEOUT },
-    'resume-session': { code: -1002, layout: TIMEOUT },
-    'expire-session': { code: -1003, layout: EMPTY },
-    reap: { code: -1004, layout: PATH_RECORD },
-    'abandon-reconfig': { code: -1005, layout: EMPTY },
-  }
+const COMMAND_OPS: {
+  readonly [N in CommandOp['type']]: { readonly code: number; readonly layout: RecordLayout }
+} = {
+  create: clientOp('create'),
+  create2: clientOp('create2'),
+  delete: clientOp('delete'),
+  setData: clientOp('setData'),
+  check: clientOp('check'),
+  multi: clientOp('multi'),
+  setACL: clientOp('setACL'),
+  createContainer: clientOp('createContainer'),
+  createTTL: clientOp('createTTL'),
+  reconfig: clientOp('reconfig'),
+  closeSession: clientOp('closeSession'),
+  noop: { code: -1000, layout: EMPTY_RECORD },
+  'create-session': { code: -1001, layout: TIMEOUT },
+  'resume-session': { code: -1002, layout: TIMEOUT },
+  'expire-session': { code: -1003, layout: EMPTY_RECORD },
+  reap: { code: -1004, layout: PATH_RECORD },
+  'abandon-reconfig': { code: -1005, layout: EMPTY_RECORD },
+}
 
 const names = Object.keys(COMMAND_OPS) as CommandOp['type'][]
 const byCode = new Map(names.map((name) => [COMMAND_OPS[name].code, name]))
@@ -100,7 +101,7 @@ const byCode = new Map(names.map((name) => [COMMAND_OPS[name].code, name]))
  * The format numbers of an encoded command. Format 1 is for commands without a client's identities.
  */
 const FORMATS = { anonymous: 1, identified: 2 } as const
-const HEADER = record('CommandHeader', [
+const HEADER = recordLayout('CommandHeader', [
   ['format', 'int'],
   ['timeWallMs', 'long'],
   ['session', 'id'],
@@ -111,10 +112,10 @@ const HEADER = record('CommandHeader', [
 ])
 const TIME_OFFSET = 4
 
-export function encodeCommand(command: Command): Uint8Array {
+export function encodeCommand(command: ZnodeCommand): Uint8Array {
   const { owner, op, identities } = command
   const row = COMMAND_OPS[op.type]
-  return encoded((writer) => {
+  return encodeWithWriter((writer) => {
     writeRecord(writer, HEADER, {
       format: identities === null ? FORMATS.anonymous : FORMATS.identified,
       timeWallMs: command.timeWallMs,
@@ -134,12 +135,12 @@ export function encodeCommand(command: Command): Uint8Array {
  *
  * @throws {JuteError} if the bytes are not a command in a known format.
  */
-export function decodeCommand(bytes: Uint8Array): Command {
+export function decodeCommand(bytes: Uint8Array): ZnodeCommand {
   const reader = new JuteReader(bytes)
   const { format, timeWallMs, session, member, connection, order, code } = readRecord(reader, HEADER)
   if (format !== FORMATS.anonymous && format !== FORMATS.identified)
     throw new JuteError(`unknown command format: ${format}`)
-  const identities = format === FORMATS.anonymous ? null : identitiesFrom(reader.ustring())
+  const identities = format === FORMATS.anonymous ? null : asIdentities(reader.ustring())
   const type = byCode.get(code)
   if (type === undefined) throw new JuteError(`unknown command: ${code}`)
   const op = { type, ...readRecord(reader, COMMAND_OPS[type].layout) } as CommandOp
@@ -150,5 +151,5 @@ export function decodeCommand(bytes: Uint8Array): Command {
 
 /** Writes the leader's wall clock into an encoded command, in place, without decoding it. */
 export function stampTime(command: Uint8Array, timeWallMs: number): void {
-  putLong(command, TIME_OFFSET, timeWallMs)
+  writeInt64At(command, TIME_OFFSET, timeWallMs)
 }

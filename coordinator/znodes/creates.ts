@@ -1,11 +1,11 @@
 import { unreachable } from '../../protocol/invariants.ts'
 import type { MultiOp } from '../../protocol/zookeeper/multi.ts'
 import { CREATE_FLAGS, PERMS, type ResponseOf } from '../../protocol/zookeeper/ops.ts'
-import { aclToStore, isAllowed } from './acl.ts'
-import { isPathLike, isValidPath, parentOf, sequenceSuffix } from './paths.ts'
+import { isAllowed, resolveAcl } from './acl.ts'
+import { isPathLike, isValidPath, parentPath, sequenceSuffix } from './paths.ts'
 import { fitsQuota } from './quota.ts'
-import { addNode, done, failed, type Outcome, type Transaction } from './transaction.ts'
-import { type Lifetime, newZnode, nodeAt, statOf } from './tree.ts'
+import { addNode, errorOutcome, type OpOutcome, okOutcome, type ZnodeTransaction } from './transaction.ts'
+import { newZnode, nodeAt, type ZnodeLifetime, znodeStat } from './tree.ts'
 
 export type CreateRequest = Extract<MultiOp, { readonly acl: unknown }>
 
@@ -14,7 +14,7 @@ type Created = ResponseOf<'create' | 'create2' | 'createContainer' | 'createTTL'
 interface CreateMode {
   readonly ephemeral: boolean
   readonly sequential: boolean
-  readonly lifetime: Lifetime
+  readonly lifetime: ZnodeLifetime
 }
 
 const ORDINARY: CreateMode = { ephemeral: false, sequential: false, lifetime: 'endless' }
@@ -59,21 +59,21 @@ function plainModeOf(flags: number): CreateMode | null {
 }
 
 /** Creates a znode. The checks run in ZooKeeper's order, because clients see which check failed first. */
-export function createNode(txn: Transaction, request: CreateRequest): Outcome<Created> {
+export function createNode(txn: ZnodeTransaction, request: CreateRequest): OpOutcome<Created> {
   const { tree, zxid, timeWallMs, identities } = txn
   const mode = createModeOf(request)
-  if (mode === null || !isPathLike(request.path)) return failed('BadArguments')
-  const acl = aclToStore(request.acl, identities)
-  if (acl === null) return failed('InvalidAcl')
-  const parent = nodeAt(tree, parentOf(request.path))
-  if (parent === undefined) return failed('NoNode')
-  if (!isAllowed(parent.acl, PERMS.create, identities)) return failed('NoAuth')
+  if (mode === null || !isPathLike(request.path)) return errorOutcome('BadArguments')
+  const acl = resolveAcl(request.acl, identities)
+  if (acl === null) return errorOutcome('InvalidAcl')
+  const parent = nodeAt(tree, parentPath(request.path))
+  if (parent === undefined) return errorOutcome('NoNode')
+  if (!isAllowed(parent.acl, PERMS.create, identities)) return errorOutcome('NoAuth')
   const path = mode.sequential ? request.path + sequenceSuffix(parent.createCount) : request.path
-  if (!isValidPath(path)) return failed('BadArguments')
-  if (tree.nodes.has(path)) return failed('NodeExists')
-  if (parent.ephemeralOwner !== 0n) return failed('NoChildrenForEphemerals')
+  if (!isValidPath(path)) return errorOutcome('BadArguments')
+  if (tree.nodes.has(path)) return errorOutcome('NodeExists')
+  if (parent.ephemeralOwner !== 0n) return errorOutcome('NoChildrenForEphemerals')
   const bytes = request.data?.length ?? 0
-  if (!fitsQuota(tree, path, { count: 1, bytes })) return failed('QuotaExceeded')
+  if (!fitsQuota(tree, path, { count: 1, bytes })) return errorOutcome('QuotaExceeded')
 
   const node = newZnode({
     data: request.data?.slice() ?? null, // copy, because the data is a view of the log entry
@@ -89,5 +89,5 @@ export function createNode(txn: Transaction, request: CreateRequest): Outcome<Cr
   })
   addNode(txn, path, { node, parent })
   const { type } = request
-  return type === 'create' ? done({ type, path }) : done({ type, path, stat: statOf(node) })
+  return type === 'create' ? okOutcome({ type, path }) : okOutcome({ type, path, stat: znodeStat(node) })
 }

@@ -10,7 +10,7 @@ export interface EnsembleRow {
   readonly peerPort: number
   /**
    * ZooKeeper uses a separate port for elections. We show such a port for compatibility, but do not listen on
-   * it (see `electionPortBeside`).
+   * it (see `placeholderElectionPort`).
    */
   readonly electionPort: number
   readonly role: 'participant' | 'observer'
@@ -24,7 +24,7 @@ export interface EnsembleRow {
  * library Curator would then find no coordinators. The two ports differ by 1000, like ZooKeeper's usual 2888
  * and 3888.
  */
-export const electionPortBeside = (peerPort: number): number =>
+export const placeholderElectionPort = (peerPort: number): number =>
   peerPort + 1000 < 65_536 ? peerPort + 1000 : peerPort - 1000
 
 const HOST = '(?:\\[[0-9A-Fa-f:.%]+\\]|[A-Za-z0-9_.-]+)'
@@ -37,7 +37,7 @@ const NUMBER_MAX = 127
  * Parses one `server.N=...` line of `/zookeeper/config`, or returns null if it is invalid. The default role
  * is participant. The default client host is 0.0.0.0.
  */
-export function rowOf(text: string): EnsembleRow | null {
+export function parseEnsembleRow(text: string): EnsembleRow | null {
   const [, number, host, peer, election, role, clientHost = '0.0.0.0', client] = ROW.exec(text.trim()) ?? []
   if (number === undefined || host === undefined) return null
   const row = {
@@ -55,16 +55,16 @@ export function rowOf(text: string): EnsembleRow | null {
   return usable ? row : null
 }
 
-export function textOfRow(row: EnsembleRow): string {
+export function formatEnsembleRow(row: EnsembleRow): string {
   const { number, host, peerPort, electionPort, role, clientHost, clientPort } = row
   return `server.${number}=${host}:${peerPort}:${electionPort}:${role};${clientHost}:${clientPort}`
 }
 
 /** Formats the rows, one per line, sorted by member number. */
-export const textOfRows = (rows: readonly EnsembleRow[]): string =>
+export const formatEnsembleRows = (rows: readonly EnsembleRow[]): string =>
   [...rows]
     .sort((a, b) => a.number - b.number)
-    .map(textOfRow)
+    .map(formatEnsembleRow)
     .join('\n')
 
 /** The data of `/zookeeper/config`. */
@@ -74,14 +74,14 @@ export interface EnsembleConfig {
   readonly version: number
 }
 
-export const textOfConfig = ({ rows, version }: EnsembleConfig): string =>
-  `${textOfRows(rows)}\nversion=${version.toString(16)}`
+export const ensembleConfigToText = ({ rows, version }: EnsembleConfig): string =>
+  `${formatEnsembleRows(rows)}\nversion=${version.toString(16)}`
 
 /** Parses the data of `/zookeeper/config`, or returns null if it is invalid. */
-export function configOf(text: string): EnsembleConfig | null {
+export function parseEnsembleConfig(text: string): EnsembleConfig | null {
   const lines = text.split('\n').filter((line) => line.trim() !== '')
   const [, version] = /^version=([0-9a-f]{1,13})$/i.exec(lines.pop() ?? '') ?? []
-  const rows = lines.map(rowOf)
+  const rows = lines.map(parseEnsembleRow)
   if (version === undefined || !rows.every((row) => row !== null) || rows.length === 0) return null
   return { rows, version: Number.parseInt(version, 16) }
 }
@@ -92,20 +92,21 @@ const partsOf = (text: string): string[] => text.split(/[,\n]/).filter((part) =>
  * Whether the text is a list of `server.N=...` entries with valid syntax. The ranges of the numbers are not
  * checked.
  */
-export const hasFormOfRows = (text: string): boolean => partsOf(text).every((part) => ROW.test(part.trim()))
+export const hasEnsembleRowSyntax = (text: string): boolean =>
+  partsOf(text).every((part) => ROW.test(part.trim()))
 
 /**
  * Parses rows separated by commas or newlines. Returns null if a row is invalid, or a member number occurs
  * twice.
  */
-export function rowsIn(text: string): readonly EnsembleRow[] | null {
-  const rows = partsOf(text).map(rowOf)
+export function parseEnsembleRows(text: string): readonly EnsembleRow[] | null {
+  const rows = partsOf(text).map(parseEnsembleRow)
   if (!rows.every((row) => row !== null)) return null
   return new Set(rows.map(({ number }) => number)).size === rows.length ? rows : null
 }
 
 /** Returns the members that a `reconfig` request asks for, or null if the request is invalid. */
-export function wantedRows(
+export function rowsAfterReconfig(
   current: readonly EnsembleRow[],
   {
     joining,
@@ -115,7 +116,7 @@ export function wantedRows(
 ): readonly EnsembleRow[] | null {
   const whole = newMembers !== ''
   if (whole === (joining !== '' || leaving !== '')) return null
-  const rows = whole ? rowsIn(newMembers) : changedRows(current, joining, leaving)
+  const rows = whole ? parseEnsembleRows(newMembers) : changedRows(current, joining, leaving)
   return rows?.some(({ role }) => role === 'participant') ? rows : null
 }
 
@@ -124,7 +125,7 @@ function changedRows(
   joining: string,
   leaving: string,
 ): readonly EnsembleRow[] | null {
-  const added = rowsIn(joining)
+  const added = parseEnsembleRows(joining)
   const gone = leaving.split(',').filter((part) => part.trim() !== '')
   if (added === null || gone.some((part) => !/^\s*\d{1,3}\s*$/.test(part))) return null
   const numbers = new Set([...added.map(({ number }) => number), ...gone.map(Number)])

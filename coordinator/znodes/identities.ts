@@ -1,4 +1,4 @@
-import type { Id } from '../../protocol/zookeeper/records.ts'
+import type { AclIdentity } from '../../protocol/zookeeper/records.ts'
 
 /**
  * Who a connection is authenticated as: a list of `scheme:id` entries, such as `ip:10.0.0.1`. The list is
@@ -10,46 +10,46 @@ export type Identities = string & { readonly brand: 'Identities' }
 const SEPARATOR = '\0'
 
 /** The superuser's identity. It may do everything, whatever the ACL says. */
-export const SUPER: Id = { scheme: 'super', id: '' }
+export const SUPERUSER: AclIdentity = { scheme: 'super', id: '' }
 
-export const NOBODY = '' as Identities
+export const NO_IDENTITIES = '' as Identities
 
 /** The `ip` identity that every connection starts with. An IPv4-mapped IPv6 address is converted to IPv4. */
 export const identitiesOfAddress = (address: string): Identities =>
-  withIdentity(NOBODY, { scheme: 'ip', id: plainAddress(address) })
+  withIdentity(NO_IDENTITIES, { scheme: 'ip', id: plainAddress(address) })
 
 const plainAddress = (address: string): string =>
   address.replace(/^::ffff:(?=\d+\.\d+\.\d+\.\d+$)/i, '').replace(/%.*$/, '')
 
 /** Adds an identity, unless it is there already. No part of `id` may hold a NUL. */
-export function withIdentity(identities: Identities, { scheme, id }: Id): Identities {
+export function withIdentity(identities: Identities, { scheme, id }: AclIdentity): Identities {
   const entry = `${scheme}:${id}`
   const entries = entriesOf(identities)
-  return entries.includes(entry) ? identities : identitiesFrom([...entries, entry].join(SEPARATOR))
+  return entries.includes(entry) ? identities : asIdentities([...entries, entry].join(SEPARATOR))
 }
 
 /** Casts the text that is stored in a log entry to `Identities`, without checking it. */
-export const identitiesFrom = (text: string): Identities => text as Identities
+export const asIdentities = (text: string): Identities => text as Identities
 
 /** Parses the identities, in the order in which they were added. */
-export function identitiesIn(identities: Identities): Id[] {
+export function parseIdentities(identities: Identities): AclIdentity[] {
   return entriesOf(identities).map((entry) => {
     const colon = entry.indexOf(':')
     return { scheme: entry.slice(0, colon), id: entry.slice(colon + 1) }
   })
 }
 
-export const showsOneOf = (identities: Identities, wanted: readonly Id[]): boolean =>
-  identitiesIn(identities).some((shown) =>
+export const hasAnyIdentity = (identities: Identities, wanted: readonly AclIdentity[]): boolean =>
+  parseIdentities(identities).some((shown) =>
     wanted.some(({ scheme, id }) => shown.scheme === scheme && shown.id === id),
   )
 
 const entriesOf = (identities: Identities): string[] =>
-  identities === NOBODY ? [] : identities.split(SEPARATOR)
+  identities === NO_IDENTITIES ? [] : identities.split(SEPARATOR)
 
 /**
  * Returns the part of an identity that may be shown to clients. A digest identity is `user:passwordHash`, so
  * only its user name is returned.
  */
-export const userOf = ({ scheme, id }: Id): string =>
+export const identityUserName = ({ scheme, id }: AclIdentity): string =>
   scheme === 'digest' ? id.slice(0, (id.indexOf(':') + 1 || id.length + 1) - 1) : id

@@ -1,29 +1,33 @@
 import { unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
-import type { LocalRequest, RequestOf, Response } from '../../protocol/zookeeper/ops.ts'
+import type { LocalRequest, RequestOf, ZkResponse } from '../../protocol/zookeeper/ops.ts'
 import { ADD_WATCH_MODES, WATCHER_TYPES, type WatcherType } from '../../protocol/zookeeper/ops.ts'
 import type { Identities } from './identities.ts'
 import {
   countDescendants,
-  ownEphemerals,
-  type ReadRequest,
-  read,
+  listOwnEphemerals,
   readAcl,
+  readFromTree,
   readMulti,
   whoAmI,
+  type ZnodeReadRequest,
 } from './reads.ts'
 import type { ZnodeTree } from './tree.ts'
 import type { WatchNotification, WatchTable } from './watches.ts'
 
 /** A reply. It may have to wait until the replies to earlier requests are sent. */
-export interface Answer {
+export interface LocalReply {
   readonly err: ZkErrorCode
-  readonly response: Response | null
+  readonly response: ZkResponse | null
   readonly thenClose: boolean
 }
 
-export const failure = (err: ZkErrorCode, thenClose = false): Answer => ({ err, response: null, thenClose })
-export const success = (response: Response): Answer => ({ err: 0, response, thenClose: false })
+export const errorReply = (err: ZkErrorCode, thenClose = false): LocalReply => ({
+  err,
+  response: null,
+  thenClose,
+})
+export const successReply = (response: ZkResponse): LocalReply => ({ err: 0, response, thenClose: false })
 
 /** The state needed to answer a request on this coordinator alone, without the leader. */
 interface LocalContext {
@@ -42,21 +46,21 @@ interface LocalContext {
  * The error for too many watches. It also closes the connection: a client that ignores the error would
  * believe that its watch is set, and a client that floods us with watches should not continue.
  */
-const TOO_MANY_WATCHES = failure(ZK_ERRORS.ThrottledOp, true)
+const TOO_MANY_WATCHES = errorReply(ZK_ERRORS.ThrottledOp, true)
 
 /** Answers a request that needs neither the log nor the leader, from the present state of the tree. */
 export function serveLocally(
   context: LocalContext,
   request: Exclude<LocalRequest, { type: 'sync' }>,
-): Answer {
+): LocalReply {
   const { tree, session, identities } = context
   switch (request.type) {
     case 'ping':
-      return success({ type: 'ping' })
+      return successReply({ type: 'ping' })
     case 'setWatches':
     case 'setWatches2': {
       const { tree, watches, connection, notify } = context
-      if (watches.restore(tree, connection, request, notify)) return success({ type: request.type })
+      if (watches.restore(tree, connection, request, notify)) return successReply({ type: request.type })
       return TOO_MANY_WATCHES
     }
     case 'addWatch':
@@ -76,23 +80,23 @@ export function serveLocally(
     case 'getAllChildrenNumber':
       return { thenClose: false, ...countDescendants(tree, request.path, identities) }
     case 'getEphemerals':
-      return { thenClose: false, ...ownEphemerals(tree, session, request.prefix) }
+      return { thenClose: false, ...listOwnEphemerals(tree, session, request.prefix) }
     case 'whoAmI':
       return { thenClose: false, ...whoAmI(identities) }
     case 'sasl':
       // SASL authentication is not supported, so return an error. If we returned an empty SASL reply instead,
       // clients would retry for ever.
-      return failure(ZK_ERRORS.AuthFailed)
+      return errorReply(ZK_ERRORS.AuthFailed)
     case 'auth':
-      return failure(ZK_ERRORS.AuthFailed, true) // never reached: the listener handles auth
+      return errorReply(ZK_ERRORS.AuthFailed, true) // never reached: the listener handles auth
     default:
       return unreachable(request)
   }
 }
 
-function readAndWatch(context: LocalContext, request: ReadRequest): Answer {
+function readAndWatch(context: LocalContext, request: ZnodeReadRequest): LocalReply {
   const { tree, watches, connection, identities } = context
-  const answer: Answer = { thenClose: false, ...read(tree, request, identities) }
+  const answer: LocalReply = { thenClose: false, ...readFromTree(tree, request, identities) }
   if (!request.watch) return answer
   // Only `exists` can set a watch on a znode that does not exist.
   if (answer.err !== 0 && request.type !== 'exists') return answer
@@ -101,12 +105,12 @@ function readAndWatch(context: LocalContext, request: ReadRequest): Answer {
 }
 
 /** Adds a persistent watch. The znode need not exist. */
-function addWatch({ watches, connection }: LocalContext, { mode, path }: RequestOf<'addWatch'>): Answer {
+function addWatch({ watches, connection }: LocalContext, { mode, path }: RequestOf<'addWatch'>): LocalReply {
   const isRecursive = mode === ADD_WATCH_MODES.persistentRecursive
-  if (!isRecursive && mode !== ADD_WATCH_MODES.persistent) return failure(ZK_ERRORS.MarshallingError)
+  if (!isRecursive && mode !== ADD_WATCH_MODES.persistent) return errorReply(ZK_ERRORS.MarshallingError)
   if (!watches.addPersistent(isRecursive ? 'recursive' : 'persistent', path, connection))
     return TOO_MANY_WATCHES
-  return success({ type: 'addWatch', err: 0 })
+  return successReply({ type: 'addWatch', err: 0 })
 }
 
 const watcherTypes: readonly number[] = Object.values(WATCHER_TYPES)
@@ -115,11 +119,11 @@ const isWatcherType = (type: number): type is WatcherType => watcherTypes.includ
 function removeOrCheck(
   { watches, connection }: LocalContext,
   { type, path, watcherType }: RequestOf<'removeWatches' | 'checkWatches'>,
-): Answer {
-  if (!isWatcherType(watcherType)) return failure(ZK_ERRORS.MarshallingError)
+): LocalReply {
+  if (!isWatcherType(watcherType)) return errorReply(ZK_ERRORS.MarshallingError)
   const found =
     type === 'removeWatches'
       ? watches.remove(watcherType, path, connection)
       : watches.has(watcherType, path, connection)
-  return found ? success({ type }) : failure(ZK_ERRORS.NoWatcher)
+  return found ? successReply({ type }) : errorReply(ZK_ERRORS.NoWatcher)
 }

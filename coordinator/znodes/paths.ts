@@ -4,29 +4,29 @@ export const ROOT = '/'
 const SLASH = 0x2f
 const DOT = 0x2e
 /** Nodes that exist from the start and cannot be deleted. */
-export const FIXED_PATHS: readonly string[] = ['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config']
+export const BUILT_IN_PATHS: readonly string[] = ['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config']
 
 /**
  * The znodes below this path define quotas. For example, `/zookeeper/quota/app/zookeeper_limits` limits
  * `/app`.
  */
 export const QUOTA_ROOT = '/zookeeper/quota'
-export const LIMITS_NAME = 'zookeeper_limits'
-export const STATS_NAME = 'zookeeper_stats'
+export const QUOTA_LIMITS_NAME = 'zookeeper_limits'
+export const QUOTA_STATS_NAME = 'zookeeper_stats'
 const QUOTA_BEGIN = `${QUOTA_ROOT}/`
-const LIMITS_END = `/${LIMITS_NAME}`
-const STATS_END = `/${STATS_NAME}`
+const LIMITS_END = `/${QUOTA_LIMITS_NAME}`
+const STATS_END = `/${QUOTA_STATS_NAME}`
 
 /**
  * Returns the subtree that a quota's `zookeeper_limits` znode limits: `/app` for
  * `/zookeeper/quota/app/zookeeper_limits`. Returns `null` for any other path. The root cannot have limits.
  */
-export const governedPathOf = (path: string): string | null => quotaOwner(path, LIMITS_END)
+export const subtreeOfQuotaLimits = (path: string): string | null => quotaOwner(path, LIMITS_END)
 /**
  * Returns the subtree whose usage a quota's `zookeeper_stats` znode counts: `/app` for
  * `/zookeeper/quota/app/zookeeper_stats`. Returns `null` for any other path.
  */
-export const statedPathOf = (path: string): string | null => quotaOwner(path, STATS_END)
+export const subtreeOfQuotaStats = (path: string): string | null => quotaOwner(path, STATS_END)
 
 function quotaOwner(path: string, end: string): string | null {
   if (!path.startsWith(QUOTA_BEGIN) || !path.endsWith(end)) return null
@@ -37,12 +37,12 @@ function quotaOwner(path: string, end: string): string | null {
  * Returns the parent's path. The root is its own parent. Invalid paths are accepted, because the parent is
  * looked up before a path is validated.
  */
-export function parentOf(path: string): string {
+export function parentPath(path: string): string {
   const slash = path.lastIndexOf('/')
   return slash <= 0 ? ROOT : path.slice(0, slash)
 }
 
-export const nameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
+export const lastPathSegment = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
 
 /** A first, weak check of a path. It runs before the parent is looked up; `isValidPath` is the full check. */
 export const isPathLike = (path: string): boolean => path.includes('/') && !path.includes('\0')

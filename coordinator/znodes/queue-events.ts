@@ -1,13 +1,13 @@
 import type { ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
-import type { Request, Response } from '../../protocol/zookeeper/ops.ts'
+import type { ZkRequest, ZkResponse } from '../../protocol/zookeeper/ops.ts'
 import type { WatcherEvent } from '../../protocol/zookeeper/records.ts'
 import type { ApplyResult } from './apply.ts'
-import type { Command } from './command.ts'
+import type { ZnodeCommand } from './command.ts'
 import type { Identities } from './identities.ts'
 import type { ZnodeTree } from './tree.ts'
 
 /** An input of the request queue. `connection` numbers always increase, also across restarts. */
-export type QueueEvent =
+export type RequestQueueEvent =
   /**
    * A client's first packet (ConnectRequest), which opens or resumes a session. The listener has already
    * negotiated the timeout and checked the password of a session to resume.
@@ -38,7 +38,7 @@ export type QueueEvent =
       readonly type: 'request'
       readonly connection: number
       readonly xid: number
-      readonly request: Request
+      readonly request: ZkRequest
       readonly bytes: number
     }
   /** The listener has rejected a packet. The error is sent after the replies to earlier requests. */
@@ -50,7 +50,7 @@ export type QueueEvent =
       readonly thenClose: boolean
     }
   /** An entry was applied to the tree just now; nothing else has been applied since. */
-  | { readonly type: 'applied'; readonly command: Command; readonly result: ApplyResult }
+  | { readonly type: 'applied'; readonly command: ZnodeCommand; readonly result: ApplyResult }
   /**
    * Answers `askReadIndex(token)`: this coordinator has now applied all entries that were committed at the
    * time of that call.
@@ -66,9 +66,9 @@ export type QueueEvent =
   | { readonly type: 'stop-serving' }
 
 /** The effects that the runtime must carry out, in order. */
-export interface QueueOutbox {
+export interface RequestQueueOutbox {
   /** Send a command to the leader, which sets its time and proposes it. The command may be lost. */
-  forward(command: Command): void
+  forward(command: ZnodeCommand): void
   /**
    * Ask the leader how far the log is committed, for a client's `sync`. The event `read-index-reached`
    * follows once this coordinator has applied that much.
@@ -82,7 +82,7 @@ export interface QueueOutbox {
    */
   refused(connection: number): void
   /** Answer a request. `response` is null where `err` is not 0. */
-  reply(connection: number, xid: number, zxid: number, err: ZkErrorCode, response: Response | null): void
+  reply(connection: number, xid: number, zxid: number, err: ZkErrorCode, response: ZkResponse | null): void
   notify(connection: number, event: WatcherEvent): void
   /** Stop reading the connection's socket. */
   pause(connection: number): void

@@ -4,8 +4,16 @@
  * limits (`count`, `bytes`) are not enforced. A write that would exceed a hard limit (`countHardLimit`,
  * `byteHardLimit`) is refused. Only the nearest quota above a znode applies.
  */
-import { governedPathOf, LIMITS_NAME, parentOf, QUOTA_ROOT, ROOT, STATS_NAME, statedPathOf } from './paths.ts'
-import { type Edit, nodeAt, replaceData, type ZnodeTree } from './tree.ts'
+import {
+  parentPath,
+  QUOTA_LIMITS_NAME,
+  QUOTA_ROOT,
+  QUOTA_STATS_NAME,
+  ROOT,
+  subtreeOfQuotaLimits,
+  subtreeOfQuotaStats,
+} from './paths.ts'
+import { nodeAt, replaceData, type TreeEdit, type ZnodeTree } from './tree.ts'
 
 interface Usage {
   readonly count: number
@@ -19,8 +27,8 @@ const decoder = new TextDecoder()
 export function fitsQuota(tree: ZnodeTree, path: string, growth: Usage): boolean {
   const governed = governingPath(tree, path)
   if (governed === null) return true
-  const limits = numbersIn(tree, `${QUOTA_ROOT}${governed}/${LIMITS_NAME}`)
-  const used = numbersIn(tree, `${QUOTA_ROOT}${governed}/${STATS_NAME}`)
+  const limits = numbersIn(tree, `${QUOTA_ROOT}${governed}/${QUOTA_LIMITS_NAME}`)
+  const used = numbersIn(tree, `${QUOTA_ROOT}${governed}/${QUOTA_STATS_NAME}`)
   if (limits === null || used === null) return true
   const fits = (grows: number, usedName: string, limitName: string) => {
     const limit = limits.get(limitName) ?? -1
@@ -30,13 +38,13 @@ export function fitsQuota(tree: ZnodeTree, path: string, growth: Usage): boolean
 }
 
 /** Updates the quota's usage after a change at `path`. This update fires no watch and changes no version. */
-export function countInQuota(edit: Edit, path: string, change: Usage): void {
+export function updateQuotaUsage(edit: TreeEdit, path: string, change: Usage): void {
   const { tree } = edit
   const counted = countedFrom(path)
   if (counted !== null && change.count > 0) setStats(edit, counted, usageOf(tree, counted))
   const governed = governingPath(tree, path)
   if (governed === null) return
-  const used = numbersIn(tree, `${QUOTA_ROOT}${governed}/${STATS_NAME}`)
+  const used = numbersIn(tree, `${QUOTA_ROOT}${governed}/${QUOTA_STATS_NAME}`)
   if (used === null) return
   const count = (used.get('count') ?? 0) + change.count
   const bytes = (used.get('bytes') ?? 0) + change.bytes
@@ -47,7 +55,7 @@ export function countInQuota(edit: Edit, path: string, change: Usage): void {
  * Creating a quota's `zookeeper_limits` or `zookeeper_stats` znode makes us count the usage of its subtree
  * from scratch. Returns that subtree's path, or null if `path` is neither kind of znode.
  */
-const countedFrom = (path: string): string | null => governedPathOf(path) ?? statedPathOf(path)
+const countedFrom = (path: string): string | null => subtreeOfQuotaLimits(path) ?? subtreeOfQuotaStats(path)
 
 /**
  * Returns the path whose quota applies to this znode: the nearest one at or above it that has limits. Returns
@@ -55,14 +63,14 @@ const countedFrom = (path: string): string | null => governedPathOf(path) ?? sta
  */
 function governingPath(tree: ZnodeTree, path: string): string | null {
   if (tree.governed.size === 0) return null
-  for (let at = path; at !== ROOT; at = parentOf(at)) {
+  for (let at = path; at !== ROOT; at = parentPath(at)) {
     if (tree.governed.has(at)) return at
   }
   return null
 }
 
-function setStats({ tree, undo }: Edit, governed: string, { count, bytes }: Usage): void {
-  const node = nodeAt(tree, `${QUOTA_ROOT}${governed}/${STATS_NAME}`)
+function setStats({ tree, undo }: TreeEdit, governed: string, { count, bytes }: Usage): void {
+  const node = nodeAt(tree, `${QUOTA_ROOT}${governed}/${QUOTA_STATS_NAME}`)
   if (node === undefined) return
   const { data } = node
   replaceData(tree, node, encoder.encode(`count=${count},bytes=${bytes}`))

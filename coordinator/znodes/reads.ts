@@ -1,39 +1,43 @@
 import { unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import type { MultiReadResult } from '../../protocol/zookeeper/multi.ts'
-import { PERMS, type RequestOf, type Response } from '../../protocol/zookeeper/ops.ts'
+import { PERMS, type RequestOf, type ZkResponse } from '../../protocol/zookeeper/ops.ts'
 import { isAllowed, withoutDigests } from './acl.ts'
-import { type Identities, identitiesIn, userOf } from './identities.ts'
-import { LIMITS } from './limits.ts'
-import { nodeAt, statOf, type ZnodeTree } from './tree.ts'
+import { type Identities, identityUserName, parseIdentities } from './identities.ts'
+import { ZNODE_LIMITS } from './limits.ts'
+import { nodeAt, type ZnodeTree, znodeStat } from './tree.ts'
 
-export type ReadRequest = RequestOf<'exists' | 'getData' | 'getChildren' | 'getChildren2'>
+export type ZnodeReadRequest = RequestOf<'exists' | 'getData' | 'getChildren' | 'getChildren2'>
 
-export interface ReadResult {
+export interface ZnodeReadResult {
   readonly err: ZkErrorCode
-  readonly response: Response | null
+  readonly response: ZkResponse | null
 }
 
-const refused = (err: ZkErrorCode): ReadResult => ({ err, response: null })
+const refused = (err: ZkErrorCode): ZnodeReadResult => ({ err, response: null })
 
 /**
  * Answers a read from the local tree, at `tree.zxid`. Paths are not validated: an invalid path is simply not
  * found. `exists` does not check the ACL, as in ZooKeeper 3.8.
  */
-export function read(tree: ZnodeTree, request: ReadRequest, identities: Identities): ReadResult {
+export function readFromTree(
+  tree: ZnodeTree,
+  request: ZnodeReadRequest,
+  identities: Identities,
+): ZnodeReadResult {
   const node = nodeAt(tree, request.path)
   if (node === undefined) return refused(ZK_ERRORS.NoNode)
-  if (request.type === 'exists') return { err: 0, response: { type: 'exists', stat: statOf(node) } }
+  if (request.type === 'exists') return { err: 0, response: { type: 'exists', stat: znodeStat(node) } }
   if (!isAllowed(node.acl, PERMS.read, identities)) return refused(ZK_ERRORS.NoAuth)
   switch (request.type) {
     case 'getData':
-      return { err: 0, response: { type: 'getData', data: node.data, stat: statOf(node) } }
+      return { err: 0, response: { type: 'getData', data: node.data, stat: znodeStat(node) } }
     case 'getChildren':
       return { err: 0, response: { type: 'getChildren', children: [...node.children] } }
     case 'getChildren2':
       return {
         err: 0,
-        response: { type: 'getChildren2', children: [...node.children], stat: statOf(node) },
+        response: { type: 'getChildren2', children: [...node.children], stat: znodeStat(node) },
       }
     default:
       return unreachable(request)
@@ -48,11 +52,11 @@ export function readMulti(
   tree: ZnodeTree,
   { ops }: RequestOf<'multiRead'>,
   identities: Identities,
-): ReadResult {
+): ZnodeReadResult {
   let bytes = 0
   const results = ops.map((op): MultiReadResult => {
-    if (bytes > LIMITS.multiReadBytesMax) return { type: 'error', err: ZK_ERRORS.ThrottledOp }
-    const { err, response } = read(tree, op, identities)
+    if (bytes > ZNODE_LIMITS.multiReadBytesMax) return { type: 'error', err: ZK_ERRORS.ThrottledOp }
+    const { err, response } = readFromTree(tree, op, identities)
     if (response?.type !== 'getData' && response?.type !== 'getChildren') return { type: 'error', err }
     bytes += response.type === 'getData' ? (response.data?.length ?? 0) : bytesOf(response.children)
     return response
@@ -62,15 +66,15 @@ export function readMulti(
 
 const bytesOf = (names: readonly string[]) => names.reduce((sum, { length }) => sum + length + 4, 0)
 
-export function readAcl(tree: ZnodeTree, path: string, identities: Identities): ReadResult {
+export function readAcl(tree: ZnodeTree, path: string, identities: Identities): ZnodeReadResult {
   const node = nodeAt(tree, path)
   if (node === undefined) return refused(ZK_ERRORS.NoNode)
   if (!isAllowed(node.acl, PERMS.read | PERMS.admin, identities)) return refused(ZK_ERRORS.NoAuth)
   const acl = isAllowed(node.acl, PERMS.admin, identities) ? node.acl : withoutDigests(node.acl)
-  return { err: 0, response: { type: 'getACL', acl, stat: statOf(node) } }
+  return { err: 0, response: { type: 'getACL', acl, stat: znodeStat(node) } }
 }
 
-export function countDescendants(tree: ZnodeTree, path: string, identities: Identities): ReadResult {
+export function countDescendants(tree: ZnodeTree, path: string, identities: Identities): ZnodeReadResult {
   const node = nodeAt(tree, path)
   if (node === undefined) return refused(ZK_ERRORS.NoNode)
   if (!isAllowed(node.acl, PERMS.read, identities)) return refused(ZK_ERRORS.NoAuth)
@@ -78,7 +82,7 @@ export function countDescendants(tree: ZnodeTree, path: string, identities: Iden
 }
 
 /** Lists the session's own ephemeral znodes, in order of creation. */
-export function ownEphemerals(tree: ZnodeTree, session: bigint, prefix: string): ReadResult {
+export function listOwnEphemerals(tree: ZnodeTree, session: bigint, prefix: string): ZnodeReadResult {
   const paths = [...(tree.sessions.get(session)?.ephemerals ?? [])]
   return {
     err: 0,
@@ -87,7 +91,7 @@ export function ownEphemerals(tree: ZnodeTree, session: bigint, prefix: string):
 }
 
 /** Lists the client's identities. For a digest identity only the user name is returned. */
-export function whoAmI(identities: Identities): ReadResult {
-  const shown = identitiesIn(identities).map((id) => ({ scheme: id.scheme, user: userOf(id) }))
+export function whoAmI(identities: Identities): ZnodeReadResult {
+  const shown = parseIdentities(identities).map((id) => ({ scheme: id.scheme, user: identityUserName(id) }))
   return { err: 0, response: { type: 'whoAmI', identities: shown } }
 }

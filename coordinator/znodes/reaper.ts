@@ -3,7 +3,7 @@
  * deletion. The expiry is checked again when the proposal is applied.
  */
 import { removeNode } from './transaction.ts'
-import type { Edit, Znode, ZnodeTree } from './tree.ts'
+import type { TreeEdit, Znode, ZnodeTree } from './tree.ts'
 
 /**
  * A container znode is normally deleted after its last child. One that never had a child is deleted after
@@ -15,7 +15,7 @@ export const UNUSED_CONTAINER_MS = 5 * 60_000
  * Whether a znode has expired. Only a znode without children can expire. A container expires if it once had
  * children, or was unused for too long. A TTL znode expires if it was not written within its TTL.
  */
-export function isOverdue(node: Znode, nowWallMs: number): boolean {
+export function isZnodeExpired(node: Znode, nowWallMs: number): boolean {
   if (node.children.size > 0) return false
   switch (node.lifetime) {
     case 'container':
@@ -28,18 +28,18 @@ export function isOverdue(node: Znode, nowWallMs: number): boolean {
 }
 
 /** Returns the paths of expired container and TTL znodes, at most `countMax` of them. */
-export function overduePaths(tree: ZnodeTree, nowWallMs: number, countMax: number): readonly string[] {
+export function expiredZnodePaths(tree: ZnodeTree, nowWallMs: number, countMax: number): readonly string[] {
   const paths: string[] = []
   for (const path of tree.mortal) {
     if (paths.length >= countMax) break
     const node = tree.nodes.get(path)
-    if (node !== undefined && isOverdue(node, nowWallMs)) paths.push(path)
+    if (node !== undefined && isZnodeExpired(node, nowWallMs)) paths.push(path)
   }
   return paths
 }
 
 /** Deletes the znode if it still exists and is still an expired container or TTL znode. */
-export function reap(edit: Edit, path: string): void {
+export function deleteIfExpired(edit: TreeEdit, path: string): void {
   const node = edit.tree.nodes.get(path)
-  if (node !== undefined && isOverdue(node, edit.timeWallMs)) removeNode(edit, path, node)
+  if (node !== undefined && isZnodeExpired(node, edit.timeWallMs)) removeNode(edit, path, node)
 }

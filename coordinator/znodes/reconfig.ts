@@ -4,19 +4,19 @@
  * from the current members to the requested ones, one member at a time.
  */
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
-import { PERMS, type RequestOf, type Response } from '../../protocol/zookeeper/ops.ts'
+import { PERMS, type RequestOf, type ZkResponse } from '../../protocol/zookeeper/ops.ts'
 import { isAllowed } from './acl.ts'
 import {
-  configOf,
   type EnsembleConfig,
   type EnsembleRow,
-  hasFormOfRows,
-  textOfConfig,
-  textOfRows,
-  wantedRows,
+  ensembleConfigToText,
+  formatEnsembleRows,
+  hasEnsembleRowSyntax,
+  parseEnsembleConfig,
+  rowsAfterReconfig,
 } from './ensemble-rows.ts'
-import type { Transaction } from './transaction.ts'
-import { type Change, nodeAt, replaceData, statOf, type ZnodeTree } from './tree.ts'
+import type { ZnodeTransaction } from './transaction.ts'
+import { nodeAt, replaceData, type ZnodeChange, type ZnodeTree, znodeStat } from './tree.ts'
 import { nextVersion } from './writes.ts'
 
 export const CONFIG_PATH = '/zookeeper/config'
@@ -30,8 +30,8 @@ export type ReconfigProgress =
 
 interface ReconfigEffects {
   readonly err?: ZkErrorCode
-  readonly response?: Response | null
-  readonly changes?: readonly Change[]
+  readonly response?: ZkResponse | null
+  readonly changes?: readonly ZnodeChange[]
   readonly reconfig?: ReconfigProgress
 }
 
@@ -41,15 +41,15 @@ const encoder = new TextEncoder()
 /** Returns the content of `/zookeeper/config`, or null if the ensemble has not stored its members yet. */
 function currentConfig(tree: ZnodeTree): EnsembleConfig | null {
   const data = nodeAt(tree, CONFIG_PATH)?.data
-  return data === null || data === undefined ? null : configOf(decoder.decode(data))
+  return data === null || data === undefined ? null : parseEnsembleConfig(decoder.decode(data))
 }
 
 /**
  * Validates a `reconfig` request and records the requested members. If `identities` is null, no ACL is
- * checked (see `Command`).
+ * checked (see `ZnodeCommand`).
  */
 export function beginReconfig(
-  { tree, identities }: Transaction,
+  { tree, identities }: ZnodeTransaction,
   request: RequestOf<'reconfig'>,
 ): ReconfigEffects {
   const node = nodeAt(tree, CONFIG_PATH)
@@ -60,25 +60,25 @@ export function beginReconfig(
   // it: they send invalid requests without authenticating, and expect the validation errors.
   if (request.currentConfigId !== -1 && request.currentConfigId !== current.version)
     return { err: ZK_ERRORS.BadVersion }
-  const rows = wantedRows(current.rows, {
+  const rows = rowsAfterReconfig(current.rows, {
     joining: request.joining ?? '',
     leaving: request.leaving ?? '',
     newMembers: request.newMembers ?? '',
   })
-  const isSense = [request.joining, request.newMembers].every((text) => hasFormOfRows(text ?? ''))
+  const isSense = [request.joining, request.newMembers].every((text) => hasEnsembleRowSyntax(text ?? ''))
   if (!isSense) return { err: ZK_ERRORS.BadArguments }
   if (!mayAsk) return { err: ZK_ERRORS.NoAuth }
   if (rows === null) return { err: ZK_ERRORS.BadArguments }
   if (tree.reconfig !== null) return { err: ZK_ERRORS.ReconfigInProgress }
-  if (textOfRows(rows) === textOfRows(current.rows)) return { response: configResponse(tree) }
-  tree.reconfig = textOfRows(rows)
+  if (formatEnsembleRows(rows) === formatEnsembleRows(current.rows)) return { response: configResponse(tree) }
+  tree.reconfig = formatEnsembleRows(rows)
   return { reconfig: { type: 'begun' } }
 }
 
 /** Builds the response to a finished `reconfig`: the content of `/zookeeper/config`. */
-export function configResponse(tree: ZnodeTree): Response | null {
+export function configResponse(tree: ZnodeTree): ZkResponse | null {
   const node = nodeAt(tree, CONFIG_PATH)
-  return node === undefined ? null : { type: 'reconfig', data: node.data, stat: statOf(node) }
+  return node === undefined ? null : { type: 'reconfig', data: node.data, stat: znodeStat(node) }
 }
 
 /**
@@ -91,11 +91,13 @@ export function applyConfiguration(
 ): ReconfigEffects {
   const node = nodeAt(tree, CONFIG_PATH)
   if (node === undefined) return {}
-  replaceData(tree, node, encoder.encode(textOfConfig({ rows, version: zxid })))
+  replaceData(tree, node, encoder.encode(ensembleConfigToText({ rows, version: zxid })))
   node.dataVersion = nextVersion(node.dataVersion)
   node.mzxid = zxid
-  const changes: Change[] = [{ type: 'data-changed', path: CONFIG_PATH, acl: node.acl, parentAcl: node.acl }]
-  if (tree.reconfig !== textOfRows(rows)) return { changes }
+  const changes: ZnodeChange[] = [
+    { type: 'data-changed', path: CONFIG_PATH, acl: node.acl, parentAcl: node.acl },
+  ]
+  if (tree.reconfig !== formatEnsembleRows(rows)) return { changes }
   tree.reconfig = null
   return { changes, reconfig: { type: 'ended', err: 0 } }
 }

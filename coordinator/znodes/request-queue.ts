@@ -16,32 +16,32 @@ import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import {
   isWriteRequest,
   PERMS,
-  type Request,
   SYNC_CONNECTED,
   type WriteRequest,
+  type ZkRequest,
 } from '../../protocol/zookeeper/ops.ts'
 import { isAllowed } from './acl.ts'
 import type { ApplyResult } from './apply.ts'
-import type { Command } from './command.ts'
-import { type Identities, NOBODY } from './identities.ts'
-import { LIMITS } from './limits.ts'
-import { type Answer, failure, serveLocally, success } from './local-requests.ts'
-import type { QueueEvent, QueueOutbox } from './queue-events.ts'
+import type { ZnodeCommand } from './command.ts'
+import { type Identities, NO_IDENTITIES } from './identities.ts'
+import { ZNODE_LIMITS } from './limits.ts'
+import { errorReply, type LocalReply, serveLocally, successReply } from './local-requests.ts'
+import type { RequestQueueEvent, RequestQueueOutbox } from './queue-events.ts'
 import { configResponse } from './reconfig.ts'
-import type { Owner, ZnodeTree } from './tree.ts'
+import type { SessionOwner, ZnodeTree } from './tree.ts'
 import { type WatchNotification, WatchTable } from './watches.ts'
 
 interface Pending {
   readonly xid: number
   /** The request, or `null` if the listener has rejected the packet. */
-  readonly request: Request | null
+  readonly request: ZkRequest | null
   readonly bytes: number
   /**
    * Who the client was authenticated as when the request arrived. ACLs are checked against these identities.
    */
   readonly identities: Identities
   /** For a write: the command that was forwarded to the leader. */
-  command: Command | null
+  command: ZnodeCommand | null
   /**
    * True for a `reconfig` request (a change of the set of coordinators) that has begun. The client is
    * answered only when the change ends.
@@ -53,7 +53,7 @@ interface Pending {
    */
   token: number
   /** Set as soon as the answer is known. It is sent only after the answers to earlier requests. */
-  answer: Answer | null
+  answer: LocalReply | null
 }
 
 interface Connection {
@@ -62,7 +62,7 @@ interface Connection {
    * The command that opens the session, while it is forwarded but not yet applied. During that time the
    * connection has no session, and its requests wait.
    */
-  opening: Command | null
+  opening: ZnodeCommand | null
   session: bigint
   identities: Identities
   /** Sequence number of this connection's last write that was forwarded to the leader. */
@@ -83,7 +83,7 @@ interface Connection {
 
 export class RequestQueue {
   readonly #member: number
-  readonly #out: QueueOutbox
+  readonly #out: RequestQueueOutbox
   #tree: ZnodeTree
   readonly #watches: WatchTable
   readonly #connections = new Map<number, Connection>()
@@ -98,7 +98,7 @@ export class RequestQueue {
     /** This coordinator's number, from 1 to 127. */
     readonly member: number
     readonly tree: ZnodeTree
-    readonly out: QueueOutbox
+    readonly out: RequestQueueOutbox
     readonly watches?: WatchTable
   }) {
     this.#member = options.member
@@ -108,7 +108,7 @@ export class RequestQueue {
     this.#firedZxid = options.tree.zxid
   }
 
-  step(event: QueueEvent): void {
+  step(event: RequestQueueEvent): void {
     switch (event.type) {
       case 'connect':
         this.#onConnect(event)
@@ -117,7 +117,7 @@ export class RequestQueue {
         this.#onRequest(event.connection, { answer: null, ...event })
         break
       case 'refuse': {
-        const answer = failure(event.err, event.thenClose)
+        const answer = errorReply(event.err, event.thenClose)
         this.#onRequest(event.connection, { xid: event.xid, request: null, bytes: 0, answer })
         break
       }
@@ -171,7 +171,7 @@ export class RequestQueue {
     return this.#connections.size
   }
 
-  #onConnect(event: Extract<QueueEvent, { type: 'connect' }>): void {
+  #onConnect(event: Extract<RequestQueueEvent, { type: 'connect' }>): void {
     const { connection: id, session, timeoutMs, lastZxidSeen } = event
     // Departs: we check the session's password first. ZooKeeper first closes the session's older connection,
     // so there anybody who knows a session's id can disconnect it again and again.
@@ -182,9 +182,9 @@ export class RequestQueue {
     }
     const older = this.#bySession.get(session)
     if (older !== undefined) this.#close(older)
-    const owner: Owner = { member: this.#member, connection: id }
+    const owner: SessionOwner = { member: this.#member, connection: id }
     const type = session === 0n ? 'create-session' : 'resume-session'
-    const opening: Command = {
+    const opening: ZnodeCommand = {
       timeWallMs: 0,
       session,
       owner,
@@ -212,11 +212,12 @@ export class RequestQueue {
    * Handles an auth request. Its reply must wait until the connection has a session, because the client reads
    * the first packet as the reply to its ConnectRequest.
    */
-  #onAuth({ connection: id, xid, identities }: Extract<QueueEvent, { type: 'auth' }>): void {
+  #onAuth({ connection: id, xid, identities }: Extract<RequestQueueEvent, { type: 'auth' }>): void {
     const connection = this.#connections.get(id)
     if (connection === undefined || connection.ending) return
     if (identities !== null) connection.identities = identities
-    const answer = identities === null ? failure(ZK_ERRORS.AuthFailed, true) : success({ type: 'auth' })
+    const answer =
+      identities === null ? errorReply(ZK_ERRORS.AuthFailed, true) : successReply({ type: 'auth' })
     if (connection.opening !== null) {
       this.#onRequest(id, { xid, request: null, bytes: 0, answer })
       return
@@ -230,7 +231,7 @@ export class RequestQueue {
     const connection = this.#connections.get(id)
     // Ignore the request if we have closed its connection meanwhile, or are about to close it.
     if (connection === undefined || connection.ending) return
-    if (connection.pending.length >= LIMITS.pendingRequestsMax) {
+    if (connection.pending.length >= ZNODE_LIMITS.pendingRequestsMax) {
       this.#close(connection)
       return
     }
@@ -293,7 +294,7 @@ export class RequestQueue {
     this.#out.forward(item.command)
   }
 
-  #onApplied(command: Command, result: ApplyResult): void {
+  #onApplied(command: ZnodeCommand, result: ApplyResult): void {
     const { zxid } = result
     const inTurn = zxid === this.#tree.zxid && zxid > this.#firedZxid
     invariant('WatchBeforeRead', inTurn, () => `heard of ${zxid} at ${this.#tree.zxid}`)
@@ -335,7 +336,7 @@ export class RequestQueue {
     if (connection !== undefined && connection !== opener) this.#failAll(connection, ZK_ERRORS.SessionMoved)
   }
 
-  #onOwnApplied(connection: Connection, command: Command, result: ApplyResult): void {
+  #onOwnApplied(connection: Connection, command: ZnodeCommand, result: ApplyResult): void {
     const { op } = command
     if (op.type === 'create-session' || op.type === 'resume-session') {
       if (connection.opening !== null) this.#onOpened(connection, op.timeoutMs, result)
@@ -411,7 +412,7 @@ export class RequestQueue {
     this.#syncs.delete(token)
     const item = connection.pending.find((candidate) => candidate.token === token)
     if (item?.request?.type !== 'sync') return
-    item.answer = success({ type: 'sync', path: item.request.path })
+    item.answer = successReply({ type: 'sync', path: item.request.path })
     connection.syncs -= 1
     this.#drain(connection)
     this.#startHeld(connection)
@@ -449,14 +450,14 @@ export class RequestQueue {
     connection.pending.splice(0, served)
   }
 
-  #reply(connection: Connection, xid: number, answer: Answer): void {
+  #reply(connection: Connection, xid: number, answer: LocalReply): void {
     const { zxid } = this.#tree
     invariant('ZxidMonotone', zxid >= connection.zxid, () => `reply at ${zxid} after ${connection.zxid}`)
     connection.zxid = zxid
     this.#out.reply(connection.id, xid, zxid, answer.err, answer.response)
   }
 
-  #serveLocally(connection: Connection, { request, identities }: Pending): Answer | null {
+  #serveLocally(connection: Connection, { request, identities }: Pending): LocalReply | null {
     if (request === null || isWriteRequest(request) || request.type === 'sync') return null
     invariant(
       'WatchBeforeRead',
@@ -476,7 +477,7 @@ export class RequestQueue {
 
   /** Sends a watch event to a connection, unless the connection may not read the znode. */
   readonly #notify = ({ connection, type, path, acl }: WatchNotification): void => {
-    const identities = this.#connections.get(connection)?.identities ?? NOBODY
+    const identities = this.#connections.get(connection)?.identities ?? NO_IDENTITIES
     if (acl !== null && !isAllowed(acl, PERMS.read, identities)) return
     this.#out.notify(connection, { type, state: SYNC_CONNECTED, path })
   }
@@ -489,8 +490,8 @@ export class RequestQueue {
   #pauseOrResume(connection: Connection): void {
     if (!this.#connections.has(connection.id)) return
     const load = Math.max(
-      connection.pending.length / LIMITS.pendingRequestsPause,
-      connection.pendingBytes / LIMITS.pendingBytesPause,
+      connection.pending.length / ZNODE_LIMITS.pendingRequestsPause,
+      connection.pendingBytes / ZNODE_LIMITS.pendingBytesPause,
     )
     if (!connection.paused && load >= 1) {
       connection.paused = true
@@ -506,7 +507,7 @@ export class RequestQueue {
    * connection.
    */
   #failAll(connection: Connection, err: ZkErrorCode): void {
-    for (const item of connection.pending) this.#reply(connection, item.xid, item.answer ?? failure(err))
+    for (const item of connection.pending) this.#reply(connection, item.xid, item.answer ?? errorReply(err))
     this.#close(connection)
   }
 

@@ -4,30 +4,38 @@ import {
   JuteWriter,
   type RecordOf,
   readRecord,
-  record,
+  recordLayout,
   vectorOf,
   writeRecord,
 } from '../../protocol/zookeeper/jute.ts'
 import { ACL } from '../../protocol/zookeeper/records.ts'
-import { storedAcl } from './acl.ts'
-import { FIXED_PATHS, isValidPath, parentOf, ROOT } from './paths.ts'
-import { attach, bareTree, indexNode, type Lifetime, newZnode, type Znode, type ZnodeTree } from './tree.ts'
+import { deduplicateAcl } from './acl.ts'
+import { BUILT_IN_PATHS, isValidPath, parentPath, ROOT } from './paths.ts'
+import {
+  attachNode,
+  emptyTree,
+  indexNode,
+  newZnode,
+  type Znode,
+  type ZnodeLifetime,
+  type ZnodeTree,
+} from './tree.ts'
 
 const MAGIC = 0x43544e5a // "CTNZ" in ASCII
 const FORMAT = 2
 
-const CONNECTION = record('Connection', [
+const CONNECTION = recordLayout('Connection', [
   ['member', 'int'],
   ['connection', 'long'],
 ])
-const SESSION = record('Session', [
+const SESSION = recordLayout('Session', [
   ['id', 'id'],
   ['timeoutMs', 'int'],
   ['owner', CONNECTION],
   ['order', 'long'],
   ['newestConnections', vectorOf(CONNECTION)],
 ])
-const NODE = record('Node', [
+const NODE = recordLayout('Node', [
   ['path', 'ustring'],
   ['data', 'buffer'],
   ['acl', vectorOf(ACL)],
@@ -42,7 +50,7 @@ const NODE = record('Node', [
   ['createCount', 'int'],
   ['lifetime', 'long'], // 0 for an ordinary znode, -1 for a container, otherwise the TTL in milliseconds
 ])
-const HEADER = record('SnapshotHeader', [
+const HEADER = recordLayout('SnapshotHeader', [
   ['magic', 'int'],
   ['format', 'int'],
   ['zxid', 'long'],
@@ -56,7 +64,7 @@ const HEADER = record('SnapshotHeader', [
  */
 export function snapshotTree(tree: ZnodeTree): Uint8Array {
   const writer = new JuteWriter(64 * 1024)
-  writeTreeHead(writer, tree)
+  writeTreeHeader(writer, tree)
   for (const [path, node] of tree.nodes) writeTreeNode(writer, path, node)
   return writer.take()
 }
@@ -65,7 +73,7 @@ export function snapshotTree(tree: ZnodeTree): Uint8Array {
  * Writes the header and the sessions. The znodes must follow in the order of `tree.nodes`, in their current
  * state.
  */
-export function writeTreeHead(writer: JuteWriter, tree: ZnodeTree): void {
+export function writeTreeHeader(writer: JuteWriter, tree: ZnodeTree): void {
   writeRecord(writer, HEADER, {
     magic: MAGIC,
     format: FORMAT,
@@ -96,7 +104,7 @@ export function restoreTree(bytes: Uint8Array): ZnodeTree {
   const header = readRecord(reader, HEADER)
   if (header.magic !== MAGIC) throw new JuteError('not a snapshot of a znode tree')
   if (header.format !== FORMAT) throw new JuteError(`unknown snapshot format: ${header.format}`)
-  const tree = bareTree(header.zxid)
+  const tree = emptyTree(header.zxid)
   for (let left = header.sessionCount; left > 0; left -= 1) {
     const { newestConnections, ...session } = readRecord(reader, SESSION)
     const newestConnection = new Map(newestConnections.map((c) => [c.member, c.connection]))
@@ -104,7 +112,7 @@ export function restoreTree(bytes: Uint8Array): ZnodeTree {
   }
   for (let left = header.nodeCount; left > 0; left -= 1) restoreNode(tree, readRecord(reader, NODE))
   if (reader.remaining > 0) throw new JuteError(`${reader.remaining} bytes after the snapshot`)
-  for (const path of FIXED_PATHS) {
+  for (const path of BUILT_IN_PATHS) {
     if (!tree.nodes.has(path)) throw new JuteError(`snapshot without ${path}`)
   }
   return tree
@@ -112,11 +120,11 @@ export function restoreTree(bytes: Uint8Array): ZnodeTree {
 
 const CONTAINER = -1
 
-function storedLifetime({ lifetime, ttlMs }: { lifetime: Lifetime; ttlMs: number }): number {
+function storedLifetime({ lifetime, ttlMs }: { lifetime: ZnodeLifetime; ttlMs: number }): number {
   return lifetime === 'container' ? CONTAINER : ttlMs
 }
 
-function restoredLifetime(stored: number): { lifetime: Lifetime; ttlMs: number } {
+function restoredLifetime(stored: number): { lifetime: ZnodeLifetime; ttlMs: number } {
   if (stored === 0) return { lifetime: 'endless', ttlMs: 0 }
   return stored === CONTAINER ? { lifetime: 'container', ttlMs: 0 } : { lifetime: 'ttl', ttlMs: stored }
 }
@@ -129,15 +137,15 @@ function restoreNode(tree: ZnodeTree, stored: RecordOf<typeof NODE>): void {
     ...fields,
     ...restoredLifetime(lifetime),
     data: data?.slice() ?? null,
-    acl: storedAcl(acl),
+    acl: deduplicateAcl(acl),
   })
   if (path === ROOT) {
     indexNode(tree, path, node)
     return
   }
-  if (!tree.nodes.has(parentOf(path))) throw new JuteError(`node before its parent in snapshot: ${path}`)
+  if (!tree.nodes.has(parentPath(path))) throw new JuteError(`node before its parent in snapshot: ${path}`)
   if (node.ephemeralOwner !== 0n && !tree.sessions.has(node.ephemeralOwner)) {
     throw new JuteError(`ephemeral without its session in snapshot: ${path}`)
   }
-  attach(tree, path, node)
+  attachNode(tree, path, node)
 }

@@ -1,13 +1,13 @@
 import { invariant } from '../../protocol/invariants.ts'
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
 import { OPEN_ACL, READ_ONLY_ACL } from './acl.ts'
-import { FIXED_PATHS, governedPathOf, nameOf, parentOf, ROOT } from './paths.ts'
+import { BUILT_IN_PATHS, lastPathSegment, parentPath, ROOT, subtreeOfQuotaLimits } from './paths.ts'
 
 /**
  * When a znode is deleted automatically: never (`endless`), after its last child is deleted (`container`), or
  * when it was not written within its TTL (`ttl`). Ephemerals are marked by `ephemeralOwner` instead.
  */
-export type Lifetime = 'endless' | 'container' | 'ttl'
+export type ZnodeLifetime = 'endless' | 'container' | 'ttl'
 
 /** One znode. Versions are ZooKeeper's counters, signed 32-bit. */
 export interface Znode {
@@ -25,10 +25,10 @@ export interface Znode {
   ephemeralOwner: bigint
   /**
    * Number of children ever created, as a signed 32-bit number. It is the suffix of the next sequential
-   * child. ZooKeeper's `cversion` is also computed from it (see `statOf`).
+   * child. ZooKeeper's `cversion` is also computed from it (see `znodeStat`).
    */
   createCount: number
-  readonly lifetime: Lifetime
+  readonly lifetime: ZnodeLifetime
   /** Lifetime of a TTL znode; 0 for all others. */
   readonly ttlMs: number
   readonly children: Set<string>
@@ -42,7 +42,7 @@ export interface Znode {
  * The connection from which a session's requests come: a coordinator's number, and the number of a connection
  * there.
  */
-export interface Owner {
+export interface SessionOwner {
   readonly member: number
   /** Connection numbers of a member always increase, also across restarts. */
   readonly connection: number
@@ -52,7 +52,7 @@ export interface Owner {
 export interface Session {
   readonly id: bigint
   timeoutMs: number
-  owner: Owner
+  owner: SessionOwner
   /**
    * Sequence number of the last write that was applied from the session's current connection (`owner`). It
    * restarts at 0 when the session moves to a new connection.
@@ -90,7 +90,7 @@ export interface ZnodeTree {
 }
 
 /** One change that may fire watches. */
-export interface Change {
+export interface ZnodeChange {
   readonly type: 'created' | 'deleted' | 'data-changed'
   readonly path: string
   /** ACL of the znode at the time of the change. A client that may not read the znode gets no watch event. */
@@ -99,17 +99,17 @@ export interface Change {
 }
 
 /** The changes that one entry makes to the tree. */
-export interface Edit {
+export interface TreeEdit {
   readonly tree: ZnodeTree
   readonly zxid: number
   readonly timeWallMs: number
   /** The changes, in the order in which watches must fire. */
-  readonly changes: Change[]
+  readonly changes: ZnodeChange[]
   /** Undoes every change so far, last one first. */
   readonly undo: (() => void)[]
 }
 
-export const bareTree = (zxid: number): ZnodeTree => ({
+export const emptyTree = (zxid: number): ZnodeTree => ({
   zxid,
   nodes: new Map(),
   sessions: new Map(),
@@ -124,8 +124,8 @@ export const bareTree = (zxid: number): ZnodeTree => ({
  * versions are 0.
  */
 export function newTree(): ZnodeTree {
-  const tree = bareTree(0)
-  for (const path of FIXED_PATHS) {
+  const tree = emptyTree(0)
+  for (const path of BUILT_IN_PATHS) {
     const acl = path === '/zookeeper/config' ? READ_ONLY_ACL : OPEN_ACL
     const node = newZnode({ acl, data: new Uint8Array(0) })
     indexNode(tree, path, node)
@@ -163,7 +163,7 @@ export const nodeAt = (tree: ZnodeTree, path: string): Znode | undefined =>
   tree.nodes.get(path === '' ? ROOT : path)
 
 /** Returns a znode's metadata (versions, times, sizes) as ZooKeeper's `Stat` record, which clients see. */
-export function statOf(node: Znode): Stat {
+export function znodeStat(node: Znode): Stat {
   return {
     czxid: node.czxid,
     mzxid: node.mzxid,
@@ -194,13 +194,14 @@ export function replaceData(tree: ZnodeTree, node: Znode, data: Uint8Array | nul
 const ZNODE_BYTES = 600
 
 /** Memory that all znodes take. */
-export const memoryOf = ({ dataBytes, nodes }: ZnodeTree): number => dataBytes + nodes.size * ZNODE_BYTES
+export const treeMemoryBytes = ({ dataBytes, nodes }: ZnodeTree): number =>
+  dataBytes + nodes.size * ZNODE_BYTES
 
 const sizeOf = (path: string, { data }: Znode): number => path.length + (data?.length ?? 0)
 
 function hang(tree: ZnodeTree, path: string, node: Znode): void {
-  node.parent = tree.nodes.get(parentOf(path)) ?? null
-  node.parent?.children.add(nameOf(path))
+  node.parent = tree.nodes.get(parentPath(path)) ?? null
+  node.parent?.children.add(lastPathSegment(path))
   countAbove(node, 1)
 }
 
@@ -212,11 +213,11 @@ function countAbove(node: Znode, by: 1 | -1): void {
  * Puts a node under its parent and, if it is ephemeral, under its session. The caller updates the counters
  * that clients see.
  */
-export function attach(tree: ZnodeTree, path: string, node: Znode): void {
+export function attachNode(tree: ZnodeTree, path: string, node: Znode): void {
   indexNode(tree, path, node)
   hang(tree, path, node)
   if (node.lifetime !== 'endless') tree.mortal.add(path)
-  const governed = governedPathOf(path)
+  const governed = subtreeOfQuotaLimits(path)
   if (governed !== null) tree.governed.add(governed)
   if (node.ephemeralOwner === 0n) return
   const session = tree.sessions.get(node.ephemeralOwner)
@@ -224,14 +225,14 @@ export function attach(tree: ZnodeTree, path: string, node: Znode): void {
   session.ephemerals.add(path)
 }
 
-export function detach(tree: ZnodeTree, path: string, node: Znode): void {
+export function detachNode(tree: ZnodeTree, path: string, node: Znode): void {
   tree.nodes.delete(path)
   tree.dataBytes -= sizeOf(path, node)
   countAbove(node, -1)
-  node.parent?.children.delete(nameOf(path))
+  node.parent?.children.delete(lastPathSegment(path))
   node.parent = null
   tree.mortal.delete(path)
-  const governed = governedPathOf(path)
+  const governed = subtreeOfQuotaLimits(path)
   if (governed !== null) tree.governed.delete(governed)
   if (node.ephemeralOwner !== 0n) tree.sessions.get(node.ephemeralOwner)?.ephemerals.delete(path)
 }

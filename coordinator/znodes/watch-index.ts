@@ -1,4 +1,4 @@
-import { parentOf, ROOT } from './paths.ts'
+import { parentPath, ROOT } from './paths.ts'
 
 /** The modes of a watch, as bits. A connection may watch one path in several modes at once. */
 export const WATCH_MODES = { standard: 1, persistent: 2, recursive: 4 } as const
@@ -116,7 +116,7 @@ export class WatchIndex {
     }
     if (this.#recursive === 0) return concerned
     for (let at = path; at !== ROOT; ) {
-      at = parentOf(at)
+      at = parentPath(at)
       for (const [connection, modes] of this.#byPath.get(at) ?? [])
         if ((modes & WATCH_MODES.recursive) !== 0) concerned.add(connection)
     }

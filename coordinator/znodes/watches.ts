@@ -8,9 +8,9 @@ import { unreachable } from '../../protocol/invariants.ts'
 import type { RequestOf } from '../../protocol/zookeeper/ops.ts'
 import { EVENT_TYPES, type EventType, WATCHER_TYPES, type WatcherType } from '../../protocol/zookeeper/ops.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
-import { LIMITS } from './limits.ts'
-import { parentOf } from './paths.ts'
-import { type Change, nodeAt, type Znode, type ZnodeTree } from './tree.ts'
+import { ZNODE_LIMITS } from './limits.ts'
+import { parentPath } from './paths.ts'
+import { nodeAt, type Znode, type ZnodeChange, type ZnodeTree } from './tree.ts'
 import { WATCH_MODES, WatchIndex, type WatchMode } from './watch-index.ts'
 
 export type WatchKind = 'data' | 'child'
@@ -72,9 +72,9 @@ export class WatchTable {
   readonly #memoryMax: number
 
   constructor(
-    perConnectionMax: number = LIMITS.watchesPerConnectionMax,
-    bytesMax: number = LIMITS.watchBytesPerConnectionMax,
-    memoryMax: number = LIMITS.watchMemoryMax,
+    perConnectionMax: number = ZNODE_LIMITS.watchesPerConnectionMax,
+    bytesMax: number = ZNODE_LIMITS.watchBytesPerConnectionMax,
+    memoryMax: number = ZNODE_LIMITS.watchMemoryMax,
   ) {
     this.#memoryMax = memoryMax
     this.#countMax = perConnectionMax
@@ -169,14 +169,14 @@ export class WatchTable {
    * Fires the watches for one change, in ZooKeeper's order: the znode's data watches, its child watches, and
    * then its parent's child watches. A connection gets each event once, even if several of its watches match.
    */
-  fire(change: Change, notify: Notify): void {
+  fire(change: ZnodeChange, notify: Notify): void {
     const { path, acl, parentAcl } = change
     const { data, child } = this.#tables
     const tell = (connections: ReadonlySet<number>, type: EventType, at: string, of: readonly Acl[]) => {
       for (const connection of connections) notify({ connection, type, path: at, acl: of })
     }
     const tellParent = () => {
-      const parent = parentOf(path)
+      const parent = parentPath(path)
       tell(child.take(parent), EVENT_TYPES.childrenChanged, parent, parentAcl)
     }
     switch (change.type) {

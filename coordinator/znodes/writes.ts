@@ -6,18 +6,25 @@ import { invariant, unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import type { MultiOp, MultiResult } from '../../protocol/zookeeper/multi.ts'
 import { PERMS, type RequestOf, type ResponseOf } from '../../protocol/zookeeper/ops.ts'
-import { aclToStore, isAllowed } from './acl.ts'
+import { isAllowed, resolveAcl } from './acl.ts'
 import { createNode } from './creates.ts'
-import { FIXED_PATHS, isPathLike, isValidPath, parentOf } from './paths.ts'
-import { countInQuota, fitsQuota } from './quota.ts'
-import { done, failed, type Outcome, removeNode, rollBack, type Transaction } from './transaction.ts'
-import { nodeAt, replaceData, statOf } from './tree.ts'
+import { BUILT_IN_PATHS, isPathLike, isValidPath, parentPath } from './paths.ts'
+import { fitsQuota, updateQuotaUsage } from './quota.ts'
+import {
+  errorOutcome,
+  type OpOutcome,
+  okOutcome,
+  removeNode,
+  rollBack,
+  type ZnodeTransaction,
+} from './transaction.ts'
+import { nodeAt, replaceData, znodeStat } from './tree.ts'
 
 /**
  * Applies all operations or none. On the first failure every operation answers with an error, and nothing has
  * changed.
  */
-export function applyMulti(txn: Transaction, ops: readonly MultiOp[]): ResponseOf<'multi'> {
+export function applyMulti(txn: ZnodeTransaction, ops: readonly MultiOp[]): ResponseOf<'multi'> {
   const results: MultiResult[] = []
   for (const op of ops) {
     const outcome = applyOp(txn, op)
@@ -37,7 +44,10 @@ function failureResults(count: number, failedIndex: number, err: ZkErrorCode): M
   })
 }
 
-export function applyOp(txn: Transaction, op: MultiOp): Outcome<Exclude<MultiResult, { type: 'error' }>> {
+export function applyOp(
+  txn: ZnodeTransaction,
+  op: MultiOp,
+): OpOutcome<Exclude<MultiResult, { type: 'error' }>> {
   switch (op.type) {
     case 'create':
     case 'create2':
@@ -55,31 +65,31 @@ export function applyOp(txn: Transaction, op: MultiOp): Outcome<Exclude<MultiRes
   }
 }
 
-function deleteNode(txn: Transaction, request: RequestOf<'delete'>): Outcome<ResponseOf<'delete'>> {
+function deleteNode(txn: ZnodeTransaction, request: RequestOf<'delete'>): OpOutcome<ResponseOf<'delete'>> {
   const { tree, identities } = txn
   const { path, version } = request
-  if (!isPathLike(path) || FIXED_PATHS.includes(path)) return failed('BadArguments')
-  const parent = nodeAt(tree, parentOf(path))
-  if (parent === undefined) return failed('NoNode')
-  if (!isAllowed(parent.acl, PERMS.delete, identities)) return failed('NoAuth')
+  if (!isPathLike(path) || BUILT_IN_PATHS.includes(path)) return errorOutcome('BadArguments')
+  const parent = nodeAt(tree, parentPath(path))
+  if (parent === undefined) return errorOutcome('NoNode')
+  if (!isAllowed(parent.acl, PERMS.delete, identities)) return errorOutcome('NoAuth')
   const node = tree.nodes.get(path)
-  if (node === undefined) return failed('NoNode')
-  if (!versionMatches(version, node.dataVersion)) return failed('BadVersion')
-  if (node.children.size > 0) return failed('NotEmpty')
+  if (node === undefined) return errorOutcome('NoNode')
+  if (!versionMatches(version, node.dataVersion)) return errorOutcome('BadVersion')
+  if (node.children.size > 0) return errorOutcome('NotEmpty')
   removeNode(txn, path, node)
-  return done({ type: 'delete' })
+  return okOutcome({ type: 'delete' })
 }
 
-function setData(txn: Transaction, request: RequestOf<'setData'>): Outcome<ResponseOf<'setData'>> {
+function setData(txn: ZnodeTransaction, request: RequestOf<'setData'>): OpOutcome<ResponseOf<'setData'>> {
   const { tree } = txn
   const { path, version } = request
-  if (!isValidPath(path)) return failed('BadArguments')
+  if (!isValidPath(path)) return errorOutcome('BadArguments')
   const node = nodeAt(tree, path)
-  if (node === undefined) return failed('NoNode')
-  if (!isAllowed(node.acl, PERMS.write, txn.identities)) return failed('NoAuth')
+  if (node === undefined) return errorOutcome('NoNode')
+  if (!isAllowed(node.acl, PERMS.write, txn.identities)) return errorOutcome('NoAuth')
   const growth = { count: 0, bytes: (request.data?.length ?? 0) - (node.data?.length ?? 0) }
-  if (!fitsQuota(tree, path, growth)) return failed('QuotaExceeded')
-  if (!versionMatches(version, node.dataVersion)) return failed('BadVersion')
+  if (!fitsQuota(tree, path, growth)) return errorOutcome('QuotaExceeded')
+  if (!versionMatches(version, node.dataVersion)) return errorOutcome('BadVersion')
   const { data, dataVersion, mzxid, mtimeWallMs } = node
   replaceData(tree, node, request.data?.slice() ?? null)
   node.dataVersion = nextVersion(dataVersion)
@@ -90,32 +100,32 @@ function setData(txn: Transaction, request: RequestOf<'setData'>): Outcome<Respo
     replaceData(tree, node, data)
     Object.assign(node, { dataVersion, mzxid, mtimeWallMs })
   })
-  countInQuota(txn, path, growth)
-  return done({ type: 'setData', stat: statOf(node) })
+  updateQuotaUsage(txn, path, growth)
+  return okOutcome({ type: 'setData', stat: znodeStat(node) })
 }
 
 /** Changes an access list. That fires no watch, and is never part of a multi. */
-export function setAcl(txn: Transaction, request: RequestOf<'setACL'>): Outcome<ResponseOf<'setACL'>> {
+export function setAcl(txn: ZnodeTransaction, request: RequestOf<'setACL'>): OpOutcome<ResponseOf<'setACL'>> {
   const { path, version } = request
-  if (!isValidPath(path)) return failed('BadArguments')
-  const acl = aclToStore(request.acl, txn.identities)
-  if (acl === null) return failed('InvalidAcl')
+  if (!isValidPath(path)) return errorOutcome('BadArguments')
+  const acl = resolveAcl(request.acl, txn.identities)
+  if (acl === null) return errorOutcome('InvalidAcl')
   const node = nodeAt(txn.tree, path)
-  if (node === undefined) return failed('NoNode')
-  if (!isAllowed(node.acl, PERMS.admin, txn.identities)) return failed('NoAuth')
-  if (!versionMatches(version, node.aclVersion)) return failed('BadVersion')
+  if (node === undefined) return errorOutcome('NoNode')
+  if (!isAllowed(node.acl, PERMS.admin, txn.identities)) return errorOutcome('NoAuth')
+  if (!versionMatches(version, node.aclVersion)) return errorOutcome('BadVersion')
   node.acl = acl
   node.aclVersion = nextVersion(node.aclVersion)
-  return done({ type: 'setACL', stat: statOf(node) })
+  return okOutcome({ type: 'setACL', stat: znodeStat(node) })
 }
 
-function checkVersion(txn: Transaction, request: RequestOf<'check'>): Outcome<ResponseOf<'check'>> {
-  if (!isValidPath(request.path)) return failed('BadArguments')
+function checkVersion(txn: ZnodeTransaction, request: RequestOf<'check'>): OpOutcome<ResponseOf<'check'>> {
+  if (!isValidPath(request.path)) return errorOutcome('BadArguments')
   const node = nodeAt(txn.tree, request.path)
-  if (node === undefined) return failed('NoNode')
-  if (!isAllowed(node.acl, PERMS.read, txn.identities)) return failed('NoAuth')
-  if (!versionMatches(request.version, node.dataVersion)) return failed('BadVersion')
-  return done({ type: 'check' })
+  if (node === undefined) return errorOutcome('NoNode')
+  if (!isAllowed(node.acl, PERMS.read, txn.identities)) return errorOutcome('NoAuth')
+  if (!versionMatches(request.version, node.dataVersion)) return errorOutcome('BadVersion')
+  return okOutcome({ type: 'check' })
 }
 
 const versionMatches = (wanted: number, actual: number): boolean => wanted === -1 || wanted === actual
@@ -127,7 +137,7 @@ export function nextVersion(version: number): number {
 }
 
 /** Deletes a session and its ephemeral znodes. */
-export function endSession(txn: Transaction): void {
+export function endSession(txn: ZnodeTransaction): void {
   const { tree, session } = txn
   for (const path of [...session.ephemerals]) {
     const node = tree.nodes.get(path)

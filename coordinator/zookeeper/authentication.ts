@@ -1,6 +1,6 @@
 import { digestIdOf } from '../../protocol/zookeeper/digest.ts'
 import type { RequestOf } from '../../protocol/zookeeper/ops.ts'
-import { type Identities, identitiesIn, SUPER, withIdentity } from '../znodes/identities.ts'
+import { type Identities, parseIdentities, SUPERUSER, withIdentity } from '../znodes/identities.ts'
 
 /**
  * Maximum number of identities (logins) that one connection may have. The limit is needed because all of them
@@ -14,7 +14,7 @@ const ID_BYTES_MAX = 1024
  * invalid, or the connection has too many identities.
  * @param superDigest - the `user:digest` of an administrator who may do everything.
  */
-export function authenticated(
+export function authenticateIdentity(
   identities: Identities,
   { scheme, auth }: Pick<RequestOf<'auth'>, 'scheme' | 'auth'>,
   superDigest: string | null,
@@ -23,9 +23,9 @@ export function authenticated(
   if (scheme !== 'digest' || (auth?.length ?? 0) > ID_BYTES_MAX) return null
   const id = digestIdOf(auth ?? new Uint8Array(0))
   if (id.includes('\0')) return null
-  const grown = withIdentity(id === superDigest ? withIdentity(identities, SUPER) : identities, {
+  const grown = withIdentity(id === superDigest ? withIdentity(identities, SUPERUSER) : identities, {
     scheme,
     id,
   })
-  return identitiesIn(grown).length <= IDENTITIES_MAX ? grown : null
+  return parseIdentities(grown).length <= IDENTITIES_MAX ? grown : null
 }

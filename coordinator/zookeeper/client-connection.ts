@@ -1,11 +1,11 @@
-import { remoteText } from '../../protocol/address.ts'
-import { joined } from '../../protocol/joined.ts'
+import { formatRemoteAddress } from '../../protocol/address.ts'
+import { concatBytes } from '../../protocol/concat-bytes.ts'
 import type { Timers } from '../../protocol/timers.ts'
-import { FrameSplitter } from '../../protocol/zookeeper/frames.ts'
+import { PacketSplitter } from '../../protocol/zookeeper/frames.ts'
 import { JuteError } from '../../protocol/zookeeper/jute.ts'
-import type { Id } from '../../protocol/zookeeper/records.ts'
-import type { HeldBytes } from '../../transport/held-bytes.ts'
-import { unexpectedTlsIn } from '../../transport/tls-mistakes.ts'
+import type { AclIdentity } from '../../protocol/zookeeper/records.ts'
+import type { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
+import { detectUnexpectedTls } from '../../transport/tls-mistakes.ts'
 import type { Identities } from '../znodes/identities.ts'
 import { argumentBytes, isFourLetterWord } from './four-letter-words.ts'
 import { ConnectionTraffic } from './traffic.ts'
@@ -41,7 +41,7 @@ export interface ClientSocket {
 }
 
 /** The parts of its process that a connection needs. */
-export interface ListenerPorts {
+export interface ListenerEnvironment {
   readonly timers: Timers
   /** Calls `run` at the end of this event loop iteration, after all input that has arrived is handled. */
   atIterationEnd(run: () => void): void
@@ -84,7 +84,7 @@ export class ClientConnection {
   /** Whether the client, or its proxy, is on this machine. */
   readonly isLocal: boolean
   readonly openedMs: number
-  readonly shown: readonly Id[]
+  readonly shown: readonly AclIdentity[]
   greeting: Greeting | null = null
   /** Whether the client has authenticated as a process of the cluster. */
   isTrusted = false
@@ -97,10 +97,10 @@ export class ClientConnection {
   timeoutMs = 0
   readonly traffic = new ConnectionTraffic()
   readonly #socket: ClientSocket
-  readonly #ports: ListenerPorts
+  readonly #ports: ListenerEnvironment
   readonly #events: ConnectionEvents
-  readonly #splitter: FrameSplitter
-  readonly #held: HeldBytes
+  readonly #splitter: PacketSplitter
+  readonly #held: BufferMemoryLimit
   #head: Uint8Array | null = new Uint8Array(0)
   /**
    * Packets that were received but are not handled yet, because the connection is paused. The list stays
@@ -121,25 +121,25 @@ export class ClientConnection {
   constructor(options: {
     readonly socket: ClientSocket
     /** Identities that the client has without logging in, such as the one from its TLS certificate. */
-    readonly shown: readonly Id[]
-    readonly ports: ListenerPorts
+    readonly shown: readonly AclIdentity[]
+    readonly ports: ListenerEnvironment
     readonly events: ConnectionEvents
     /** Maximum size of a packet from the client. */
     readonly packetBytesMax: number
     /** Tracks the buffer memory of all connections together. */
-    readonly held: HeldBytes
+    readonly held: BufferMemoryLimit
   }) {
     const { socket, ports, events } = options
     this.#socket = socket
     this.shown = options.shown
-    this.#splitter = new FrameSplitter(options.packetBytesMax)
+    this.#splitter = new PacketSplitter(options.packetBytesMax)
     this.#ports = ports
     this.#events = events
     this.#held = options.held
     this.address = (socket.remoteAddress ?? '').replace(/^::ffff:/, '')
     const { remoteAddress = '' } = socket
     this.isLocal = /^127\.|^::1$/.test(this.address) || remoteAddress === socket.localAddress
-    this.remote = remoteText({ remoteAddress: this.address, remotePort: socket.remotePort })
+    this.remote = formatRemoteAddress({ remoteAddress: this.address, remotePort: socket.remotePort })
     this.openedMs = ports.timers.nowMs()
   }
 
@@ -171,7 +171,7 @@ export class ClientConnection {
   onData(chunk: Uint8Array): void {
     if (this.#ended) return
     try {
-      const bytes = this.#head === null ? chunk : this.#takeHead(joined([this.#head, chunk]))
+      const bytes = this.#head === null ? chunk : this.#takeHead(concatBytes([this.#head, chunk]))
       if (bytes === null) return
       for (const packet of this.#splitter.push(bytes)) this.#packets.push(packet)
       this.#take()
@@ -205,7 +205,7 @@ export class ClientConnection {
 
   #onError(error: unknown, chunk?: Uint8Array): void {
     if (!(error instanceof JuteError)) throw error
-    this.#events.malformed(this, (chunk === undefined ? null : unexpectedTlsIn(chunk)) ?? error.message)
+    this.#events.malformed(this, (chunk === undefined ? null : detectUnexpectedTls(chunk)) ?? error.message)
   }
 
   /**
@@ -325,7 +325,7 @@ export class ClientConnection {
 
   #takeOutput(): Uint8Array {
     const [only] = this.#output
-    const bytes = this.#output.length === 1 && only !== undefined ? only : joined(this.#output)
+    const bytes = this.#output.length === 1 && only !== undefined ? only : concatBytes(this.#output)
     this.#output = []
     this.#outputBytes = 0
     return bytes

@@ -2,34 +2,35 @@
  * ZooKeeper's four-letter words: admin commands for operators and monitoring tools, sent as the first bytes
  * of a connection.
  */
-import type { ServerView } from './server-view.ts'
+
 import {
-  clientLines,
-  connectionLines,
-  dump,
-  monitorLines,
-  pairLines,
-  serverLines,
-  VERSION,
-  watchesByConnection,
-  watchesByPath,
-  watchSummary,
-} from './word-forms.ts'
+  formatClientList,
+  formatConnectionDetails,
+  formatMonitorValues,
+  formatPairs,
+  formatServerStats,
+  formatSessionDump,
+  formatWatchesByPath,
+  formatWatchesBySession,
+  formatWatchSummary,
+  ZOOKEEPER_VERSION_TEXT,
+} from './admin-output.ts'
+import type { AdminCommandView } from './server-view.ts'
 
 /**
  * The state that ZooKeeper's admin commands can change: the listener's counters, and the trace mask.
  * ZooKeeper uses that mask to choose what to log; we only store it.
  */
-export interface WordEffects {
+export interface AdminCommandEffects {
   resetServer(): void
   resetConnections(): void
   traceMask: bigint
 }
 
-type Answer = (view: ServerView, effects: WordEffects, argument: Uint8Array) => string
+type Answer = (view: AdminCommandView, effects: AdminCommandEffects, argument: Uint8Array) => string
 
 const NOT_SERVING = 'This ZooKeeper instance is not currently serving requests\n'
-const VERSION_LINE = `Zookeeper version: ${VERSION}\n`
+const VERSION_LINE = `Zookeeper version: ${ZOOKEEPER_VERSION_TEXT}\n`
 /** Size of the argument of the admin command `stmk` (set trace mask). */
 const MASK_BYTES = 8
 /**
@@ -43,7 +44,7 @@ const ANYTIME: Readonly<Record<string, Answer>> = {
   ruok: () => 'imok',
   isro: ({ facts }) => (facts.serving ? 'rw' : 'null'),
   envi: ({ processFacts }) =>
-    `Environment:\n${pairLines([['zookeeper.version', VERSION], ...processFacts.environment()])}`,
+    `Environment:\n${formatPairs([['zookeeper.version', ZOOKEEPER_VERSION_TEXT], ...processFacts.environment()])}`,
   gtmk: (_, effects) => String(effects.traceMask),
   stmk: (_, effects, argument) => {
     effects.traceMask = new DataView(argument.buffer, argument.byteOffset).getBigInt64(0)
@@ -52,15 +53,15 @@ const ANYTIME: Readonly<Record<string, Answer>> = {
 }
 
 const WHILE_SERVING: Readonly<Record<string, Answer>> = {
-  srvr: (view) => VERSION_LINE + serverLines(view),
-  stat: (view) => `${VERSION_LINE}Clients:\n${clientLines(view)}\n${serverLines(view)}`,
-  cons: (view) => `${connectionLines(view)}\n`,
-  conf: ({ processFacts }) => pairLines(processFacts.configuration()),
-  mntr: monitorLines,
-  dump,
-  wchs: watchSummary,
-  wchc: watchesByConnection,
-  wchp: watchesByPath,
+  srvr: (view) => VERSION_LINE + formatServerStats(view),
+  stat: (view) => `${VERSION_LINE}Clients:\n${formatClientList(view)}\n${formatServerStats(view)}`,
+  cons: (view) => `${formatConnectionDetails(view)}\n`,
+  conf: ({ processFacts }) => formatPairs(processFacts.configuration()),
+  mntr: formatMonitorValues,
+  dump: formatSessionDump,
+  wchs: formatWatchSummary,
+  wchc: formatWatchesBySession,
+  wchp: formatWatchesByPath,
   dirs: ({ processFacts }) =>
     `datadir_size: ${processFacts.dataBytes()}\nlogdir_size: ${processFacts.logBytes()}\n`,
   srst: (_, effects) => {
@@ -85,7 +86,7 @@ export const FOUR_LETTER_WORDS: readonly string[] = [...Object.keys(ANYTIME), ..
  * two that clients need: `isro`, to find a server that has a leader, and `envi`, from which the Python client
  * kazoo reads the version.
  */
-export const DEFAULT_WORDS: readonly string[] = ['srvr', 'isro', 'envi']
+export const DEFAULT_FOUR_LETTER_WORDS: readonly string[] = ['srvr', 'isro', 'envi']
 
 export const isFourLetterWord = (word: string): boolean =>
   FOUR_LETTER_WORDS.includes(word) || SILENT.has(word)
@@ -97,7 +98,7 @@ export const argumentBytes = (word: string): number => (word === 'stmk' ? MASK_B
  * Returns the answer to one of ZooKeeper's four-letter admin commands, such as `stat`.
  * @param allowed - the enabled commands; `*` means all.
  */
-export function answerTo(
+export function answerFourLetterWord(
   word: string,
   argument: Uint8Array,
   {
@@ -106,8 +107,8 @@ export function answerTo(
     effects,
   }: {
     readonly allowed: readonly string[]
-    readonly view: ServerView
-    readonly effects: WordEffects
+    readonly view: AdminCommandView
+    readonly effects: AdminCommandEffects
   },
 ): string {
   if (!FOUR_LETTER_WORDS.includes(word) || !(allowed.includes(word) || allowed.includes('*')))

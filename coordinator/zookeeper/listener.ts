@@ -3,8 +3,8 @@ import type { Server, Socket } from 'node:net'
 import type { Logger } from 'pino'
 import type { Address } from '../../protocol/transport.ts'
 import type { NodeTls } from '../../runtime/security/tls.ts'
-import { MEMBER_ID } from '../../runtime/security/tree-access.ts'
-import { isMembersSocket } from '../../transport/certificates.ts'
+import { CERTIFIED_MEMBER_ID } from '../../runtime/security/znode-access.ts'
+import { isClusterMemberSocket } from '../../transport/certificates.ts'
 import { listen } from '../../transport/listen.ts'
 import { createSocketServer } from '../../transport/socket-server.ts'
 import type { ZookeeperListener } from './service.ts'
@@ -31,7 +31,10 @@ export class ListenerListener {
 
   #onSocket(socket: Socket): void {
     socket.on('error', () => {}) // a `close` event follows every error
-    const connection = this.#listener.accept(socket, isMembersSocket(socket) ? [MEMBER_ID] : [])
+    const connection = this.#listener.accept(
+      socket,
+      isClusterMemberSocket(socket) ? [CERTIFIED_MEMBER_ID] : [],
+    )
     if (connection === null) {
       socket.destroy()
       return

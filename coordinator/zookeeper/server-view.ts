@@ -4,7 +4,7 @@ import type { WatchTable } from '../znodes/watches.ts'
 import type { ConnectionTraffic, ListenerTraffic } from './traffic.ts'
 
 /** A list of names and values, as the admin commands `conf` and `envi` print it. */
-export type Pairs = readonly (readonly [name: string, value: string | number])[]
+export type NameValuePairs = readonly (readonly [name: string, value: string | number])[]
 
 /** A coordinator's role and counters, for ZooKeeper's admin commands such as `srvr`. */
 export interface ServerFacts {
@@ -28,8 +28,8 @@ export interface ServerFacts {
 
 /** Settings, environment and disk usage of the coordinator's process, for ZooKeeper's admin commands. */
 export interface ProcessFacts {
-  configuration(): Pairs
-  environment(): Pairs
+  configuration(): NameValuePairs
+  environment(): NameValuePairs
   /** Size of snapshots and log on the disk. */
   dataBytes(): number
   logBytes(): number
@@ -58,7 +58,7 @@ export interface ConnectionView {
   readonly traffic: ConnectionTraffic
 }
 
-export interface ServerView {
+export interface AdminCommandView {
   readonly facts: ServerFacts
   readonly processFacts: ProcessFacts
   readonly connections: readonly ConnectionView[]

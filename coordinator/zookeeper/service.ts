@@ -8,7 +8,7 @@ import { TICKET_SCHEME } from '../../protocol/access.ts'
 import type { TicketVerdict } from '../../protocol/ticket.ts'
 import type { Timer } from '../../protocol/timers.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
-import type { Request, RequestOf, Response } from '../../protocol/zookeeper/ops.ts'
+import type { RequestOf, ZkRequest, ZkResponse } from '../../protocol/zookeeper/ops.ts'
 import {
   decodeConnectRequest,
   decodeRequest,
@@ -16,36 +16,36 @@ import {
   encodeNotification,
   encodeReply,
 } from '../../protocol/zookeeper/packets.ts'
-import type { Id, WatcherEvent } from '../../protocol/zookeeper/records.ts'
-import { TREE } from '../../runtime/cluster-znodes.ts'
+import type { AclIdentity, WatcherEvent } from '../../protocol/zookeeper/records.ts'
+import { CLUSTER_ROOT_PATH } from '../../runtime/cluster-znodes.ts'
 import type { Logger } from '../../runtime/logger.ts'
-import { HeldBytes } from '../../transport/held-bytes.ts'
+import { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
 import {
+  hasAnyIdentity,
   type Identities,
   identitiesOfAddress,
-  NOBODY,
-  SUPER,
-  showsOneOf,
+  NO_IDENTITIES,
+  SUPERUSER,
   withIdentity,
 } from '../znodes/identities.ts'
-import type { QueueEvent } from '../znodes/queue-events.ts'
+import type { RequestQueueEvent } from '../znodes/queue-events.ts'
 import { negotiateTimeout } from '../znodes/session-clock.ts'
-import { authenticated } from './authentication.ts'
+import { authenticateIdentity } from './authentication.ts'
 import {
   ClientConnection,
   type ClientSocket,
   type ConnectionEvents,
-  type ListenerPorts,
+  type ListenerEnvironment,
 } from './client-connection.ts'
 import { ConnectionSlots } from './connection-slots.ts'
-import { answerTo, TRACE_MASK, type WordEffects } from './four-letter-words.ts'
-import type { ServerView } from './server-view.ts'
+import { type AdminCommandEffects, answerFourLetterWord, TRACE_MASK } from './four-letter-words.ts'
+import type { AdminCommandView } from './server-view.ts'
 import { ListenerTraffic } from './traffic.ts'
 
 /** The parts of the coordinator that the listener needs. */
 export interface ListenerServices {
   /** Gives an event to the request queue. */
-  step(event: QueueEvent): void
+  step(event: RequestQueueEvent): void
   /** Whether clients can get sessions, now or after the present election. */
   takesClients(): boolean
   /** Whether the tree has reached its memory limit. */
@@ -62,7 +62,7 @@ export interface ListenerServices {
    * Returns the coordinator's state for ZooKeeper's admin commands, such as `stat`. The listener adds its
    * connections and traffic counters.
    */
-  view(): Omit<ServerView, 'connections' | 'traffic'>
+  view(): Omit<AdminCommandView, 'connections' | 'traffic'>
   /**
    * Asks the coordinator to call `flush` at the end of this event loop iteration, because the listener has
    * output to send.
@@ -92,7 +92,7 @@ export interface ListenerLimits {
   /** `user:digest` of an administrator who may do everything, or `null` if there is none. */
   readonly superDigest: string | null
   /** Identities that only the cluster's processes and its operators can authenticate with. */
-  readonly trusted: readonly Id[]
+  readonly trusted: readonly AclIdentity[]
   /** Checks a user's ticket, which gives an admin the `trusted` identities. Default: all are refused. */
   readonly checkTicket?: ((login: string) => TicketVerdict) | undefined
   /** Whether clients may create TTL znodes. */
@@ -101,7 +101,7 @@ export interface ListenerLimits {
 
 interface ListenerOptions {
   readonly limits: ListenerLimits
-  readonly ports: ListenerPorts
+  readonly ports: ListenerEnvironment
   readonly logger: Logger
   readonly services: ListenerServices
 }
@@ -129,7 +129,7 @@ export class ZookeeperListener {
   /** Closed connections that still have unsent bytes, and the deadline at which each is destroyed. */
   readonly #closing = new Map<ClientConnection, number>()
   readonly #slots: ConnectionSlots
-  readonly #held: HeldBytes
+  readonly #held: BufferMemoryLimit
   /** Connections with output that is to be sent at the end of this event loop iteration. */
   readonly #dirty = new Set<ClientConnection>()
   readonly #sweeper: Timer
@@ -138,7 +138,7 @@ export class ZookeeperListener {
   constructor(options: ListenerOptions) {
     this.#options = options
     this.#services = options.services
-    this.#held = new HeldBytes(options.limits.heldBytesMax)
+    this.#held = new BufferMemoryLimit(options.limits.heldBytesMax)
     this.#slots = new ConnectionSlots(options.limits.maxClientConnections)
     const { timers } = options.ports
     this.#sweeper = timers.every(SWEEP_MS, () => this.#sweep(timers.nowMs()))
@@ -164,7 +164,7 @@ export class ZookeeperListener {
    * @param shown - identities that are known before the client sends anything.
    * @returns null if this address has too many connections. The caller must then close the socket.
    */
-  accept(socket: ClientSocket, shown: readonly Id[] = []): ClientConnection | null {
+  accept(socket: ClientSocket, shown: readonly AclIdentity[] = []): ClientConnection | null {
     const { ports, limits } = this.#options
     const { packetBytesMax, trusted } = limits
     const connection = new ClientConnection({
@@ -185,14 +185,14 @@ export class ZookeeperListener {
   }
 
   #isTrusted(identities: Identities): boolean {
-    return showsOneOf(identities, this.#options.limits.trusted)
+    return hasAnyIdentity(identities, this.#options.limits.trusted)
   }
 
   /**
    * Gives processes of the cluster the rights of an administrator, so that no access list can lock them out.
    */
   #withRights(identities: Identities): Identities {
-    return this.#isTrusted(identities) ? withIdentity(identities, SUPER) : identities
+    return this.#isTrusted(identities) ? withIdentity(identities, SUPERUSER) : identities
   }
 
   /**
@@ -216,7 +216,7 @@ export class ZookeeperListener {
     if (this.#slots.isOnTrial(connection)) return connection.destroy()
     const { fourLetterWords: allowed } = this.#options.limits
     connection.end(
-      answerTo(word, argument, {
+      answerFourLetterWord(word, argument, {
         allowed,
         view: { ...this.#services.view(), connections: [...this.#sockets], traffic: this.traffic },
         effects: this.#wordEffects,
@@ -225,7 +225,7 @@ export class ZookeeperListener {
     this.#closing.set(connection, this.#nowMs + CLOSING_MS)
   }
 
-  readonly #wordEffects: WordEffects = {
+  readonly #wordEffects: AdminCommandEffects = {
     traceMask: TRACE_MASK,
     resetServer: () => this.traffic.reset(),
     resetConnections: () => {
@@ -249,7 +249,7 @@ export class ZookeeperListener {
     if (packets.length === 1) return // the first packet is the ConnectRequest
     const decoded = decodeRequest(packet)
     if (decoded.type !== 'request' || decoded.request.type !== 'auth') return connection.destroy()
-    const identities = this.#authenticated(connection, NOBODY, decoded.request)
+    const identities = this.#authenticated(connection, NO_IDENTITIES, decoded.request)
     // Keep waiting: the client may log in again with another identity.
     if (identities === null || identities === 'busy' || !this.#isTrusted(identities)) return
     this.#admit(connection)
@@ -294,9 +294,12 @@ export class ZookeeperListener {
    * cluster's own processes may add data, because the chains depend on their few small znodes. Without a
    * limit, too many znodes would crash all coordinators, and again at each restart.
    */
-  #mayGrow({ isTrusted }: ClientConnection, request: Request): boolean {
+  #mayGrow({ isTrusted }: ClientConnection, request: ZkRequest): boolean {
     const ops = request.type === 'multi' ? request.ops : [request]
-    return isTrusted || ops.every((op) => !('path' in op && 'data' in op) || op.path.startsWith(`${TREE}/`))
+    return (
+      isTrusted ||
+      ops.every((op) => !('path' in op && 'data' in op) || op.path.startsWith(`${CLUSTER_ROOT_PATH}/`))
+    )
   }
 
   /**
@@ -308,7 +311,7 @@ export class ZookeeperListener {
     request: RequestOf<'auth'>,
   ): Identities | 'busy' | null {
     const { superDigest, checkTicket, trusted } = this.#options.limits
-    if (request.scheme !== TICKET_SCHEME) return authenticated(identities, request, superDigest)
+    if (request.scheme !== TICKET_SCHEME) return authenticateIdentity(identities, request, superDigest)
     const login = new TextDecoder().decode(request.auth?.subarray(0, TICKET_BYTES_MAX))
     const verdict = checkTicket?.(login) ?? 'refused'
     if (verdict !== 'admin') return verdict === 'busy' ? verdict : null
@@ -397,7 +400,7 @@ export class ZookeeperListener {
     )
   }
 
-  reply(number: number, xid: number, zxid: number, err: ZkErrorCode, response: Response | null): void {
+  reply(number: number, xid: number, zxid: number, err: ZkErrorCode, response: ZkResponse | null): void {
     const connection = this.#taker(number)
     if (connection === null) return
     const answered = connection.traffic.answered(xid, zxid, this.#nowMs)
@@ -503,6 +506,6 @@ export class ZookeeperListener {
 const identitiesOf = ({ shown, address }: ClientConnection): Identities =>
   shown.reduce(withIdentity, identitiesOfAddress(address))
 
-const createsTtl = (request: Request): boolean =>
+const createsTtl = (request: ZkRequest): boolean =>
   request.type === 'createTTL' ||
   (request.type === 'multi' && request.ops.some(({ type }) => type === 'createTTL'))

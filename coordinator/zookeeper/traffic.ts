@@ -2,7 +2,7 @@
  * Counts the traffic of the listener and its latencies: for each connection, for each operation, and for all.
  */
 import type { OpName } from '../../protocol/zookeeper/ops.ts'
-import { Latency, LatencyHistogram } from '../../runtime/latency.ts'
+import { LatencyHistogram, LatencyStats } from '../../runtime/latency.ts'
 
 /**
  * ZooKeeper's abbreviations of operation names. The admin command `cons` shows one as each connection's last
@@ -57,7 +57,7 @@ export class ConnectionTraffic {
   lastZxid = 0
   lastReplyMs = 0
   lastLatencyMs = 0
-  readonly latency = new Latency()
+  readonly latency = new LatencyStats()
   #waiting: Waiting[] = []
   /** Number of answered requests at the front of `#waiting`. They are removed in batches. */
   #answered = 0
@@ -120,7 +120,7 @@ export class ConnectionTraffic {
 export class ListenerTraffic {
   received = 0
   sent = 0
-  readonly latency = new Latency()
+  readonly latency = new LatencyStats()
   readonly #byOperation = new Map<OpName, LatencyHistogram>()
 
   add(op: OpName | null, ms: number): void {

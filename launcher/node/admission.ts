@@ -3,17 +3,17 @@
  * It writes nothing, so a refused or interrupted request leaves no trace.
  */
 import type { Logger } from 'pino'
-import { remoteText } from '../../protocol/address.ts'
-import { closedLines } from '../../runtime/closed-lines.ts'
-import type { Route } from '../../runtime/http/listener.ts'
+import { formatRemoteAddress } from '../../protocol/address.ts'
+import { closedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
+import type { RouteHandler } from '../../runtime/http/listener.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 import type { NodeTls } from '../../runtime/security/tls.ts'
-import { dialBack, kindOfHost } from './dial-back.ts'
+import { checkNodeReachable, classifyHost } from './dial-back.ts'
 import {
-  type Application,
-  bodyOf,
+  type JoinApplication,
+  type JoinRefusal,
   REQUEST_BYTES_MAX,
-  type Refusal,
+  readHttpBody,
   readJoinRequest,
 } from './join-messages.ts'
 import type { NodeDirectory } from './node-directory.ts'
@@ -21,26 +21,26 @@ import type { NodeDirectory } from './node-directory.ts'
 /** The number of valid requests that are worked on at a time. */
 const JOINS_MAX = 16
 
-export function admissionRoute(options: {
+export function joinRequestRoute(options: {
   readonly directory: NodeDirectory
   /** The text of the cluster's secret. */
   readonly secret: string
   readonly tls: NodeTls | null
   readonly logger: Logger
-}): Route {
+}): RouteHandler {
   const { directory, secret, tls, logger } = options
   const keys = { secret: new ClusterSecret(Buffer.from(secret)), cluster: directory.state.cluster }
-  const logRefusal = closedLines(logger, 'a request to join was refused', 1)
+  const logRefusal = closedConnectionLogger(logger, 'a request to join was refused', 1)
   // Copies of one recorded request share an id, so they take only one of the `JOINS_MAX` slots.
   const running = new Set<string>()
 
   return async (request, response) => {
-    const remote = remoteText(request.socket)
-    const refuse = (refusal: Refusal) => {
+    const remote = formatRemoteAddress(request.socket)
+    const refuse = (refusal: JoinRefusal) => {
       logRefusal(remote, refusal)
       response.writeHead(403, { connection: 'close' }).end(refusal)
     }
-    const join = readJoinRequest((await bodyOf(request, REQUEST_BYTES_MAX)) ?? '', keys)
+    const join = readJoinRequest((await readHttpBody(request, REQUEST_BYTES_MAX)) ?? '', keys)
     if (typeof join === 'string') return refuse(join)
     if (running.has(join.id) || running.size >= JOINS_MAX) return refuse('busy')
     running.add(join.id)
@@ -53,15 +53,15 @@ export function admissionRoute(options: {
   }
 }
 
-async function addressProblem(application: Application, ownHost: string, tls: NodeTls | null) {
+async function addressProblem(application: JoinApplication, ownHost: string, tls: NodeTls | null) {
   const { host } = application
-  const [kind, ownKind] = await Promise.all([kindOfHost(host), kindOfHost(ownHost)])
+  const [kind, ownKind] = await Promise.all([classifyHost(host), classifyHost(ownHost)])
   // On one machine such nodes would reach each other, but a node on another machine would not reach both.
   if (kind === 'loopback' && ownKind === 'network')
     return `--host ${host} is a loopback address, and the cluster is on ${ownHost}. Give the address under which other machines reach this one`
   if (kind === 'network' && ownKind === 'loopback')
     return `the cluster is on the loopback address ${ownHost}, so all its nodes need one, unlike --host ${host}`
-  const problem = await dialBack(application, tls)
+  const problem = await checkNodeReachable(application, tls)
   if (problem === null) return null
   return `the node at ${ownHost} cannot reach this one at ${problem}. Check --host, and open that port in the firewall`
 }

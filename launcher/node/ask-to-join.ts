@@ -1,18 +1,18 @@
 /** Sends a new node's request to the node that its token names, and explains a refusal. */
 import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { addressText } from '../../protocol/address.ts'
+import { formatAddress } from '../../protocol/address.ts'
 import type { NodeTls } from '../../runtime/security/tls.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import { tlsFailureText } from '../../transport/tls-mistakes.ts'
 import {
-  type Application,
-  bodyOf,
+  buildJoinRequest,
   JOIN_PATH,
+  type JoinApplication,
+  type JoinDecision,
+  type JoinRefusal,
   REPLY_BYTES_MAX,
-  type Refusal,
-  requestToJoin,
-  type Verdict,
+  readHttpBody,
 } from './join-messages.ts'
 import type { JoinToken } from './token.ts'
 
@@ -26,10 +26,10 @@ export class NoAnswerError extends Error {}
 /** @throws if the cluster refuses the node, or does not prove that it knows the token. */
 export async function askToJoin(
   token: JoinToken,
-  application: Application,
+  application: JoinApplication,
   tls: NodeTls | null,
-): Promise<Extract<Verdict, { secret: string }>> {
-  const where = addressText(token.address)
+): Promise<Extract<JoinDecision, { secret: string }>> {
+  const where = formatAddress(token.address)
   if (token.usesTls !== (tls !== null))
     throw new Error(
       token.usesTls
@@ -37,7 +37,7 @@ export async function askToJoin(
         : 'the cluster does not use TLS: leave out --tls-cert, or restart all its nodes with it',
     )
   const expired = `the token has expired at ${new Date(token.expires * 1000).toISOString()}`
-  const refusals: Readonly<Record<Refusal, string>> = {
+  const refusals: Readonly<Record<JoinRefusal, string>> = {
     'no-request': `the node at ${where} does not understand this one: do they run the same version?`,
     'other-cluster': `the node at ${where} belongs to another cluster than the token. ${NEW_TOKEN}`,
     'wrong-token': `the node at ${where} does not accept the token. ${NEW_TOKEN}`,
@@ -45,7 +45,7 @@ export async function askToJoin(
     busy: `the node at ${where} is busy with other new nodes: try again`,
   }
   for (let attempt = 1; ; attempt++) {
-    const request = requestToJoin(token, application)
+    const request = buildJoinRequest(token, application)
     const text = await post(token, request.text, tls).catch((cause: Error) => {
       const failure = `cannot reach the node at ${where}, which the token names (${tlsFailureText(cause)})`
       if (Date.now() > token.expires * 1000) throw new Error(`${failure}, and ${expired}. ${NEW_TOKEN}`)
@@ -72,7 +72,7 @@ async function post({ address }: JoinToken, body: string, tls: NodeTls | null): 
       socket.on('error', reject)
       httpRequest(options, resolve).on('error', reject).end(body)
     })
-    return (await bodyOf(response, REPLY_BYTES_MAX)) ?? ''
+    return (await readHttpBody(response, REPLY_BYTES_MAX)) ?? ''
   } finally {
     clearTimeout(timer)
     socket.destroy()

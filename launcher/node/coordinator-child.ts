@@ -5,14 +5,14 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { DestinationStream, Logger } from 'pino'
-import { hostText } from '../../protocol/address.ts'
+import { bracketedHost } from '../../protocol/address.ts'
 import type { TlsFiles } from '../../runtime/security/tls.ts'
 import { NODE_ARGS } from '../node-args.ts'
 import type { NodeDirectory } from './node-directory.ts'
-import { coordinatorIdOf } from './roster.ts'
+import { coordinatorIdForNode } from './roster.ts'
 import { clientAddresses } from './sessions.ts'
 
-export interface ChildOptions {
+export interface CoordinatorChildOptions {
   /** The script of the program `catenary`. */
   readonly program: string
   readonly tls: TlsFiles | null
@@ -29,13 +29,13 @@ const STOP_MS = 10_000
 
 export class CoordinatorChild {
   readonly #directory: NodeDirectory
-  readonly #options: ChildOptions
+  readonly #options: CoordinatorChildOptions
   #child: ChildProcess | null = null
   #isWanted = false
   #restart: NodeJS.Timeout | undefined
   #pauseMs = PAUSE_MS_MIN
 
-  constructor(directory: NodeDirectory, options: ChildOptions) {
+  constructor(directory: NodeDirectory, options: CoordinatorChildOptions) {
     this.#directory = directory
     this.#options = options
   }
@@ -90,10 +90,10 @@ export class CoordinatorChild {
     const { state, coordinatorPath, secretFile } = this.#directory
     const { tls, formerSecretFile, logger } = this.#options
     const options = {
-      id: coordinatorIdOf(state.number ?? 0),
+      id: coordinatorIdForNode(state.number ?? 0),
       data: coordinatorPath,
       members: state.coordinators
-        .map(({ id, host, peerPort, clientPort }) => `${id}=${hostText(host)}:${peerPort}:${clientPort}`)
+        .map(({ id, host, peerPort, clientPort }) => `${id}=${bracketedHost(host)}:${peerPort}:${clientPort}`)
         .join(','),
       // With `--join`, a coordinator that has lost its directory does not found a second ensemble.
       join: state.coordinator === 'founding' ? null : clientAddresses(state.coordinators).join(','),

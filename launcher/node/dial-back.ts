@@ -7,13 +7,13 @@ import { randomBytes } from 'node:crypto'
 import { lookup } from 'node:dns/promises'
 import { BlockList, createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
-import { addressText } from '../../protocol/address.ts'
+import { formatAddress } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
 import type { NodeTls } from '../../runtime/security/tls.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import { listen } from '../../transport/listen.ts'
 import { tlsFailureText } from '../../transport/tls-mistakes.ts'
-import type { Application } from './join-messages.ts'
+import type { JoinApplication } from './join-messages.ts'
 import { type NodePorts, PORT_NAMES } from './node-directory.ts'
 
 const DIAL_MS = 5000
@@ -25,9 +25,9 @@ const DIALLED = ['port', 'http-port', 'coordinator-port', 'peer-port'] as const
  * Listens on the node's ports while `work` runs.
  * @throws if a port is in use, or `host` is not an address of this machine.
  */
-export async function whileListening<Result>(
+export async function withPortsListening<Result>(
   { host, ports, tls }: { readonly host: string; readonly ports: NodePorts; readonly tls: NodeTls | null },
-  work: (application: Application) => Promise<Result>,
+  work: (application: JoinApplication) => Promise<Result>,
 ): Promise<Result> {
   const [challenge, answer] = [randomBytes(16).toString('hex'), randomBytes(16).toString('hex')]
   const servers: Server[] = []
@@ -60,17 +60,20 @@ export async function whileListening<Result>(
 
 function listenProblem({ code, message }: NodeJS.ErrnoException, address: Address, option: string): string {
   if (code === 'EADDRINUSE')
-    return `${addressText(address)} is in use. If another node runs there, give this one another --host; otherwise choose another --${option}`
+    return `${formatAddress(address)} is in use. If another node runs there, give this one another --host; otherwise choose another --${option}`
   if (code === 'EADDRNOTAVAIL')
     return `--host ${address.host} is not an address of this machine. Give the address under which the other nodes reach it`
-  return `cannot listen on ${addressText(address)} (--host, --${option}): ${message}`
+  return `cannot listen on ${formatAddress(address)} (--host, --${option}): ${message}`
 }
 
 /**
  * Connects to each port of a new node. Returns the first problem, or null if that node answers at all of
  * them.
  */
-export async function dialBack(application: Application, tls: NodeTls | null): Promise<string | null> {
+export async function checkNodeReachable(
+  application: JoinApplication,
+  tls: NodeTls | null,
+): Promise<string | null> {
   const { host, ports, challenge, answer } = application
   const problems = await Promise.all(
     ports.map(async (port) => {
@@ -81,7 +84,7 @@ export async function dialBack(application: Application, tls: NodeTls | null): P
         (error: Error) => tlsFailureText(error),
       )
       socket.destroy()
-      return problem && `${addressText({ host, port })} (${problem})`
+      return problem && `${formatAddress({ host, port })} (${problem})`
     }),
   )
   return problems.find((problem) => problem !== null) ?? null
@@ -112,7 +115,7 @@ WILDCARD.addAddress('0.0.0.0', 'ipv4')
 WILDCARD.addAddress('::', 'ipv6')
 
 /** Says what kind of address a host has on this machine. `unknown` means that its name does not resolve. */
-export async function kindOfHost(host: string): Promise<'loopback' | 'wildcard' | 'network' | 'unknown'> {
+export async function classifyHost(host: string): Promise<'loopback' | 'wildcard' | 'network' | 'unknown'> {
   const found = host === '' ? null : await lookup(host).catch(() => null)
   if (found === null) return 'unknown'
   const family = found.family === 6 ? 'ipv6' : 'ipv4'

@@ -1,8 +1,8 @@
 /** Decides what one node does next about the ensemble. The decision depends only on the present state. */
 import type { EnsembleRow } from '../../coordinator/znodes/ensemble-rows.ts'
-import { plainHost } from '../../protocol/address.ts'
+import { unbracketedHost } from '../../protocol/address.ts'
 import type { NodeState } from './node-directory.ts'
-import type { Roster } from './roster.ts'
+import type { NodeRoster } from './roster.ts'
 
 export const ENSEMBLE_SIZE = 3
 /** The number of a coordinator is part of its session ids, and cannot be greater. */
@@ -22,16 +22,16 @@ export type OwnNode = Pick<NodeState, 'host' | 'ports' | 'coordinator'> & { read
 
 export function nextEnsembleStep(
   rows: readonly EnsembleRow[],
-  roster: Roster,
+  roster: NodeRoster,
   node: OwnNode,
 ): EnsembleStep | null {
   if (node.coordinator === 'removed') return null
-  const own = rows.find((row) => row.number === node.number && hasAddressOf(node, row))
+  const own = rows.find((row) => row.number === node.number && usesNodeAddress(node, row))
   // An observer that an operator has added belongs to no node. It is neither counted nor promoted.
-  const members = rows.filter((row) => row.role === 'participant' || isOfNode(row, roster))
+  const members = rows.filter((row) => row.role === 'participant' || isCoordinatorInRoster(row, roster))
   if (own === undefined) {
     if (node.coordinator !== 'none') return { type: 'retire' }
-    const clashes = rows.some((row) => row.number === node.number || hasAddressOf(node, row))
+    const clashes = rows.some((row) => row.number === node.number || usesNodeAddress(node, row))
     return members.length < ENSEMBLE_SIZE && node.number <= NUMBER_MAX && !clashes ? { type: 'add' } : null
   }
   if (node.coordinator === 'none') return { type: 'start' }
@@ -41,10 +41,13 @@ export function nextEnsembleStep(
   return { type: 'promote', learners: members.filter((row) => row.role === 'observer') }
 }
 
-export const isOfNode = (row: EnsembleRow, roster: Roster): boolean =>
-  roster.some(({ number, host }) => number === row.number && host === plainHost(row.host))
+export const isCoordinatorInRoster = (row: EnsembleRow, roster: NodeRoster): boolean =>
+  roster.some(({ number, host }) => number === row.number && host === unbracketedHost(row.host))
 
 /** Whether a coordinator has a port that this node's coordinator would listen on. */
-export const hasAddressOf = ({ host, ports }: Pick<NodeState, 'host' | 'ports'>, row: EnsembleRow): boolean =>
-  plainHost(row.host) === host &&
+export const usesNodeAddress = (
+  { host, ports }: Pick<NodeState, 'host' | 'ports'>,
+  row: EnsembleRow,
+): boolean =>
+  unbracketedHost(row.host) === host &&
   (row.peerPort === ports['peer-port'] || row.clientPort === ports['coordinator-port'])

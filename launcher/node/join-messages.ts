@@ -6,16 +6,16 @@
 import * as v from 'valibot'
 import { count, type Parsed, parseJson, port } from '../../protocol/json.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
+import { decryptText, deriveKey, encryptText, KeyExchange } from './encryption.ts'
 import { coordinatorsSchema } from './node-directory.ts'
-import { deriveKey, KeyExchange, seal, unseal } from './sealing.ts'
-import { type JoinToken, tokenKey } from './token.ts'
+import { deriveTokenKey, type JoinToken } from './token.ts'
 
 export const JOIN_PATH = '/join'
 export const REQUEST_BYTES_MAX = 2048
 export const REPLY_BYTES_MAX = 65_536
 
 /** Where the new node listens, and the random words with which it shows that it does (see dial-back.ts). */
-export type Application = Parsed<typeof applicationSchema>
+export type JoinApplication = Parsed<typeof applicationSchema>
 const applicationSchema = v.object({
   host: v.string(),
   ports: v.pipe(v.array(port), v.maxLength(8)),
@@ -23,14 +23,14 @@ const applicationSchema = v.object({
   answer: v.string(),
 })
 
-export type Verdict = Parsed<typeof verdictSchema>
+export type JoinDecision = Parsed<typeof verdictSchema>
 const verdictSchema = v.union([
   v.object({ secret: v.string(), coordinators: coordinatorsSchema }),
   v.object({ problem: v.string() }),
 ])
 
 /** The reasons for which a request is refused before it is trusted. They are sent in plain text. */
-export type Refusal = 'no-request' | 'other-cluster' | 'wrong-token' | 'expired' | 'busy'
+export type JoinRefusal = 'no-request' | 'other-cluster' | 'wrong-token' | 'expired' | 'busy'
 
 const publicKey = v.pipe(v.string(), v.maxLength(100))
 const requestSchema = v.object({ cluster: v.string(), expires: count, publicKey, sealed: v.string() })
@@ -39,18 +39,18 @@ const replySchema = v.object({ publicKey, sealed: v.string() })
 /**
  * Makes the request of a new node. `readReply` returns null unless the reply's sender knows the token's key.
  */
-export function requestToJoin({ cluster, expires, key }: JoinToken, application: Application) {
+export function buildJoinRequest({ cluster, expires, key }: JoinToken, application: JoinApplication) {
   const exchange = new KeyExchange()
   const { publicKey } = exchange
-  const sealed = seal(requestKey(key, publicKey), JSON.stringify(application))
+  const sealed = encryptText(requestKey(key, publicKey), JSON.stringify(application))
   return {
     text: JSON.stringify({ cluster, expires, publicKey, sealed }),
-    readReply(text: string): Verdict | null {
+    readReply(text: string): JoinDecision | null {
       const reply = parseJson(replySchema, text)
       const shared = reply && exchange.sharedWith(reply.publicKey)
       if (reply === null || shared === null) return null
       const keys = { asker: publicKey, answerer: reply.publicKey }
-      return parseJson(verdictSchema, unseal(replyKey(key, shared, keys), reply.sealed) ?? '')
+      return parseJson(verdictSchema, decryptText(replyKey(key, shared, keys), reply.sealed) ?? '')
     },
   }
 }
@@ -59,20 +59,20 @@ export function requestToJoin({ cluster, expires, key }: JoinToken, application:
 export interface JoinRequest {
   /** The sender's public key, which is new in every request. */
   readonly id: string
-  readonly application: Application
-  reply(verdict: Verdict): string
+  readonly application: JoinApplication
+  reply(verdict: JoinDecision): string
 }
 
 /** Checks a request at a node of the cluster. A caller without a token causes no key exchange. */
 export function readJoinRequest(
   text: string,
   { secret, cluster }: { readonly secret: ClusterSecret; readonly cluster: string },
-): JoinRequest | Refusal {
+): JoinRequest | JoinRefusal {
   const request = parseJson(requestSchema, text)
   if (request === null) return 'no-request'
   if (request.cluster !== cluster) return 'other-cluster'
-  const key = tokenKey(secret, request)
-  const opened = unseal(requestKey(key, request.publicKey), request.sealed)
+  const key = deriveTokenKey(secret, request)
+  const opened = decryptText(requestKey(key, request.publicKey), request.sealed)
   if (opened === null) return 'wrong-token'
   if (Date.now() > request.expires * 1000) return 'expired'
   const application = parseJson(applicationSchema, opened)
@@ -84,7 +84,8 @@ export function readJoinRequest(
   return {
     id: request.publicKey,
     application,
-    reply: (verdict) => JSON.stringify({ publicKey, sealed: seal(sealingKey, JSON.stringify(verdict)) }),
+    reply: (verdict) =>
+      JSON.stringify({ publicKey, sealed: encryptText(sealingKey, JSON.stringify(verdict)) }),
   }
 }
 
@@ -94,7 +95,7 @@ const replyKey = (key: Buffer, shared: Buffer, keys: { asker: string; answerer: 
   deriveKey(Buffer.concat([key, shared]), `reply ${keys.asker} ${keys.answerer}`)
 
 /** Reads the body of a request or a reply. Returns null if it is longer than `bytesMax`, or is cut off. */
-export async function bodyOf(stream: AsyncIterable<Buffer>, bytesMax: number): Promise<string | null> {
+export async function readHttpBody(stream: AsyncIterable<Buffer>, bytesMax: number): Promise<string | null> {
   let body = Buffer.alloc(0)
   try {
     for await (const chunk of stream) {

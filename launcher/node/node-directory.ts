@@ -11,7 +11,7 @@ import { readSecretFile } from '../../runtime/security/secret.ts'
 import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
 import { checkDirectoryFormat, DIRECTORY_FORMAT } from '../../runtime/storage/directory-format.ts'
 import { type DirectoryLock, lockDirectory } from '../../runtime/storage/directory-lock.ts'
-import { closeToOthers } from '../../runtime/storage/private-files.ts'
+import { restrictToOwner } from '../../runtime/storage/private-files.ts'
 import { makeToken } from './token.ts'
 
 /** The ports of a node, by the names of their options. */
@@ -128,7 +128,7 @@ export class NodeDirectory {
     this.#attempt(() => mkdirSync(this.path, { recursive: true, mode: 0o700 }))
     this.lock()
     this.checkEmpty()
-    closeToOthers(this.path) // if this fails, the files still have mode 0600
+    restrictToOwner(this.path) // if this fails, the files still have mode 0600
     writeFileAtomically(this.secretFile, `${secret}\n`)
     if (password !== undefined) writeFileAtomically(this.passwordFile, `${password}\n`)
     this.#write(state)
@@ -168,7 +168,7 @@ export class NodeDirectory {
 }
 
 /** Reads a file with one word in it, such as the secret. Returns null if there is no such file. */
-export function wordIn(file: string): string | null {
+export function readTrimmedFile(file: string): string | null {
   try {
     return existsSync(file) ? readFileSync(file, 'utf8').trim() : null
   } catch (cause) {

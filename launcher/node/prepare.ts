@@ -4,28 +4,28 @@
  */
 import { randomBytes, randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { addressText } from '../../protocol/address.ts'
+import { formatAddress } from '../../protocol/address.ts'
 import { ClusterSecret, readSecretFile } from '../../runtime/security/secret.ts'
 import type { NodeTls } from '../../runtime/security/tls.ts'
-import { treeAccess } from '../../runtime/security/tree-access.ts'
+import { deriveZnodeAccess } from '../../runtime/security/znode-access.ts'
 import { DIRECTORY_FORMAT } from '../../runtime/storage/directory-format.ts'
-import { freePorts } from '../free-ports.ts'
+import { findFreePorts } from '../free-ports.ts'
 import { askToJoin, NoAnswerError } from './ask-to-join.ts'
-import { dialBack, kindOfHost, whileListening } from './dial-back.ts'
-import { hasAddressOf } from './ensemble-step.ts'
+import { checkNodeReachable, classifyHost, withPortsListening } from './dial-back.ts'
+import { usesNodeAddress } from './ensemble-step.ts'
 import {
   DEFAULT_PORTS,
   type NodeDirectory,
   type NodePorts,
   type NodeState,
   PORT_NAMES,
-  wordIn,
+  readTrimmedFile,
 } from './node-directory.ts'
-import { coordinatorIdOf, readCluster } from './roster.ts'
-import { clientAddresses, inSession } from './sessions.ts'
-import { CLUSTER_BYTES, type JoinToken, parseToken } from './token.ts'
+import { coordinatorIdForNode, readEnsembleAndRoster } from './roster.ts'
+import { clientAddresses, withTemporarySession } from './sessions.ts'
+import { CLUSTER_ID_BYTES, type JoinToken, parseToken } from './token.ts'
 
-export interface Preparation {
+export interface NodeSetupOptions {
   readonly host: string
   /**
    * The ports that were given. 0 takes a free one. The others are those of the last start, or the defaults.
@@ -47,9 +47,9 @@ const COORDINATORS_MS = 15_000
 const WAIT_MS = 500
 
 /** Locks the directory, which has a `node.json` afterwards. */
-export async function prepare(
+export async function prepareNodeDirectory(
   directory: NodeDirectory,
-  options: Preparation,
+  options: NodeSetupOptions,
   tls: NodeTls | null,
 ): Promise<void> {
   if (directory.hasNode) return reopen(directory, options, tls)
@@ -77,15 +77,15 @@ export async function prepare(
 }
 
 /** Returns null if the token's file does not exist yet. */
-function tokenOf(join: NonNullable<Preparation['join']>): JoinToken | null {
+function tokenOf(join: NonNullable<NodeSetupOptions['join']>): JoinToken | null {
   if ('token' in join) return parseToken(join.token, '--join')
-  const text = wordIn(join.file)
+  const text = readTrimmedFile(join.file)
   return text === null ? null : parseToken(text, `--join-file ${join.file}`)
 }
 
 /** @throws if `--token-file` would overwrite anything but a token of this cluster. */
-function checkTokenFile({ tokenFile }: Preparation, cluster: string | null): void {
-  const text = tokenFile === null ? null : wordIn(tokenFile)
+function checkTokenFile({ tokenFile }: NodeSetupOptions, cluster: string | null): void {
+  const text = tokenFile === null ? null : readTrimmedFile(tokenFile)
   if (text === null || text === '') return
   if (parseToken(text, `--token-file would overwrite ${tokenFile}`).cluster !== cluster)
     throw new Error(
@@ -93,7 +93,7 @@ function checkTokenFile({ tokenFile }: Preparation, cluster: string | null): voi
     )
 }
 
-function reopen(directory: NodeDirectory, options: Preparation, tls: NodeTls | null): void {
+function reopen(directory: NodeDirectory, options: NodeSetupOptions, tls: NodeTls | null): void {
   const { state, path } = directory
   const token = options.join && tokenOf(options.join)
   if (token !== null && token.cluster !== state.cluster)
@@ -121,7 +121,7 @@ function reopen(directory: NodeDirectory, options: Preparation, tls: NodeTls | n
 }
 
 async function checkHost(host: string): Promise<void> {
-  const kind = /^([\w.-]+|[\dA-Fa-f:.]+)$/.test(host) ? await kindOfHost(host) : 'unknown'
+  const kind = /^([\w.-]+|[\dA-Fa-f:.]+)$/.test(host) ? await classifyHost(host) : 'unknown'
   if (kind === 'loopback' || kind === 'network') return
   const problem =
     kind === 'wildcard' ? 'cannot be dialled' : 'is no address, and no name that this machine knows'
@@ -130,9 +130,9 @@ async function checkHost(host: string): Promise<void> {
   )
 }
 
-async function newPorts({ ports: given }: Preparation): Promise<NodePorts> {
+async function newPorts({ ports: given }: NodeSetupOptions): Promise<NodePorts> {
   const ports = { ...DEFAULT_PORTS }
-  const free = await freePorts(PORT_NAMES.filter((name) => given[name] === 0).length)
+  const free = await findFreePorts(PORT_NAMES.filter((name) => given[name] === 0).length)
   for (const name of PORT_NAMES) ports[name] = (given[name] === 0 ? free.pop() : given[name]) ?? ports[name]
   return ports
 }
@@ -142,44 +142,50 @@ const newState = ({ host, ports, tls }: Listening) =>
 
 async function found(directory: NodeDirectory, listening: Listening): Promise<void> {
   const { host, ports, tls } = listening
-  const problem = await whileListening(listening, (application) => dialBack(application, tls))
+  const problem = await withPortsListening(listening, (application) => checkNodeReachable(application, tls))
   if (problem !== null) throw new Error(`this node cannot reach itself at ${problem}`)
-  const kept = wordIn(directory.secretFile)
+  const kept = readTrimmedFile(directory.secretFile)
   if (kept !== null) readSecretFile(directory.secretFile)
   const own = {
-    id: coordinatorIdOf(1),
+    id: coordinatorIdForNode(1),
     host,
     peerPort: ports['peer-port'],
     clientPort: ports['coordinator-port'],
   }
-  const cluster = randomBytes(CLUSTER_BYTES).toString('hex')
+  const cluster = randomBytes(CLUSTER_ID_BYTES).toString('hex')
   directory.create(
     { ...newState(listening), cluster, number: 1, coordinator: 'founding', coordinators: [own] },
     {
       secret: kept ?? randomBytes(32).toString('base64url'),
-      password: wordIn(directory.passwordFile) || randomBytes(16).toString('hex'),
+      password: readTrimmedFile(directory.passwordFile) || randomBytes(16).toString('hex'),
     },
   )
 }
 
 async function joinCluster(directory: NodeDirectory, token: JoinToken, listening: Listening): Promise<void> {
   const { tls } = listening
-  const { secret, coordinators } = await whileListening(listening, (application) =>
+  const { secret, coordinators } = await withPortsListening(listening, (application) =>
     askToJoin(token, application, tls),
   )
-  if ((wordIn(directory.secretFile) ?? secret) !== secret)
+  if ((readTrimmedFile(directory.secretFile) ?? secret) !== secret)
     throw new Error(`${directory.secretFile} is the secret of another cluster. Use an empty directory`)
-  const access = { ...treeAccess(new ClusterSecret(Buffer.from(secret))), ...(tls && { tls: tls.dial }) }
-  const cluster = await inSession({ members: coordinators, access, timeoutMs: COORDINATORS_MS }, readCluster)
+  const access = {
+    ...deriveZnodeAccess(new ClusterSecret(Buffer.from(secret))),
+    ...(tls && { tls: tls.dial }),
+  }
+  const cluster = await withTemporarySession(
+    { members: coordinators, access, timeoutMs: COORDINATORS_MS },
+    readEnsembleAndRoster,
+  )
   if (cluster === null)
     throw new NoAnswerError(
       `the coordinators ${clientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_MS / 1000} s. Most of them must run, and this machine must reach them`,
     )
-  const holder = cluster.config.rows.find((row) => hasAddressOf(listening, row))
+  const holder = cluster.config.rows.find((row) => usesNodeAddress(listening, row))
   if (holder !== undefined) {
-    const id = coordinatorIdOf(holder.number)
+    const id = coordinatorIdForNode(holder.number)
     throw new Error(
-      `${addressText({ host: listening.host, port: holder.clientPort })} is the address of ${id}, a member of the cluster. ` +
+      `${formatAddress({ host: listening.host, port: holder.clientPort })} is the address of ${id}, a member of the cluster. ` +
         `Start that node with its own --data. If its directory is lost for good, run \`catenary coordinator remove ${id}\`, and then join again`,
     )
   }

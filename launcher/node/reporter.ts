@@ -2,21 +2,21 @@
 import { resolve } from 'node:path'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { formatStoreUrl } from '../../client/url.ts'
-import { addressText } from '../../protocol/address.ts'
+import { formatAddress } from '../../protocol/address.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { PATHS } from '../../runtime/cluster-znodes.ts'
 import type { TlsFiles } from '../../runtime/security/tls.ts'
-import { unreadyReason } from '../../server/status/readiness.ts'
-import type { EnsembleKeeper } from './ensemble-keeper.ts'
-import { ENSEMBLE_SIZE, isOfNode } from './ensemble-step.ts'
-import { type NodeDirectory, wordIn } from './node-directory.ts'
-import { serverIdOf } from './roster.ts'
+import { whyServerNotReady } from '../../server/status/readiness.ts'
+import type { EnsembleReconciler } from './ensemble-reconciler.ts'
+import { ENSEMBLE_SIZE, isCoordinatorInRoster } from './ensemble-step.ts'
+import { type NodeDirectory, readTrimmedFile } from './node-directory.ts'
+import { serverIdForNode } from './roster.ts'
 
 interface ReporterParts {
   readonly status: () => DataServerStatus
   readonly client: CoordinatorClient
-  readonly keeper: Pick<EnsembleKeeper, 'seen'>
+  readonly keeper: Pick<EnsembleReconciler, 'seen'>
   readonly directory: NodeDirectory
   readonly tls: TlsFiles | null
   readonly isLoopback: boolean
@@ -32,10 +32,10 @@ export const FIRST_USER = 'admin'
 const STARTING_MS = 50
 const RUNNING_MS = 1000
 /** A node that is not ready after this time says what it waits for. */
-export const PATIENCE_MS = 10_000
+export const REPORT_WAITING_AFTER_MS = 10_000
 
 /** Starts to report. Returns the function that stops it. */
-export function startReporter(parts: ReporterParts): () => void {
+export function startReadinessReporter(parts: ReporterParts): () => void {
   const { client, directory, say } = parts
   const startedMs = performance.now()
   let registered: readonly string[] = []
@@ -48,12 +48,13 @@ export function startReporter(parts: ReporterParts): () => void {
   const look = () => {
     const status = parts.status()
     const reason = isReady ? null : waitsFor(status)
-    if (reason !== null && performance.now() - startedMs > PATIENCE_MS) sayOnce(`Not ready yet: ${reason}.`)
+    if (reason !== null && performance.now() - startedMs > REPORT_WAITING_AFTER_MS)
+      sayOnce(`Not ready yet: ${reason}.`)
     if (reason === null && !isReady) {
       isReady = true
       const { host, ports, isNew } = directory.state
       const role = isMember(status) ? '' : ', as a spare'
-      say(`Node ${status.server} is ready at ${addressText({ host, port: ports.port })}${role}.`)
+      say(`Node ${status.server} is ready at ${formatAddress({ host, port: ports.port })}${role}.`)
       if (isNew) say(nextSteps(parts))
       directory.update({ isNew: false })
     }
@@ -76,7 +77,7 @@ const isMember = ({ server, configurations }: DataServerStatus): boolean =>
 /** Returns null if the server serves, or is a spare because every chain has enough members. */
 function waitsFor(status: DataServerStatus): string | null {
   const { configurations, cluster } = status
-  const reason = unreadyReason(status)
+  const reason = whyServerNotReady(status)
   if (reason !== null || isMember(status)) return reason
   const isShort = configurations.some(({ members }) => members.length < (cluster?.replicationFactor ?? 0))
   return configurations.length === 0 || isShort ? 'waiting for a place in a chain' : null
@@ -85,7 +86,7 @@ function waitsFor(status: DataServerStatus): string | null {
 /** Counts only the copies and coordinators of nodes that are registered, because the others may be dead. */
 function redundancyText(
   { configurations, cluster }: DataServerStatus,
-  { rows, roster }: NonNullable<EnsembleKeeper['seen']>,
+  { rows, roster }: NonNullable<EnsembleReconciler['seen']>,
   registered: readonly string[],
 ): string {
   const counts = configurations.map(
@@ -94,7 +95,9 @@ function redundancyText(
   const copies = counts.length === 0 ? 0 : Math.min(...counts)
   const wanted = cluster?.replicationFactor ?? copies
   const voters = rows.filter(({ role }) => role === 'participant')
-  const live = voters.filter((row) => !isOfNode(row, roster) || registered.includes(serverIdOf(row.number)))
+  const live = voters.filter(
+    (row) => !isCoordinatorInRoster(row, roster) || registered.includes(serverIdForNode(row.number)),
+  )
   const size = Math.max(ENSEMBLE_SIZE, voters.length)
   if (copies >= Math.max(2, wanted) && live.length === size)
     return `Cluster: ${copies} copies of the data, ${size} voting coordinators. Any one node may fail.`
@@ -108,10 +111,10 @@ function nextSteps({ directory, tls, isLoopback, showsToken }: ReporterParts): s
     ...(tls.ca !== null && { ca: resolve(tls.ca) }),
     ...(tls.mutual && { cert: resolve(tls.cert), key: resolve(tls.key) }),
   }
-  const store = { servers: [addressText({ host, port: ports.port })], ...(files && { tls: files }) }
+  const store = { servers: [formatAddress({ host, port: ports.port })], ...(files && { tls: files }) }
   const login = `  catenary login ${quoted(formatStoreUrl(store))} --secret-file ${quoted(directory.secretFile)}`
   const forCommands = ['For commands on this machine, such as `catenary health`, run once:', login, '']
-  const password = number === 1 ? wordIn(directory.passwordFile) : null
+  const password = number === 1 ? readTrimmedFile(directory.passwordFile) : null
   if (password === null) return ['', ...forCommands].join('\n')
   const tlsOptions = tls === null ? '' : ' --tls-cert <file> --tls-key <file> --tls-ca <file>'
   // Other output than a terminal is usually kept, for example in a journal, and must not have the password.

@@ -5,17 +5,17 @@
 import * as v from 'valibot'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { configOf, type EnsembleConfig } from '../../coordinator/znodes/ensemble-rows.ts'
+import { type EnsembleConfig, parseEnsembleConfig } from '../../coordinator/znodes/ensemble-rows.ts'
 import { CONFIG_PATH } from '../../coordinator/znodes/reconfig.ts'
 import { type Parsed, parseJson, positiveCount } from '../../protocol/json.ts'
 import { PATHS } from '../../runtime/cluster-znodes.ts'
 import type { NodeState } from './node-directory.ts'
 
-export type Roster = Parsed<typeof rosterSchema>
+export type NodeRoster = Parsed<typeof rosterSchema>
 const rosterSchema = v.array(v.object({ number: positiveCount, id: v.string(), host: v.string() }))
 
-export const serverIdOf = (number: number): string => `n${number}`
-export const coordinatorIdOf = (number: number): string => `coordinator-${number}`
+export const serverIdForNode = (number: number): string => `n${number}`
+export const coordinatorIdForNode = (number: number): string => `coordinator-${number}`
 
 const decoder = new TextDecoder()
 
@@ -23,11 +23,11 @@ const decoder = new TextDecoder()
  * Reads the ensemble's configuration and then the roster, both at least as new as the call. A node is in the
  * roster before its coordinator is in the ensemble, so the roster lacks none of the configuration's nodes.
  */
-export async function readCluster(
+export async function readEnsembleAndRoster(
   client: CoordinatorClient,
-): Promise<{ config: EnsembleConfig; roster: Roster; rosterVersion: number | null }> {
+): Promise<{ config: EnsembleConfig; roster: NodeRoster; rosterVersion: number | null }> {
   await client.sync(CONFIG_PATH)
-  const config = configOf(decoder.decode((await client.getData(CONFIG_PATH)).data))
+  const config = parseEnsembleConfig(decoder.decode((await client.getData(CONFIG_PATH)).data))
   if (config === null) throw new Error(`${CONFIG_PATH} names no coordinators`)
   if ((await client.exists(PATHS.nodes)) === null) return { config, roster: [], rosterVersion: null }
   const { data, stat } = await client.getData(PATHS.nodes)
@@ -41,18 +41,18 @@ export async function readCluster(
  * Adds a node to the roster by compare-and-set, unless it is there, and returns its number. The call may be
  * repeated after any failure. A node that has a number keeps it, also in a tree that has lost the roster.
  */
-export async function enrol(
+export async function addToRoster(
   client: CoordinatorClient,
   { id, host, number: own }: Pick<NodeState, 'id' | 'host' | 'number'>,
 ): Promise<number> {
   for (;;) {
-    const { config, roster, rosterVersion } = await readCluster(client)
+    const { config, roster, rosterVersion } = await readEnsembleAndRoster(client)
     const known = roster.find((node) => node.id === id)
     if (known !== undefined) return known.number
     // Skip the names of coordinators and servers that were started by their own commands.
     const servers = await client.getChildren(PATHS.servers)
     const isTaken = (n: number) =>
-      config.rows.some((row) => row.number === n) || servers.includes(serverIdOf(n))
+      config.rows.some((row) => row.number === n) || servers.includes(serverIdForNode(n))
     let next = Math.max(0, ...roster.map((node) => node.number)) + 1
     while (isTaken(next)) next += 1
     const number = own ?? next

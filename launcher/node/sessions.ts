@@ -4,18 +4,18 @@ import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { EnsembleMember } from '../../coordinator/process/options.ts'
-import { addressText } from '../../protocol/address.ts'
-import type { SessionAccess } from '../../runtime/node-control-ports.ts'
+import { formatAddress } from '../../protocol/address.ts'
+import type { SessionAccess } from '../../runtime/node-control-environment.ts'
 
 const RETRY_MS = 100
 
 export const clientAddresses = (members: readonly EnsembleMember[]): string[] =>
-  members.map(({ host, clientPort }) => addressText({ host, port: clientPort }))
+  members.map(({ host, clientPort }) => formatAddress({ host, port: clientPort }))
 
 /**
  * Repeats `work` until it ends in another way than by a lost connection or session, or by a missing znode.
  */
-export async function persistently<Result>(work: () => Promise<Result>): Promise<Result> {
+export async function retryOnSessionLoss<Result>(work: () => Promise<Result>): Promise<Result> {
   for (;;) {
     try {
       return await work()
@@ -27,7 +27,7 @@ export async function persistently<Result>(work: () => Promise<Result>): Promise
 }
 
 /** Runs `work` in a session of its own. Returns null if it has not succeeded within `timeoutMs`. */
-export async function inSession<Result>(
+export async function withTemporarySession<Result>(
   options: { members: readonly EnsembleMember[]; access: SessionAccess; timeoutMs: number },
   work: (client: CoordinatorClient) => Promise<Result>,
 ): Promise<Result | null> {
@@ -35,7 +35,7 @@ export async function inSession<Result>(
   const client = coordinator({ servers: clientAddresses(members), renewExpired: true, ...access })
   const timer = setTimeout(() => void client.close(), timeoutMs)
   try {
-    return await persistently(() => work(client))
+    return await retryOnSessionLoss(() => work(client))
   } catch (error) {
     if (isCoordinatorError(error, 'CLOSED')) return null
     throw error

@@ -2,33 +2,33 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { plainHost } from '../../protocol/address.ts'
+import { unbracketedHost } from '../../protocol/address.ts'
 import { asKey } from '../../protocol/ids.ts'
 import { checkNodeName } from '../../protocol/transport.ts'
-import { protocolNamed } from '../../replication/hosts.ts'
+import { protocolByName } from '../../replication/hosts.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { PATHS, userPath } from '../../runtime/cluster-znodes.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
-import { newRecord } from '../../runtime/security/passwords.ts'
+import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
 import { NodeTls } from '../../runtime/security/tls.ts'
-import { treeAccess } from '../../runtime/security/tree-access.ts'
 import { userToJson } from '../../runtime/security/user-znode.ts'
+import { deriveZnodeAccess } from '../../runtime/security/znode-access.ts'
 import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
 import { startServerProcess } from '../server-process.ts'
-import { admissionRoute } from './admission.ts'
-import { type ChildOptions, CoordinatorChild } from './coordinator-child.ts'
-import { kindOfHost } from './dial-back.ts'
-import { EnsembleKeeper } from './ensemble-keeper.ts'
+import { joinRequestRoute } from './admission.ts'
+import { CoordinatorChild, type CoordinatorChildOptions } from './coordinator-child.ts'
+import { classifyHost } from './dial-back.ts'
+import { EnsembleReconciler } from './ensemble-reconciler.ts'
 import { JOIN_PATH } from './join-messages.ts'
-import { NodeDirectory, wordIn } from './node-directory.ts'
-import { type Preparation, prepare } from './prepare.ts'
-import { FIRST_USER, PATIENCE_MS, startReporter } from './reporter.ts'
-import { enrol, serverIdOf } from './roster.ts'
-import { clientAddresses, persistently } from './sessions.ts'
+import { NodeDirectory, readTrimmedFile } from './node-directory.ts'
+import { type NodeSetupOptions, prepareNodeDirectory } from './prepare.ts'
+import { FIRST_USER, REPORT_WAITING_AFTER_MS, startReadinessReporter } from './reporter.ts'
+import { addToRoster, serverIdForNode } from './roster.ts'
+import { clientAddresses, retryOnSessionLoss } from './sessions.ts'
 import { TOKEN_TTL_MS } from './token.ts'
 
-interface NodeOptions extends Preparation, ChildOptions {
+interface NodeOptions extends NodeSetupOptions, CoordinatorChildOptions {
   readonly dataPath: string
   readonly zone: string
   readonly site: string | undefined
@@ -40,32 +40,38 @@ interface NodeOptions extends Preparation, ChildOptions {
  */
 export async function startNode(options: NodeOptions): Promise<{ stop(): Promise<void> }> {
   const { logger, say, site } = options
-  const host = plainHost(options.host)
+  const host = unbracketedHost(options.host)
   if (site !== undefined) checkNodeName('site', site)
   if (options.formerSecretFile !== null) readSecretFile(options.formerSecretFile)
   const tls = NodeTls.of(options.tls, logger)
   const directory = new NodeDirectory(options.dataPath)
-  await prepare(directory, { ...options, host }, tls)
+  await prepareNodeDirectory(directory, { ...options, host }, tls)
 
   const secret = readSecretFile(directory.secretFile)
-  const access = { ...treeAccess(secret), ...(tls && { tls: tls.dial }) }
+  const access = { ...deriveZnodeAccess(secret), ...(tls && { tls: tls.dial }) }
   const coordinatorsNow = () => clientAddresses(directory.state.coordinators)
   const child = new CoordinatorChild(directory, options)
   const role = directory.state.coordinator
   if (role === 'founding' || role === 'member') child.start()
   const client = coordinator({ servers: coordinatorsNow, renewExpired: true, ...access })
   const waits = `Not ready yet: waiting for the coordinators ${coordinatorsNow().join(', ')}.`
-  const patience = setTimeout(() => say(waits), PATIENCE_MS)
+  const patience = setTimeout(() => say(waits), REPORT_WAITING_AFTER_MS)
   if (role === 'founding') await finishFounding(client, directory)
-  const number = directory.state.number ?? (await persistently(() => enrol(client, directory.state)))
+  const number =
+    directory.state.number ?? (await retryOnSessionLoss(() => addToRoster(client, directory.state)))
   clearTimeout(patience)
   directory.update({ number })
-  const keeper = new EnsembleKeeper({ number, client, access, directory, child, logger, say })
+  const keeper = new EnsembleReconciler({ number, client, access, directory, child, logger, say })
 
   const { ports } = directory.state
-  const admission = admissionRoute({ directory, secret: wordIn(directory.secretFile) ?? '', tls, logger })
+  const admission = joinRequestRoute({
+    directory,
+    secret: readTrimmedFile(directory.secretFile) ?? '',
+    tls,
+    logger,
+  })
   const server = await startServerProcess({
-    id: serverIdOf(number),
+    id: serverIdForNode(number),
     dataPath: directory.serverPath,
     host,
     port: ports.port,
@@ -84,15 +90,15 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     tls: options.tls,
     version: packageVersion(),
     logger,
-    protocolNamed: (name) => protocolNamed(name, () => ({ next: Math.random })),
+    protocolNamed: (name) => protocolByName(name, () => ({ next: Math.random })),
   })
   const stopTokens = keepTokenFile(directory, options)
-  const isLoopback = (await kindOfHost(host)) === 'loopback'
+  const isLoopback = (await classifyHost(host)) === 'loopback'
   const { status } = server
   // systemd sets this variable if the output goes to its journal.
   const showsToken = options.tokenFile === null && process.env['JOURNAL_STREAM'] === undefined
   const node = { status, client, keeper, directory, tls: options.tls }
-  const stopReports = startReporter({ isLoopback, showsToken, say, ...node })
+  const stopReports = startReadinessReporter({ isLoopback, showsToken, say, ...node })
   return {
     stop: async () => {
       stopReports()
@@ -103,23 +109,23 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
       await child.stop()
       tls?.close()
       directory.close()
-      say(`Node ${serverIdOf(number)} has stopped.`)
+      say(`Node ${serverIdForNode(number)} has stopped.`)
     },
   }
 }
 
 /** Creates the roster and the first user. A start that was interrupted here does it again. */
 async function finishFounding(client: CoordinatorClient, directory: NodeDirectory): Promise<void> {
-  const password = wordIn(directory.passwordFile)
+  const password = readTrimmedFile(directory.passwordFile)
   if (password === null)
     throw new Error(`${directory.passwordFile} is missing: begin with an empty directory`)
   const user = userToJson({
     grants: [{ role: 'admin', prefix: asKey('') }],
-    record: await newRecord(password),
+    record: await newPasswordRecord(password),
   })
-  await persistently(async () => {
+  await retryOnSessionLoss(async () => {
     await client.getData(PATHS.cluster) // fails until the manager has created the cluster
-    await enrol(client, directory.state)
+    await addToRoster(client, directory.state)
     await client.ensurePath(PATHS.users)
     await client.create(userPath(FIRST_USER), user).catch((error: unknown) => {
       if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error

@@ -3,10 +3,10 @@
  * and the token's expiry. So every node can make and check tokens, and nothing is stored about them.
  */
 import { createHash } from 'node:crypto'
-import { addressIn, addressText } from '../../protocol/address.ts'
+import { formatAddress, parseHostPort } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
-import { deriveKey } from './sealing.ts'
+import { deriveKey } from './encryption.ts'
 
 export interface JoinToken {
   /** A random name of the cluster, in hex. It is no secret. */
@@ -20,19 +20,19 @@ export interface JoinToken {
 }
 
 export const TOKEN_TTL_MS = 3_600_000
-export const CLUSTER_BYTES = 8
+export const CLUSTER_ID_BYTES = 8
 
 const PREFIX = 'cat1_'
 const KEY_BYTES = 16
 const CHECKSUM_BYTES = 4
 /** The layout: cluster, expiry (5 bytes), key, TLS (1 byte), address, checksum. */
-const EXPIRES_AT = CLUSTER_BYTES
+const EXPIRES_AT = CLUSTER_ID_BYTES
 const KEY_AT = EXPIRES_AT + 5
 const TLS_AT = KEY_AT + KEY_BYTES
 const ADDRESS_AT = TLS_AT + 1
 
 /** Derives a token's key. A token with a changed expiry has the wrong key. */
-export const tokenKey = (
+export const deriveTokenKey = (
   secret: ClusterSecret,
   { cluster, expires }: Pick<JoinToken, 'cluster' | 'expires'>,
 ): Buffer => deriveKey(secret.joinKey, `token ${cluster} ${expires}`).subarray(0, KEY_BYTES)
@@ -47,9 +47,9 @@ export function makeToken(
   const head = Buffer.alloc(ADDRESS_AT)
   head.write(cluster, 'hex')
   head.writeUIntBE(expires, EXPIRES_AT, KEY_AT - EXPIRES_AT)
-  tokenKey(secret, { cluster, expires }).copy(head, KEY_AT)
+  deriveTokenKey(secret, { cluster, expires }).copy(head, KEY_AT)
   head.writeUInt8(usesTls ? 1 : 0, TLS_AT)
-  const body = Buffer.concat([head, Buffer.from(addressText(address))])
+  const body = Buffer.concat([head, Buffer.from(formatAddress(address))])
   return PREFIX + Buffer.concat([body, checksumOf(body)]).toString('base64url')
 }
 
@@ -65,7 +65,7 @@ export function parseToken(text: string, source: string): JoinToken {
     )
   const bytes = Buffer.from(word.slice(PREFIX.length), 'base64url')
   const body = bytes.subarray(0, -CHECKSUM_BYTES)
-  const address = addressIn(body.subarray(ADDRESS_AT).toString())
+  const address = parseHostPort(body.subarray(ADDRESS_AT).toString())
   // The decoder skips foreign characters and spare bits, so also compare the text with its own encoding.
   const isWhole =
     PREFIX + bytes.toString('base64url') === word && checksumOf(body).equals(bytes.subarray(-CHECKSUM_BYTES))

@@ -1,7 +1,7 @@
 /** The clients of a run: their requests, the answers, and the order of both. */
 import type { KvInput, KvOutput, Operation } from '../../sim/checker/operations.ts'
 
-export interface Request {
+export interface GraderRequest {
   readonly id: number
   readonly client: string
   readonly at: string
@@ -14,18 +14,18 @@ export interface Request {
   returned: number
 }
 
-export class Clients {
-  readonly requests: Request[] = []
+export class GraderClients {
+  readonly requests: GraderRequest[] = []
   #events = 0
 
   /** Starts a request from the first client that is not waiting for an answer. */
-  ask(at: string, key: string, isPut: boolean): Request {
+  ask(at: string, key: string, isPut: boolean): GraderRequest {
     let number = 1
     while (this.requests.some((request) => request.client === `client-${number}` && isWaiting(request)))
       number++
     const client = `client-${number}`
     const id = this.requests.length + 1
-    const request: Request = {
+    const request: GraderRequest = {
       id,
       client,
       at,
@@ -41,7 +41,7 @@ export class Clients {
   }
 
   /** @returns null if no client waits for this request. */
-  conclude(id: number, state: 'answered' | 'refused', value: string | null): Request | null {
+  conclude(id: number, state: 'answered' | 'refused', value: string | null): GraderRequest | null {
     const request = this.requests[id - 1]
     if (request === undefined || !isWaiting(request)) return null
     return Object.assign(request, { state, value, returned: ++this.#events })
@@ -53,7 +53,7 @@ export class Clients {
       if (request.at === at && request.state === 'open') request.state = 'lost'
   }
 
-  get open(): readonly Request[] {
+  get open(): readonly GraderRequest[] {
     return this.requests.filter(({ state }) => state === 'open')
   }
 
@@ -76,7 +76,7 @@ export class Clients {
   }
 }
 
-const isWaiting = ({ state }: Request) => state === 'open' || state === 'lost'
+const isWaiting = ({ state }: GraderRequest) => state === 'open' || state === 'lost'
 
-export const requestText = ({ id, key, put }: Request): string =>
+export const describeGraderRequest = ({ id, key, put }: GraderRequest): string =>
   put === null ? `get ${key} (#${id})` : `put ${key}=${put} (#${id})`

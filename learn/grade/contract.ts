@@ -22,7 +22,7 @@ export interface Out {
   caughtUp(epoch: number): void
 }
 
-export interface Version {
+export interface StudentKeyVersion {
   readonly key: string
   readonly value: string
   readonly clean: boolean
@@ -36,7 +36,7 @@ export interface StudentReplica {
   /** Returns the request ids of the puts that the replica has stored, oldest first. */
   log(): readonly number[]
   /** Returns the stored versions, which the page of `catenary lab board` displays. They are not graded. */
-  versions?(): readonly Version[]
+  versions?(): readonly StudentKeyVersion[]
 }
 
 export type CreateReplica = (self: string, out: Out) => StudentReplica
@@ -64,7 +64,7 @@ export interface AppendReply {
   readonly conflict?: { readonly xTerm: number | null; readonly xIndex: number; readonly xLen: number }
 }
 
-export interface StudentBackup {
+export interface StudentLogBackup {
   onAppendEntries(
     log: readonly LogEntry[],
     message: AppendEntries,
@@ -73,8 +73,8 @@ export interface StudentBackup {
   nextIndexAfter(log: readonly LogEntry[], nextIndex: number, reply: AppendReply): number
 }
 
-export const LABS = ['chain replication', 'CRAQ reads', 'failures', 'Raft’s log backup'] as const
+export const LAB_TITLES = ['chain replication', 'CRAQ reads', 'failures', 'Raft’s log backup'] as const
 export type LabNumber = 1 | 2 | 3 | 4
 
 /** The file cannot be graded. The message says what to change. */
-export class NotGradable extends Error {}
+export class NotGradableError extends Error {}

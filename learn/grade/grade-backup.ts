@@ -4,8 +4,8 @@
  */
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { AppendEntries, LogEntry } from './contract.ts'
-import type { Student } from './protocol.ts'
-import { type Move, RunRecord } from './run-record.ts'
+import type { StudentSubmission } from './protocol.ts'
+import { RunRecord, type ScheduledEvent } from './run-record.ts'
 
 const SEEDS = 400
 
@@ -18,10 +18,13 @@ interface Pair {
  * The logs of the leader and the follower between two steps, with the leader's `nextIndex` and the message in
  * flight.
  */
-export interface BackupMoment extends Pair {
+export interface LogBackupSnapshot extends Pair {
   readonly nextIndex: number
   /** The message that is in flight. There is at most one. */
-  readonly waiting: { readonly move: Move & { readonly type: 'deliver' }; readonly text: string } | null
+  readonly waiting: {
+    readonly move: ScheduledEvent & { readonly type: 'deliver' }
+    readonly text: string
+  } | null
 }
 
 /**
@@ -29,7 +32,7 @@ export interface BackupMoment extends Pair {
  * from a lecture, in which the leader searches backwards for the point where the logs agree. In the last pair
  * the logs are already equal.
  */
-export const CASES = [
+export const LOG_BACKUP_CASES = [
   { leader: [4, 6, 6, 6], follower: [4, 5, 5] },
   { leader: [4, 6, 6, 6], follower: [4, 4, 4] },
   { leader: [4, 6, 6, 6], follower: [4] },
@@ -38,8 +41,8 @@ export const CASES = [
 
 class BackupRecord extends RunRecord {
   /** The state before each delivery. */
-  readonly moments: BackupMoment[] = []
-  now: BackupMoment
+  readonly moments: LogBackupSnapshot[] = []
+  now: LogBackupSnapshot
 
   constructor(pair: Pair) {
     super()
@@ -54,9 +57,9 @@ class BackupRecord extends RunRecord {
 }
 
 /** Returns the runs to grade: first the fixed cases, then random logs of growing length. */
-export function backupRuns(student: Student): (() => Promise<BackupRecord>)[] {
+export function logBackupTestRuns(student: StudentSubmission): (() => Promise<BackupRecord>)[] {
   const pairs = [
-    ...CASES.map(({ leader, follower }) => pairOf(leader, follower)),
+    ...LOG_BACKUP_CASES.map(({ leader, follower }) => pairOf(leader, follower)),
     ...Array.from({ length: SEEDS }, (_, i) => randomPair(new Rng(i + 1), 2 + Math.floor(i / 40))),
   ]
   return pairs.map((pair, i) => async () => {
@@ -70,7 +73,7 @@ export function backupRuns(student: Student): (() => Promise<BackupRecord>)[] {
 }
 
 /** @returns whether the follower has the leader's log in the end. */
-async function converge(student: Student, record: BackupRecord): Promise<boolean> {
+async function converge(student: StudentSubmission, record: BackupRecord): Promise<boolean> {
   const { leader, follower } = record.now
   const roundsMax = roundsAllowed({ leader, follower })
   for (let round = 1; ; round++) {
@@ -104,7 +107,7 @@ async function converge(student: Student, record: BackupRecord): Promise<boolean
 }
 
 /** Delivers an old message again. The message matches the follower's log, so it must not remove any entry. */
-async function repeatOldMessage(student: Student, record: BackupRecord): Promise<void> {
+async function repeatOldMessage(student: StudentSubmission, record: BackupRecord): Promise<void> {
   const log = record.now.follower
   record.note('The logs agree, but an old message is still on its way')
   const answer = await append(student, messageAt(log.slice(0, -1), 1), record)
@@ -114,7 +117,7 @@ async function repeatOldMessage(student: Student, record: BackupRecord): Promise
   record.isComplete = true
 }
 
-async function append(student: Student, message: AppendEntries, record: BackupRecord) {
+async function append(student: StudentSubmission, message: AppendEntries, record: BackupRecord) {
   const log = record.now.follower
   const { prevIndex, prevTerm, entries } = message
   record.deliver('follower', `prevIndex ${prevIndex}, prevTerm ${prevTerm}, ${logText(entries)}`)

@@ -4,9 +4,9 @@
  */
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { PropertyId } from './properties.ts'
-import type { Student } from './protocol.ts'
-import type { Move, RunRecord, Violation } from './run-record.ts'
-import { World } from './world.ts'
+import type { StudentSubmission } from './protocol.ts'
+import type { PropertyViolation, RunRecord, ScheduledEvent } from './run-record.ts'
+import { StudentCluster } from './student-cluster.ts'
 
 const OPERATIONS = [1, 2, 3, 4, 6, 8, 12]
 const CLIENTS = 3
@@ -16,20 +16,20 @@ const CLIENTS = 3
  */
 const SHORTENED_STEPS_MAX = 100
 
-export const chainRuns = (student: Student, seeds: number): (() => Promise<RunRecord>)[] =>
+export const chainTestRuns = (student: StudentSubmission, seeds: number): (() => Promise<RunRecord>)[] =>
   OPERATIONS.flatMap((operations, i) =>
     Array.from(
       { length: seeds },
-      (_, seed) => () => randomRun(student, { seed: seed * OPERATIONS.length + i + 1, operations }),
+      (_, seed) => () => runRandomChainTest(student, { seed: seed * OPERATIONS.length + i + 1, operations }),
     ),
   )
 
-export async function randomRun(
-  student: Student,
+export async function runRandomChainTest(
+  student: StudentSubmission,
   { seed, operations }: { readonly seed: number; readonly operations: number },
 ): Promise<RunRecord> {
   const rng = new Rng(seed)
-  const world = new World(student)
+  const world = new StudentCluster(student)
   const { record, clients } = world
   const oneOf = <Item>(items: readonly Item[]) => (items.length === 0 ? undefined : rng.pick(items))
   const isOnTime = delays(rng)
@@ -42,7 +42,7 @@ export async function randomRun(
     )
     return oneOf(fitting.filter((move) => !hasOneKey || ('key' in move && move.key === 'x')))
   }
-  const next = (): Move | undefined => {
+  const next = (): ScheduledEvent | undefined => {
     const { arrivals, changes, config } = world
     // In lab 3, each new epoch of the chain allows some more client requests. Otherwise all requests could
     // finish before the chain is reconfigured.
@@ -54,14 +54,14 @@ export async function randomRun(
     ]
     return oneOf(choices) ?? oneOf(arrivals)
   }
-  const runFrom = async (first: Move | undefined) => {
+  const runFrom = async (first: ScheduledEvent | undefined) => {
     for (let move = first; move !== undefined && !record.isBroken; move = next()) await world.make(move)
   }
   await world.start()
   await runFrom(next())
   // At the end, check that the chain still works: read every key, then write one key and read it again. These
   // requests are sent one at a time.
-  const served = (type: Move['type']) =>
+  const served = (type: ScheduledEvent['type']) =>
     world.requests.filter((move) => move.type === type && world.mustServe(move))
   for (const move of [...served('get'), served('put').at(-1), served('get').at(-1)]) await runFrom(move)
   const [put, get] = clients.requests.slice(-2)
@@ -79,7 +79,7 @@ export async function randomRun(
  *
  * @returns a function that tells whether a message or configuration may arrive now.
  */
-function delays(rng: Rng): (move: Move, epoch: number) => boolean {
+function delays(rng: Rng): (move: ScheduledEvent, epoch: number) => boolean {
   const isSlow = new Map<string, boolean>()
   return (move, epoch) => {
     const link = `${epoch} ${move.at} ${move.type === 'deliver' ? move.from : 'manager'}`
@@ -89,11 +89,15 @@ function delays(rng: Rng): (move: Move, epoch: number) => boolean {
 }
 
 /** Shrinks a failed run: removes every event (move) that is not needed to violate the property. */
-export async function shorten(student: Student, property: PropertyId, found: Violation): Promise<Violation> {
+export async function shrinkFailedRun(
+  student: StudentSubmission,
+  property: PropertyId,
+  found: PropertyViolation,
+): Promise<PropertyViolation> {
   if (found.steps.length > SHORTENED_STEPS_MAX) return found
   let shortest = found
   for (let without = found.steps.length - 2; without > 0; without--) {
-    const world = new World(student)
+    const world = new StudentCluster(student)
     await world.start()
     for (const { move } of shortest.steps.toSpliced(without, 1)) await world.repeat(move)
     if (world.record.endsGrading) break

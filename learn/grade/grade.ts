@@ -3,12 +3,12 @@
  * separately.
  */
 import type { Verdict } from '../../sim/checker/verdict.ts'
-import { LABS, type LabNumber } from './contract.ts'
-import { backupRuns } from './grade-backup.ts'
-import { chainRuns, shorten } from './grade-chain.ts'
-import { PROPERTIES, type PropertyId } from './properties.ts'
-import type { Student } from './protocol.ts'
-import type { Step, Violation } from './run-record.ts'
+import { LAB_TITLES, type LabNumber } from './contract.ts'
+import { logBackupTestRuns } from './grade-backup.ts'
+import { chainTestRuns, shrinkFailedRun } from './grade-chain.ts'
+import { GRADED_PROPERTIES, type PropertyId } from './properties.ts'
+import type { StudentSubmission } from './protocol.ts'
+import type { PropertyViolation, RecordedStep } from './run-record.ts'
 
 interface Score {
   readonly passed: boolean
@@ -22,7 +22,7 @@ interface GradedProperty extends Score {
   /** The reason why the property failed, or null if it passed. */
   readonly detail: string | null
   /** The shortest run that violated the property. Empty if no run did. */
-  readonly steps: readonly Step[]
+  readonly steps: readonly RecordedStep[]
 }
 
 export interface Grade extends Score {
@@ -39,12 +39,12 @@ const SEEDS = 80
  * @returns the grade, and the checker's verdict about the shortest run that was not linearizable.
  */
 export async function gradeStudent(
-  student: Student,
+  student: StudentSubmission,
   seeds = SEEDS,
 ): Promise<{ readonly grade: Grade; readonly verdict: Verdict | null }> {
   const { lab } = student
-  const planned = lab === 4 ? backupRuns(student) : chainRuns(student, seeds)
-  const shortest = new Map<PropertyId, Violation>()
+  const planned = lab === 4 ? logBackupTestRuns(student) : chainTestRuns(student, seeds)
+  const shortest = new Map<PropertyId, PropertyViolation>()
   let [runs, complete] = [0, 0]
   for (const run of planned) {
     const record = await run()
@@ -59,20 +59,28 @@ export async function gradeStudent(
     if (record.endsGrading) break
   }
   if (lab !== 4 && runs === planned.length)
-    for (const [id, violation] of shortest) shortest.set(id, await shorten(student, id, violation))
+    for (const [id, violation] of shortest) shortest.set(id, await shrinkFailedRun(student, id, violation))
   // If the student's code completed fewer than half of the test runs, no property counts as passed. Otherwise
   // code that does nothing would earn points, because it violates hardly any property.
   const unproven =
     complete * 2 < planned.length
       ? `only ${complete} of ${planned.length} runs did their work to the end`
       : null
-  const properties = (Object.keys(PROPERTIES) as PropertyId[]).flatMap((id): GradedProperty[] => {
-    const pointsMax = PROPERTIES[id].points[lab - 1] ?? 0
+  const properties = (Object.keys(GRADED_PROPERTIES) as PropertyId[]).flatMap((id): GradedProperty[] => {
+    const pointsMax = GRADED_PROPERTIES[id].points[lab - 1] ?? 0
     if (pointsMax === 0) return []
     const { detail = id === 'runs' ? null : unproven, steps = [] } = shortest.get(id) ?? {}
     const passed = detail === null
     return [
-      { id, text: PROPERTIES[id].text, passed, points: passed ? pointsMax : 0, pointsMax, detail, steps },
+      {
+        id,
+        text: GRADED_PROPERTIES[id].text,
+        passed,
+        points: passed ? pointsMax : 0,
+        pointsMax,
+        detail,
+        steps,
+      },
     ]
   })
   const sum = (field: 'points' | 'pointsMax') => properties.reduce((total, one) => total + one[field], 0)
@@ -82,25 +90,25 @@ export async function gradeStudent(
     pointsMax: sum('pointsMax'),
   }
   return {
-    grade: { lab, title: `lab ${lab}, ${LABS[lab - 1]}`, ...score, runs, properties },
+    grade: { lab, title: `lab ${lab}, ${LAB_TITLES[lab - 1]}`, ...score, runs, properties },
     verdict: shortest.get('linearizable')?.verdict ?? null,
   }
 }
 
-export const violatedIn = ({ properties }: Grade): GradedProperty[] =>
+export const violatedProperties = ({ properties }: Grade): GradedProperty[] =>
   properties.filter(({ steps }) => steps.length > 0)
 
 /** Formats a step, with the replica's output and effects indented below it. */
-export const stepLines = ({ text, printed, effects }: Step): string[] => [
+export const formatStepLines = ({ text, printed, effects }: RecordedStep): string[] => [
   text,
   ...[...printed, ...effects].map((line) => `  ${line}`),
 ]
 
-export function gradeText(grade: Grade): string {
+export function formatGrade(grade: Grade): string {
   const { passed, title, points, pointsMax, runs, properties } = grade
   const unproven = properties.filter((one) => !one.passed && one.steps.length === 0)
   return [
-    ...violatedIn(grade).flatMap(violationLines),
+    ...violatedProperties(grade).flatMap(violationLines),
     ...properties.map((one) => {
       const share = `${one.points}/${one.pointsMax}`.padStart(5)
       return `${one.passed ? 'passed' : 'FAILED'}  ${share}  ${one.text}${unproven.includes(one) ? ' *' : ''}`
@@ -115,7 +123,7 @@ const LINES_MAX = 200
 
 function violationLines({ text, detail, steps }: GradedProperty): string[] {
   const lines = steps.flatMap((step, i) =>
-    stepLines(step).map((line, at) => `${String(at === 0 ? i : '').padStart(4)}  ${line}`),
+    formatStepLines(step).map((line, at) => `${String(at === 0 ? i : '').padStart(4)}  ${line}`),
   )
   if (lines.length > LINES_MAX)
     lines.splice(LINES_MAX / 2, lines.length - LINES_MAX, '      (--json has the steps between)')

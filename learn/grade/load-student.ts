@@ -2,12 +2,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { NotGradable } from './contract.ts'
-import { Program } from './program.ts'
-import type { Student, Turn } from './protocol.ts'
-import { commandFor } from './student-command.ts'
+import { NotGradableError } from './contract.ts'
+import type { EventResponse, StudentSubmission } from './protocol.ts'
+import { prepareStudentCommand } from './student-command.ts'
+import { StudentProcess } from './student-process.ts'
 
-export interface LoadedStudent extends Student {
+export interface LoadedSubmission extends StudentSubmission {
   close(): void
 }
 
@@ -15,11 +15,11 @@ const START_MS_MIN = 30_000
 
 /**
  * @param timeoutMs - the time that a replica may take for one event.
- * @throws {NotGradable} the file cannot be compiled or started, or does not say which lab it is.
+ * @throws {NotGradableError} the file cannot be compiled or started, or does not say which lab it is.
  */
-export async function loadStudent(file: string, timeoutMs: number): Promise<LoadedStudent> {
+export async function loadSubmission(file: string, timeoutMs: number): Promise<LoadedSubmission> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-grade-'))
-  const programs = new Map<string, Program>()
+  const programs = new Map<string, StudentProcess>()
   const close = () => {
     process.off('exit', close)
     for (const program of programs.values()) program.end('was stopped')
@@ -27,14 +27,14 @@ export async function loadStudent(file: string, timeoutMs: number): Promise<Load
   }
   process.on('exit', close)
   try {
-    const command = commandFor(file, directory)
+    const command = prepareStudentCommand(file, directory)
     const start = async (name: string) => {
-      const program = new Program(command)
+      const program = new StudentProcess(command)
       programs.set(name, program)
       return { program, lab: labIn(file, await program.turn(null, Math.max(START_MS_MIN, timeoutMs))) }
     }
     const { lab } = await start('n1')
-    const turn: Student['turn'] = async (name, event) => {
+    const turn: StudentSubmission['turn'] = async (name, event) => {
       const program = programs.get(name) ?? (await start(name)).program
       const taken = await program.turn(event, timeoutMs)
       if (taken.isDead) programs.delete(name)
@@ -43,13 +43,13 @@ export async function loadStudent(file: string, timeoutMs: number): Promise<Load
     return { lab, turn, close }
   } catch (error) {
     close()
-    if (error instanceof NotGradable) throw error
-    throw new NotGradable(`${file} cannot be loaded: ${(error as Error).message}`, { cause: error })
+    if (error instanceof NotGradableError) throw error
+    throw new NotGradableError(`${file} cannot be loaded: ${(error as Error).message}`, { cause: error })
   }
 }
 
-function labIn(file: string, { effects: [first], printed }: Turn): Student['lab'] {
+function labIn(file: string, { effects: [first], printed }: EventResponse): StudentSubmission['lab'] {
   if (first?.type === 'hello') return first.lab
   const why = first?.type === 'error' ? first.text : 'must first write a line like {"type":"hello","lab":1}'
-  throw new NotGradable([`${file} ${why}`, ...printed].join('\n'))
+  throw new NotGradableError([`${file} ${why}`, ...printed].join('\n'))
 }

@@ -1,7 +1,7 @@
 /** The program that runs a student's JavaScript module as one replica. Its argument is the module's path. */
 import { createInterface } from 'node:readline'
 import { pathToFileURL } from 'node:url'
-import { type Exports, labOf, moduleReplica } from './module-replica.ts'
+import { adaptModuleToLineProtocol, detectLabNumber, type StudentModuleExports } from './module-replica.ts'
 
 // Write synchronously. Otherwise Node buffers output when a pipe is full, and the grader would attribute that
 // output to the wrong step.
@@ -16,10 +16,10 @@ Object.assign(console, new console.Console({ stdout: process.stderr, colorMode: 
 process.stdout.write = process.stderr.write.bind(process.stderr)
 
 // Do not catch errors here. Node prints the faulty source line only for an uncaught error.
-const student = (await import(pathToFileURL(process.argv[2] ?? '').href)) as Exports
+const student = (await import(pathToFileURL(process.argv[2] ?? '').href)) as StudentModuleExports
 try {
-  write(JSON.stringify({ type: 'hello', lab: labOf(student) }))
-  createInterface({ input: process.stdin }).on('line', moduleReplica(student, write))
+  write(JSON.stringify({ type: 'hello', lab: detectLabNumber(student) }))
+  createInterface({ input: process.stdin }).on('line', adaptModuleToLineProtocol(student, write))
 } catch (error) {
   write(JSON.stringify({ type: 'error', text: `cannot be graded: ${(error as Error).message}` }))
 }

@@ -2,23 +2,23 @@
 import {
   type CreateReplica,
   type LabNumber,
-  NotGradable,
+  NotGradableError,
   type Out,
-  type StudentBackup,
+  type StudentLogBackup,
   type StudentReplica,
 } from './contract.ts'
-import type { Effect, StudentEvent } from './protocol.ts'
+import type { StudentEffect, StudentEvent } from './protocol.ts'
 
-export type Exports = Readonly<Record<string, unknown>>
+export type StudentModuleExports = Readonly<Record<string, unknown>>
 
-/** @throws {NotGradable} an export is missing. */
-export function labOf(student: Exports): LabNumber {
+/** @throws {NotGradableError} an export is missing. */
+export function detectLabNumber(student: StudentModuleExports): LabNumber {
   const { lab } = student
   if (lab !== 1 && lab !== 2 && lab !== 3 && lab !== 4)
-    throw new NotGradable('the file must say which lab it is: export const lab = 1, 2, 3 or 4')
+    throw new NotGradableError('the file must say which lab it is: export const lab = 1, 2, 3 or 4')
   for (const name of lab === 4 ? ['onAppendEntries', 'nextIndexAfter'] : ['createReplica'])
     if (typeof student[name] !== 'function')
-      throw new NotGradable(
+      throw new NotGradableError(
         `the file must export a function ${name}; docs/labs/skeletons has one to begin with`,
       )
   return lab
@@ -28,9 +28,12 @@ export function labOf(student: Exports): LabNumber {
  * @returns a function that handles one line from the grader, which describes an event. It writes one line for
  * each action of the replica, such as sending a message.
  */
-export function moduleReplica(student: Exports, write: (line: string) => void): (line: string) => void {
-  const code = student as unknown as StudentBackup & { readonly createReplica: CreateReplica }
-  const emit = (effect: Effect) => write(JSON.stringify(effect, onlyJson))
+export function adaptModuleToLineProtocol(
+  student: StudentModuleExports,
+  write: (line: string) => void,
+): (line: string) => void {
+  const code = student as unknown as StudentLogBackup & { readonly createReplica: CreateReplica }
+  const emit = (effect: StudentEffect) => write(JSON.stringify(effect, onlyJson))
   const out: Out = {
     send: (to, message) => emit({ type: 'send', to, message }),
     reply: (request, value) => emit({ type: 'reply', request, value }),
@@ -38,7 +41,7 @@ export function moduleReplica(student: Exports, write: (line: string) => void): 
     caughtUp: (epoch) => emit({ type: 'caught-up', epoch }),
   }
   let replica: StudentReplica
-  const handle = (event: StudentEvent): Effect => {
+  const handle = (event: StudentEvent): StudentEffect => {
     if (event.type === 'append-entries')
       return { ...code.onAppendEntries(event.log, event.message), type: 'append-reply' }
     if (event.type === 'refusal')

@@ -1,5 +1,5 @@
 /** The graded properties, each with its points in labs 1 to 4. Each lab has 100 points in total. */
-export const PROPERTIES = {
+export const GRADED_PROPERTIES = {
   runs: { text: 'The code runs without an error', points: [5, 5, 5, 5] },
   quiet: { text: 'The network becomes quiet', points: [5, 5, 5, 0] },
   answered: { text: 'Every request is answered', points: [15, 5, 15, 0] },
@@ -25,4 +25,4 @@ export const PROPERTIES = {
   match: { text: 'A reply claims no more than was compared', points: [0, 0, 0, 10] },
 } as const
 
-export type PropertyId = keyof typeof PROPERTIES
+export type PropertyId = keyof typeof GRADED_PROPERTIES

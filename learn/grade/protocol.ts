@@ -1,5 +1,12 @@
 /** The line protocol between the grader and a student's replica. docs/labs/protocol.md describes it. */
-import type { AppendEntries, AppendReply, Config, LabNumber, LogEntry, Version } from './contract.ts'
+import type {
+  AppendEntries,
+  AppendReply,
+  Config,
+  LabNumber,
+  LogEntry,
+  StudentKeyVersion,
+} from './contract.ts'
 
 export type StudentEvent =
   | { readonly type: 'start'; readonly self: string }
@@ -15,24 +22,28 @@ export type StudentEvent =
       readonly reply: AppendReply
     }
 
-export type Effect =
+export type StudentEffect =
   | { readonly type: 'hello'; readonly lab: LabNumber }
   | { readonly type: 'send'; readonly to: string; readonly message: unknown }
   | { readonly type: 'reply'; readonly request: number; readonly value?: string | null }
   | { readonly type: 'refuse'; readonly request: number }
   | { readonly type: 'caught-up'; readonly epoch: number }
-  | { readonly type: 'done'; readonly log: readonly number[]; readonly versions?: readonly Version[] }
+  | {
+      readonly type: 'done'
+      readonly log: readonly number[]
+      readonly versions?: readonly StudentKeyVersion[]
+    }
   | { readonly type: 'append-reply'; readonly log: readonly LogEntry[]; readonly reply: AppendReply }
   | { readonly type: 'next-index'; readonly nextIndex: number }
   | { readonly type: 'error'; readonly text: string }
 
 /** Everything that a student's replica did in response to one event. This is called a turn. */
-export interface Turn {
+export interface EventResponse {
   /**
    * The replica's outputs, such as messages and replies. The last one marks the end of its response to the
    * event.
    */
-  readonly effects: readonly Effect[]
+  readonly effects: readonly StudentEffect[]
   /** The lines that the replica printed to its console. */
   readonly printed: readonly string[]
   /**
@@ -43,13 +54,13 @@ export interface Turn {
 }
 
 /** The code that a student has handed in. */
-export interface Student {
+export interface StudentSubmission {
   readonly lab: LabNumber
   /** Sends an event to the named replica. Only one event may be in progress at a time. */
-  turn(name: string, event: StudentEvent): Promise<Turn>
+  turn(name: string, event: StudentEvent): Promise<EventResponse>
 }
 
-export const endsTurn = ({ type }: Effect): boolean =>
+export const endsEventResponse = ({ type }: StudentEffect): boolean =>
   !['send', 'reply', 'refuse', 'caught-up'].includes(type)
 
 type Test = (value: unknown) => boolean
@@ -72,7 +83,7 @@ const having =
     Object.entries(tests).every(([name, test]) => test(fieldOf(value, name)))
 
 const NUMBER: Rule = [Number.isInteger, 'a whole number']
-const FIELDS: Readonly<Record<Effect['type'], Readonly<Record<string, Rule>>>> = {
+const FIELDS: Readonly<Record<StudentEffect['type'], Readonly<Record<string, Rule>>>> = {
   hello: { lab: [(lab) => [1, 2, 3, 4].includes(lab as number), '1, 2, 3 or 4'] },
   send: {
     to: [isText, 'the name of a replica'],
@@ -97,24 +108,25 @@ const FIELDS: Readonly<Record<Effect['type'], Readonly<Record<string, Rule>>>> =
 }
 
 /** Parses one output line of a replica. @returns the effect, or an error message. */
-export function readEffect(line: string): Effect | string {
+export function parseEffectLine(line: string): StudentEffect | string {
   let effect: unknown
   try {
     effect = JSON.parse(line)
   } catch {
-    return `wrote a line that is not JSON: ${shortened(line)}\nStandard output is for effects, one on each line. Print everything else to standard error.`
+    return `wrote a line that is not JSON: ${sanitizeForTerminal(line)}\nStandard output is for effects, one on each line. Print everything else to standard error.`
   }
   const [, fields] = Object.entries(FIELDS).find(([type]) => type === fieldOf(effect, 'type')) ?? []
   if (fields === undefined)
-    return `wrote ${shortened(line)}, but "type" must be one of ${Object.keys(FIELDS).join(', ')}`
+    return `wrote ${sanitizeForTerminal(line)}, but "type" must be one of ${Object.keys(FIELDS).join(', ')}`
   for (const [name, [test, wanted]] of Object.entries(fields))
-    if (!test(fieldOf(effect, name))) return `wrote ${shortened(line)}, but "${name}" must be ${wanted}`
-  return effect as Effect
+    if (!test(fieldOf(effect, name)))
+      return `wrote ${sanitizeForTerminal(line)}, but "${name}" must be ${wanted}`
+  return effect as StudentEffect
 }
 
 const CHARACTERS_MAX = 400
 
 /** Prepares a student's line for a terminal: truncates it and removes control characters. */
-export const shortened = (line: string): string =>
+export const sanitizeForTerminal = (line: string): string =>
   line.slice(0, CHARACTERS_MAX).replace(/[\0-\x08\n-\x1f\x7f-\x9f]/g, '?') +
   (line.length > CHARACTERS_MAX ? '…' : '')

@@ -1,13 +1,13 @@
 /** The record of one run: its steps, and the properties that were violated in it. */
 import type { Verdict } from '../../sim/checker/verdict.ts'
 import type { PropertyId } from './properties.ts'
-import { type Effect, endsTurn, type Turn } from './protocol.ts'
+import { type EventResponse, endsEventResponse, type StudentEffect } from './protocol.ts'
 
 /**
  * A move is one event at one replica. The grader chooses it at random, or a student chooses it on the page of
  * `catenary lab board`.
  */
-export type Move = { readonly at: string } & (
+export type ScheduledEvent = { readonly at: string } & (
   | { readonly type: 'put' | 'get'; readonly key: string }
   | { readonly type: 'deliver'; readonly from: string }
   | { readonly type: 'crash'; readonly losesSent: boolean }
@@ -18,28 +18,30 @@ export type Move = { readonly at: string } & (
  * An event that a student can choose on the page. Besides the usual events there is `logs`, which starts a
  * run of lab 4. Its `pair` is the index of the test case that provides the leader's and the follower's logs.
  */
-export type BoardMove = Move | { readonly type: 'logs'; readonly at: 'leader'; readonly pair: number }
+export type StudentChosenEvent =
+  | ScheduledEvent
+  | { readonly type: 'logs'; readonly at: 'leader'; readonly pair: number }
 
-export interface Step {
+export interface RecordedStep {
   readonly text: string
   /** The event that this step executed, or null for the first step, which starts the run. */
-  readonly move: BoardMove | null
+  readonly move: StudentChosenEvent | null
   /** Descriptions of what the replica did in this step, such as sending a message or answering a client. */
   readonly effects: string[]
   readonly printed: string[]
 }
 
-export interface Violation {
+export interface PropertyViolation {
   readonly detail: string
   /** The run up to the step that violated the property. */
-  readonly steps: readonly Step[]
+  readonly steps: readonly RecordedStep[]
   readonly verdict: Verdict | null
 }
 
 export class RunRecord {
-  readonly steps: Step[] = []
+  readonly steps: RecordedStep[] = []
   /** The first violation of each graded property. Most violations do not end the run. */
-  readonly violations = new Map<PropertyId, Violation>()
+  readonly violations = new Map<PropertyId, PropertyViolation>()
   /** True if the student's code completed the run. Only a complete run can show that a property holds. */
   isComplete = false
   /**
@@ -52,7 +54,7 @@ export class RunRecord {
     return this.endsGrading || this.violations.has('runs')
   }
 
-  begin(text: string, move: BoardMove | null = null): void {
+  begin(text: string, move: StudentChosenEvent | null = null): void {
     this.steps.push({ text, move, effects: [], printed: [] })
   }
 
@@ -71,11 +73,15 @@ export class RunRecord {
    *
    * @returns that output. Otherwise it records a violation and returns null.
    */
-  endOf<Type extends Effect['type']>(who: string, turn: Turn, type: Type): (Effect & { type: Type }) | null {
+  endOf<Type extends StudentEffect['type']>(
+    who: string,
+    turn: EventResponse,
+    type: Type,
+  ): (StudentEffect & { type: Type }) | null {
     this.steps.at(-1)?.printed.push(...turn.printed.map((line) => `${who} prints: ${line}`))
     this.endsGrading ||= turn.isDead
-    const last = turn.isDead ? turn.effects.at(-1) : turn.effects.find(endsTurn)
-    if (last?.type === type) return last as Effect & { type: Type }
+    const last = turn.isDead ? turn.effects.at(-1) : turn.effects.find(endsEventResponse)
+    if (last?.type === type) return last as StudentEffect & { type: Type }
     const why =
       last?.type === 'error' ? last.text : `ended its turn with "${last?.type}" instead of "${type}"`
     this.violate('runs', `${who} ${why}`)

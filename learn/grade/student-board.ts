@@ -4,28 +4,28 @@
  * same events after the student has edited the code. This works for any programming language.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { Request } from './clients.ts'
+import type { GraderRequest } from './clients.ts'
 import type { Config } from './contract.ts'
 import { type Grade, gradeStudent } from './grade.ts'
-import { type BackupMoment, backupRuns, CASES } from './grade-backup.ts'
-import { randomRun } from './grade-chain.ts'
-import type { LoadedStudent } from './load-student.ts'
-import { PROPERTIES } from './properties.ts'
-import type { BoardMove, RunRecord, Step } from './run-record.ts'
-import { World, type WorldNode } from './world.ts'
+import { LOG_BACKUP_CASES, type LogBackupSnapshot, logBackupTestRuns } from './grade-backup.ts'
+import { runRandomChainTest } from './grade-chain.ts'
+import type { LoadedSubmission } from './load-student.ts'
+import { GRADED_PROPERTIES } from './properties.ts'
+import type { RecordedStep, RunRecord, StudentChosenEvent } from './run-record.ts'
+import { StudentCluster, type StudentNodeState } from './student-cluster.ts'
 
 /** The state of the student's replicas after the events (moves) that the page has sent. */
-export type BoardState = ChainState | BackupState
+export type StudentBoardState = ChainLabState | LogBackupLabState
 
-export interface ChainState extends RunState {
+export interface ChainLabState extends RunState {
   readonly config: Config
-  readonly nodes: readonly WorldNode[]
-  readonly requests: readonly Request[]
+  readonly nodes: readonly StudentNodeState[]
+  readonly requests: readonly GraderRequest[]
 }
 
-export interface BackupState extends RunState {
+export interface LogBackupLabState extends RunState {
   /** The state of the two Raft logs. Null until the student has chosen a pair of logs. */
-  readonly moment: BackupMoment | null
+  readonly moment: LogBackupSnapshot | null
 }
 
 interface RunState {
@@ -33,25 +33,25 @@ interface RunState {
    * One step for the start of the run, and one for each replayed event. The replay stops at the first event
    * that is no longer possible.
    */
-  readonly steps: readonly Step[]
-  readonly possible: readonly BoardMove[]
+  readonly steps: readonly RecordedStep[]
+  readonly possible: readonly StudentChosenEvent[]
   readonly violations: readonly { readonly text: string; readonly detail: string; readonly step: number }[]
 }
 
-export interface BoardAnswers {
+export interface StudentBoardResponses {
   /** Reads the file again, and grades it. */
   readonly load: Grade
-  readonly replay: BoardState
+  readonly replay: StudentBoardState
   /** Generates a random run, as the grader does. */
-  readonly random: readonly Step[]
+  readonly random: readonly RecordedStep[]
 }
 
 const RANDOM_OPERATIONS = 6
 
-export class StudentBoard {
-  readonly #load: () => Promise<LoadedStudent>
+export class StudentBoardBackend {
+  readonly #load: () => Promise<LoadedSubmission>
   readonly #seeds: number | undefined
-  #student: LoadedStudent | null = null
+  #student: LoadedSubmission | null = null
   #queue: Promise<unknown> = Promise.resolve()
   #seed = 0
 
@@ -59,15 +59,16 @@ export class StudentBoard {
    * @param seeds - how many random runs the grading makes for each number of requests. Default: as in
    * `gradeStudent`.
    */
-  constructor(load: () => Promise<LoadedStudent>, seeds?: number) {
+  constructor(load: () => Promise<LoadedSubmission>, seeds?: number) {
     this.#seeds = seeds
     this.#load = load
   }
 
   /**
-   * Starts the current version of the student's file. @throws {NotGradable} the board cannot show the file.
+   * Starts the current version of the student's file. @throws {NotGradableError} the board cannot show the
+   * file.
    */
-  async open(): Promise<LoadedStudent> {
+  async open(): Promise<LoadedSubmission> {
     this.close()
     this.#student = await this.#load()
     return this.#student
@@ -81,20 +82,21 @@ export class StudentBoard {
   /**
    * Handles the page's requests one at a time, because they share the processes that run the student's code.
    */
-  answer(payload: unknown): Promise<BoardAnswers[keyof BoardAnswers]> {
+  answer(payload: unknown): Promise<StudentBoardResponses[keyof StudentBoardResponses]> {
     const { type, moves } = Object(payload) as Readonly<Record<string, unknown>>
     const answer = this.#queue.then(async () => {
       if (type === 'load') return (await gradeStudent(await this.open(), this.#seeds)).grade
       const student = this.#student ?? (await this.open())
       if (type === 'random' && student.lab === 4) {
         // Pick test cases from the end of the list, because the last ones have the longest logs.
-        const runs = backupRuns(student)
+        const runs = logBackupTestRuns(student)
         return (await runs.at(-(++this.#seed % runs.length))?.())?.steps ?? []
       }
       if (type === 'random')
-        return (await randomRun(student, { seed: ++this.#seed, operations: RANDOM_OPERATIONS })).steps
+        return (await runRandomChainTest(student, { seed: ++this.#seed, operations: RANDOM_OPERATIONS }))
+          .steps
       if (type === 'replay' && Array.isArray(moves))
-        return student.lab === 4 ? replayBackup(student, moves) : replay(new World(student), moves)
+        return student.lab === 4 ? replayBackup(student, moves) : replay(new StudentCluster(student), moves)
       throw new Error('the type of a request is load, random, or replay with a list of moves')
     })
     this.#queue = answer.catch(() => {})
@@ -102,7 +104,7 @@ export class StudentBoard {
   }
 }
 
-async function replay(world: World, moves: readonly unknown[]): Promise<BoardState> {
+async function replay(world: StudentCluster, moves: readonly unknown[]): Promise<StudentBoardState> {
   const { record, nodes, clients } = world
   await world.start()
   for (const move of moves) if (!(await world.repeat(move))) break
@@ -120,14 +122,17 @@ async function replay(world: World, moves: readonly unknown[]): Promise<BoardSta
  * Replays a run of lab 4. It has only one message in flight at a time, so the first move, which chooses the
  * two logs, determines the whole run.
  */
-async function replayBackup(student: LoadedStudent, moves: readonly unknown[]): Promise<BackupState> {
-  const runs = backupRuns(student)
+async function replayBackup(
+  student: LoadedSubmission,
+  moves: readonly unknown[],
+): Promise<LogBackupLabState> {
+  const runs = logBackupTestRuns(student)
   const record = await (runs[Number(Object(moves[0]).pair)] ?? runs[0])?.()
   if (record === undefined) throw new Error('lab 4 has no cases')
   const end = record.steps.findIndex(({ move }, i) => i > 0 && !isDeepStrictEqual(move, moves[i - 1]))
   const steps = end < 0 ? record.steps : record.steps.slice(0, end)
   const violations = violationsOf(record).filter(({ step }) => step < steps.length)
-  const choices = CASES.map((_, pair) => ({ type: 'logs', at: 'leader', pair }) as const)
+  const choices = LOG_BACKUP_CASES.map((_, pair) => ({ type: 'logs', at: 'leader', pair }) as const)
   if (steps.length === 1) return { steps, violations, moment: null, possible: choices }
   const moment = record.moments[steps.length - 2] ?? record.now
   return { steps, violations, moment, possible: moment.waiting === null ? [] : [moment.waiting.move] }
@@ -135,7 +140,7 @@ async function replayBackup(student: LoadedStudent, moves: readonly unknown[]): 
 
 const violationsOf = ({ violations }: RunRecord): RunState['violations'] =>
   [...violations].map(([id, { detail, steps }]) => ({
-    text: PROPERTIES[id].text,
+    text: GRADED_PROPERTIES[id].text,
     detail,
     step: steps.length - 1,
   }))

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from '
 import * as nodeModule from 'node:module'
 import { basename, dirname, join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { NotGradable } from './contract.ts'
+import { NotGradableError } from './contract.ts'
 
 type Strip = (text: string) => string
 
@@ -16,19 +16,19 @@ const NODE = [
 
 /**
  * @param directory - an empty directory for the compiler's output.
- * @throws {NotGradable} the file does not exist, or cannot be compiled.
+ * @throws {NotGradableError} the file does not exist, or cannot be compiled.
  */
-export function commandFor(file: string, directory: string): readonly string[] {
+export function prepareStudentCommand(file: string, directory: string): readonly string[] {
   const path = resolve(file)
   const found = statSync(path, { throwIfNoEntry: false })
-  if (!found?.isFile()) throw new NotGradable(`there is no file ${file}`)
+  if (!found?.isFile()) throw new NotGradableError(`there is no file ${file}`)
   if (/\.[mc]?js$/.test(path)) return [...NODE, path]
   if (/\.[mc]?ts$/.test(path)) return [...NODE, withoutTypes(path, directory)]
   // Without a fixed seed, the order of Python's sets would differ from one grading to the next.
   if (path.endsWith('.py')) return ['env', 'PYTHONHASHSEED=0', 'python3', '-u', '-B', path]
   if (path.endsWith('.go')) return [builtByGo(path, directory)]
   if ((found.mode & 0o111) !== 0) return [path]
-  throw new NotGradable(`${file} must end in .ts, .js, .py or .go, or be executable (chmod +x)`)
+  throw new NotGradableError(`${file} must end in .ts, .js, .py or .go, or be executable (chmod +x)`)
 }
 
 function builtByGo(path: string, directory: string): string {
@@ -38,8 +38,8 @@ function builtByGo(path: string, directory: string): string {
     encoding: 'utf8',
   })
   if (error !== undefined)
-    throw new NotGradable('the command go was not found: install Go, or hand in the compiled program')
-  if (status !== 0) throw new NotGradable(`Go cannot compile it:\n${stderr.trim()}`)
+    throw new NotGradableError('the command go was not found: install Go, or hand in the compiled program')
+  if (status !== 0) throw new NotGradableError(`Go cannot compile it:\n${stderr.trim()}`)
   return program
 }
 
@@ -53,7 +53,7 @@ function withoutTypes(path: string, directory: string): string {
   }
   const compiler = compilerFrom(path)
   if (compiler === null)
-    throw new NotGradable(
+    throw new NotGradableError(
       `this Node (${process.version}) reads no TypeScript. Either install it beside the file (npm install typescript), or use Node 22.18 or newer, or give a .js file`,
     )
   const args = ['--outDir', directory, '--target', 'es2022', '--module', 'es2022', '--skipLibCheck']
@@ -70,7 +70,8 @@ function withoutTypes(path: string, directory: string): string {
   // The compiler emits a script even if the file has syntax errors. So search its messages for the codes of
   // syntax errors, TS1000 to TS1999. Type errors do not matter here.
   const isBroken = /error TS1\d{3}:/.test(stdout)
-  if (made === undefined || isBroken) throw new NotGradable(`TypeScript cannot read it:\n${stdout.trim()}`)
+  if (made === undefined || isBroken)
+    throw new NotGradableError(`TypeScript cannot read it:\n${stdout.trim()}`)
   writeFileSync(script, readFileSync(join(directory, made), 'utf8'))
   return script
 }

@@ -2,25 +2,25 @@
 
 import * as v from 'valibot'
 import { type CoordinatorStatus, coordinatorStatusSchema } from '../../coordinator/process/status.ts'
-import { addressIn, addressText } from '../../protocol/address.ts'
+import { formatAddress, parseHostPort } from '../../protocol/address.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { parseJson } from '../../protocol/json.ts'
 import type { DataServerStatus, ReplicaStatus } from '../../protocol/status.ts'
 import { dataServerStatusSchema } from '../../protocol/status.ts'
-import { type RequestTimes, requestTimesOf } from './request-times.ts'
+import { extractRequestHistograms, type RequestHistograms } from './request-times.ts'
 import type { LiveChain, LiveCoordinator, LiveReplica, LiveServer } from './snapshot.ts'
 
 /** The status of a server: its replicas, and its view of all chains. */
-export interface ServerAnswer {
+export interface ParsedServerStatus {
   readonly type: 'server'
   readonly server: Omit<LiveServer, 'rates'>
   readonly chains: readonly LiveChain[]
   /** The address of the server's client port, or null if it has none (with the nats transport). */
   readonly clientAddress: string | null
-  readonly times: RequestTimes
+  readonly times: RequestHistograms
 }
 
-export interface CoordinatorAnswer {
+export interface ParsedCoordinatorStatus {
   readonly type: 'coordinator'
   readonly coordinator: LiveCoordinator
   /** The client addresses of all coordinators. */
@@ -33,13 +33,16 @@ const statusSchema = v.union([dataServerStatusSchema, coordinatorStatusSchema])
  * @returns null if the JSON is not the status of a data server or a coordinator. That happens if an unrelated
  * program uses the port.
  */
-export function readStatus(json: string, address: string): ServerAnswer | CoordinatorAnswer | null {
+export function parseProcessStatus(
+  json: string,
+  address: string,
+): ParsedServerStatus | ParsedCoordinatorStatus | null {
   const status = parseJson(statusSchema, json)
   if (status === null) return null
-  return 'server' in status ? serverAnswer(status, address) : coordinatorAnswer(status, address)
+  return 'server' in status ? toParsedServerStatus(status, address) : coordinatorAnswer(status, address)
 }
 
-export function serverAnswer(status: DataServerStatus, address: string): ServerAnswer {
+export function toParsedServerStatus(status: DataServerStatus, address: string): ParsedServerStatus {
   const {
     incarnation,
     hearsCoordinators,
@@ -66,11 +69,11 @@ export function serverAnswer(status: DataServerStatus, address: string): ServerA
     },
     chains: status.configurations.map(liveChain),
     clientAddress: own && usableAddress(own.host, own.port),
-    times: requestTimesOf(status),
+    times: extractRequestHistograms(status),
   }
 }
 
-function coordinatorAnswer(status: CoordinatorStatus, address: string): CoordinatorAnswer {
+function coordinatorAnswer(status: CoordinatorStatus, address: string): ParsedCoordinatorStatus {
   return {
     type: 'coordinator',
     coordinator: { ...status, name: status.member, address, answers: true, error: null },
@@ -113,6 +116,6 @@ const liveChain = ({ chain, epoch, members, joining, slots, removed, moving }: C
 })
 
 function usableAddress(host: string, port: number): string | null {
-  const address = addressText({ host, port })
-  return addressIn(address) !== null && URL.canParse(`http://${address}`) ? address : null
+  const address = formatAddress({ host, port })
+  return parseHostPort(address) !== null && URL.canParse(`http://${address}`) ? address : null
 }

@@ -7,14 +7,16 @@ import type { LiveRates } from './snapshot.ts'
 
 type Buckets = Pick<Latencies, 'count' | 'atMost'>
 
-export interface RequestTimes {
+export interface RequestHistograms {
   readonly reads: Buckets
   readonly writes: Buckets
 }
 
 const READS = new Set(['get', 'scan'])
 
-export function requestTimesOf({ requests }: Pick<DataServerStatus, 'requests'>): RequestTimes {
+export function extractRequestHistograms({
+  requests,
+}: Pick<DataServerStatus, 'requests'>): RequestHistograms {
   // Do not count `open-session` as a write. Clients send it for their own bookkeeping, and it changes no key.
   const writes = requests.filter(({ operation }) => !READS.has(operation) && operation !== 'open-session')
   return { reads: sumOf(requests.filter(({ operation }) => READS.has(operation))), writes: sumOf(writes) }
@@ -25,14 +27,17 @@ export function requestTimesOf({ requests }: Pick<DataServerStatus, 'requests'>)
  *
  * @returns null if the server has restarted in between.
  */
-export function timesBetween(before: RequestTimes, after: RequestTimes): RequestTimes | null {
+export function subtractRequestHistograms(
+  before: RequestHistograms,
+  after: RequestHistograms,
+): RequestHistograms | null {
   const reads = difference(before.reads, after.reads)
   const writes = difference(before.writes, after.writes)
   return reads.count < 0 || writes.count < 0 ? null : { reads, writes }
 }
 
 /** The rates of these servers together. */
-export function ratesOf(servers: readonly RequestTimes[], seconds: number): LiveRates {
+export function computeLiveRates(servers: readonly RequestHistograms[], seconds: number): LiveRates {
   const reads = sumOf(servers.map((times) => times.reads))
   const writes = sumOf(servers.map((times) => times.writes))
   return {

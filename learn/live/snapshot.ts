@@ -95,7 +95,7 @@ export interface LiveSnapshot {
   readonly rates: LiveRates | null
 }
 
-export interface StoryLine {
+export interface ClusterChangeLine {
   readonly atMs: number
   readonly kind: 'good' | 'bad' | 'plain'
   readonly text: string
@@ -109,7 +109,7 @@ export type LiveEvent =
       readonly type: 'look'
       readonly snapshot: LiveSnapshot
       /** The new lines of the event log. The first event carries all lines that are still kept. */
-      readonly story: readonly StoryLine[]
+      readonly story: readonly ClusterChangeLine[]
       readonly controls: LiveControls | null
     }
 

@@ -5,21 +5,21 @@
  */
 import { type Client, type ConnectOptions, connect, StoreError } from '../../client/index.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
-import { type Answer, ask } from './ask.ts'
-import type { CoordinatorAnswer, ServerAnswer } from './read-status.ts'
-import { readStatus, serverAnswer } from './read-status.ts'
-import { type RequestTimes, ratesOf, timesBetween } from './request-times.ts'
+import { describeClusterChanges } from './cluster-changes.ts'
+import { fetchStatusText, type StatusResponse } from './fetch-status.ts'
+import type { ParsedCoordinatorStatus, ParsedServerStatus } from './read-status.ts'
+import { parseProcessStatus, toParsedServerStatus } from './read-status.ts'
+import { computeLiveRates, type RequestHistograms, subtractRequestHistograms } from './request-times.ts'
 import type {
+  ClusterChangeLine,
   LiveChain,
   LiveCoordinator,
   LiveRates,
   LiveServer,
   LiveSnapshot,
-  StoryLine,
 } from './snapshot.ts'
-import { storyOf } from './story.ts'
 
-export interface WatchOptions {
+export interface ClusterWatchOptions {
   /**
    * Addresses (`host:port`) of the http listeners of data servers and coordinators, or of the client ports of
    * data servers. The remaining chain members are discovered through the data servers.
@@ -46,10 +46,10 @@ export interface ClientAddresses {
   readonly coordinators: readonly string[]
 }
 
-export interface Look {
+export interface ClusterPollResult {
   readonly snapshot: LiveSnapshot
   /** The events since the previous poll. */
-  readonly story: readonly StoryLine[]
+  readonly story: readonly ClusterChangeLine[]
 }
 
 const ASK_MS = 900
@@ -59,15 +59,15 @@ const STORY_MAX = 500
 /** A process counts as silent after this many consecutive timeouts. */
 const MISSES_MAX = 3
 
-type Known = ServerAnswer | CoordinatorAnswer
+type Known = ParsedServerStatus | ParsedCoordinatorStatus
 
 export class ClusterWatch {
-  readonly #options: WatchOptions
+  readonly #options: ClusterWatchOptions
   readonly #known = new Map<string, Known>()
   /** The number of consecutive timeouts of each address. */
   readonly #misses = new Map<string, number>()
   /** The latency histograms of the servers that answered the previous poll, and the time of that poll. */
-  #reading = { atMs: 0, times: new Map<string, RequestTimes>() }
+  #reading = { atMs: 0, times: new Map<string, RequestHistograms>() }
   /** A store client that polls the servers whose http addresses were not given. */
   #client: Client | null = null
   /** A client with a newer list of servers. The next poll switches to it. */
@@ -76,9 +76,9 @@ export class ClusterWatch {
   #searchedMs = Number.NEGATIVE_INFINITY
   #httpAddresses: readonly string[]
   #last: LiveSnapshot | null = null
-  readonly story: StoryLine[] = []
+  readonly story: ClusterChangeLine[] = []
 
-  constructor(options: WatchOptions) {
+  constructor(options: ClusterWatchOptions) {
     this.#options = options
     this.#httpAddresses = options.addresses
   }
@@ -90,7 +90,7 @@ export class ClusterWatch {
   get clientAddresses(): ClientAddresses {
     const known = [...this.#known.values()]
     const { transport = 'tcp' } = this.#options
-    const addressOf = (one: ServerAnswer) =>
+    const addressOf = (one: ParsedServerStatus) =>
       transport === 'tcp' ? (one.clientAddress ?? []) : one.server.name
     return {
       servers: [...new Set(known.flatMap((one) => (one.type === 'server' ? addressOf(one) : [])))],
@@ -146,7 +146,7 @@ export class ClusterWatch {
   }
 
   /** Polls all processes once. It never throws: a process that does not answer is reported as such. */
-  async look(): Promise<Look> {
+  async look(): Promise<ClusterPollResult> {
     const [named, found] = await Promise.all([
       Promise.all(this.#httpAddresses.map((address) => this.#askHttp(address))),
       this.#askClient(),
@@ -184,7 +184,7 @@ export class ClusterWatch {
       chains: newestChains(rows),
       rates: rated.all,
     }
-    const story = storyOf(this.#last, snapshot)
+    const story = describeClusterChanges(this.#last, snapshot)
     this.#last = snapshot
     this.#searchForMembers(snapshot)
     this.story.push(...story)
@@ -194,19 +194,19 @@ export class ClusterWatch {
 
   #nameOf = (address: string): string => this.#options.names?.get(address) ?? address
 
-  #ask(address: string): Promise<Answer> {
+  #ask(address: string): Promise<StatusResponse> {
     const { authorization = null, tls = null } = this.#options
-    return ask({ address, path: '/status', timeoutMs: ASK_MS, authorization, tls })
+    return fetchStatusText({ address, path: '/status', timeoutMs: ASK_MS, authorization, tls })
   }
 
   async #askHttp(address: string): Promise<Row> {
     const status = await this.#ask(address)
-    const read = status.text === null ? null : readStatus(status.text, address)
+    const read = status.text === null ? null : parseProcessStatus(status.text, address)
     return this.#rowOf(address, read, status)
   }
 
   /** Stores the status of a process, or counts a missed answer. */
-  #rowOf(address: string, read: Known | null, answer: Omit<Answer, 'text'>): Row {
+  #rowOf(address: string, read: Known | null, answer: Omit<StatusResponse, 'text'>): Row {
     if (read !== null) this.#known.set(address, read)
     const known = this.#known.get(address) ?? null
     const error = answer.error ?? (read === null ? 'what answers there is no process of a cluster' : null)
@@ -238,7 +238,7 @@ export class ClusterWatch {
     const all = await this.#client.status({ timeoutMs: ASK_MS }).catch(() => [])
     const answered = all.map(({ server, status, error }): Row => {
       const isLate = error instanceof StoreError && error.code === 'TIMEOUT'
-      return this.#rowOf(server, status && serverAnswer(status, server), {
+      return this.#rowOf(server, status && toParsedServerStatus(status, server), {
         error: error?.message ?? null,
         isLate,
       })
@@ -259,15 +259,15 @@ export class ClusterWatch {
     const times = new Map(rows.flatMap(({ address, times }) => (times === null ? [] : [[address, times]])))
     this.#reading = { atMs: performance.now(), times }
     const seconds = (this.#reading.atMs - before.atMs) / 1000
-    const grown = new Map<string, RequestTimes>()
+    const grown = new Map<string, RequestHistograms>()
     for (const [address, now] of times) {
       const old = before.times.get(address)
-      const between = old === undefined ? null : timesBetween(old, now)
+      const between = old === undefined ? null : subtractRequestHistograms(old, now)
       if (between !== null) grown.set(address, between)
     }
     return {
-      by: new Map([...grown].map(([address, between]) => [address, ratesOf([between], seconds)])),
-      all: grown.size === 0 ? null : ratesOf([...grown.values()], seconds),
+      by: new Map([...grown].map(([address, between]) => [address, computeLiveRates([between], seconds)])),
+      all: grown.size === 0 ? null : computeLiveRates([...grown.values()], seconds),
     }
   }
 }
@@ -279,7 +279,7 @@ interface Row {
   readonly isLate: boolean
   readonly error: string | null
   /** The latency histograms. Null if the process is not a data server, or did not answer this poll. */
-  readonly times: RequestTimes | null
+  readonly times: RequestHistograms | null
 }
 
 const silentServer = (

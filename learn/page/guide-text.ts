@@ -31,7 +31,7 @@ const guide = new Marked({
 })
 
 /** Turns the guide's chapters into HTML while the page is built. */
-export const guideText = (): Plugin => ({
+export const guideHtmlPlugin = (): Plugin => ({
   name: 'guide-text',
   transform(text, id) {
     if (!id.endsWith('.md')) return null
@@ -67,10 +67,10 @@ const site = new Marked({
 })
 
 /** Turns a text of docs/guide into HTML for the exported site. */
-export const siteHtml = (text: string): string => site.parse(text, { async: false })
+export const renderSiteHtml = (text: string): string => site.parse(text, { async: false })
 
 /** Writes the whole guide as HTML and the races' stills next to the page, for `catenary lab --export`. */
-export const siteTexts = (): Plugin => ({
+export const siteExportPlugin = (): Plugin => ({
   name: 'site-texts',
   apply: (_, { mode }) => mode === 'page',
   generateBundle() {
@@ -79,7 +79,9 @@ export const siteTexts = (): Plugin => ({
     const texts = readdirSync(GUIDE).flatMap((file) => {
       if (!file.endsWith('.md')) return []
       const text = readFileSync(join(GUIDE, file), 'utf8')
-      return [[siteName(file), { title: /^# (.*)/.exec(text)?.[1] ?? file, html: siteHtml(text) }] as const]
+      return [
+        [siteName(file), { title: /^# (.*)/.exec(text)?.[1] ?? file, html: renderSiteHtml(text) }] as const,
+      ]
     })
     const stills = readdirSync(STILLS).map(
       (file) => [basename(file, '.jsonl'), readFileSync(join(STILLS, file), 'utf8')] as const,

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { defineConfig, type Plugin } from 'vite'
-import { guideText, siteTexts } from './guide-text.ts'
+import { guideHtmlPlugin, siteExportPlugin } from './guide-text.ts'
 
 /**
  * Bundles the whole page into one file. Browsers refuse to load modules from a `file:` URL, so the script is
@@ -40,7 +40,7 @@ const PAGES: Readonly<Record<string, string>> = {
 export default defineConfig(({ mode }) => ({
   root: join(import.meta.dirname, PAGES[mode] ?? '.'),
   base: './',
-  plugins: [guideText(), siteTexts(), oneFile()],
+  plugins: [guideHtmlPlugin(), siteExportPlugin(), oneFile()],
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
   build: {
     outDir: join(import.meta.dirname, '../../dist', mode),

@@ -39,7 +39,7 @@ const TAG_MAX = 0x7f
 const valueWriter = new FieldWriter()
 
 /** Writes a field after the fixed fields of its message. Write several in the order of their tags. */
-export function writeAdded<Value>(to: FieldWriter, field: AddedField<Value>, value: Value): void {
+export function writeAddedField<Value>(to: FieldWriter, field: AddedField<Value>, value: Value): void {
   valueWriter.begin()
   field.write(valueWriter, value)
   to.byte(MARK)
@@ -49,7 +49,7 @@ export function writeAdded<Value>(to: FieldWriter, field: AddedField<Value>, val
 }
 
 /** Reads a field after the fixed fields of its message. @returns undefined if the sender has left it out. */
-export function readAdded<Value>(reader: FieldReader, field: AddedField<Value>): Value | undefined {
+export function readAddedField<Value>(reader: FieldReader, field: AddedField<Value>): Value | undefined {
   skipUpTo(reader, field.tag - 1)
   if (nextTag(reader) !== field.tag) return undefined
   reader.skip(2)
@@ -65,7 +65,7 @@ export function readAdded<Value>(reader: FieldReader, field: AddedField<Value>):
  *
  * @throws {CodecError} one of them is required.
  */
-export function endMessage(reader: FieldReader): void {
+export function skipUnknownFields(reader: FieldReader): void {
   if (reader.peek(0) === MARK) skipUpTo(reader, TAG_MAX)
 }
 

@@ -1,17 +1,17 @@
 import type { ClientMessage, ServerMessage } from '../client-messages.ts'
-import { type ChainItem, readChainItems } from './chain-codec.ts'
+import { type MessageWithChain, readChainMessages } from './chain-codec.ts'
 import { readClientMessages, readServerMessages } from './client-codec.ts'
-import { CodecError, FieldReader, unknownKind } from './fields.ts'
-import { FAMILY } from './payloads.ts'
+import { CodecError, FieldReader, throwUnknownKind } from './fields.ts'
+import { PAYLOAD_KIND } from './payloads.ts'
 
 /**
  * The decoded messages of one network frame, which are all of one kind. A data server receives those of
  * clients and of other servers on the same port.
  */
-export type Batch =
+export type MessageBatch =
   | (MeantFor & { readonly type: 'client'; readonly messages: readonly ClientMessage[] })
   | { readonly type: 'server'; readonly messages: readonly ServerMessage[] }
-  | (MeantFor & { readonly type: 'chain'; readonly items: readonly ChainItem[] })
+  | (MeantFor & { readonly type: 'chain'; readonly items: readonly MessageWithChain[] })
 
 interface MeantFor {
   /**
@@ -25,7 +25,7 @@ interface MeantFor {
  * The batches that a data server accepts: requests of clients, and messages of other servers. Replies to
  * clients are excluded.
  */
-export type RequestBatch = Exclude<Batch, { readonly type: 'server' }>
+export type RequestBatch = Exclude<MessageBatch, { readonly type: 'server' }>
 
 /**
  * Decodes a batch of messages that a data server has received. A batch of replies, which only a client should
@@ -35,7 +35,7 @@ export type RequestBatch = Exclude<Batch, { readonly type: 'server' }>
  * @throws {CodecError} the payload is not for a data server.
  */
 export function decodeRequests(payload: Uint8Array): RequestBatch {
-  if (payload[0] === FAMILY.server) throw new CodecError('replies, where only requests are heard')
+  if (payload[0] === PAYLOAD_KIND.server) throw new CodecError('replies, where only requests are heard')
   return decodeBatch(payload) as RequestBatch
 }
 
@@ -45,20 +45,20 @@ export function decodeRequests(payload: Uint8Array): RequestBatch {
  *
  * @throws {CodecError} the payload names an unknown family.
  */
-export function decodeBatch(payload: Uint8Array): Batch {
+export function decodeBatch(payload: Uint8Array): MessageBatch {
   const reader = new FieldReader(payload)
   const first = reader.byte()
-  const cluster = first === FAMILY.cluster ? reader.name() : undefined
+  const cluster = first === PAYLOAD_KIND.cluster ? reader.name() : undefined
   const family = cluster === undefined ? first : reader.byte()
   switch (family) {
-    case FAMILY.client:
+    case PAYLOAD_KIND.client:
       return { type: 'client', cluster, messages: readClientMessages(reader) }
-    case FAMILY.server:
+    case PAYLOAD_KIND.server:
       if (cluster !== undefined) throw new CodecError('replies that are meant for a cluster')
       return { type: 'server', messages: readServerMessages(reader) }
-    case FAMILY.chain:
-      return { type: 'chain', cluster, items: readChainItems(reader) }
+    case PAYLOAD_KIND.chain:
+      return { type: 'chain', cluster, items: readChainMessages(reader) }
     default:
-      return unknownKind('batch', family)
+      return throwUnknownKind('batch', family)
   }
 }

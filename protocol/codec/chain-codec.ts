@@ -6,7 +6,7 @@
 
 import { configFromJson, configToJson } from '../chain-config.ts'
 import type { ChainMessage, MovedItem, SnapshotSession } from '../chain-messages.ts'
-import type { Versioned } from '../commands.ts'
+import type { VersionedValue } from '../commands.ts'
 import {
   asChainId,
   asEpoch,
@@ -20,33 +20,33 @@ import {
 import { unreachable } from '../invariants.ts'
 import { CHAIN_MESSAGES_MAX, CONFIG_BYTES_MAX } from '../limits.ts'
 import { isChainMessage, isProbe, type PeerMessage, type Probe, type ProbeReply } from '../peer-messages.ts'
-import { endMessage } from './added-fields.ts'
+import { skipUnknownFields } from './added-fields.ts'
 import {
   readKey,
+  readNonNullVersioned,
   readPosition,
-  readPresent,
   writeKey,
+  writeNonNullVersioned,
   writePositions,
-  writePresent,
 } from './command-fields.ts'
 import {
-  beginNothing,
   NO_ORIGIN,
   readEntries,
+  readKeyWrite,
   readOrigin,
   readSeq,
-  readWrite,
-  unreadableIn,
+  resetCurrentEntry,
+  withEntryLocation,
   writeEntries,
+  writeKeyWrite,
   writeOrigin,
-  writeWrite,
 } from './entry-codec.ts'
 import { beginPayload, type FieldWriter } from './field-writer.ts'
-import { CodecError, FieldReader, tooManyMessages, unknownKind } from './fields.ts'
-import { encodePayloads, FAMILY, familyIn } from './payloads.ts'
+import { CodecError, FieldReader, throwUnknownKind, tooManyMessagesError } from './fields.ts'
+import { encodePayloads, PAYLOAD_KIND, readPayloadKind } from './payloads.ts'
 
 /** A message and the chain that it belongs to. */
-export interface ChainItem {
+export interface MessageWithChain {
   readonly chain: ChainId
   readonly message: PeerMessage
 }
@@ -80,18 +80,18 @@ const KIND = {
  * Encodes the messages for one server that one iteration of the event loop has produced. They are split into
  * several payloads if one would exceed the receiver's limits.
  */
-export const encodeChainPayloads = (items: readonly ChainItem[], cluster = ''): Uint8Array[] =>
-  encodePayloads(FAMILY.chain, items, CHAIN_MESSAGES_MAX, writeChainItem, cluster)
+export const encodeChainPayloads = (items: readonly MessageWithChain[], cluster = ''): Uint8Array[] =>
+  encodePayloads(PAYLOAD_KIND.chain, items, CHAIN_MESSAGES_MAX, writeChainItem, cluster)
 
 /** Encodes everything into one payload. */
-export function encodeChainBatch(items: readonly ChainItem[]): Uint8Array {
+export function encodeChainBatch(items: readonly MessageWithChain[]): Uint8Array {
   const to = beginPayload()
-  to.byte(FAMILY.chain)
+  to.byte(PAYLOAD_KIND.chain)
   for (const item of items) writeChainItem(to, item)
   return to.end()
 }
 
-function writeChainItem(to: FieldWriter, { chain, message }: ChainItem): void {
+function writeChainItem(to: FieldWriter, { chain, message }: MessageWithChain): void {
   to.name(chain)
   to.byte(KIND[message.type])
   if (isProbe(message)) return writeProbe(to, message)
@@ -101,23 +101,23 @@ function writeChainItem(to: FieldWriter, { chain, message }: ChainItem): void {
 }
 
 /** @throws {CodecError} the payload was not made by `encodeChainBatch`. */
-export function decodeChainBatch(payload: Uint8Array): ChainItem[] {
+export function decodeChainBatch(payload: Uint8Array): MessageWithChain[] {
   const reader = new FieldReader(payload)
-  if (familyIn(reader) !== FAMILY.chain) throw new CodecError('not messages of a chain')
-  return readChainItems(reader)
+  if (readPayloadKind(reader) !== PAYLOAD_KIND.chain) throw new CodecError('not messages of a chain')
+  return readChainMessages(reader)
 }
 
-export function readChainItems(reader: FieldReader): ChainItem[] {
-  const items: ChainItem[] = []
+export function readChainMessages(reader: FieldReader): MessageWithChain[] {
+  const items: MessageWithChain[] = []
   while (!reader.done) {
-    if (items.length >= CHAIN_MESSAGES_MAX) throw tooManyMessages(CHAIN_MESSAGES_MAX)
+    if (items.length >= CHAIN_MESSAGES_MAX) throw tooManyMessagesError(CHAIN_MESSAGES_MAX)
     const chain = asChainId(reader.name())
-    beginNothing()
+    resetCurrentEntry()
     try {
       items.push({ chain, message: readPeerMessage(reader) })
-      endMessage(reader)
+      skipUnknownFields(reader)
     } catch (error) {
-      throw unreadableIn(chain, error)
+      throw withEntryLocation(chain, error)
     }
   }
   return items
@@ -343,7 +343,7 @@ function readSlotsMessage(reader: FieldReader, kind: number, epoch: Epoch): Chai
     case KIND['slots-unwritten']:
       return { type: 'slots-unwritten', epoch, query: reader.count() }
     default:
-      return unknownKind('chain message', kind)
+      return throwUnknownKind('chain message', kind)
   }
 }
 
@@ -394,23 +394,23 @@ const readMovedUpTo = (reader: FieldReader): MovedUpTo => ({
 })
 
 function writeMovedItem(to: FieldWriter, item: MovedItem): void {
-  writeWrite(to, item)
+  writeKeyWrite(to, item)
   to.count(item.version)
 }
 
 function readMovedItem(reader: FieldReader): MovedItem {
-  const { key, value, expiresAtWallMs } = readWrite(reader)
+  const { key, value, expiresAtWallMs } = readKeyWrite(reader)
   return { key, value, version: readSeq(reader), expiresAtWallMs }
 }
 
-function writeItem(to: FieldWriter, item: { readonly key: Key } & Versioned): void {
+function writeItem(to: FieldWriter, item: { readonly key: Key } & VersionedValue): void {
   to.key(item.key)
-  writePresent(to, item)
+  writeNonNullVersioned(to, item)
 }
 
-const readItem = (reader: FieldReader): { readonly key: Key } & Versioned => {
+const readItem = (reader: FieldReader): { readonly key: Key } & VersionedValue => {
   const key = reader.key()
-  return { key, ...readPresent(reader) }
+  return { key, ...readNonNullVersioned(reader) }
 }
 
 function writeSnapshotSession(to: FieldWriter, session: SnapshotSession): void {
@@ -426,7 +426,7 @@ function readSnapshotSession(reader: FieldReader): SnapshotSession {
   const [session, lastSeq, owner] = [asSessionId(reader.count()), readSeq(reader), reader.text()]
   const origins = reader.list(() => {
     const seq = readSeq(reader)
-    return { seq, origin: readOrigin(reader) ?? unknownKind('origin', NO_ORIGIN) }
+    return { seq, origin: readOrigin(reader) ?? throwUnknownKind('origin', NO_ORIGIN) }
   })
   return { session, owner, lastSeq, origins }
 }

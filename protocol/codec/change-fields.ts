@@ -1,5 +1,5 @@
 /** Encodes the changefeed's command and its pages. */
-import type { ChangeRecord, ChangesCommand, ChangesResult, FeedMove } from '../commands.ts'
+import type { ChangefeedSlotMove, ChangeRecord, ChangesCommand, ChangesResult } from '../commands.ts'
 import { asChainId, asSeq } from '../ids.ts'
 import { readPosition, writePositions } from './command-fields.ts'
 import type { FieldWriter } from './field-writer.ts'
@@ -31,13 +31,13 @@ export function readChangesResult(reader: FieldReader): ChangesResult {
   return { type: 'changes', next, changes: reader.list(readChange) }
 }
 
-export function writeFeedMove(to: FieldWriter, { chain, upTo }: FeedMove): void {
+export function writeFeedMove(to: FieldWriter, { chain, upTo }: ChangefeedSlotMove): void {
   to.name(chain)
   to.flag(upTo !== null)
   if (upTo !== null) to.count(upTo)
 }
 
-export const readFeedMove = (reader: FieldReader): FeedMove => ({
+export const readFeedMove = (reader: FieldReader): ChangefeedSlotMove => ({
   chain: asChainId(reader.name()),
   upTo: reader.flag() ? asSeq(reader.count()) : null,
 })

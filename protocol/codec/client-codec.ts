@@ -20,7 +20,7 @@ import {
 import { unreachable } from '../invariants.ts'
 import { CLIENT_ITEMS_MAX, CLIENT_MESSAGES_MAX, PAYLOAD_BYTES_MAX, SERVER_MESSAGES_MAX } from '../limits.ts'
 import { SLOT_COUNT } from '../slots.ts'
-import { endMessage } from './added-fields.ts'
+import { skipUnknownFields } from './added-fields.ts'
 import {
   readChangesCommand,
   readChangesResult,
@@ -32,24 +32,24 @@ import {
 import { clusterMapFromJson, clusterMapToJson } from './cluster-map.ts'
 import {
   NO_EXPIRY,
-  readCall,
   readConsistency,
   readKey,
-  readPresent,
+  readNonNullVersioned,
+  readProgramCall,
   readVersioned,
   readWriteCommand,
   readWriteResult,
-  writeCall,
   writeConsistency,
   writeKey,
-  writePresent,
+  writeNonNullVersioned,
+  writeProgramCall,
   writeVersioned,
   writeWriteCommand,
   writeWriteResult,
 } from './command-fields.ts'
 import { beginPayload, type FieldWriter } from './field-writer.ts'
-import { CodecError, FieldReader, tooManyMessages, unknownKind } from './fields.ts'
-import { encodePayloads, FAMILY, familyIn } from './payloads.ts'
+import { CodecError, FieldReader, throwUnknownKind, tooManyMessagesError } from './fields.ts'
+import { encodePayloads, PAYLOAD_KIND, readPayloadKind } from './payloads.ts'
 
 /**
  * The byte that starts each kind of client message. Three kinds are short forms of frequent requests:
@@ -108,12 +108,12 @@ const NO_SESSION = 0
  * @param cluster - the id of the cluster that the messages are for, or '' if the client does not know it yet.
  */
 export const encodeClientPayloads = (messages: readonly ClientMessage[], cluster = ''): Uint8Array[] =>
-  encodePayloads(FAMILY.client, messages, CLIENT_MESSAGES_MAX, writeClientMessage, cluster)
+  encodePayloads(PAYLOAD_KIND.client, messages, CLIENT_MESSAGES_MAX, writeClientMessage, cluster)
 
 /** Encodes everything into one payload. */
 export function encodeClientBatch(messages: readonly ClientMessage[]): Uint8Array {
   const to = beginPayload()
-  to.byte(FAMILY.client)
+  to.byte(PAYLOAD_KIND.client)
   for (const message of messages) writeClientMessage(to, message)
   return to.end()
 }
@@ -121,18 +121,18 @@ export function encodeClientBatch(messages: readonly ClientMessage[]): Uint8Arra
 /** @throws {CodecError} the payload was not made by `encodeClientBatch`. */
 export function decodeClientBatch(payload: Uint8Array): ClientMessage[] {
   const reader = new FieldReader(payload)
-  if (familyIn(reader) !== FAMILY.client) throw new CodecError('not messages of a client')
+  if (readPayloadKind(reader) !== PAYLOAD_KIND.client) throw new CodecError('not messages of a client')
   return readClientMessages(reader)
 }
 
 /** Encodes a server's pending replies to one client, split into payloads that fit the receiver's limits. */
 export const encodeServerPayloads = (messages: readonly ServerMessage[]): Uint8Array[] =>
-  encodePayloads(FAMILY.server, messages, SERVER_MESSAGES_MAX, writeServerMessage)
+  encodePayloads(PAYLOAD_KIND.server, messages, SERVER_MESSAGES_MAX, writeServerMessage)
 
 /** Encodes everything into one payload. */
 export function encodeServerBatch(messages: readonly ServerMessage[]): Uint8Array {
   const to = beginPayload()
-  to.byte(FAMILY.server)
+  to.byte(PAYLOAD_KIND.server)
   for (const message of messages) writeServerMessage(to, message)
   return to.end()
 }
@@ -140,7 +140,7 @@ export function encodeServerBatch(messages: readonly ServerMessage[]): Uint8Arra
 /** @throws {CodecError} the payload was not made by `encodeServerBatch`. */
 export function decodeServerBatch(payload: Uint8Array): ServerMessage[] {
   const reader = new FieldReader(payload)
-  if (reader.byte() !== FAMILY.server) throw new CodecError('not messages of a server')
+  if (reader.byte() !== PAYLOAD_KIND.server) throw new CodecError('not messages of a server')
   return readServerMessages(reader)
 }
 
@@ -148,9 +148,9 @@ export function readClientMessages(reader: FieldReader): ClientMessage[] {
   reader.limit({ itemsMax: CLIENT_ITEMS_MAX, keyBytesMax: PAYLOAD_BYTES_MAX })
   const messages: ClientMessage[] = []
   while (!reader.done) {
-    if (messages.length >= CLIENT_MESSAGES_MAX) throw tooManyMessages(CLIENT_MESSAGES_MAX)
+    if (messages.length >= CLIENT_MESSAGES_MAX) throw tooManyMessagesError(CLIENT_MESSAGES_MAX)
     messages.push(readClientMessage(reader))
-    endMessage(reader)
+    skipUnknownFields(reader)
   }
   return messages
 }
@@ -158,9 +158,9 @@ export function readClientMessages(reader: FieldReader): ClientMessage[] {
 export function readServerMessages(reader: FieldReader): ServerMessage[] {
   const messages: ServerMessage[] = []
   while (!reader.done) {
-    if (messages.length >= SERVER_MESSAGES_MAX) throw tooManyMessages(SERVER_MESSAGES_MAX)
+    if (messages.length >= SERVER_MESSAGES_MAX) throw tooManyMessagesError(SERVER_MESSAGES_MAX)
     messages.push(readServerMessage(reader))
-    endMessage(reader)
+    skipUnknownFields(reader)
   }
   return messages
 }
@@ -220,7 +220,7 @@ function writeRead(to: FieldWriter, message: ClientMessage & { type: 'read' }): 
   }
   writeHead(to, CLIENT[command.type], call)
   to.name(chain)
-  if (command.type === 'call') return writeCall(to, command)
+  if (command.type === 'call') return writeProgramCall(to, command)
   writeConsistency(to, options.consistency)
   to.count(options.atLeast)
   if (command.type === 'get') return to.list(command.keys, writeKey)
@@ -320,13 +320,13 @@ function readClientMessage(reader: FieldReader): ClientMessage {
       return { type: 'read', call, chain, command, options }
     }
     case CLIENT.call:
-      return { type: 'read', call, chain, command: readCall(reader), options: STRONG_OPTIONS }
+      return { type: 'read', call, chain, command: readProgramCall(reader), options: STRONG_OPTIONS }
     case CLIENT.write:
       return { type: 'write', call, chain, identity: readIdentity(reader), command: readWriteCommand(reader) }
     case CLIENT.changes:
       return { type: 'changes', call, chain, command: readChangesCommand(reader) }
     default:
-      return unknownKind('client message', kind)
+      return throwUnknownKind('client message', kind)
   }
 }
 
@@ -392,7 +392,7 @@ function writeReadResult(to: FieldWriter, call: number, result: ReadResult): voi
     to.flag(result.skippedTo !== undefined)
     if (result.skippedTo !== undefined) to.key(result.skippedTo)
     to.list(result.keys, writeKey)
-    for (const value of result.values) writePresent(to, value)
+    for (const value of result.values) writeNonNullVersioned(to, value)
     return
   }
   const only = result.values.length === 1 ? result.values[0] : undefined
@@ -471,7 +471,7 @@ function readServerMessage(reader: FieldReader): ServerMessage {
     case SERVER.recall:
       return { type: 'recall', call, chain: asChainId(reader.name()), key: reader.key() }
     default:
-      return unknownKind('server message', kind)
+      return throwUnknownKind('server message', kind)
   }
 }
 
@@ -480,7 +480,7 @@ function readPage(reader: FieldReader): ReadResult {
   const counted = reader.flag() ? { keyCount: reader.count() } : null
   const skipped = reader.flag() ? { skippedTo: reader.key() } : null
   const keys = reader.list(readKey)
-  const values = keys.map(() => readPresent(reader))
+  const values = keys.map(() => readNonNullVersioned(reader))
   return { type: 'page', keys, values, more, committed, at, ...counted, ...skipped }
 }
 

@@ -1,16 +1,18 @@
 import * as v from 'valibot'
 import { chainConfigSchema } from '../chain-config.ts'
 import type { ClusterMap } from '../cluster.ts'
-import { byName, ifValid, lenientObject, parseJsonOrThrow, port, type Schema } from '../json.ts'
+import { lenientObject, optionalIfValid, parseJsonOrThrow, port, recordSchema, type Schema } from '../json.ts'
 import { CodecError } from './fields.ts'
 
 const clusterMapSchema: Schema<ClusterMap> = lenientObject({
   clusterId: v.string(),
   writers: v.exactOptional(v.picklist(['head', 'any'])),
   readers: v.optional(v.picklist(['any', 'head', 'tail']), 'any'),
-  delegates: ifValid(v.literal(true)),
+  delegates: optionalIfValid(v.literal(true)),
   chains: v.array(chainConfigSchema),
-  addresses: byName(lenientObject({ host: v.string(), port, zone: v.string(), site: ifValid(v.string()) })),
+  addresses: recordSchema(
+    lenientObject({ host: v.string(), port, zone: v.string(), site: optionalIfValid(v.string()) }),
+  ),
 })
 
 const texts = new WeakMap<ClusterMap, string>()

@@ -1,19 +1,19 @@
 /** Encodes commands and their results, which both the client's messages and the chain's entries contain. */
 import type {
-  Call,
-  Compare,
   Condition,
   Consistency,
   Expiry,
+  KeyCondition,
   Mutation,
-  Versioned,
+  ProgramCall,
+  VersionedValue,
   WriteCommand,
   WriteResult,
 } from '../commands.ts'
 import { asEpoch, asMillis, asSeq, type Key, type Position } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
 import type { FieldWriter } from './field-writer.ts'
-import { type FieldReader, unknownKind } from './fields.ts'
+import { type FieldReader, throwUnknownKind } from './fields.ts'
 
 export const NO_EXPIRY: Expiry = { type: 'set', atWallMs: asMillis(0) }
 const KEEP_EXPIRY: Expiry = { type: 'keep' }
@@ -40,27 +40,30 @@ const COMMAND = {
 
 const EXPIRY = { set: 0, keep: 1, span: 2 } as const
 
-export function writeVersioned(to: FieldWriter, versioned: Versioned | null): void {
+export function writeVersioned(to: FieldWriter, versioned: VersionedValue | null): void {
   if (versioned === null) return to.bytesOrNull(null)
   to.bytesOrNull(versioned.value)
   to.count(versioned.version)
   to.millis(versioned.expiresAtWallMs)
 }
 
-export function readVersioned(reader: FieldReader): Versioned | null {
+export function readVersioned(reader: FieldReader): VersionedValue | null {
   const value = reader.bytesOrNull()
   if (value === null) return null
   return { value, version: asSeq(reader.count()), expiresAtWallMs: reader.millis() }
 }
 
 /** Writes a versioned value that cannot be null. */
-export function writePresent(to: FieldWriter, { value, version, expiresAtWallMs }: Versioned): void {
+export function writeNonNullVersioned(
+  to: FieldWriter,
+  { value, version, expiresAtWallMs }: VersionedValue,
+): void {
   to.bytes(value)
   to.count(version)
   to.millis(expiresAtWallMs)
 }
 
-export const readPresent = (reader: FieldReader): Versioned => ({
+export const readNonNullVersioned = (reader: FieldReader): VersionedValue => ({
   value: reader.bytes(),
   version: asSeq(reader.count()),
   expiresAtWallMs: reader.millis(),
@@ -80,7 +83,7 @@ function readExpiry(reader: FieldReader): Expiry {
   const kind = reader.byte()
   if (kind === EXPIRY.keep) return KEEP_EXPIRY
   if (kind === EXPIRY.span) return { type: 'span', ms: reader.millis() }
-  if (kind !== EXPIRY.set) return unknownKind('expiry', kind)
+  if (kind !== EXPIRY.set) return throwUnknownKind('expiry', kind)
   const atWallMs = reader.millis()
   return atWallMs === 0 ? NO_EXPIRY : { type: 'set', atWallMs }
 }
@@ -106,18 +109,18 @@ function readConditionOrNull(reader: FieldReader): Condition | null {
     case CONDITION.value:
       return { type: 'value', value: reader.bytes() }
     default:
-      return unknownKind('condition', kind)
+      return throwUnknownKind('condition', kind)
   }
 }
 
-function writeCompare(to: FieldWriter, compare: Compare): void {
+function writeCompare(to: FieldWriter, compare: KeyCondition): void {
   to.key(compare.key)
   writeCondition(to, compare.condition)
 }
 
-function readCompare(reader: FieldReader): Compare {
+function readCompare(reader: FieldReader): KeyCondition {
   const key = reader.key()
-  return { key, condition: readConditionOrNull(reader) ?? unknownKind('condition', CONDITION.none) }
+  return { key, condition: readConditionOrNull(reader) ?? throwUnknownKind('condition', CONDITION.none) }
 }
 
 function writeMutation(to: FieldWriter, mutation: Mutation): void {
@@ -132,7 +135,7 @@ function readMutation(reader: FieldReader): Mutation {
   const kind = reader.byte()
   const key = reader.key()
   if (kind === MUTATION.delete) return { type: 'delete', key }
-  if (kind !== MUTATION.put) return unknownKind('mutation', kind)
+  if (kind !== MUTATION.put) return throwUnknownKind('mutation', kind)
   return { type: 'put', key, value: reader.bytes(), expiry: readExpiry(reader) }
 }
 
@@ -154,16 +157,16 @@ export function readConsistency(reader: FieldReader): Consistency {
     case CONSISTENCY['bounded-versions']:
       return { type: 'bounded-versions', maxVersions: reader.count() }
     default:
-      return unknownKind('consistency', kind)
+      return throwUnknownKind('consistency', kind)
   }
 }
 
-export function writeCall(to: FieldWriter, { keys, payload }: Call): void {
+export function writeProgramCall(to: FieldWriter, { keys, payload }: ProgramCall): void {
   to.list(keys, writeKey)
   to.bytes(payload)
 }
 
-export const readCall = (reader: FieldReader): Call => ({
+export const readProgramCall = (reader: FieldReader): ProgramCall => ({
   type: 'call',
   keys: reader.list(readKey),
   payload: reader.bytes(),
@@ -172,7 +175,7 @@ export const readCall = (reader: FieldReader): Call => ({
 export function writeWriteCommand(to: FieldWriter, command: WriteCommand): void {
   to.byte(COMMAND[command.type])
   if (command.type === 'open-session' || command.type === 'settle') return
-  if (command.type === 'call') return writeCall(to, command)
+  if (command.type === 'call') return writeProgramCall(to, command)
   if (command.type !== 'transaction') to.key(command.key)
   switch (command.type) {
     case 'put':
@@ -241,13 +244,13 @@ export function readWriteCommand(reader: FieldReader): WriteCommand {
       return { type: 'transaction', compares, reads, writes: reader.list(readMutation) }
     }
     case COMMAND.call:
-      return readCall(reader)
+      return readProgramCall(reader)
     case COMMAND['open-session']:
       return { type: 'open-session' }
     case COMMAND.settle:
       return { type: 'settle' }
     default:
-      return unknownKind('command', kind)
+      return throwUnknownKind('command', kind)
   }
 }
 
@@ -293,11 +296,11 @@ export function readWriteResult(reader: FieldReader): WriteResult {
     }
     case RESULT.refused: {
       const refusal = reader.byte()
-      const code = REFUSALS[refusal] ?? unknownKind('refusal', refusal)
+      const code = REFUSALS[refusal] ?? throwUnknownKind('refusal', refusal)
       return { type: 'refused', code, message: reader.text() }
     }
     default:
-      return unknownKind('result', kind)
+      return throwUnknownKind('result', kind)
   }
 }
 

@@ -1,5 +1,5 @@
 /** Encodes the entries of a chain's log. An entry has the same bytes in an `append` message and on disk. */
-import type { Entry, Origin, SessionChange, Write } from '../entry.ts'
+import type { Entry, EntryOrigin, SessionChange, Write } from '../entry.ts'
 import {
   asEpoch,
   asRequestNumber,
@@ -14,7 +14,7 @@ import {
 } from '../ids.ts'
 import { readWriteResult, writeWriteResult } from './command-fields.ts'
 import { beginPayload, FieldWriter } from './field-writer.ts'
-import { CodecError, FieldReader, UnreadableError, unknownKind } from './fields.ts'
+import { CodecError, FieldReader, throwUnknownKind, UnreadableError } from './fields.ts'
 
 /**
  * Written in place of a session id if the entry does not record a client's request (its `origin`). A real id
@@ -33,13 +33,13 @@ const MOVES = 16
 let begunEpoch = NO_EPOCH
 let begunSeq = NO_SEQ
 
-export function beginNothing(): void {
+export function resetCurrentEntry(): void {
   begunEpoch = NO_EPOCH
   begunSeq = NO_SEQ
 }
 
 /** Adds the chain and the seq of the entry to a decoding error. Returns any other error unchanged. */
-export const unreadableIn = (chain: ChainId, error: unknown): unknown =>
+export const withEntryLocation = (chain: ChainId, error: unknown): unknown =>
   error instanceof CodecError && !(error instanceof UnreadableError)
     ? new UnreadableError(chain, begunSeq, error)
     : error
@@ -122,13 +122,13 @@ export function decodeEntries(bytes: Uint8Array): Entry[] {
  * Decodes the entries in one record of the log on disk. If an entry cannot be decoded, this stops and also
  * returns that entry's position. The entries after it cannot be found, because its length is unknown.
  */
-export function decodeReadable(bytes: Uint8Array): {
+export function decodeEntriesUntilError(bytes: Uint8Array): {
   readonly entries: readonly Entry[]
   readonly unreadable: (Position & { readonly reason: string }) | null
 } {
   const reader = new FieldReader(bytes)
   const entries: Entry[] = []
-  beginNothing()
+  resetCurrentEntry()
   try {
     while (!reader.done) entries.push(readEntry(reader))
   } catch (error) {
@@ -146,7 +146,7 @@ function writeEntry(to: FieldWriter, entry: Entry): void {
   if (entry.origin === null) to.count(NO_ORIGIN)
   else writeOrigin(to, entry.origin)
   writeSessionChange(to, entry)
-  to.list(entry.writes, writeWrite)
+  to.list(entry.writes, writeKeyWrite)
 }
 
 function readEntry(reader: FieldReader): Entry {
@@ -156,21 +156,21 @@ function readEntry(reader: FieldReader): Entry {
   begunSeq = seq
   const origin = readOrigin(reader)
   const changes = readSessionChange(reader)
-  const writes = reader.list(readWrite)
+  const writes = reader.list(readKeyWrite)
   // Fast path: most entries change no client session. Build such an entry without the object spread below,
   // which allocates more memory.
   if (changes === NO_CHANGES) return { epoch, seq, origin, writes, sessions: null }
   return { epoch, seq, origin, writes, ...changes }
 }
 
-export function writeOrigin(to: FieldWriter, origin: Origin): void {
+export function writeOrigin(to: FieldWriter, origin: EntryOrigin): void {
   to.count(origin.session)
   to.count(origin.requestNumber)
   to.count(origin.answeredBelow)
   writeWriteResult(to, origin.result)
 }
 
-export function readOrigin(reader: FieldReader): Origin | null {
+export function readOrigin(reader: FieldReader): EntryOrigin | null {
   const session = reader.count()
   if (session === NO_ORIGIN) return null
   return {
@@ -181,13 +181,13 @@ export function readOrigin(reader: FieldReader): Origin | null {
   }
 }
 
-export function writeWrite(to: FieldWriter, write: Write): void {
+export function writeKeyWrite(to: FieldWriter, write: Write): void {
   to.key(write.key)
   to.bytesOrNull(write.value)
   to.millis(write.expiresAtWallMs)
 }
 
-export const readWrite = (reader: FieldReader): Write => ({
+export const readKeyWrite = (reader: FieldReader): Write => ({
   key: reader.key(),
   value: reader.bytesOrNull(),
   expiresAtWallMs: reader.millis(),
@@ -214,7 +214,7 @@ function writeSessionChange(to: FieldWriter, { sessions, shift = 0, copied }: En
 function readSessionChange(reader: FieldReader): EntryChanges {
   const bits = reader.byte()
   if (bits === 0) return NO_CHANGES
-  if (bits > 31) return unknownKind('session change', bits)
+  if (bits > 31) return throwUnknownKind('session change', bits)
   const sessions: SessionChange | null =
     (bits & SESSIONS.some) === 0
       ? null

@@ -29,10 +29,10 @@ export class UnreadableError extends CodecError {
 }
 
 /** A payload with too many messages is refused, because even a small message can cause much work. */
-export const tooManyMessages = (max: number) => new CodecError(`a payload of more than ${max} messages`)
+export const tooManyMessagesError = (max: number) => new CodecError(`a payload of more than ${max} messages`)
 
 /** Throws for an unknown kind byte. It is the default case of a decoder's `switch`. */
-export function unknownKind(what: string, kind: number): never {
+export function throwUnknownKind(what: string, kind: number): never {
   throw new CodecError(`unknown ${what} kind ${kind}`)
 }
 

@@ -7,15 +7,15 @@ import type { FieldReader } from './fields.ts'
  * replies of a `server`, or `chain` messages between servers. `cluster` is only a prefix: it is followed by
  * the id of the cluster that the messages are for, and then by one of the other three bytes.
  */
-export const FAMILY = { client: 1, server: 2, chain: 3, cluster: 4 } as const
+export const PAYLOAD_KIND = { client: 1, server: 2, chain: 3, cluster: 4 } as const
 
 /**
- * Reads the byte that says whether a payload holds requests, replies or messages between servers (`FAMILY`).
- * A cluster id before that byte is skipped.
+ * Reads the byte that says whether a payload holds requests, replies or messages between servers
+ * (`PAYLOAD_KIND`). A cluster id before that byte is skipped.
  */
-export function familyIn(reader: FieldReader): number {
+export function readPayloadKind(reader: FieldReader): number {
   const family = reader.byte()
-  if (family !== FAMILY.cluster) return family
+  if (family !== PAYLOAD_KIND.cluster) return family
   reader.name()
   return reader.byte()
 }
@@ -35,7 +35,7 @@ export function encodePayloads<Message>(
   cluster = '',
 ): Uint8Array[] {
   const payloads: Uint8Array[] = []
-  const itemsMax = family === FAMILY.client ? CLIENT_ITEMS_MAX : PAYLOAD_ITEMS_MAX
+  const itemsMax = family === PAYLOAD_KIND.client ? CLIENT_ITEMS_MAX : PAYLOAD_ITEMS_MAX
   let to = begin(family, cluster)
   let count = 0
   for (const message of messages) {
@@ -57,7 +57,7 @@ export function encodePayloads<Message>(
 function begin(family: number, cluster: string): FieldWriter {
   const to = beginPayload()
   if (cluster !== '') {
-    to.byte(FAMILY.cluster)
+    to.byte(PAYLOAD_KIND.cluster)
     to.name(cluster)
   }
   to.byte(family)

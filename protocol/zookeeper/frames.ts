@@ -1,4 +1,4 @@
-import { intAt, JuteError } from './jute.ts'
+import { JuteError, readInt32At } from './jute.ts'
 
 /**
  * The default size limit of a packet, not counting its length prefix. ZooKeeper calls this setting
@@ -10,10 +10,10 @@ export const PACKET_BYTES_MAX = 0xfffff
  * cannot be arbitrarily large, because a coordinator replicates each write in one message, and buffers whole
  * replies for slow clients.
  */
-export const PACKET_BYTES_MOST = 16 * 1024 * 1024
+export const PACKET_BYTES_CEILING = 16 * 1024 * 1024
 
 /** Cuts a byte stream into packets. It holds at most one incomplete packet and the last chunk. */
-export class FrameSplitter {
+export class PacketSplitter {
   readonly #packetBytesMax: number
   #buffer = new Uint8Array(0)
   #length = 0
@@ -57,7 +57,7 @@ export class FrameSplitter {
   #cut(bytes: Uint8Array, end: number, packets: Uint8Array[]): number {
     let at = 0
     while (end - at >= 4) {
-      const length = intAt(bytes, at)
+      const length = readInt32At(bytes, at)
       if (length < 0 || length > this.#packetBytesMax) throw new JuteError(`bad packet length: ${length}`)
       if (end - at - 4 < length) break
       // Copy with the constructor, because `slice` of a Node Buffer does not copy.

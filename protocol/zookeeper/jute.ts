@@ -63,10 +63,10 @@ interface AnyCustomField {
   readonly write: (writer: JuteWriter, value: never) => void
 }
 
-export type FieldType = Scalar | VectorOf | Layout | AnyCustomField
+export type FieldType = Scalar | VectorOf | RecordLayout | AnyCustomField
 export type Field = readonly [name: string, type: FieldType]
 
-export interface Layout<Fields extends readonly Field[] = readonly Field[]> {
+export interface RecordLayout<Fields extends readonly Field[] = readonly Field[]> {
   readonly name: string
   readonly fields: Fields
 }
@@ -75,19 +75,22 @@ type ValueOf<Type> = Type extends Scalar
   ? ScalarValues[Type]
   : Type extends VectorOf<infer Item>
     ? readonly ValueOf<Item>[]
-    : Type extends Layout
+    : Type extends RecordLayout
       ? RecordOf<Type>
       : Type extends CustomField<infer Value>
         ? Value
         : never
 
 /** The record type that a layout describes. */
-export type RecordOf<L extends Layout> = {
+export type RecordOf<L extends RecordLayout> = {
   readonly [F in L['fields'][number] as F[0]]: ValueOf<F[1]>
 }
 
-/** Declares a layout: `record('Id', [['scheme', 'ustring'], ['id', 'ustring']])`. */
-export function record<const Fields extends readonly Field[]>(name: string, fields: Fields): Layout<Fields> {
+/** Declares a layout: `recordLayout('Id', [['scheme', 'ustring'], ['id', 'ustring']])`. */
+export function recordLayout<const Fields extends readonly Field[]>(
+  name: string,
+  fields: Fields,
+): RecordLayout<Fields> {
   return { name, fields }
 }
 
@@ -103,7 +106,7 @@ const encoder = new TextEncoder()
  * Reads a big-endian signed 32-bit integer. It avoids `DataView`, because creating one for each small packet
  * would cost more than decoding the packet.
  */
-export const intAt = (bytes: Uint8Array, at: number): number =>
+export const readInt32At = (bytes: Uint8Array, at: number): number =>
   ((bytes[at] as number) << 24) |
   ((bytes[at + 1] as number) << 16) |
   ((bytes[at + 2] as number) << 8) |
@@ -117,7 +120,7 @@ function putInt(bytes: Uint8Array, at: number, value: number): void {
 }
 
 /** Overwrites the eight bytes at offset `at` with a big-endian 64-bit integer. */
-export function putLong(bytes: Uint8Array, at: number, value: number): void {
+export function writeInt64At(bytes: Uint8Array, at: number, value: number): void {
   const high = Math.floor(value / TWO_TO_32)
   putInt(bytes, at, high)
   putInt(bytes, at + 4, value - high * TWO_TO_32)
@@ -141,20 +144,20 @@ export class JuteReader {
   }
 
   int(): number {
-    return intAt(this.#bytes, this.#advance(4))
+    return readInt32At(this.#bytes, this.#advance(4))
   }
 
   long(): number {
     const at = this.#advance(8)
-    const value = intAt(this.#bytes, at) * TWO_TO_32 + (intAt(this.#bytes, at + 4) >>> 0)
+    const value = readInt32At(this.#bytes, at) * TWO_TO_32 + (readInt32At(this.#bytes, at + 4) >>> 0)
     if (!Number.isSafeInteger(value)) throw new JuteError(`long out of range: ${value}`)
     return value
   }
 
   id(): bigint {
     const at = this.#advance(8)
-    const high = intAt(this.#bytes, at)
-    const low = intAt(this.#bytes, at + 4) >>> 0
+    const high = readInt32At(this.#bytes, at)
+    const low = readInt32At(this.#bytes, at + 4) >>> 0
     return high === 0 && low === 0 ? 0n : (BigInt(high) << 32n) | BigInt(low)
   }
 
@@ -222,7 +225,7 @@ export class JuteWriter {
 
   long(value: number): void {
     const at = this.#reserve(8)
-    putLong(this.#bytes, at, value)
+    writeInt64At(this.#bytes, at, value)
   }
 
   id(value: bigint): void {
@@ -289,7 +292,7 @@ const KEPT_BYTES_MAX = 64 * 1024
  * Calls `write` with the shared writer, and returns a copy of the written bytes. `write` must not call this
  * function again, because there is only one shared writer.
  */
-export function encoded(write: (writer: JuteWriter) => void): Uint8Array {
+export function encodeWithWriter(write: (writer: JuteWriter) => void): Uint8Array {
   if (shared.length > KEPT_BYTES_MAX) shared = new JuteWriter()
   shared.clear()
   write(shared)
@@ -297,13 +300,13 @@ export function encoded(write: (writer: JuteWriter) => void): Uint8Array {
 }
 
 /** Reads one record. The caller decides about bytes that are left in the packet. */
-export function readRecord<L extends Layout>(reader: JuteReader, layout: L): RecordOf<L> {
+export function readRecord<L extends RecordLayout>(reader: JuteReader, layout: L): RecordOf<L> {
   const values: Record<string, unknown> = {}
   for (const [name, type] of layout.fields) values[name] = readField(reader, type)
   return values as RecordOf<L>
 }
 
-export function writeRecord<L extends Layout>(writer: JuteWriter, layout: L, value: RecordOf<L>): void {
+export function writeRecord<L extends RecordLayout>(writer: JuteWriter, layout: L, value: RecordOf<L>): void {
   writeFields(writer, layout, value)
 }
 
@@ -323,7 +326,7 @@ function readField(reader: JuteReader, type: FieldType): unknown {
  * Writes a record like `writeRecord`, for a layout that is chosen at run time, where the compiler cannot
  * check the fields.
  */
-export function writeFields(writer: JuteWriter, layout: Layout, value: object): void {
+export function writeFields(writer: JuteWriter, layout: RecordLayout, value: object): void {
   const values = value as Record<string, unknown>
   for (const [name, type] of layout.fields) {
     if (typeof type === 'string') writeScalar(writer, type, values[name])

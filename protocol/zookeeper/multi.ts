@@ -3,10 +3,10 @@ import {
   JuteError,
   type JuteReader,
   type JuteWriter,
-  type Layout,
+  type RecordLayout,
   type RecordOf,
   readRecord,
-  record,
+  recordLayout,
   writeFields,
   writeRecord,
 } from './jute.ts'
@@ -15,7 +15,7 @@ import {
   CREATE_REQUEST,
   CREATE_TTL_REQUEST,
   DATA_RESPONSE,
-  EMPTY,
+  EMPTY_RECORD,
   PATH_AND_STAT,
   PATH_AND_VERSION,
   PATH_AND_WATCH,
@@ -32,9 +32,9 @@ import {
 export const MULTI_OPS = {
   create: { code: 1, request: CREATE_REQUEST, resultCode: 1, result: PATH_RECORD },
   create2: { code: 15, request: CREATE_REQUEST, resultCode: 15, result: PATH_AND_STAT },
-  delete: { code: 2, request: PATH_AND_VERSION, resultCode: 2, result: EMPTY },
+  delete: { code: 2, request: PATH_AND_VERSION, resultCode: 2, result: EMPTY_RECORD },
   setData: { code: 5, request: SET_DATA_REQUEST, resultCode: 5, result: STAT_RESPONSE },
-  check: { code: 13, request: PATH_AND_VERSION, resultCode: 13, result: EMPTY },
+  check: { code: 13, request: PATH_AND_VERSION, resultCode: 13, result: EMPTY_RECORD },
   createContainer: { code: 19, request: CREATE_REQUEST, resultCode: 15, result: PATH_AND_STAT },
   createTTL: { code: 21, request: CREATE_TTL_REQUEST, resultCode: 15, result: PATH_AND_STAT },
 } as const satisfies MultiTable
@@ -50,9 +50,9 @@ const MULTI_READ_OPS = {
 
 interface MultiRow {
   readonly code: number
-  readonly request: Layout
+  readonly request: RecordLayout
   readonly resultCode: number
-  readonly result: Layout
+  readonly result: RecordLayout
 }
 type MultiTable = Readonly<Record<string, MultiRow>>
 type OpIn<Table extends MultiTable> = {
@@ -75,12 +75,12 @@ export type MultiResult = ResultIn<typeof MULTI_OPS> | MultiErrorResult
  */
 export type MultiReadResult = ResultIn<typeof MULTI_READ_OPS> | MultiErrorResult
 
-const MULTI_HEADER = record('MultiHeader', [
+const MULTI_HEADER = recordLayout('MultiHeader', [
   ['type', 'int'],
   ['done', 'bool'],
   ['err', 'int'],
 ])
-const ERROR_RESULT = record('ErrorResult', [['err', 'int']])
+const ERROR_RESULT = recordLayout('ErrorResult', [['err', 'int']])
 const TERMINATOR = { type: -1, done: true, err: -1 }
 
 function opsField<Table extends MultiTable>(table: Table): CustomField<readonly OpIn<Table>[]> {
@@ -151,7 +151,9 @@ function readUntilDone<Item>(reader: JuteReader, readItem: (code: number) => Ite
   }
 }
 
-export const MULTI_REQUEST = record('MultiRequest', [['ops', opsField(MULTI_OPS)]])
-export const MULTI_RESPONSE = record('MultiResponse', [['results', resultsField(MULTI_OPS)]])
-export const MULTI_READ_REQUEST = record('MultiReadRequest', [['ops', opsField(MULTI_READ_OPS)]])
-export const MULTI_READ_RESPONSE = record('MultiReadResponse', [['results', resultsField(MULTI_READ_OPS)]])
+export const MULTI_REQUEST = recordLayout('MultiRequest', [['ops', opsField(MULTI_OPS)]])
+export const MULTI_RESPONSE = recordLayout('MultiResponse', [['results', resultsField(MULTI_OPS)]])
+export const MULTI_READ_REQUEST = recordLayout('MultiReadRequest', [['ops', opsField(MULTI_READ_OPS)]])
+export const MULTI_READ_RESPONSE = recordLayout('MultiReadResponse', [
+  ['results', resultsField(MULTI_READ_OPS)],
+])

@@ -1,4 +1,4 @@
-import type { Layout, RecordOf } from './jute.ts'
+import type { RecordLayout, RecordOf } from './jute.ts'
 import { MULTI_READ_REQUEST, MULTI_READ_RESPONSE, MULTI_REQUEST, MULTI_RESPONSE } from './multi.ts'
 import {
   ACL_AND_STAT,
@@ -10,7 +10,7 @@ import {
   CREATE_REQUEST,
   CREATE_TTL_REQUEST,
   DATA_RESPONSE,
-  EMPTY,
+  EMPTY_RECORD,
   PATH_AND_STAT,
   PATH_AND_VERSION,
   PATH_AND_WATCH,
@@ -31,8 +31,8 @@ import {
 
 interface OpRow {
   readonly code: number
-  readonly request: Layout
-  readonly response: Layout
+  readonly request: RecordLayout
+  readonly response: RecordLayout
   /** Whether the operation must go through the coordinators' replicated log. */
   readonly isWrite: boolean
 }
@@ -40,7 +40,7 @@ interface OpRow {
 /** All operations that a client may ask for. A new one needs a row here. */
 export const OPS = {
   create: { code: 1, request: CREATE_REQUEST, response: PATH_RECORD, isWrite: true },
-  delete: { code: 2, request: PATH_AND_VERSION, response: EMPTY, isWrite: true },
+  delete: { code: 2, request: PATH_AND_VERSION, response: EMPTY_RECORD, isWrite: true },
   exists: { code: 3, request: PATH_AND_WATCH, response: STAT_RESPONSE, isWrite: false },
   getData: { code: 4, request: PATH_AND_WATCH, response: DATA_RESPONSE, isWrite: false },
   setData: { code: 5, request: SET_DATA_REQUEST, response: STAT_RESPONSE, isWrite: true },
@@ -48,26 +48,26 @@ export const OPS = {
   setACL: { code: 7, request: SET_ACL_REQUEST, response: STAT_RESPONSE, isWrite: true },
   getChildren: { code: 8, request: PATH_AND_WATCH, response: CHILDREN_RESPONSE, isWrite: false },
   sync: { code: 9, request: PATH_RECORD, response: PATH_RECORD, isWrite: false },
-  ping: { code: 11, request: EMPTY, response: EMPTY, isWrite: false },
+  ping: { code: 11, request: EMPTY_RECORD, response: EMPTY_RECORD, isWrite: false },
   getChildren2: { code: 12, request: PATH_AND_WATCH, response: CHILDREN2_RESPONSE, isWrite: false },
-  check: { code: 13, request: PATH_AND_VERSION, response: EMPTY, isWrite: true },
+  check: { code: 13, request: PATH_AND_VERSION, response: EMPTY_RECORD, isWrite: true },
   multi: { code: 14, request: MULTI_REQUEST, response: MULTI_RESPONSE, isWrite: true },
   create2: { code: 15, request: CREATE_REQUEST, response: PATH_AND_STAT, isWrite: true },
   reconfig: { code: 16, request: RECONFIG_REQUEST, response: DATA_RESPONSE, isWrite: true },
-  checkWatches: { code: 17, request: WATCHES_REQUEST, response: EMPTY, isWrite: false },
-  removeWatches: { code: 18, request: WATCHES_REQUEST, response: EMPTY, isWrite: false },
+  checkWatches: { code: 17, request: WATCHES_REQUEST, response: EMPTY_RECORD, isWrite: false },
+  removeWatches: { code: 18, request: WATCHES_REQUEST, response: EMPTY_RECORD, isWrite: false },
   createContainer: { code: 19, request: CREATE_REQUEST, response: PATH_AND_STAT, isWrite: true },
   createTTL: { code: 21, request: CREATE_TTL_REQUEST, response: PATH_AND_STAT, isWrite: true },
   multiRead: { code: 22, request: MULTI_READ_REQUEST, response: MULTI_READ_RESPONSE, isWrite: false },
-  auth: { code: 100, request: AUTH_REQUEST, response: EMPTY, isWrite: false },
-  setWatches: { code: 101, request: SET_WATCHES_REQUEST, response: EMPTY, isWrite: false },
+  auth: { code: 100, request: AUTH_REQUEST, response: EMPTY_RECORD, isWrite: false },
+  setWatches: { code: 101, request: SET_WATCHES_REQUEST, response: EMPTY_RECORD, isWrite: false },
   sasl: { code: 102, request: SASL_RECORD, response: SASL_RECORD, isWrite: false },
   getEphemerals: { code: 103, request: PREFIX_RECORD, response: PATHS_RESPONSE, isWrite: false },
   getAllChildrenNumber: { code: 104, request: PATH_RECORD, response: TOTAL_RESPONSE, isWrite: false },
-  setWatches2: { code: 105, request: SET_WATCHES2_REQUEST, response: EMPTY, isWrite: false },
+  setWatches2: { code: 105, request: SET_WATCHES2_REQUEST, response: EMPTY_RECORD, isWrite: false },
   addWatch: { code: 106, request: ADD_WATCH_REQUEST, response: ADD_WATCH_RESPONSE, isWrite: false },
-  whoAmI: { code: 107, request: EMPTY, response: WHO_AM_I_RESPONSE, isWrite: false },
-  closeSession: { code: -11, request: EMPTY, response: EMPTY, isWrite: true },
+  whoAmI: { code: 107, request: EMPTY_RECORD, response: WHO_AM_I_RESPONSE, isWrite: false },
+  closeSession: { code: -11, request: EMPTY_RECORD, response: EMPTY_RECORD, isWrite: true },
 } as const satisfies Record<string, OpRow>
 
 export type OpName = keyof typeof OPS
@@ -79,17 +79,17 @@ export type RequestOf<N extends OpName> = N extends OpName
 export type ResponseOf<N extends OpName> = N extends OpName
   ? { readonly type: N } & RecordOf<(typeof OPS)[N]['response']>
   : never
-export type Request = RequestOf<OpName>
-export type Response = ResponseOf<OpName>
+export type ZkRequest = RequestOf<OpName>
+export type ZkResponse = ResponseOf<OpName>
 
 export type WriteOpName = { [N in OpName]: (typeof OPS)[N]['isWrite'] extends true ? N : never }[OpName]
 export type WriteRequest = RequestOf<WriteOpName>
-export type LocalRequest = Exclude<Request, WriteRequest>
+export type LocalRequest = Exclude<ZkRequest, WriteRequest>
 
-export const isWriteRequest = (request: Request): request is WriteRequest => OPS[request.type].isWrite
+export const isWriteRequest = (request: ZkRequest): request is WriteRequest => OPS[request.type].isWrite
 
 const byCode = new Map<number, OpName>((Object.keys(OPS) as OpName[]).map((name) => [OPS[name].code, name]))
-export const opNameOf = (code: number): OpName | undefined => byCode.get(code)
+export const opNameForCode = (code: number): OpName | undefined => byCode.get(code)
 
 /**
  * The reserved xids (request ids). The server echoes a request's xid, by which the client matches the reply.

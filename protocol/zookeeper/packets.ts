@@ -1,12 +1,12 @@
 /**
  * Whole packets. Functions that encode return the frame with its length, ready for the socket. Functions that
- * decode take one packet as `FrameSplitter` yields it, without the length.
+ * decode take one packet as `PacketSplitter` yields it, without the length.
  */
 
-import type { JuteWriter, Layout, RecordOf } from './jute.ts'
-import { encoded, JuteError, JuteReader, readRecord, writeFields, writeRecord } from './jute.ts'
-import type { OpName, Request, Response, ResponseOf } from './ops.ts'
-import { OPS, opNameOf, XIDS } from './ops.ts'
+import type { JuteWriter, RecordLayout, RecordOf } from './jute.ts'
+import { encodeWithWriter, JuteError, JuteReader, readRecord, writeFields, writeRecord } from './jute.ts'
+import type { OpName, ResponseOf, ZkRequest, ZkResponse } from './ops.ts'
+import { OPS, opNameForCode, XIDS } from './ops.ts'
 import type { ConnectRequest, ConnectResponse, ReplyHeader, WatcherEvent } from './records.ts'
 import { CONNECT_REQUEST, CONNECT_RESPONSE, REPLY_HEADER, REQUEST_HEADER, WATCHER_EVENT } from './records.ts'
 
@@ -15,7 +15,7 @@ import { CONNECT_REQUEST, CONNECT_RESPONSE, REPLY_HEADER, REQUEST_HEADER, WATCHE
  * packets are such requests.
  */
 type DecodedRequest =
-  | { readonly type: 'request'; readonly xid: number; readonly request: Request }
+  | { readonly type: 'request'; readonly xid: number; readonly request: ZkRequest }
   /**
    * The operation code is unknown. The server replies with the error Unimplemented, and closes the
    * connection.
@@ -36,10 +36,10 @@ type DecodedRequest =
 export function decodeRequest(packet: Uint8Array): DecodedRequest {
   const reader = new JuteReader(packet)
   const { xid, code } = readRecord(reader, REQUEST_HEADER)
-  const type = opNameOf(code)
+  const type = opNameForCode(code)
   if (type === undefined) return { type: 'unknown-op', xid, code }
   try {
-    const request = { type, ...readRecord<Layout>(reader, OPS[type].request) } as Request
+    const request = { type, ...readRecord<RecordLayout>(reader, OPS[type].request) } as ZkRequest
     return { type: 'request', xid, request }
   } catch (error) {
     if (error instanceof JuteError) return { type: 'malformed', xid, message: error.message }
@@ -47,7 +47,7 @@ export function decodeRequest(packet: Uint8Array): DecodedRequest {
   }
 }
 
-export function encodeRequest(xid: number, request: Request): Uint8Array {
+export function encodeRequest(xid: number, request: ZkRequest): Uint8Array {
   return framed((writer) => {
     const row = OPS[request.type]
     writeRecord(writer, REQUEST_HEADER, { xid, code: row.code })
@@ -56,7 +56,7 @@ export function encodeRequest(xid: number, request: Request): Uint8Array {
 }
 
 /** Encodes a reply. The body is sent only if `err` is 0: clients expect exactly 16 bytes otherwise. */
-export function encodeReply(header: ReplyHeader, response: Response | null): Uint8Array {
+export function encodeReply(header: ReplyHeader, response: ZkResponse | null): Uint8Array {
   return framed((writer) => {
     writeRecord(writer, REPLY_HEADER, header)
     if (header.err === 0 && response !== null) writeFields(writer, OPS[response.type].response, response)
@@ -82,7 +82,7 @@ export function readReply(packet: Uint8Array): { readonly header: ReplyHeader; r
 }
 
 export function decodeResponse<N extends OpName>(type: N, body: JuteReader): ResponseOf<N> {
-  return { type, ...readRecord<Layout>(body, OPS[type].response) } as ResponseOf<N>
+  return { type, ...readRecord<RecordLayout>(body, OPS[type].response) } as ResponseOf<N>
 }
 
 export const decodeNotification = (body: JuteReader): WatcherEvent => readRecord(body, WATCHER_EVENT)
@@ -96,12 +96,12 @@ export const decodeConnectRequest = (packet: Uint8Array): ConnectRequest =>
 export const decodeConnectResponse = (packet: Uint8Array): ConnectResponse =>
   readRecord(new JuteReader(packet), CONNECT_RESPONSE)
 
-function framedRecord<L extends Layout>(layout: L, value: RecordOf<L>): Uint8Array {
+function framedRecord<L extends RecordLayout>(layout: L, value: RecordOf<L>): Uint8Array {
   return framed((writer) => writeRecord(writer, layout, value))
 }
 
 function framed(write: (writer: JuteWriter) => void): Uint8Array {
-  return encoded((writer) => {
+  return encodeWithWriter((writer) => {
     writer.int(0) // a placeholder for the length, which is filled in below
     write(writer)
     writer.patchInt(0, writer.length - 4)

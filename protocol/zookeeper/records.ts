@@ -1,25 +1,25 @@
-import { type RecordOf, record, vectorOf } from './jute.ts'
+import { type RecordOf, recordLayout, vectorOf } from './jute.ts'
 
 /** The layouts of all records of ZooKeeper's client protocol. `EMPTY` is a record without fields. */
 
-export const EMPTY = record('Empty', [])
+export const EMPTY_RECORD = recordLayout('Empty', [])
 
-export const ID = record('Id', [
+export const ACL_IDENTITY = recordLayout('Id', [
   ['scheme', 'ustring'],
   ['id', 'ustring'],
 ])
-export const ACL = record('Acl', [
+export const ACL = recordLayout('Acl', [
   ['perms', 'int'],
-  ['id', ID],
+  ['id', ACL_IDENTITY],
 ])
-export type Id = RecordOf<typeof ID>
+export type AclIdentity = RecordOf<typeof ACL_IDENTITY>
 /**
  * An entry of an access control list: `{ perms, id: { scheme, id } }`. `perms` is the sum of 1 (read), 2
  * (write), 4 (create), 8 (delete) and 16 (admin).
  */
 export type Acl = RecordOf<typeof ACL>
 
-export const STAT = record('Stat', [
+export const STAT = recordLayout('Stat', [
   ['czxid', 'long'],
   ['mzxid', 'long'],
   ['ctime', 'long'],
@@ -43,7 +43,7 @@ export const STAT = record('Stat', [
 export type Stat = RecordOf<typeof STAT>
 
 /** The first packet of a connection, which has no header. `readOnly` is null if the client sent none. */
-export const CONNECT_REQUEST = record('ConnectRequest', [
+export const CONNECT_REQUEST = recordLayout('ConnectRequest', [
   ['protocolVersion', 'int'],
   ['lastZxidSeen', 'long'],
   ['timeoutMs', 'int'],
@@ -58,7 +58,7 @@ export type ConnectRequest = RecordOf<typeof CONNECT_REQUEST>
  * had it. Clients expect an exact length: ZooKeeper's C client waits for 37 bytes, and the Go client go-zk
  * for 36.
  */
-export const CONNECT_RESPONSE = record('ConnectResponse', [
+export const CONNECT_RESPONSE = recordLayout('ConnectResponse', [
   ['protocolVersion', 'int'],
   ['timeoutMs', 'int'],
   ['sessionId', 'id'],
@@ -67,59 +67,59 @@ export const CONNECT_RESPONSE = record('ConnectResponse', [
 ])
 export type ConnectResponse = RecordOf<typeof CONNECT_RESPONSE>
 
-export const REQUEST_HEADER = record('RequestHeader', [
+export const REQUEST_HEADER = recordLayout('RequestHeader', [
   ['xid', 'int'],
   ['code', 'int'],
 ])
-export const REPLY_HEADER = record('ReplyHeader', [
+export const REPLY_HEADER = recordLayout('ReplyHeader', [
   ['xid', 'int'],
   ['zxid', 'long'],
   ['err', 'int'],
 ])
 export type ReplyHeader = RecordOf<typeof REPLY_HEADER>
 
-export const WATCHER_EVENT = record('WatcherEvent', [
+export const WATCHER_EVENT = recordLayout('WatcherEvent', [
   ['type', 'int'],
   ['state', 'int'],
   ['path', 'ustring'],
 ])
 export type WatcherEvent = RecordOf<typeof WATCHER_EVENT>
 
-export const CREATE_REQUEST = record('CreateRequest', [
+export const CREATE_REQUEST = recordLayout('CreateRequest', [
   ['path', 'ustring'],
   ['data', 'buffer'],
   ['acl', vectorOf(ACL)],
   ['flags', 'int'],
 ])
-export const PATH_RECORD = record('Path', [['path', 'ustring']])
-export const PATH_AND_STAT = record('PathAndStat', [
+export const PATH_RECORD = recordLayout('Path', [['path', 'ustring']])
+export const PATH_AND_STAT = recordLayout('PathAndStat', [
   ['path', 'ustring'],
   ['stat', STAT],
 ])
-export const PATH_AND_VERSION = record('PathAndVersion', [
+export const PATH_AND_VERSION = recordLayout('PathAndVersion', [
   ['path', 'ustring'],
   ['version', 'int'],
 ])
-export const PATH_AND_WATCH = record('PathAndWatch', [
+export const PATH_AND_WATCH = recordLayout('PathAndWatch', [
   ['path', 'ustring'],
   ['watch', 'bool'],
 ])
-export const STAT_RESPONSE = record('StatResponse', [['stat', STAT]])
-export const DATA_RESPONSE = record('DataResponse', [
+export const STAT_RESPONSE = recordLayout('StatResponse', [['stat', STAT]])
+export const DATA_RESPONSE = recordLayout('DataResponse', [
   ['data', 'buffer'],
   ['stat', STAT],
 ])
-export const SET_DATA_REQUEST = record('SetDataRequest', [
+export const SET_DATA_REQUEST = recordLayout('SetDataRequest', [
   ['path', 'ustring'],
   ['data', 'buffer'],
   ['version', 'int'],
 ])
-export const CHILDREN_RESPONSE = record('ChildrenResponse', [['children', vectorOf('ustring')]])
-export const CHILDREN2_RESPONSE = record('Children2Response', [
+export const CHILDREN_RESPONSE = recordLayout('ChildrenResponse', [['children', vectorOf('ustring')]])
+export const CHILDREN2_RESPONSE = recordLayout('Children2Response', [
   ['children', vectorOf('ustring')],
   ['stat', STAT],
 ])
-export const SET_WATCHES_REQUEST = record('SetWatchesRequest', [
+export const SET_WATCHES_REQUEST = recordLayout('SetWatchesRequest', [
   ['relativeZxid', 'long'],
   ['data', vectorOf('ustring')],
   ['exist', vectorOf('ustring')],
@@ -129,7 +129,7 @@ export const SET_WATCHES_REQUEST = record('SetWatchesRequest', [
  * The request with which a client registers its watches again after it has reconnected. The last two lists
  * are persistent watches. For those, the server does not send the events that the client has missed.
  */
-export const SET_WATCHES2_REQUEST = record('SetWatches2Request', [
+export const SET_WATCHES2_REQUEST = recordLayout('SetWatches2Request', [
   ['relativeZxid', 'long'],
   ['data', vectorOf('ustring')],
   ['exist', vectorOf('ustring')],
@@ -137,22 +137,22 @@ export const SET_WATCHES2_REQUEST = record('SetWatches2Request', [
   ['persistent', vectorOf('ustring')],
   ['persistentRecursive', vectorOf('ustring')],
 ])
-export const ADD_WATCH_REQUEST = record('AddWatchRequest', [
+export const ADD_WATCH_REQUEST = recordLayout('AddWatchRequest', [
   ['path', 'ustring'],
   ['mode', 'int'],
 ])
 /** `err` is always 0, because a failure is reported in the header. */
-export const ADD_WATCH_RESPONSE = record('AddWatchResponse', [['err', 'int']])
+export const ADD_WATCH_RESPONSE = recordLayout('AddWatchResponse', [['err', 'int']])
 /** The request of removeWatches and checkWatches. */
-export const WATCHES_REQUEST = record('WatchesRequest', [
+export const WATCHES_REQUEST = recordLayout('WatchesRequest', [
   ['path', 'ustring'],
   ['watcherType', 'int'],
 ])
-export const ACL_AND_STAT = record('AclAndStat', [
+export const ACL_AND_STAT = recordLayout('AclAndStat', [
   ['acl', vectorOf(ACL)],
   ['stat', STAT],
 ])
-export const SET_ACL_REQUEST = record('SetAclRequest', [
+export const SET_ACL_REQUEST = recordLayout('SetAclRequest', [
   ['path', 'ustring'],
   ['acl', vectorOf(ACL)],
   ['version', 'int'],
@@ -161,7 +161,7 @@ export const SET_ACL_REQUEST = record('SetAclRequest', [
  * The request that creates a znode with a time to live. `ttlMs` is read as a bigint (type `id`), so that the
  * server can check the range of any 64-bit value itself.
  */
-export const CREATE_TTL_REQUEST = record('CreateTtlRequest', [
+export const CREATE_TTL_REQUEST = recordLayout('CreateTtlRequest', [
   ['path', 'ustring'],
   ['data', 'buffer'],
   ['acl', vectorOf(ACL)],
@@ -173,26 +173,26 @@ export const CREATE_TTL_REQUEST = record('CreateTtlRequest', [
  * `server.4=host:peer:election;client,...`, leaving ones by number, or a whole new list. A `currentConfigId`
  * of -1 matches any configuration.
  */
-export const RECONFIG_REQUEST = record('ReconfigRequest', [
+export const RECONFIG_REQUEST = recordLayout('ReconfigRequest', [
   ['joining', 'ustring'],
   ['leaving', 'ustring'],
   ['newMembers', 'ustring'],
   ['currentConfigId', 'long'],
 ])
-export const AUTH_REQUEST = record('AuthRequest', [
+export const AUTH_REQUEST = recordLayout('AuthRequest', [
   ['authType', 'int'],
   ['scheme', 'ustring'],
   ['auth', 'buffer'],
 ])
-export const SASL_RECORD = record('Sasl', [['token', 'buffer']])
-export const PREFIX_RECORD = record('Prefix', [['prefix', 'ustring']])
-export const PATHS_RESPONSE = record('PathsResponse', [['paths', vectorOf('ustring')]])
-export const TOTAL_RESPONSE = record('TotalResponse', [['total', 'int']])
-export const WHO_AM_I_RESPONSE = record('WhoAmIResponse', [
+export const SASL_RECORD = recordLayout('Sasl', [['token', 'buffer']])
+export const PREFIX_RECORD = recordLayout('Prefix', [['prefix', 'ustring']])
+export const PATHS_RESPONSE = recordLayout('PathsResponse', [['paths', vectorOf('ustring')]])
+export const TOTAL_RESPONSE = recordLayout('TotalResponse', [['total', 'int']])
+export const WHO_AM_I_RESPONSE = recordLayout('WhoAmIResponse', [
   [
     'identities',
     vectorOf(
-      record('ClientInfo', [
+      recordLayout('ClientInfo', [
         ['scheme', 'ustring'],
         ['user', 'ustring'],
       ]),

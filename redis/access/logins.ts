@@ -3,13 +3,13 @@
  * and may do everything.
  */
 
-import { ANYBODY, type Principal } from '../../protocol/access.ts'
+import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import type { ClientSocket } from '../listener/ports.ts'
 
 /** `busy` means that the server was too busy to check the password. */
 export type LoginResult = Principal | 'refused' | 'busy'
 
-export interface Access {
+export interface RedisAuthenticator {
   /** The user that a new connection starts with, or null if the client must log in first. */
   readonly initial: Principal | null
   /**
@@ -29,11 +29,11 @@ export interface Access {
 }
 
 /** The user that AUTH logs in if it is given only a password. */
-export const DEFAULT_USER = ANYBODY.name
+export const DEFAULT_USER = UNRESTRICTED_PRINCIPAL.name
 
-export const OPEN_ACCESS: Access = {
-  initial: ANYBODY,
-  login: (user) => Promise.resolve(user === DEFAULT_USER ? ANYBODY : 'refused'),
-  users: () => [ANYBODY],
+export const OPEN_AUTHENTICATOR: RedisAuthenticator = {
+  initial: UNRESTRICTED_PRINCIPAL,
+  login: (user) => Promise.resolve(user === DEFAULT_USER ? UNRESTRICTED_PRINCIPAL : 'refused'),
+  users: () => [UNRESTRICTED_PRINCIPAL],
   onChange: () => {},
 }

@@ -2,12 +2,16 @@
  * Permissions at this listener. Users have roles on key prefixes, and refusals use the error messages of
  * Redis's ACLs.
  */
-import { isAdmin, mayOver, type Principal, type Role } from '../../protocol/access.ts'
+import { hasRoleOnPrefix, isAdmin, type Principal, type Role } from '../../protocol/access.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
-import { type Command, fullName, keysOf } from '../command.ts'
-import { type ClientState, KINDS, type Kind } from '../connection/client-state.ts'
-import { areaOf, DATABASES } from '../keys/databases.ts'
-import { prefixOf } from '../keys/glob.ts'
+import { extractCommandKeys, fullCommandName, type RedisCommand } from '../command.ts'
+import {
+  type RedisClientState,
+  SUBSCRIPTION_KINDS,
+  type SubscriptionKind,
+} from '../connection/client-state.ts'
+import { DATABASE_COUNT, databaseKeyPrefix } from '../keys/databases.ts'
+import { globLiteralPrefix } from '../keys/glob.ts'
 import type { Args } from '../resp/request-reader.ts'
 
 /** The reason why a command is not allowed. */
@@ -20,9 +24,9 @@ interface Refusal {
 
 const EVERYTHING = asKey('')
 /** The prefix of the per-key event channels, for each database number. */
-const KEYSPACES = Array.from({ length: DATABASES }, (_, database) => `__keyspace@${database}__:`)
+const KEYSPACES = Array.from({ length: DATABASE_COUNT }, (_, database) => `__keyspace@${database}__:`)
 /** The channel that carries the invalidations of client-side caching in RESP2. */
-export const INVALIDATIONS = '__redis__:invalidate'
+export const INVALIDATION_CHANNEL = '__redis__:invalidate'
 /** The prefix of all channels of keyspace events. */
 const EVENTS = '__key'
 
@@ -57,35 +61,40 @@ const FOR_ADMINS = new Set([
 const OVER_EVERYTHING = new Set(['dbsize', 'randomkey', 'cluster|countkeysinslot', 'cluster|getkeysinslot'])
 
 /** Checks whether a user may run a command. @returns the refusal, or null if the command is allowed. */
-export function refusalOf(principal: Principal, command: Command, args: Args): Refusal | null {
+export function findPermissionRefusal(
+  principal: Principal,
+  command: RedisCommand,
+  args: Args,
+): Refusal | null {
   if (isAdmin(principal)) return null
-  const name = fullName(command, args)
+  const name = fullCommandName(command, args)
   if (FOR_ADMINS.has(name)) return refusedCommand(name)
-  if (OVER_EVERYTHING.has(name)) return mayOver(principal, 'read', EVERYTHING) ? null : refusedCommand(name)
+  if (OVER_EVERYTHING.has(name))
+    return hasRoleOnPrefix(principal, 'read', EVERYTHING) ? null : refusedCommand(name)
   if (command.flags.includes('pubsub')) return refusalOfChannels(principal, command, args)
-  const keys = keysOf(command, args)
+  const keys = extractCommandKeys(command, args)
   if (keys.length === 0) return null
   const role: Role = command.flags.includes('write') ? 'write' : 'read'
-  const key = keys.find((each) => !mayOver(principal, role, each))
+  const key = keys.find((each) => !hasRoleOnPrefix(principal, role, each))
   if (key === undefined) return null
   // If the user has this role on no key at all, the error names the command instead of the key.
   return holds(principal, role) ? refusedKey(key) : refusedCommand(name)
 }
 
 const holds = (principal: Principal, role: Role): boolean =>
-  principal.grants.some(({ prefix }) => mayOver(principal, role, prefix))
+  principal.grants.some(({ prefix }) => hasRoleOnPrefix(principal, role, prefix))
 
-function refusalOfChannels(principal: Principal, command: Command, args: Args): Refusal | null {
+function refusalOfChannels(principal: Principal, command: RedisCommand, args: Args): Refusal | null {
   const { name } = command
   if (name === 'publish' || name === 'spublish')
     return mayPublish(principal, args.text(1)) ? null : refusedChannel(args.text(1))
   const kind = KIND_OF[name]
   if (kind === undefined) return null
-  const refused = args.texts(1).find((channel) => !mayHear(principal, kind, channel))
+  const refused = args.texts(1).find((channel) => !maySubscribe(principal, kind, channel))
   return refused === undefined ? null : refusedChannel(refused)
 }
 
-const KIND_OF: Readonly<Record<string, Kind>> = {
+const KIND_OF: Readonly<Record<string, SubscriptionKind>> = {
   subscribe: 'channels',
   psubscribe: 'patterns',
   ssubscribe: 'shardChannels',
@@ -97,17 +106,17 @@ const KIND_OF: Readonly<Record<string, Kind>> = {
  * write every key.
  */
 export const mayPublish = (principal: Principal, channel: string): boolean =>
-  mayOver(
+  hasRoleOnPrefix(
     principal,
     'write',
-    channel.startsWith(EVENTS) || channel === INVALIDATIONS ? EVERYTHING : asKey(channel),
+    channel.startsWith(EVENTS) || channel === INVALIDATION_CHANNEL ? EVERYTHING : asKey(channel),
   )
 
-export function mayHear(principal: Principal, kind: Kind, channel: string): boolean {
+export function maySubscribe(principal: Principal, kind: SubscriptionKind, channel: string): boolean {
   // Every user may subscribe to invalidations, because a client receives them only for keys that it may read.
-  if (kind === 'channels' && channel === INVALIDATIONS) return true
-  const begins = kind === 'patterns' ? prefixOf(channel) : channel
-  return mayOver(principal, 'read', areaOfEvents(begins, kind === 'patterns') ?? asKey(begins))
+  if (kind === 'channels' && channel === INVALIDATION_CHANNEL) return true
+  const begins = kind === 'patterns' ? globLiteralPrefix(channel) : channel
+  return hasRoleOnPrefix(principal, 'read', areaOfEvents(begins, kind === 'patterns') ?? asKey(begins))
 }
 
 /**
@@ -117,30 +126,30 @@ export function mayHear(principal: Principal, kind: Kind, channel: string): bool
  */
 function areaOfEvents(begins: string, isPattern: boolean): Key | null {
   for (const [database, keyspace] of KEYSPACES.entries())
-    if (begins.startsWith(keyspace)) return asKey(areaOf(database) + begins.slice(keyspace.length))
+    if (begins.startsWith(keyspace)) return asKey(databaseKeyPrefix(database) + begins.slice(keyspace.length))
   const mayBeOne = begins.startsWith(EVENTS) || (isPattern && EVENTS.startsWith(begins))
   return mayBeOne ? EVERYTHING : null
 }
 
 /** Whether a user may keep the subscriptions of a client. */
-export function mayStaySubscribed(principal: Principal, { subscriptions }: ClientState): boolean {
+export function mayStaySubscribed(principal: Principal, { subscriptions }: RedisClientState): boolean {
   if (isAdmin(principal)) return true
-  for (const kind of KINDS)
-    for (const channel of subscriptions[kind]) if (!mayHear(principal, kind, channel)) return false
+  for (const kind of SUBSCRIPTION_KINDS)
+    for (const channel of subscriptions[kind]) if (!maySubscribe(principal, kind, channel)) return false
   return true
 }
 
 /** Returns the prefixes under `prefix` that the user may read, in sorted order. */
-export function readableWithin(principal: Principal | null, prefix: Key): readonly Key[] {
+export function readablePrefixesUnder(principal: Principal | null, prefix: Key): readonly Key[] {
   if (principal === null) return []
-  if (mayOver(principal, 'read', prefix)) return [prefix]
+  if (hasRoleOnPrefix(principal, 'read', prefix)) return [prefix]
   const inside = principal.grants.map((grant) => grant.prefix).filter((area) => area.startsWith(prefix))
   return inside.sort().filter((area, i) => !inside.slice(0, i).some((wider) => area.startsWith(wider)))
 }
 
 /** Whether KEYS and SCAN show this key to a user. */
-export const maySee = (principal: Principal | null, key: Key): boolean =>
-  principal !== null && mayOver(principal, 'read', key)
+export const mayListKey = (principal: Principal | null, key: Key): boolean =>
+  principal !== null && hasRoleOnPrefix(principal, 'read', key)
 
 const refusedCommand = (name: string): Refusal => ({
   text: `NOPERM this user has no permissions to run the '${name}' command`,

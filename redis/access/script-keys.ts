@@ -4,16 +4,16 @@
  * that it has these keys and may use them now (`undeclared-keys.ts`).
  */
 
-import { refuseKey } from '../../chain/commands/refusals.ts'
+import { validateKey } from '../../chain/commands/validation.ts'
 import type { UndeclaredKeys } from '../../chain/programs/programs.ts'
-import { mayOver, type Principal } from '../../protocol/access.ts'
+import { hasRoleOnPrefix, type Principal } from '../../protocol/access.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
-import { slotOf } from '../../protocol/slots.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 
 /** The rules that decide which keys a Lua script may use besides those that it declares in KEYS. */
-export interface Reach {
+export interface UndeclaredKeyPolicy {
   readonly undeclared: UndeclaredKeys
   /**
    * The users who must all have permission for such a key: the Redis client's user, and the user who sent the
@@ -28,9 +28,9 @@ export interface Reach {
 }
 
 /** Checks which keys one run of a Lua script may use, and records those that it reads. */
-export class ScriptKeys {
+export class ScriptKeyGuard {
   readonly #declared: ReadonlySet<Key>
-  readonly #reach: Reach | null
+  readonly #reach: UndeclaredKeyPolicy | null
   #tracked: Set<Key> | null
   #slots: ReadonlySet<number> | null = null
 
@@ -40,7 +40,7 @@ export class ScriptKeys {
    */
   constructor(
     declared: readonly Key[],
-    program: { readonly reach: Reach | null; readonly read: Set<Key> | null },
+    program: { readonly reach: UndeclaredKeyPolicy | null; readonly read: Set<Key> | null },
   ) {
     this.#declared = new Set(declared)
     this.#reach = program.reach
@@ -59,11 +59,11 @@ export class ScriptKeys {
     const reach = this.#reach
     if (reach === null)
       throw new ReplyError('ERR Script attempted to access a key that is not among its KEYS')
-    if (!reach.users.every((user) => mayOver(user, role, key)))
+    if (!reach.users.every((user) => hasRoleOnPrefix(user, role, key)))
       throw new ReplyError(
         "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments",
       )
-    const refusal = refuseKey(key, KEY_BYTES_MAX)
+    const refusal = validateKey(key, KEY_BYTES_MAX)
     if (refusal !== null) throw new ReplyError(`ERR ${refusal.message}`)
     if (this.#declared.size === 0) {
       if (!reach.undeclared.isOnlyChain)
@@ -74,7 +74,7 @@ export class ScriptKeys {
   }
 
   #isInDeclaredSlot(key: Key): boolean {
-    this.#slots ??= new Set([...this.#declared].map(slotOf))
-    return this.#slots.has(slotOf(key))
+    this.#slots ??= new Set([...this.#declared].map(slotOfKey))
+    return this.#slots.has(slotOfKey(key))
   }
 }

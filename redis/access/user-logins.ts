@@ -1,10 +1,14 @@
 /** Logins of the cluster's users at the Redis listener. */
 import { Socket } from 'node:net'
-import type { Guard } from '../../runtime/security/guard.ts'
-import { type Access, OPEN_ACCESS } from './logins.ts'
+import type { AccessControl } from '../../runtime/security/access-control.ts'
+import { OPEN_AUTHENTICATOR, type RedisAuthenticator } from './logins.ts'
 
-export function accessOf({ users, logins, certificates }: Omit<Guard, 'tree'>): Access {
-  if (users === null) return OPEN_ACCESS
+export function createRedisAuthenticator({
+  users,
+  logins,
+  certificates,
+}: Omit<AccessControl, 'tree'>): RedisAuthenticator {
+  if (users === null) return OPEN_AUTHENTICATOR
   return {
     initial: null,
     ...(certificates !== null && {

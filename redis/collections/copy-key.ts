@@ -1,9 +1,9 @@
-import { rootOf } from '../../protocol/collections.ts'
+import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
-import type { Space } from '../programs/program-keyspace.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import { Collection } from './hash-or-set.ts'
-import { List, putList } from './list.ts'
+import { putList, RedisList } from './list.ts'
 import { SortedSet } from './sorted/sorted-set.ts'
 
 /** The maximum number of members of a copied collection. All must fit into one log entry. */
@@ -15,17 +15,17 @@ const COPIED_MAX = 10_000
  *
  * @throws {ReplyError} it has too many members, or a name is too long for the other key.
  */
-export function copyKey(space: Space, from: Key, to: Key): void {
+export function copyKey(space: ProgramKeyspace, from: Key, to: Key): void {
   const source = space.item(from)
   if (source === null) return
   const expiry = { type: 'set', atWallMs: source.expiresAtWallMs } as const
-  const root = rootOf(source.value)
+  const root = decodeCollectionRoot(source.value)
   if (root === null) return space.put(to, source.value, expiry)
   const [size = 0] = root.counts
   if (size > COPIED_MAX)
     throw new ReplyError(`ERR this key has more than ${COPIED_MAX} members and cannot be copied or renamed`)
   if (root.type === 'zset') new SortedSet(space, from, root).copyTo(to)
-  else if (root.type === 'list') putList(space, to, new List(space, from, root).between(0, size))
+  else if (root.type === 'list') putList(space, to, new RedisList(space, from, root).between(0, size))
   else new Collection(space, from, root).copyTo(to)
   space.expire(to, expiry)
 }

@@ -1,6 +1,6 @@
 /** The names of the encodings that Redis would use for a value, as `OBJECT ENCODING` returns them. */
-import { type CollectionType, rootOf } from '../../protocol/collections.ts'
-import { textOf, toInt64 } from '../resp/numbers.ts'
+import { type CollectionType, decodeCollectionRoot } from '../../protocol/collections.ts'
+import { decodeLatin1, toInt64 } from '../resp/numbers.ts'
 
 const LISTPACK_MEMBERS_MAX = 128
 const LISTPACK_BYTES_MAX = 64
@@ -14,7 +14,7 @@ interface Added {
 }
 
 /** Whether Redis would still store a collection in its compact form once this member has been added. */
-export function isCompact(type: CollectionType, { size, name, value }: Added): boolean {
+export function fitsCompactEncoding(type: CollectionType, { size, name, value }: Added): boolean {
   if (type === 'set') return size <= INTSET_MEMBERS_MAX && name.length <= 20 && toInt64(name) !== null
   return size <= LISTPACK_MEMBERS_MAX && Math.max(name.length, value.length) <= LISTPACK_BYTES_MAX
 }
@@ -28,9 +28,9 @@ const FORMS: Readonly<Record<CollectionType, readonly [string, string]>> = {
 }
 
 /** Returns the encoding that Redis would use for this value. */
-export function encodingOf(value: Uint8Array): string {
-  const root = rootOf(value)
+export function redisEncodingName(value: Uint8Array): string {
+  const root = decodeCollectionRoot(value)
   if (root !== null) return FORMS[root.type][root.counts[1] === 0 ? 0 : 1]
-  if (value.length <= 20 && toInt64(textOf(value)) !== null) return 'int'
+  if (value.length <= 20 && toInt64(decodeLatin1(value)) !== null) return 'int'
   return value.length <= 44 ? 'embstr' : 'raw'
 }

@@ -1,23 +1,31 @@
 import type { StoredItem } from '../../chain/store/clean-store.ts'
 import {
-  MEMBERS,
+  type CollectionRoot,
+  MEMBER_KEY_LETTERS,
+  MEMBER_POSITION_BYTES,
   PACKED_BYTES_MAX,
   PACKED_MEMBERS_MAX,
-  POSITION_BYTES,
-  type Root,
 } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { type Member, PackedMembers } from '../../protocol/packed-members.ts'
+import { type PackedMember, PackedMembers } from '../../protocol/packed-members.ts'
 import { NO_STEPS } from '../command.ts'
-import type { Space } from '../programs/program-keyspace.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import { isCompact } from './encodings.ts'
-import { fitting, idOf, memberPages, NO_VALUE, PartKeys, positionOf, rootAt } from './parts.ts'
+import { fitsCompactEncoding } from './encodings.ts'
+import {
+  CollectionPartKeys,
+  checkPartKeyLength,
+  EMPTY_MEMBER_VALUE,
+  findCollectionRoot,
+  hashMemberName,
+  memberKeySuffix,
+  memberPages,
+} from './parts.ts'
 
 export type HashOrSet = 'hash' | 'set'
 
 /** What a reply lists of each member. A set has only names. */
-export type Listed = 'names' | 'values' | 'both'
+export type MemberReplyContent = 'names' | 'values' | 'both'
 
 /** If a command removes all members, and they are more than this, the head deletes their parts later. */
 const DELETED_MAX = 1000
@@ -45,23 +53,23 @@ export class Collection {
   readonly type: HashOrSet
   /** Number of members. */
   size: number
-  readonly #space: Space
+  readonly #space: ProgramKeyspace
   readonly #key: Key
-  readonly #root: Root
-  readonly #parts: PartKeys
+  readonly #root: CollectionRoot
+  readonly #parts: CollectionPartKeys
   /** The members if the collection is packed, or null if each of them is a part. */
   #packed: PackedMembers | null
   /** Whether Redis would still use its compact encoding. It never switches back. */
   #isCompact: boolean
   #deleted = 0
 
-  constructor(space: Space, key: Key, root: Root) {
+  constructor(space: ProgramKeyspace, key: Key, root: CollectionRoot) {
     this.type = root.type === 'hash' ? 'hash' : 'set'
     this.size = root.counts[0] ?? 0
     this.#space = space
     this.#key = key
     this.#root = root
-    this.#parts = new PartKeys(key, root.born)
+    this.#parts = new CollectionPartKeys(key, root.born)
     this.#packed = root.body === undefined ? null : new PackedMembers(this.type, root.body, this.size)
     this.#isCompact = root.counts[1] === 0
   }
@@ -70,7 +78,7 @@ export class Collection {
     const packed = this.#packed
     if (packed === null) return this.#space.item(this.#keyOfMember(name))?.value ?? null
     this.#space.spendOnItem(name.length)
-    const found = packed.find(name, positionOf(name))
+    const found = packed.find(name, hashMemberName(name))
     return found < 0 ? null : packed.valueAt(found)
   }
 
@@ -79,17 +87,17 @@ export class Collection {
     const packed = this.#packed
     if (packed === null) return reply.bulkOrNull(this.get(name))
     this.#space.spendOnItem(name.length)
-    const found = packed.find(name, positionOf(name))
+    const found = packed.find(name, hashMemberName(name))
     if (found < 0) reply.null()
     else reply.rawOf(packed.body, packed.nameEndOf(found), packed.startOf(found + 1))
   }
 
   /** @returns whether the member is new. @throws {ReplyError} its name is too long. */
   set(name: string, value: Uint8Array): boolean {
-    const key = fitting(this.#keyOfMember(name))
+    const key = checkPartKeyLength(this.#keyOfMember(name))
     const isNew = this.#setPacked(key, name, value) ?? this.#setPart(key, value)
     if (isNew) this.size++
-    this.#isCompact &&= isCompact(this.type, { size: this.size, name, value })
+    this.#isCompact &&= fitsCompactEncoding(this.type, { size: this.size, name, value })
     return isNew
   }
 
@@ -97,7 +105,7 @@ export class Collection {
   #setPacked(key: Key, name: string, value: Uint8Array): boolean | null {
     const packed = this.#packed
     if (packed === null) return null
-    const member = { name, value, position: positionOf(name) }
+    const member = { name, value, position: hashMemberName(name) }
     const found = packed.find(name, member.position)
     const bytes = packed.bytesWith(found, member)
     if (bytes > PACKED_BYTES_MAX || (found < 0 && packed.size === PACKED_MEMBERS_MAX)) {
@@ -126,7 +134,7 @@ export class Collection {
       this.#deleted++
       this.#space.deleteItem(key)
     } else {
-      const found = packed.find(name, positionOf(name))
+      const found = packed.find(name, hashMemberName(name))
       this.#space.spendOnItem(found < 0 ? name.length : packed.body.length)
       if (found < 0) return false
       this.#packed = packed.without(found)
@@ -142,7 +150,7 @@ export class Collection {
     space.delete(key)
     const copy = new Collection(space, key, { ...this.#root, born: space.seq })
     for (const { name, value } of this.members()) {
-      const part = fitting(copy.#keyOfMember(name))
+      const part = checkPartKeyLength(copy.#keyOfMember(name))
       if (this.#packed === null) space.putItem(part, value)
       else space.note(part, value, false)
     }
@@ -154,7 +162,7 @@ export class Collection {
    *
    * @param wanted - how many members the caller expects to take. Default: all.
    */
-  *members(position = 0, wanted = this.size): Generator<Member, void> {
+  *members(position = 0, wanted = this.size): Generator<PackedMember, void> {
     const packed = this.#packed
     if (packed !== null) {
       for (let i = packed.firstFrom(position); i < packed.size; i++) {
@@ -164,11 +172,11 @@ export class Collection {
       }
       return
     }
-    const nameAt = this.#parts.prefix.length + 1 + POSITION_BYTES
+    const nameAt = this.#parts.prefix.length + 1 + MEMBER_POSITION_BYTES
     for (const page of this.#pages(position, wanted))
       for (const { key, value } of page) {
         const name = key.slice(nameAt)
-        yield { name, value, position: positionOf(name) }
+        yield { name, value, position: hashMemberName(name) }
       }
   }
 
@@ -176,7 +184,7 @@ export class Collection {
    * Writes all members into a reply, without its header. @returns the steps that are left to do, between
    * which a long read can pause.
    */
-  list(listed: Listed, reply: ReplyWriter): IterableIterator<void> {
+  list(listed: MemberReplyContent, reply: ReplyWriter): IterableIterator<void> {
     const packed = this.#packed
     if (packed === null) return this.#listParts(listed, reply)
     const { body, size } = packed
@@ -189,8 +197,8 @@ export class Collection {
     return NO_STEPS
   }
 
-  *#listParts(listed: Listed, reply: ReplyWriter): Generator<void, void> {
-    const nameAt = this.#parts.prefix.length + 1 + POSITION_BYTES
+  *#listParts(listed: MemberReplyContent, reply: ReplyWriter): Generator<void, void> {
+    const nameAt = this.#parts.prefix.length + 1 + MEMBER_POSITION_BYTES
     for (const page of this.#pages(0, this.size)) {
       for (const { key, value } of page) {
         if (listed !== 'values') reply.text(key.slice(nameAt))
@@ -201,7 +209,11 @@ export class Collection {
   }
 
   #pages(position: number, wanted: number): Iterable<readonly StoredItem[]> {
-    return memberPages(this.#space, this.#parts.of(MEMBERS[this.type]), { position, wanted, most: this.size })
+    return memberPages(this.#space, this.#parts.of(MEMBER_KEY_LETTERS[this.type]), {
+      position,
+      wanted,
+      most: this.size,
+    })
   }
 
   /**
@@ -209,7 +221,7 @@ export class Collection {
    *
    * @param random - returns a number in [0, 1).
    */
-  draw(count: number, random: () => number, repeats = false): readonly Member[] {
+  draw(count: number, random: () => number, repeats = false): readonly PackedMember[] {
     const packed = this.#packed
     if (packed !== null) {
       // Repeats share their decoded member. Thousands of copies of a long name would fill the heap.
@@ -220,7 +232,7 @@ export class Collection {
     const runs = Math.min(count, RUNS_MAX)
     if (this.size <= Math.max(SHUFFLED_MAX, runs * NEIGHBOURS, count * WHOLE_SHARE))
       return drawFrom([...this.members()], count, random, repeats)
-    const drawn: Member[] = []
+    const drawn: PackedMember[] = []
     const names = new Set<string>()
     while (drawn.length < count)
       for (const member of this.#drawRun(Math.min(Math.ceil(count / runs), count - drawn.length), random)) {
@@ -234,9 +246,9 @@ export class Collection {
    * Picks `length` adjacent members at a random position in the hash order. It first skips a random number of
    * members. Otherwise it would favour those whose hash follows a large gap.
    */
-  #drawRun(length: number, random: () => number): Member[] {
+  #drawRun(length: number, random: () => number): PackedMember[] {
     const skipped = Math.floor(random() * NEIGHBOURS)
-    const read: Member[] = []
+    const read: PackedMember[] = []
     for (let position = Math.floor(random() * 2 ** 32); ; position = 0)
       for (const member of this.members(position, skipped + length - read.length))
         if (read.push(member) === skipped + length) return read.slice(skipped)
@@ -267,7 +279,7 @@ export class Collection {
   }
 
   #keyOfMember(name: string): Key {
-    return this.#parts.of(MEMBERS[this.type] + idOf(name))
+    return this.#parts.of(MEMBER_KEY_LETTERS[this.type] + memberKeySuffix(name))
   }
 }
 
@@ -275,17 +287,22 @@ export class Collection {
  * Opens the collection at a key, or returns null if the key is absent. @throws {ReplyError} the key holds
  * another type.
  */
-export function collectionAt(space: Space, key: Key, type: HashOrSet): Collection | null {
-  const root = rootAt(space, key, type)
+export function findCollection(space: ProgramKeyspace, key: Key, type: HashOrSet): Collection | null {
+  const root = findCollectionRoot(space, key, type)
   return root === null ? null : new Collection(space, key, root)
 }
 
 /** Opens the collection at a key, or creates one. @throws {ReplyError} the key holds another type. */
-export const openCollection = (space: Space, key: Key, type: HashOrSet): Collection =>
+export const findOrCreateCollection = (space: ProgramKeyspace, key: Key, type: HashOrSet): Collection =>
   new Collection(
     space,
     key,
-    rootAt(space, key, type) ?? { type, born: space.seq, counts: [0, 0], body: NO_VALUE },
+    findCollectionRoot(space, key, type) ?? {
+      type,
+      born: space.seq,
+      counts: [0, 0],
+      body: EMPTY_MEMBER_VALUE,
+    },
   )
 
 /** Picks random items, which are distinct unless `repeats` is set. It may change `all`. */

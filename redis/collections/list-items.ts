@@ -1,21 +1,21 @@
-import { PACKED_BYTES_MAX, PACKED_MEMBERS_MAX, type Root } from '../../protocol/collections.ts'
+import { type CollectionRoot, PACKED_BYTES_MAX, PACKED_MEMBERS_MAX } from '../../protocol/collections.ts'
 import type { Key, Seq } from '../../protocol/ids.ts'
 import {
-  chunkSuffix,
-  encodedBytes,
-  encodeItems,
+  chunkKeySuffix,
+  type EncodedItemRange,
+  encodedItemsBytes,
+  encodeListItems,
   endOfItem,
-  type ItemRun,
-  isLargeAt,
-  itemBetween,
-  itemSuffix,
-  offsetOf,
-  present,
-  runOfChunk,
-  shapeOf,
+  isLargeItemAt,
+  itemKeySuffix,
+  itemOffset,
+  itemRangeOfChunk,
+  listCounters,
+  requirePart,
+  sliceItem,
 } from '../../protocol/list-layout.ts'
-import type { Space } from '../programs/program-keyspace.ts'
-import { fitting, NO_VALUE, PartKeys } from './parts.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { CollectionPartKeys, checkPartKeyLength, EMPTY_MEMBER_VALUE } from './parts.ts'
 
 /**
  * The usual size of a full chunk. Every push writes a chunk again, and a read looks up one for each few
@@ -43,23 +43,23 @@ export class ListItems {
   first: number
   /** The number that follows the last item. */
   end: number
-  readonly #space: Space
+  readonly #space: ProgramKeyspace
   #chunkItems: number
   /** The encoded items of a list without chunks. Until `close`, they may exceed the limits of a body. */
   #body: Uint8Array
   #lookups = 0
-  readonly #parts: PartKeys
+  readonly #parts: CollectionPartKeys
 
-  constructor(space: Space, key: Key, root: Root) {
-    const { size, first, chunkItems } = shapeOf(root)
+  constructor(space: ProgramKeyspace, key: Key, root: CollectionRoot) {
+    const { size, first, chunkItems } = listCounters(root)
     this.#space = space
     this.key = key
     this.born = root.born
-    this.#parts = new PartKeys(key, root.born)
+    this.#parts = new CollectionPartKeys(key, root.born)
     this.first = first
     this.end = first + size
     this.#chunkItems = chunkItems
-    this.#body = root.body ?? NO_VALUE
+    this.#body = root.body ?? EMPTY_MEMBER_VALUE
   }
 
   get isPacked(): boolean {
@@ -82,15 +82,15 @@ export class ListItems {
   }
 
   /** Reads the chunk or the body that has an existing item. */
-  runAt(number: number): ItemRun {
+  runAt(number: number): EncodedItemRange {
     this.#space.spend((this.isPacked ? this.end - this.first : this.#chunkItems) * COST_OF_PASSED)
     if (this.isPacked) return { bytes: this.#body, at: 0, first: this.first }
     const start = this.startOfChunk(number)
-    return runOfChunk(present(this.#part(chunkSuffix(start))), start)
+    return itemRangeOfChunk(requirePart(this.#part(chunkKeySuffix(start))), start)
   }
 
   largeItem(number: number): Uint8Array {
-    return present(this.#part(itemSuffix(number)))
+    return requirePart(this.#part(itemKeySuffix(number)))
   }
 
   /** Reads the existing items from number `from` up to, but excluding, `to`. */
@@ -100,9 +100,9 @@ export class ListItems {
     for (let number = from; number < to; ) {
       const run = this.runAt(number)
       const stop = Math.min(to, this.endOfChunk(number))
-      for (let at = offsetOf(run, number); number < stop; number++) {
+      for (let at = itemOffset(run, number); number < stop; number++) {
         const next = endOfItem(run.bytes, at)
-        items.push(isLargeAt(run.bytes, at) ? this.largeItem(number) : itemBetween(run.bytes, at, next))
+        items.push(isLargeItemAt(run.bytes, at) ? this.largeItem(number) : sliceItem(run.bytes, at, next))
         at = next
       }
     }
@@ -132,24 +132,25 @@ export class ListItems {
     else this.#deleteLarge(old, Math.max(from, low), Math.min(to, high))
     const chunk = this.#merged(old, [low, high], from, items)
     chunk[0] = (old === null ? from : Math.min(from, low)) - start
-    this.#space.putItem(this.#keyOf(chunkSuffix(start)), chunk)
+    this.#space.putItem(this.#keyOf(chunkKeySuffix(start)), chunk)
     for (const [i, item] of items.entries())
-      if (item.length > this.inlineMax) this.#space.moveItem(this.#keyOf(itemSuffix(from + i)), item)
+      if (item.length > this.inlineMax) this.#space.moveItem(this.#keyOf(itemKeySuffix(from + i)), item)
   }
 
   /** Encodes `items` between those of `old` that exist (from `low` to `high`) and are not overwritten. */
   #merged(
-    old: ItemRun | null,
+    old: EncodedItemRange | null,
     [low, high]: readonly [number, number],
     from: number,
     items: readonly Uint8Array[],
   ): Uint8Array {
-    const before = old === null ? NO_VALUE : encodedBetween(old, low, Math.min(from, high))
-    const after = old === null ? NO_VALUE : encodedBetween(old, Math.max(from + items.length, low), high)
+    const before = old === null ? EMPTY_MEMBER_VALUE : encodedBetween(old, low, Math.min(from, high))
+    const after =
+      old === null ? EMPTY_MEMBER_VALUE : encodedBetween(old, Math.max(from + items.length, low), high)
     const at = this.isPacked ? 0 : 1
-    const bytes = new Uint8Array(at + before.length + encodedBytes(items, this.inlineMax) + after.length)
+    const bytes = new Uint8Array(at + before.length + encodedItemsBytes(items, this.inlineMax) + after.length)
     bytes.set(before, at)
-    bytes.set(after, encodeItems(items, this.inlineMax, bytes, at + before.length))
+    bytes.set(after, encodeListItems(items, this.inlineMax, bytes, at + before.length))
     return bytes
   }
 
@@ -170,7 +171,7 @@ export class ListItems {
       const start = this.startOfChunk(number)
       this.#deleteLarge(this.runAt(number), number, Math.min(to, this.endOfChunk(number)))
       const [low, high] = this.#existingIn(start)
-      if (low >= high) this.#space.deleteItem(this.#keyOf(chunkSuffix(start)))
+      if (low >= high) this.#space.deleteItem(this.#keyOf(chunkKeySuffix(start)))
     }
   }
 
@@ -184,20 +185,20 @@ export class ListItems {
    */
   deleteTrimmed(start: number, reused: readonly [number, number] = [0, 0]): number {
     const [low, high] = this.#existingIn(start)
-    const chunk = low < high ? null : this.#part(chunkSuffix(start))
+    const chunk = low < high ? null : this.#part(chunkKeySuffix(start))
     if (chunk === null) return 0
     const end = this.endOfChunk(start)
-    this.#deleteLarge(runOfChunk(chunk, start), start, end)
-    this.#space.deleteItem(this.#keyOf(chunkSuffix(start)))
+    this.#deleteLarge(itemRangeOfChunk(chunk, start), start, end)
+    this.#space.deleteItem(this.#keyOf(chunkKeySuffix(start)))
     for (let number = start; number < end; number++)
       if (number < reused[0] || number >= reused[1]) this.note(number, null, true)
-      else this.#space.markKnown(this.#keyOf(itemSuffix(number)))
+      else this.#space.markKnown(this.#keyOf(itemKeySuffix(number)))
     return end - start
   }
 
   /** Shows watchers a new value of an item, or its removal. */
   note(number: number, item: Uint8Array | null, existed: boolean): void {
-    this.#space.note(this.#keyOf(itemSuffix(number)), item, existed)
+    this.#space.note(this.#keyOf(itemKeySuffix(number)), item, existed)
   }
 
   /** Writes the root, or deletes an empty list. A list that has outgrown the body moves into chunks. */
@@ -207,7 +208,7 @@ export class ListItems {
     if (this.isPacked && (size > PACKED_MEMBERS_MAX || this.#body.length > PACKED_BYTES_MAX)) {
       const items = this.read(this.first, this.end)
       this.#chunkItems = chunkItemsFor(items)
-      this.#body = NO_VALUE
+      this.#body = EMPTY_MEMBER_VALUE
       this.end = this.first
       this.write(this.first, items)
     }
@@ -221,10 +222,10 @@ export class ListItems {
     return [Math.max(this.first, start), Math.min(this.end, start + this.#chunkItems)]
   }
 
-  #deleteLarge(run: ItemRun, from: number, to: number): void {
+  #deleteLarge(run: EncodedItemRange, from: number, to: number): void {
     if (from >= to) return
-    for (let number = from, at = offsetOf(run, from); number < to; number++, at = endOfItem(run.bytes, at))
-      if (isLargeAt(run.bytes, at)) this.#space.moveItem(this.#keyOf(itemSuffix(number)), null)
+    for (let number = from, at = itemOffset(run, from); number < to; number++, at = endOfItem(run.bytes, at))
+      if (isLargeItemAt(run.bytes, at)) this.#space.moveItem(this.#keyOf(itemKeySuffix(number)), null)
   }
 
   #part(suffix: string): Uint8Array | null {
@@ -234,20 +235,20 @@ export class ListItems {
 
   /** @throws {ReplyError} the list's key leaves no room for the suffix. */
   #keyOf(suffix: string): Key {
-    return fitting(this.#parts.of(suffix))
+    return checkPartKeyLength(this.#parts.of(suffix))
   }
 }
 
-function encodedBetween(run: ItemRun, from: number, to: number): Uint8Array {
-  if (from >= to) return NO_VALUE
+function encodedBetween(run: EncodedItemRange, from: number, to: number): Uint8Array {
+  if (from >= to) return EMPTY_MEMBER_VALUE
   const { bytes } = run
-  const at = offsetOf(run, from)
-  return bytes.subarray(at, offsetOf({ bytes, at, first: from }, to))
+  const at = itemOffset(run, from)
+  return bytes.subarray(at, itemOffset({ bytes, at, first: from }, to))
 }
 
 function chunkItemsFor(items: readonly Uint8Array[]): number {
   const small = items.filter(({ length }) => length <= CHUNK_BYTES_MAX / CHUNK_ITEMS_MIN)
   if (small.length === 0) return CHUNK_ITEMS_MAX
-  const count = Math.floor((CHUNK_BYTES * small.length) / encodedBytes(small, Number.POSITIVE_INFINITY))
+  const count = Math.floor((CHUNK_BYTES * small.length) / encodedItemsBytes(small, Number.POSITIVE_INFINITY))
   return Math.max(CHUNK_ITEMS_MIN, Math.min(CHUNK_ITEMS_MAX, count))
 }

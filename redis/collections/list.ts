@@ -1,14 +1,20 @@
-import type { Root } from '../../protocol/collections.ts'
+import type { CollectionRoot } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { encodedBytes, encodeItems, endOfItem, isLargeAt, offsetOf } from '../../protocol/list-layout.ts'
-import type { Space } from '../programs/program-keyspace.ts'
-import { latin1, textOf } from '../resp/numbers.ts'
+import {
+  encodedItemsBytes,
+  encodeListItems,
+  endOfItem,
+  isLargeItemAt,
+  itemOffset,
+} from '../../protocol/list-layout.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { decodeLatin1, encodeLatin1 } from '../resp/numbers.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { ListItems } from './list-items.ts'
-import { rootAt } from './parts.ts'
-import { leaveTrim, type TrimCleaner } from './trims.ts'
+import { findCollectionRoot } from './parts.ts'
+import { scheduleTrimCleanup, type TrimCleaner } from './trims.ts'
 
-export type End = 'left' | 'right'
+export type ListEnd = 'left' | 'right'
 
 /** The number of the first item of a new list. It leaves room to grow in both directions. */
 const MIDDLE = 2 ** 52
@@ -22,11 +28,11 @@ const NOTED_MAX = 1000
  * A Redis list, as commands read and change it. Indices begin at 0, and a range excludes its `to`. Call
  * `close` after any change.
  */
-export class List {
-  readonly #space: Space
+export class RedisList {
+  readonly #space: ProgramKeyspace
   readonly #items: ListItems
 
-  constructor(space: Space, key: Key, root: Root) {
+  constructor(space: ProgramKeyspace, key: Key, root: CollectionRoot) {
     this.#space = space
     this.#items = new ListItems(space, key, root)
   }
@@ -49,11 +55,11 @@ export class List {
     const count = Math.min(to - from, items.endOfChunk(number) - number)
     const run = items.runAt(number)
     const { bytes } = run
-    let at = offsetOf(run, number)
+    let at = itemOffset(run, number)
     let copied = at
     for (let i = 0; i < count; i++) {
       const next = endOfItem(bytes, at)
-      if (isLargeAt(bytes, at)) {
+      if (isLargeItemAt(bytes, at)) {
         reply.rawOf(bytes, copied, at)
         reply.bulk(items.largeItem(number + i))
         copied = next
@@ -65,10 +71,10 @@ export class List {
   }
 
   /** Yields the indices of the items that equal `item`, among the `itemsMax` that are nearest to an end. */
-  *indicesOf(item: Uint8Array, begin: End, itemsMax = this.size): Generator<number, void> {
+  *indicesOf(item: Uint8Array, begin: ListEnd, itemsMax = this.size): Generator<number, void> {
     const items = this.#items
-    const wanted = new Uint8Array(encodedBytes([item], items.inlineMax))
-    encodeItems([item], items.inlineMax, wanted, 0)
+    const wanted = new Uint8Array(encodedItemsBytes([item], items.inlineMax))
+    encodeListItems([item], items.inlineMax, wanted, 0)
     const count = Math.min(itemsMax, this.size)
     let low = begin === 'left' ? items.first : items.end - count
     for (let high = low + count; low < high; ) {
@@ -89,7 +95,7 @@ export class List {
     const run = this.#items.runAt(from)
     const { bytes } = run
     const found: number[] = []
-    for (let number = from, at = offsetOf(run, from); number < to; number++, at = endOfItem(bytes, at)) {
+    for (let number = from, at = itemOffset(run, from); number < to; number++, at = endOfItem(bytes, at)) {
       let same = 0
       while (same < wanted.length && bytes[at + same] === wanted[same]) same++
       if (same === wanted.length) found.push(number)
@@ -100,7 +106,7 @@ export class List {
   }
 
   /** Adds items at an end, one after the other. */
-  push(end: End, added: readonly Uint8Array[]): void {
+  push(end: ListEnd, added: readonly Uint8Array[]): void {
     const items = this.#items
     if (this.size === 0) items.keep(MIDDLE, MIDDLE)
     const [next, step] = end === 'left' ? [items.first - 1, -1] : [items.end, 1]
@@ -110,7 +116,7 @@ export class List {
   }
 
   /** Removes items from an end, one after the other. @returns them in that order. */
-  pop(end: End, count: number): Uint8Array[] {
+  pop(end: ListEnd, count: number): Uint8Array[] {
     const taken =
       end === 'left' ? this.between(0, count) : this.between(this.size - count, this.size).reverse()
     this.drop(end, count)
@@ -118,7 +124,7 @@ export class List {
   }
 
   /** Removes items from an end. It takes constant time for more than `NOTED_MAX` items. */
-  drop(end: End, count: number): void {
+  drop(end: ListEnd, count: number): void {
     const items = this.#items
     const from = end === 'left' ? items.first : items.end - count
     const to = from + count
@@ -131,7 +137,7 @@ export class List {
     const [low, high] = [items.endOfChunk(from), items.startOfChunk(to)]
     this.#release(from, low)
     this.#release(high, to)
-    leaveTrim(this.#space, items.key, items.born, jobOf(low, high))
+    scheduleTrimCleanup(this.#space, items.key, items.born, jobOf(low, high))
   }
 
   #release(from: number, to: number): void {
@@ -184,29 +190,29 @@ export class List {
 /**
  * Opens the list at a key, or returns null if the key is absent. @throws {ReplyError} it has another type.
  */
-export function listAt(space: Space, key: Key): List | null {
-  const root = rootAt(space, key, 'list')
-  return root === null ? null : new List(space, key, root)
+export function findList(space: ProgramKeyspace, key: Key): RedisList | null {
+  const root = findCollectionRoot(space, key, 'list')
+  return root === null ? null : new RedisList(space, key, root)
 }
 
 /** Opens the list at a key, or creates one. @throws {ReplyError} the key has another type. */
-export const openList = (space: Space, key: Key): List =>
-  listAt(space, key) ?? new List(space, key, { type: 'list', born: space.seq, counts: [] })
+export const findOrCreateList = (space: ProgramKeyspace, key: Key): RedisList =>
+  findList(space, key) ?? new RedisList(space, key, { type: 'list', born: space.seq, counts: [] })
 
 /** Replaces whatever a key holds by a list of these items. */
-export function putList(space: Space, key: Key, items: readonly Uint8Array[]): void {
+export function putList(space: ProgramKeyspace, key: Key, items: readonly Uint8Array[]): void {
   space.delete(key)
-  const list = openList(space, key)
+  const list = findOrCreateList(space, key)
   list.push('right', items)
   list.close()
 }
 
 /** Encodes the job of a large trim: the range of numbers that its chunks cover. */
-const jobOf = (from: number, to: number): Uint8Array => latin1(`${from} ${to}`)
+const jobOf = (from: number, to: number): Uint8Array => encodeLatin1(`${from} ${to}`)
 
-export const cleanList: TrimCleaner = (space, key, root, job, budget) => {
+export const deleteTrimmedListItems: TrimCleaner = (space, key, root, job, budget) => {
   const items = new ListItems(space, key, root)
-  let [from = 0, to = 0] = textOf(job).split(' ').map(Number)
+  let [from = 0, to = 0] = decodeLatin1(job).split(' ').map(Number)
   do {
     const count = Math.max(1, items.deleteTrimmed(from))
     budget.spend(count * key.length, count)

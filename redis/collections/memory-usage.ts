@@ -1,9 +1,9 @@
 /** Estimates the size of a key, for `MEMORY USAGE`. */
-import { type Root, rootOf } from '../../protocol/collections.ts'
+import { type CollectionRoot, decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
-import type { Space } from '../programs/program-keyspace.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { Collection } from './hash-or-set.ts'
-import { List } from './list.ts'
+import { RedisList } from './list.ts'
 import { SortedSet } from './sorted/sorted-set.ts'
 
 /** The estimated overhead of a stored item, in addition to its key and value. */
@@ -14,27 +14,28 @@ const LIST_ITEM_BYTES = 8
 const SAMPLES_MAX = 1000
 
 /**
- * Returns the estimated bytes of a key, or null if it is absent. The members of a large collection are assumed to
- * be as large as the first few.
+ * Returns the estimated bytes of a key, or null if it is absent. The members of a large collection are
+ * assumed to be as large as the first few.
  *
  * @param samples - how many members to look at, or 0 for as many as possible.
  */
-export function memoryUsage(space: Space, key: Key, samples: number): number | null {
+export function memoryUsage(space: ProgramKeyspace, key: Key, samples: number): number | null {
   const found = space.item(key)
   if (found === null) return null
   const bytes = OVERHEAD_BYTES + key.length + found.value.length
-  const root = rootOf(found.value)
+  const root = decodeCollectionRoot(found.value)
   if (root === null || root.isPacked) return bytes
   const [size = 0] = root.counts
   const count = Math.min(samples || SAMPLES_MAX, SAMPLES_MAX, size)
   return bytes + Math.round((size * bytesOfFirst(space, key, root, count)) / count)
 }
 
-function bytesOfFirst(space: Space, key: Key, root: Root, count: number): number {
+function bytesOfFirst(space: ProgramKeyspace, key: Key, root: CollectionRoot, count: number): number {
   const partBytes = OVERHEAD_BYTES + key.length
   let bytes = 0
   if (root.type === 'list')
-    for (const item of new List(space, key, root).between(0, count)) bytes += LIST_ITEM_BYTES + item.length
+    for (const item of new RedisList(space, key, root).between(0, count))
+      bytes += LIST_ITEM_BYTES + item.length
   else if (root.type === 'zset') {
     const zset = new SortedSet(space, key, root)
     // The name is stored in the tree, and in the key of the part that has the score.

@@ -1,30 +1,43 @@
-/** What the types of collections share: how they find their root and their parts (`protocol/collections.ts`). */
+/**
+ * What the types of collections share: how they find their root and their parts (`protocol/collections.ts`).
+ */
 import type { StoredItem } from '../../chain/store/clean-store.ts'
-import { type CollectionType, partsOf, type Root, rootOf } from '../../protocol/collections.ts'
+import {
+  type CollectionRoot,
+  type CollectionType,
+  decodeCollectionRoot,
+  partKeyPrefix,
+} from '../../protocol/collections.ts'
 import { asKey, type Key, type Seq } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
-import type { Space } from '../programs/program-keyspace.ts'
-import { mixed } from '../resp/numbers.ts'
-import { ReplyError, WRONG_TYPE } from '../resp/reply-error.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { mixBits } from '../resp/numbers.ts'
+import { ERR_WRONG_TYPE, ReplyError } from '../resp/reply-error.ts'
 
 /** The empty value, for members that have only a name, such as the members of a set. */
-export const NO_VALUE = new Uint8Array(0)
-export const TOO_LONG = 'ERR the name of a member and its key are too long together'
+export const EMPTY_MEMBER_VALUE = new Uint8Array(0)
+export const ERR_MEMBER_NAME_TOO_LONG = 'ERR the name of a member and its key are too long together'
 
 /** The most parts that one range scan reads. A long read can pause only between two scans. */
 const PAGE = 256
 
-/** Returns the root at a key, or null if the key is absent. @throws {ReplyError} the key holds another type. */
-export function rootAt(space: Space, key: Key, type: CollectionType): Root | null {
+/**
+ * Returns the root at a key, or null if the key is absent. @throws {ReplyError} the key holds another type.
+ */
+export function findCollectionRoot(
+  space: ProgramKeyspace,
+  key: Key,
+  type: CollectionType,
+): CollectionRoot | null {
   const found = space.item(key)
   if (found === null) return null
-  const root = rootOf(found.value)
-  if (root?.type !== type) throw new ReplyError(WRONG_TYPE)
+  const root = decodeCollectionRoot(found.value)
+  if (root?.type !== type) throw new ReplyError(ERR_WRONG_TYPE)
   return root
 }
 
 /** The keys of one collection's parts. Their prefix is built late, because a packed read needs none. */
-export class PartKeys {
+export class CollectionPartKeys {
   readonly #key: Key
   readonly #born: Seq
   #prefix: Key | null = null
@@ -35,7 +48,7 @@ export class PartKeys {
   }
 
   get prefix(): Key {
-    this.#prefix ??= partsOf(this.#key, this.#born)
+    this.#prefix ??= partKeyPrefix(this.#key, this.#born)
     return this.#prefix
   }
 
@@ -50,8 +63,8 @@ export class PartKeys {
  *
  * @throws {ReplyError} the key is too long.
  */
-export function fitting(key: Key): Key {
-  if (key.length > KEY_BYTES_MAX) throw new ReplyError(TOO_LONG)
+export function checkPartKeyLength(key: Key): Key {
+  if (key.length > KEY_BYTES_MAX) throw new ReplyError(ERR_MEMBER_NAME_TOO_LONG)
   return key
 }
 
@@ -63,13 +76,13 @@ export function fitting(key: Key): Key {
  * @param options.most - there are no more parts than this.
  */
 export function* memberPages(
-  space: Space,
+  space: ProgramKeyspace,
   prefix: Key,
   { position, wanted, most }: { readonly position: number; readonly wanted: number; readonly most: number },
 ): Generator<readonly StoredItem[], void> {
   let after = position === 0 ? null : asKey(prefix + positionText(position))
   // A scan begins after a key, and the member with the empty name may have exactly that key.
-  if (after !== null && position === positionOf('')) {
+  if (after !== null && position === hashMemberName('')) {
     const first = space.item(after)
     if (first !== null) yield [{ key: after, ...first }]
   }
@@ -83,7 +96,7 @@ export function* memberPages(
 }
 
 /** Returns the end of the key of a member's part: its position and its name. */
-export const idOf = (name: string): string => positionText(positionOf(name)) + name
+export const memberKeySuffix = (name: string): string => positionText(hashMemberName(name)) + name
 
 const positionText = (position: number): string =>
   String.fromCharCode(position >>> 24, (position >>> 16) & 0xff, (position >>> 8) & 0xff, position & 0xff)
@@ -92,8 +105,8 @@ const positionText = (position: number): string =>
  * Returns a non-zero 32-bit hash. It is FNV-1a with an extra mixing step, because FNV-1a alone gives close
  * values for similar names.
  */
-export function positionOf(name: string): number {
+export function hashMemberName(name: string): number {
   let hash = 0x811c9dc5
   for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)
-  return mixed(hash) || 1
+  return mixBits(hash) || 1
 }

@@ -5,11 +5,16 @@
  * collection, so it is deleted with the collection. The jobs are numbered from 0, and the collection's trim
  * record holds their count.
  */
-import type { Budget } from '../../chain/background/budget.ts'
-import { numberText, partsOf, type Root, trimOf } from '../../protocol/collections.ts'
+import type { StepBudget } from '../../chain/background/budget.ts'
+import {
+  type CollectionRoot,
+  encodeSortableNumber,
+  partKeyPrefix,
+  trimRecordKey,
+} from '../../protocol/collections.ts'
 import { asKey, type Key, type Seq } from '../../protocol/ids.ts'
-import type { Space } from '../programs/program-keyspace.ts'
-import { latin1, textOf } from '../resp/numbers.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { decodeLatin1, encodeLatin1 } from '../resp/numbers.ts'
 
 /**
  * Deletes some of the parts that a job names, until the budget is spent. It must check each part against
@@ -19,40 +24,47 @@ import { latin1, textOf } from '../resp/numbers.ts'
  * @returns the rest of the job, or null if the job is done.
  */
 export type TrimCleaner = (
-  space: Space,
+  space: ProgramKeyspace,
   key: Key,
-  root: Root,
+  root: CollectionRoot,
   job: Uint8Array,
-  budget: Budget,
+  budget: StepBudget,
 ) => Uint8Array | null
 
 const JOB = 'j'
 
 const jobKey = (key: Key, born: Seq, index: number): Key =>
-  asKey(partsOf(key, born) + JOB + numberText(index))
+  asKey(partKeyPrefix(key, born) + JOB + encodeSortableNumber(index))
 
-function jobCount(space: Space, key: Key, born: Seq): number {
-  const record = space.item(trimOf(key, born))
-  return record === null ? 0 : Number(textOf(record.value))
+function jobCount(space: ProgramKeyspace, key: Key, born: Seq): number {
+  const record = space.item(trimRecordKey(key, born))
+  return record === null ? 0 : Number(decodeLatin1(record.value))
 }
 
-function setJobCount(space: Space, key: Key, born: Seq, count: number): void {
-  if (count === 0) space.deleteItem(trimOf(key, born))
-  else space.putItem(trimOf(key, born), latin1(String(count)))
+function setJobCount(space: ProgramKeyspace, key: Key, born: Seq, count: number): void {
+  if (count === 0) space.deleteItem(trimRecordKey(key, born))
+  else space.putItem(trimRecordKey(key, born), encodeLatin1(String(count)))
 }
 
 /** Whether a collection may still have parts that a trim has made unreachable. It takes one lookup. */
-export const hasTrims = (space: Space, key: Key, born: Seq): boolean => jobCount(space, key, born) > 0
+export const hasPendingTrimCleanup = (space: ProgramKeyspace, key: Key, born: Seq): boolean =>
+  jobCount(space, key, born) > 0
 
 /** Adds a job for the `TrimCleaner` of the collection's type. */
-export function leaveTrim(space: Space, key: Key, born: Seq, job: Uint8Array): void {
+export function scheduleTrimCleanup(space: ProgramKeyspace, key: Key, born: Seq, job: Uint8Array): void {
   const count = jobCount(space, key, born)
   space.putItem(jobKey(key, born, count), job)
   setJobCount(space, key, born, count + 1)
 }
 
 /** Runs one step of a collection's latest job. */
-export function workOnTrim(space: Space, key: Key, root: Root, clean: TrimCleaner, budget: Budget): void {
+export function runTrimCleanupStep(
+  space: ProgramKeyspace,
+  key: Key,
+  root: CollectionRoot,
+  clean: TrimCleaner,
+  budget: StepBudget,
+): void {
   const count = jobCount(space, key, root.born)
   const at = jobKey(key, root.born, count - 1)
   // A job is missing if one transaction has created, trimmed, deleted and again created the collection.

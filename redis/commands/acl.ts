@@ -2,15 +2,20 @@
  * The ACL command, which displays the cluster's users in Redis's format. It is read-only: the coordinators
  * store the users.
  */
-import { ANYBODY, type Grant, type Principal } from '../../protocol/access.ts'
-import { refusalOf } from '../access/permissions.ts'
+import { type Grant, type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
+import { findPermissionRefusal } from '../access/permissions.ts'
 import { checkArity } from '../command.ts'
-import type { RedisSession, Serve, SessionCommand } from '../connection/session.ts'
-import { int64 } from '../resp/numbers.ts'
+import type { RedisSession, SessionCommand, SessionCommandHandler } from '../connection/session.ts'
+import { parseInt64Argument } from '../resp/numbers.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import { Args } from '../resp/request-reader.ts'
-import { CATEGORIES, categoriesOf } from './categories.ts'
-import { container, refusing, type Subcommands, sayNone } from './container.ts'
+import { ACL_CATEGORIES, commandAclCategories } from './categories.ts'
+import {
+  commandWithSubcommands,
+  refusedSubcommand,
+  replyEmptyArray,
+  type Subcommands,
+} from './subcommands.ts'
 
 const GENERATED_BITS = 256
 const GENERATED_BITS_MAX = 4096
@@ -43,13 +48,13 @@ function lineOf({ name, grants }: Principal): string {
   return ['user', name, 'on', ...flagsOf(name), textOfRule(first), ...selectors].join(' ')
 }
 
-const flagsOf = (name: string): readonly string[] => (name === ANYBODY.name ? ['nopass'] : [])
+const flagsOf = (name: string): readonly string[] => (name === UNRESTRICTED_PRINCIPAL.name ? ['nopass'] : [])
 
 function userNamed(session: RedisSession, name: string): Principal | null {
   return session.listener.access.users().find((user) => user.name === name) ?? null
 }
 
-const getUser: Serve = (session, args, reply) => {
+const getUser: SessionCommandHandler = (session, args, reply) => {
   const user = userNamed(session, args.text(2))
   if (user === null) return reply.null()
   const [first = NO_RULE, ...others] = user.grants.map(ruleOf)
@@ -63,7 +68,7 @@ const getUser: Serve = (session, args, reply) => {
   for (const rule of others) reply.fields({ ...rule })
 }
 
-const dryRun: Serve = (session, args, reply) => {
+const dryRun: SessionCommandHandler = (session, args, reply) => {
   const user = userNamed(session, args.text(2))
   if (user === null) throw new ReplyError(`ERR User '${args.text(2)}' not found`)
   const name = args.text(3)
@@ -71,24 +76,24 @@ const dryRun: Serve = (session, args, reply) => {
   if (command === undefined) throw new ReplyError(`ERR Command '${name}' not found`)
   const asked = Args.of(args.texts(3))
   checkArity(command, asked, command.name)
-  const refusal = refusalOf(user, command, asked)
+  const refusal = findPermissionRefusal(user, command, asked)
   if (refusal === null) reply.ok()
   else reply.text(refusal.dryRun)
 }
 
-const categories: Serve = ({ listener }, args, reply) => {
-  if (args.count === 2) return reply.texts(CATEGORIES)
+const categories: SessionCommandHandler = ({ listener }, args, reply) => {
+  if (args.count === 2) return reply.texts(ACL_CATEGORIES)
   const wanted = args.lower(2)
-  if (!CATEGORIES.includes(wanted)) throw new ReplyError(`ERR Unknown category '${args.text(2)}'`)
+  if (!ACL_CATEGORIES.includes(wanted)) throw new ReplyError(`ERR Unknown category '${args.text(2)}'`)
   const found = [...listener.commands.values()].filter((command) =>
-    categoriesOf(command).includes(`@${wanted}`),
+    commandAclCategories(command).includes(`@${wanted}`),
   )
   reply.texts(found.map(({ name }) => name))
 }
 
 /** Generates a random password, for example for `catenary user add --password-file -`. */
-const generate: Serve = ({ listener }, args, reply) => {
-  const bits = args.count > 2 ? int64(args, 2) : BigInt(GENERATED_BITS)
+const generate: SessionCommandHandler = ({ listener }, args, reply) => {
+  const bits = args.count > 2 ? parseInt64Argument(args, 2) : BigInt(GENERATED_BITS)
   if (bits < 1n || bits > BigInt(GENERATED_BITS_MAX))
     throw new ReplyError(
       'ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096',
@@ -97,7 +102,10 @@ const generate: Serve = ({ listener }, args, reply) => {
   reply.text(Buffer.from(listener.ports.randomBytes(digits)).toString('hex').slice(0, digits))
 }
 
-const keptElsewhere = refusing(-2, 'ERR users are kept by the coordinators: see `catenary user --help`')
+const keptElsewhere = refusedSubcommand(
+  -2,
+  'ERR users are kept by the coordinators: see `catenary user --help`',
+)
 
 const ACL: Subcommands = {
   whoami: { arity: 2, serve: ({ principal }, _, reply) => reply.text(principal?.name ?? '') },
@@ -110,7 +118,7 @@ const ACL: Subcommands = {
   cat: { arity: -2, serve: categories },
   dryrun: { arity: -4, serve: dryRun },
   genpass: { arity: -2, serve: generate },
-  log: { arity: -2, serve: sayNone },
+  log: { arity: -2, serve: replyEmptyArray },
   setuser: keptElsewhere,
   deluser: keptElsewhere,
   load: keptElsewhere,
@@ -119,7 +127,7 @@ const ACL: Subcommands = {
 
 export const ACL_COMMANDS: readonly SessionCommand[] = [
   {
-    ...container('acl', ACL),
+    ...commandWithSubcommands('acl', ACL),
     flags: ['admin', 'noscript', 'loading', 'stale'],
     group: 'server',
     summary: 'Users, and who this is.',

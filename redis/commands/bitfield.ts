@@ -1,9 +1,9 @@
 /** BITFIELD: integers of 1 to 64 bits at any bit offset in a value. */
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
-import { KEEP } from '../programs/program-keyspace.ts'
-import { int64, toInt64 } from '../resp/numbers.ts'
-import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import { type CommandHandler, KEY_SPEC_ONE, keyArgument, type RedisCommand } from '../command.ts'
+import { EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
+import { parseInt64Argument, toInt64 } from '../resp/numbers.ts'
+import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { Args } from '../resp/request-reader.ts'
 import { bitAt } from './bits.ts'
 
@@ -61,9 +61,9 @@ function stepsOf(args: Args): readonly Step[] {
       steps.push({ type, field: fieldAt(args, i + 1), amount: 0n, overflow })
       i += 3
     } else if ((type === 'SET' || type === 'INCRBY') && left >= 3) {
-      steps.push({ type, field: fieldAt(args, i + 1), amount: int64(args, i + 3), overflow })
+      steps.push({ type, field: fieldAt(args, i + 1), amount: parseInt64Argument(args, i + 3), overflow })
       i += 4
-    } else syntaxError()
+    } else throwSyntaxError()
   }
   return steps
 }
@@ -100,10 +100,10 @@ function fitted(number: bigint, { isSigned, bits }: Field, overflow: Overflow): 
 const BITS_PER_UNIT = 6
 
 /** Executes the operations in order. Each one sees the changes of the earlier ones. */
-const bitField: Run = (space, args, reply) => {
+const bitField: CommandHandler = (space, args, reply) => {
   const steps = stepsOf(args)
   for (const { field } of steps) space.spend(1 + field.bits / BITS_PER_UNIT)
-  const key = keyAt(args, 1)
+  const key = keyArgument(args, 1)
   const before = space.get(key)?.value ?? EMPTY
   const ends = steps.map(({ type, field }) => (type === 'GET' ? 0 : Math.ceil((field.at + field.bits) / 8)))
   const value = new Uint8Array(ends.reduce((most, end) => Math.max(most, end), before.length))
@@ -122,15 +122,15 @@ const bitField: Run = (space, args, reply) => {
     if (next === null) reply.null()
     else reply.integer(type === 'SET' ? old : next)
   }
-  if (Buffer.compare(before, value) !== 0) space.put(key, value, KEEP)
+  if (Buffer.compare(before, value) !== 0) space.put(key, value, EXPIRY_UNCHANGED)
 }
 
-export const BITFIELD_COMMANDS: readonly Command[] = [
+export const BITFIELD_COMMANDS: readonly RedisCommand[] = [
   {
     name: 'bitfield',
     arity: -2,
     flags: ['write', 'denyoom'],
-    keys: ONE_KEY,
+    keys: KEY_SPEC_ONE,
     group: 'bitmap',
     summary: 'Reads, sets and adds to integers of any size within a value.',
     run: bitField,
@@ -139,7 +139,7 @@ export const BITFIELD_COMMANDS: readonly Command[] = [
     name: 'bitfield_ro',
     arity: -2,
     flags: ['readonly', 'fast'],
-    keys: ONE_KEY,
+    keys: KEY_SPEC_ONE,
     group: 'bitmap',
     summary: 'Reads integers of any size within a value.',
     run: (space, args, reply) => {

@@ -1,9 +1,9 @@
 /** Commands on the bits of a value. The first bit is the highest of the first byte, as in Redis. */
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
-import { KEEP, NEVER } from '../programs/program-keyspace.ts'
-import { integer, toInt64 } from '../resp/numbers.ts'
-import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import { type CommandHandler, KEY_SPEC_ONE, keyArgument, type RedisCommand } from '../command.ts'
+import { EXPIRY_NEVER, EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
+import { parseIntegerArgument, toInt64 } from '../resp/numbers.ts'
+import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { Args } from '../resp/request-reader.ts'
 
 const EMPTY = new Uint8Array(0)
@@ -18,11 +18,11 @@ function offsetAt(args: Args, most: number): number {
   throw new ReplyError('ERR bit offset is not an integer or out of range')
 }
 
-const setBit: Run = (space, args, reply) => {
+const setBit: CommandHandler = (space, args, reply) => {
   const offset = offsetAt(args, VALUE_BYTES_MAX * 8 - 1)
   const wanted = args.text(3)
   if (wanted !== '0' && wanted !== '1') throw new ReplyError('ERR bit is not an integer or out of range')
-  const key = keyAt(args, 1)
+  const key = keyArgument(args, 1)
   const before = space.get(key)?.value ?? EMPTY
   const at = Math.floor(offset / 8)
   const mask = 1 << (7 - (offset % 8))
@@ -30,7 +30,7 @@ const setBit: Run = (space, args, reply) => {
   value.set(before)
   const byte = value[at] ?? 0
   value[at] = wanted === '1' ? byte | mask : byte & ~mask
-  space.put(key, value, KEEP)
+  space.put(key, value, EXPIRY_UNCHANGED)
   reply.integer((byte & mask) === 0 ? 0 : 1)
 }
 
@@ -43,11 +43,11 @@ interface Range {
 /** Parses a range from the arguments at `index`: its start, its end, and its unit (BYTE or BIT). */
 function rangeOf(args: Args, index: number, bytes: number): Range {
   if (args.count <= index) return { first: 0, last: bytes * 8 - 1 }
-  const start = integer(args, index)
+  const start = parseIntegerArgument(args, index)
   const unit = args.count > index + 2 ? args.upper(index + 2) : 'BYTE'
-  if (unit !== 'BYTE' && unit !== 'BIT') syntaxError()
+  if (unit !== 'BYTE' && unit !== 'BIT') throwSyntaxError()
   const [size, bits] = unit === 'BIT' ? [bytes * 8, 1] : [bytes, 8]
-  const end = args.count > index + 1 ? integer(args, index + 1) : size - 1
+  const end = args.count > index + 1 ? parseIntegerArgument(args, index + 1) : size - 1
   const position = (at: number) => Math.max(0, at < 0 ? size + at : at)
   // BITCOUNT treats the range as empty if both ends are negative and start is after end. It checks this
   // before they are clamped to the length of the value; BITPOS does not.
@@ -58,10 +58,10 @@ function rangeOf(args: Args, index: number, bytes: number): Range {
 /** Number of set bits for each value of a byte. */
 const COUNTS = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll('0', '').length)
 
-const bitCount: Run = (space, args, reply) => {
-  const value = space.get(keyAt(args, 1))?.value ?? null
+const bitCount: CommandHandler = (space, args, reply) => {
+  const value = space.get(keyArgument(args, 1))?.value ?? null
   if (value === null) return reply.integer(0)
-  if (args.count === 3 || args.count > 5) syntaxError()
+  if (args.count === 3 || args.count > 5) throwSyntaxError()
   const { first, last } = rangeOf(args, 2, value.length)
   space.spendOnEachByte(Math.max(0, last - first) / 8)
   let count = 0
@@ -74,12 +74,12 @@ const bitCount: Run = (space, args, reply) => {
   reply.integer(count)
 }
 
-const bitPosition: Run = (space, args, reply) => {
-  const wanted = integer(args, 2)
+const bitPosition: CommandHandler = (space, args, reply) => {
+  const wanted = parseIntegerArgument(args, 2)
   if (wanted !== 0 && wanted !== 1) throw new ReplyError('ERR The bit argument must be 1 or 0.')
-  const value = space.get(keyAt(args, 1))?.value ?? null
+  const value = space.get(keyArgument(args, 1))?.value ?? null
   if (value === null) return reply.integer(wanted === 1 ? -1 : 0)
-  if (args.count > 6) syntaxError()
+  if (args.count > 6) throwSyntaxError()
   const { first, last } = rangeOf(args, 3, value.length)
   const dull = wanted === 1 ? 0 : 0xff
   for (let at = first; at <= last; ) {
@@ -98,14 +98,14 @@ const OPERATIONS: Readonly<Record<string, (a: number, b: number) => number>> = {
   XOR: (a, b) => a ^ b,
 }
 
-const bitOperation: Run = (space, args, reply) => {
+const bitOperation: CommandHandler = (space, args, reply) => {
   const name = args.upper(1)
   const operation = OPERATIONS[name]
-  if (operation === undefined && name !== 'NOT') syntaxError()
+  if (operation === undefined && name !== 'NOT') throwSyntaxError()
   if (name === 'NOT' && args.count !== 4)
     throw new ReplyError('ERR BITOP NOT must be called with a single source key.')
   const sources: Uint8Array[] = []
-  for (let i = 3; i < args.count; i++) sources.push(space.get(keyAt(args, i))?.value ?? EMPTY)
+  for (let i = 3; i < args.count; i++) sources.push(space.get(keyArgument(args, i))?.value ?? EMPTY)
   const length = sources.reduce((most, source) => Math.max(most, source.length), 0)
   space.spendOnEachByte(length * sources.length)
   const result = new Uint8Array(length)
@@ -114,15 +114,15 @@ const bitOperation: Run = (space, args, reply) => {
     for (let i = 1; i < sources.length; i++) byte = operation?.(byte, sources[i]?.[at] ?? 0) ?? 0
     result[at] = operation === undefined ? ~byte : byte
   }
-  if (length === 0) space.delete(keyAt(args, 2))
-  else space.put(keyAt(args, 2), result, NEVER)
+  if (length === 0) space.delete(keyArgument(args, 2))
+  else space.put(keyArgument(args, 2), result, EXPIRY_NEVER)
   reply.integer(length)
 }
 
-const READ = { group: 'bitmap', keys: ONE_KEY, flags: ['readonly'] } as const
+const READ = { group: 'bitmap', keys: KEY_SPEC_ONE, flags: ['readonly'] } as const
 const WRITE = { ...READ, flags: ['write', 'denyoom'] } as const
 
-export const BIT_COMMANDS: readonly Command[] = [
+export const BIT_COMMANDS: readonly RedisCommand[] = [
   { ...WRITE, name: 'setbit', arity: 4, summary: 'Sets a bit and reads the one before.', run: setBit },
   {
     ...READ,
@@ -132,7 +132,7 @@ export const BIT_COMMANDS: readonly Command[] = [
     summary: 'Reads a bit.',
     run: (space, args, reply) => {
       const offset = offsetAt(args, OFFSET_MAX)
-      const value = space.get(keyAt(args, 1))?.value ?? EMPTY
+      const value = space.get(keyArgument(args, 1))?.value ?? EMPTY
       reply.integer(offset < value.length * 8 ? bitAt(value, offset) : 0)
     },
   },

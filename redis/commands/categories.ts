@@ -1,7 +1,7 @@
 /** Redis's categories of commands, for those commands that this server has. */
-import type { Command } from '../command.ts'
+import type { RedisCommand } from '../command.ts'
 
-export const CATEGORIES: readonly string[] = [
+export const ACL_CATEGORIES: readonly string[] = [
   'keyspace',
   'read',
   'write',
@@ -36,7 +36,7 @@ const OF_GROUP: Readonly<Record<string, string>> = {
 }
 
 /** Returns the ACL categories of a command, such as `@read`. */
-export function categoriesOf({ flags, group }: Pick<Command, 'flags' | 'group'>): string[] {
+export function commandAclCategories({ flags, group }: Pick<RedisCommand, 'flags' | 'group'>): string[] {
   const categories: string[] = []
   if (flags.includes('write')) categories.push('@write')
   if (flags.includes('readonly')) categories.push('@read')

@@ -1,21 +1,27 @@
 /** CLUSTER shows chains as shards of a Redis Cluster. */
 import { asKey } from '../../protocol/ids.ts'
-import { SLOT_COUNT, type SlotRange, slotOf } from '../../protocol/slots.ts'
+import { SLOT_COUNT, type SlotRange, slotOfKey } from '../../protocol/slots.ts'
 import { checkArity } from '../command.ts'
 import {
-  type Answer,
-  needsCluster,
+  type DeferredReply,
   type RedisSession,
-  type Serve,
+  requireClusterMode,
   type SessionCommand,
+  type SessionCommandHandler,
 } from '../connection/session.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { Args } from '../resp/request-reader.ts'
-import type { ClusterNode, Seat } from '../routing/topology.ts'
-import { byName, refusing, type Subcommands, sayNone, sayZero } from './container.ts'
-import { linesOf } from './information.ts'
+import type { ClusterNode, MemberEndpoint } from '../routing/topology.ts'
+import { formatInfoFields } from './info-reply.ts'
 import { keysInSlot } from './scanning.ts'
+import {
+  dispatchSubcommand,
+  refusedSubcommand,
+  replyEmptyArray,
+  replyZero,
+  type Subcommands,
+} from './subcommands.ts'
 
 /**
  * The offset of a Redis node's cluster bus port. Our servers have no such port, but the reply needs the
@@ -23,7 +29,7 @@ import { keysInSlot } from './scanning.ts'
  */
 const BUS_OFFSET = 10_000
 
-function saySeat({ id, address }: Seat, reply: ReplyWriter): void {
+function saySeat({ id, address }: MemberEndpoint, reply: ReplyWriter): void {
   reply.array(4)
   reply.text(address.host)
   reply.integer(address.port)
@@ -31,7 +37,7 @@ function saySeat({ id, address }: Seat, reply: ReplyWriter): void {
   reply.array(0)
 }
 
-const slots: Serve = ({ listener: { topology } }, _, reply) => {
+const slots: SessionCommandHandler = ({ listener: { topology } }, _, reply) => {
   const ranges = topology.routes.flatMap(({ config }) => {
     const seats = topology.seatsOf(config)
     const headKnown = seats[0]?.server === config.members[0]?.server
@@ -47,7 +53,7 @@ const slots: Serve = ({ listener: { topology } }, _, reply) => {
   }
 }
 
-const shards: Serve = (session, _, reply) => {
+const shards: SessionCommandHandler = (session, _, reply) => {
   const { topology, store } = session.listener
   const { routes } = topology
   reply.array(routes.length)
@@ -97,7 +103,7 @@ function nodeLine({ listener: { topology, store }, follows }: RedisSession, node
 
 function information({ listener: { topology } }: RedisSession): string {
   const { nodes, slotsAssigned, epoch } = topology
-  return linesOf({
+  return formatInfoFields({
     cluster_state: slotsAssigned === SLOT_COUNT ? 'ok' : 'fail',
     cluster_slots_assigned: slotsAssigned,
     cluster_slots_ok: slotsAssigned,
@@ -113,7 +119,7 @@ function information({ listener: { topology } }: RedisSession): string {
   })
 }
 
-const replicasOf: Serve = (session, args, reply) => {
+const replicasOf: SessionCommandHandler = (session, args, reply) => {
   const { nodes } = session.listener.topology
   const master = nodes.find(({ id }) => id === args.text(2))
   if (master === undefined) throw new ReplyError(`ERR Unknown node ${args.text(2)}`)
@@ -123,7 +129,7 @@ const replicasOf: Serve = (session, args, reply) => {
   for (const node of replicas) reply.unicode(nodeLine(session, node))
 }
 
-const byManager = refusing(
+const byManager = refusedSubcommand(
   -2,
   'ERR the configuration manager decides about members and slots: use `catenary slots move`, `catenary rebalance`, `catenary scale` or `catenary chain`',
 )
@@ -154,7 +160,7 @@ const CLUSTER: Subcommands = {
       reply.verbatim(session.listener.topology.nodes.map((node) => `${nodeLine(session, node)}\n`).join('')),
   },
   info: { arity: 2, serve: (session, _, reply) => reply.verbatim(information(session)) },
-  keyslot: { arity: 3, serve: (_, args, reply) => reply.integer(slotOf(asKey(args.text(2)))) },
+  keyslot: { arity: 3, serve: (_, args, reply) => reply.integer(slotOfKey(asKey(args.text(2)))) },
   myid: {
     arity: 2,
     serve: ({ listener, follows }, _, reply) =>
@@ -162,8 +168,8 @@ const CLUSTER: Subcommands = {
   },
   replicas: { arity: 3, serve: replicasOf },
   slaves: { arity: 3, serve: replicasOf },
-  links: { arity: 2, serve: sayNone },
-  'count-failure-reports': { arity: 3, serve: sayZero },
+  links: { arity: 2, serve: replyEmptyArray },
+  'count-failure-reports': { arity: 3, serve: replyZero },
   ...Object.fromEntries(OF_MANAGER.map((name) => [name, byManager])),
 }
 
@@ -171,19 +177,19 @@ const CLUSTER: Subcommands = {
 const OF_KEYS = { countkeysinslot: { arity: 3 }, getkeysinslot: { arity: 4 } }
 const ARITIES = new Map(Object.entries({ help: { arity: 2 }, ...CLUSTER, ...OF_KEYS }))
 
-async function cluster(session: RedisSession, args: Args): Promise<Answer> {
+async function cluster(session: RedisSession, args: Args): Promise<DeferredReply> {
   const name = args.lower(1)
   const known = ARITIES.get(name)
   if (known !== undefined) {
     checkArity(known, args, `cluster|${name}`)
-    needsCluster(session.listener)
+    requireClusterMode(session.listener)
   }
   if (Object.hasOwn(OF_KEYS, name)) {
     const keys = await keysInSlot(session, args)
     return (reply) => (args.count === 3 ? reply.integer(keys.length) : reply.texts(keys))
   }
   return (reply) =>
-    session.listener.answer(reply, () => byName('cluster', CLUSTER)(session, args, reply, false))
+    session.listener.answer(reply, () => dispatchSubcommand('cluster', CLUSTER)(session, args, reply, false))
 }
 
 export const CLUSTER_COMMANDS: readonly SessionCommand[] = [

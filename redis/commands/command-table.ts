@@ -1,17 +1,22 @@
 /** COMMAND, by which clients learn about the commands of this server. */
-import { type Command, keysOf, takes } from '../command.ts'
-import type { ListenerServices, RedisSession, Serve, SessionCommand } from '../connection/session.ts'
-import { matchesGlob, patternAt } from '../keys/glob.ts'
-import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import { extractCommandKeys, hasValidArity, type RedisCommand } from '../command.ts'
+import type {
+  ListenerServices,
+  RedisSession,
+  SessionCommand,
+  SessionCommandHandler,
+} from '../connection/session.ts'
+import { matchesGlob, patternArgument } from '../keys/glob.ts'
+import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { Args } from '../resp/request-reader.ts'
-import { categoriesOf } from './categories.ts'
-import { byName, type Subcommands } from './container.ts'
+import { commandAclCategories } from './categories.ts'
+import { dispatchSubcommand, type Subcommands } from './subcommands.ts'
 
 /** The maximum number of command names in one request. The description of each can take some kilobytes. */
 const NAMES_MAX = 1024
 
-function describe(command: Command, reply: ReplyWriter): void {
+function describe(command: RedisCommand, reply: ReplyWriter): void {
   const { name, arity, flags, keys, group, summary, subcommands = [] } = command
   reply.array(10)
   reply.text(name)
@@ -23,7 +28,7 @@ function describe(command: Command, reply: ReplyWriter): void {
   reply.integer(first)
   reply.integer(last)
   reply.integer(step)
-  reply.lines(categoriesOf(command), 'set')
+  reply.lines(commandAclCategories(command), 'set')
   reply.array(0) // tips
   reply.array(0) // key specifications
   reply.array(subcommands.length)
@@ -39,7 +44,7 @@ function namesIn(args: Args, { commands }: ListenerServices): string[] {
   return args.count > 2 ? args.texts(2).map((name) => name.toLowerCase()) : [...commands.keys()]
 }
 
-const information: Serve = ({ listener }, args, reply) => {
+const information: SessionCommandHandler = ({ listener }, args, reply) => {
   const names = namesIn(args, listener)
   reply.array(names.length)
   for (const name of names) {
@@ -49,7 +54,7 @@ const information: Serve = ({ listener }, args, reply) => {
   }
 }
 
-const documents: Serve = ({ listener }, args, reply) => {
+const documents: SessionCommandHandler = ({ listener }, args, reply) => {
   const names = namesIn(args, listener)
   const known = names.flatMap((name) => listener.commands.get(name) ?? [])
   reply.map(known.length)
@@ -59,17 +64,17 @@ const documents: Serve = ({ listener }, args, reply) => {
   }
 }
 
-const list: Serve = ({ listener }, args, reply) => {
-  const filters: Readonly<Record<string, (command: Command, value: string) => boolean>> = {
-    aclcat: (command, value) => categoriesOf(command).includes(`@${value}`),
+const list: SessionCommandHandler = ({ listener }, args, reply) => {
+  const filters: Readonly<Record<string, (command: RedisCommand, value: string) => boolean>> = {
+    aclcat: (command, value) => commandAclCategories(command).includes(`@${value}`),
     pattern: ({ name }, value) => matchesGlob(value, name),
     module: () => false,
   }
   let shown = [...listener.commands.values()]
   if (args.count > 2) {
     const filter = args.count === 5 && args.lower(2) === 'filterby' ? filters[args.lower(3)] : undefined
-    if (filter === undefined) syntaxError()
-    const value = patternAt(args, 4).toLowerCase()
+    if (filter === undefined) throwSyntaxError()
+    const value = patternArgument(args, 4).toLowerCase()
     shown = shown.filter((command) => filter(command, value))
   }
   reply.texts(shown.map(({ name }) => name))
@@ -79,8 +84,9 @@ function keysOfCommand({ listener }: RedisSession, args: Args) {
   const inner = Args.of(args.texts(2))
   const command = listener.commands.get(args.lower(2))
   if (command === undefined) throw new ReplyError('ERR Invalid command specified')
-  if (!takes(command, inner)) throw new ReplyError('ERR Invalid number of arguments specified for command')
-  const keys = keysOf(command, inner)
+  if (!hasValidArity(command, inner))
+    throw new ReplyError('ERR Invalid number of arguments specified for command')
+  const keys = extractCommandKeys(command, inner)
   if (keys.length === 0) throw new ReplyError('ERR The command has no key arguments')
   return { keys, command }
 }
@@ -105,7 +111,7 @@ const COMMAND: Subcommands = {
   },
 }
 
-export const COMMAND_COMMANDS: readonly SessionCommand[] = [
+export const INTROSPECTION_COMMANDS: readonly SessionCommand[] = [
   {
     name: 'command',
     arity: -1,
@@ -115,7 +121,7 @@ export const COMMAND_COMMANDS: readonly SessionCommand[] = [
     subcommands: Object.keys(COMMAND),
     serve: (session, args, reply) => {
       if (args.count === 1) information(session, args, reply, false)
-      else byName('command', COMMAND)(session, args, reply, false)
+      else dispatchSubcommand('command', COMMAND)(session, args, reply, false)
     },
   },
 ]

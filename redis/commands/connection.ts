@@ -3,23 +3,23 @@ import { servingMembers } from '../../protocol/chain-config.ts'
 import { DEFAULT_USER } from '../access/logins.ts'
 import { mayStaySubscribed } from '../access/permissions.ts'
 import {
-  type Answer,
-  isReplica,
-  modeOf,
-  needsCluster,
+  appearsAsReplica,
+  type DeferredReply,
   type RedisSession,
-  type Serve,
+  reportedServerMode,
+  requireClusterMode,
   type SessionCommand,
+  type SessionCommandHandler,
 } from '../connection/session.ts'
-import { areaOf, DATABASES, inDatabase } from '../keys/databases.ts'
-import { shownRoutes } from '../keys/key-listing.ts'
+import { DATABASE_COUNT, databaseKeyPrefix, splitDatabaseKey } from '../keys/databases.ts'
+import { visibleRoutes } from '../keys/key-listing.ts'
 import { REDIS_VERSION } from '../listener/settings.ts'
-import { int64, integer, toInt64 } from '../resp/numbers.ts'
-import { ReplyError, syntaxError, wrongArity } from '../resp/reply-error.ts'
+import { parseInt64Argument, parseIntegerArgument, toInt64 } from '../resp/numbers.ts'
+import { ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { Args } from '../resp/request-reader.ts'
-import { container, type Subcommands, sayOk, sayZero } from './container.ts'
-import { redirectOf, TRACKING } from './tracking.ts'
+import { commandWithSubcommands, replyOk, replyZero, type Subcommands } from './subcommands.ts'
+import { TRACKING_SUBCOMMANDS, trackingRedirectId } from './tracking.ts'
 
 /** Longest name of a client or library. */
 const NAME_BYTES_MAX = 1024
@@ -45,15 +45,15 @@ async function login(session: RedisSession, user: string, password: string): Pro
  */
 const fromUtf8 = (bytes: string): string => Buffer.from(bytes, 'latin1').toString('utf8')
 
-async function auth(session: RedisSession, args: Args): Promise<Answer> {
-  if (args.count > 3) syntaxError()
+async function auth(session: RedisSession, args: Args): Promise<DeferredReply> {
+  if (args.count > 3) throwSyntaxError()
   if (args.count === 2 && session.listener.access.initial !== null) throw new ReplyError(NO_PASSWORD)
   if (args.count === 2) await login(session, DEFAULT_USER, args.text(1))
   else await login(session, args.text(1), args.text(2))
   return (reply) => reply.ok()
 }
 
-async function hello(session: RedisSession, args: Args): Promise<Answer> {
+async function hello(session: RedisSession, args: Args): Promise<DeferredReply> {
   let protocol: 2 | 3 = session.protocol
   if (args.count > 1) {
     const wanted = toInt64(args.text(1))
@@ -88,8 +88,8 @@ function sayHello(session: RedisSession, reply: ReplyWriter): void {
     version: REDIS_VERSION,
     proto: session.protocol,
     id: session.id,
-    mode: modeOf(session.listener),
-    role: isReplica(session) ? 'replica' : 'master',
+    mode: reportedServerMode(session.listener),
+    role: appearsAsReplica(session) ? 'replica' : 'master',
     modules: [],
   })
 }
@@ -114,7 +114,7 @@ function describe(session: RedisSession): string {
     age: Math.floor((now - session.openedMs) / 1000),
     idle: Math.floor((now - session.lastActiveMs) / 1000),
     flags: flagsOf(session),
-    db: inDatabase(session.area).database,
+    db: splitDatabaseKey(session.area).database,
     sub: channels.size,
     psub: patterns.size,
     ssub: shardChannels.size,
@@ -132,7 +132,7 @@ function describe(session: RedisSession): string {
     events: 'r',
     cmd: session.lastCommand,
     user: session.principal?.name ?? '(unauthenticated)',
-    redir: redirectOf(session),
+    redir: trackingRedirectId(session),
     resp: session.protocol,
   }
   return Object.entries(fields)
@@ -145,7 +145,7 @@ function flagsOf(session: RedisSession): string {
   return flags === '' ? 'N' : flags
 }
 
-const killClients: Serve = (session, args, reply) => {
+const killClients: SessionCommandHandler = (session, args, reply) => {
   const { sessions } = session.listener
   if (args.count === 3) {
     const found = [...sessions].find(({ remote }) => remote === args.text(2))
@@ -153,7 +153,7 @@ const killClients: Serve = (session, args, reply) => {
     closeSession(session, found)
     return reply.ok()
   }
-  if (args.count % 2 !== 0) syntaxError()
+  if (args.count % 2 !== 0) throwSyntaxError()
   let skipMe = true
   const tests: ((other: RedisSession) => boolean)[] = []
   for (let i = 2; i < args.count; i += 2) {
@@ -168,7 +168,7 @@ const killClients: Serve = (session, args, reply) => {
     else if (option === 'SKIPME' && /^(yes|no)$/i.test(value)) skipMe = /^yes$/i.test(value)
     else if (option === 'TYPE' && /^(normal|master|replica|slave|pubsub)$/i.test(value))
       tests.push(() => /^normal$/i.test(value))
-    else syntaxError()
+    else throwSyntaxError()
   }
   const found = [...sessions].filter(
     (other) => tests.every((test) => test(other)) && !(skipMe && other === session),
@@ -183,21 +183,23 @@ function closeSession(session: RedisSession, other: RedisSession): void {
   else other.kill()
 }
 
-const listClients: Serve = (session, args, reply) => {
+const listClients: SessionCommandHandler = (session, args, reply) => {
   let shown = [...session.listener.sessions]
   if (args.count > 2 && args.upper(2) === 'ID') {
-    const ids = new Set(Array.from({ length: args.count - 3 }, (_, i) => Number(int64(args, i + 3))))
+    const ids = new Set(
+      Array.from({ length: args.count - 3 }, (_, i) => Number(parseInt64Argument(args, i + 3))),
+    )
     shown = shown.filter(({ id }) => ids.has(id))
   } else if (args.count === 4 && args.upper(2) === 'TYPE') {
     if (!/^(normal|master|replica|slave|pubsub)$/i.test(args.text(3)))
       throw new ReplyError(`ERR Unknown client type '${args.text(3)}'`)
     if (!/^normal$/i.test(args.text(3))) shown = []
-  } else if (args.count > 2) syntaxError()
+  } else if (args.count > 2) throwSyntaxError()
   reply.verbatim(shown.map((each) => `${describe(each)}\n`).join(''))
 }
 
-const onOff: Serve = (_, args, reply) => {
-  if (!/^(on|off)$/i.test(args.text(2))) syntaxError()
+const onOff: SessionCommandHandler = (_, args, reply) => {
+  if (!/^(on|off)$/i.test(args.text(2))) throwSyntaxError()
   reply.ok()
 }
 
@@ -235,12 +237,12 @@ const CLIENT: Subcommands = {
         reply.ok()
       } else if (mode === 'OFF') session.setReplies('none')
       else if (mode === 'SKIP') session.setReplies('skip-next')
-      else syntaxError()
+      else throwSyntaxError()
     },
   },
-  ...TRACKING,
-  unblock: { arity: -3, serve: sayZero },
-  unpause: { arity: 2, serve: sayOk },
+  ...TRACKING_SUBCOMMANDS,
+  unblock: { arity: -3, serve: replyZero },
+  unpause: { arity: 2, serve: replyOk },
 }
 
 const SERVED_ALONE =
@@ -250,42 +252,42 @@ const SERVED_ALONE =
  * Implements WAIT. It answers at once, because every acknowledged write is already on all members of its
  * chain.
  */
-const wait: Serve = (session, args, reply) => {
-  int64(args, 1) // the number of replicas is only validated
+const wait: SessionCommandHandler = (session, args, reply) => {
+  parseInt64Argument(args, 1) // the number of replicas is only validated
   const timeout = toInt64(args.text(2))
   if (timeout === null) throw new ReplyError('ERR timeout is not an integer or out of range')
   if (timeout < 0n) throw new ReplyError('ERR timeout is negative')
-  const routes = shownRoutes(session)
+  const routes = visibleRoutes(session)
   if (routes.length === 0) throw new ReplyError(SERVED_ALONE)
   reply.integer(Math.min(...routes.map(({ config }) => servingMembers(config).length - 1)))
 }
 
 function pong(_: unknown, args: Args, reply: ReplyWriter): void {
-  if (args.count > 2) throw new ReplyError(wrongArity('ping'))
+  if (args.count > 2) throw new ReplyError(wrongArityMessage('ping'))
   if (args.count === 2) reply.bulk(args.bytes(1))
   else reply.simple('PONG')
 }
 
-const ping: Serve = (session, args, reply) => {
+const ping: SessionCommandHandler = (session, args, reply) => {
   if (args.count > 2 || session.protocol === 3 || !session.isSubscribed) pong(session, args, reply)
   else reply.texts(['pong', args.count === 2 ? args.text(1) : ''])
 }
 
-const quit: Serve = (session, _, reply) => {
+const quit: SessionCommandHandler = (session, _, reply) => {
   reply.ok()
   session.end()
 }
 
-const reset: Serve = (session, _, reply) => {
+const reset: SessionCommandHandler = (session, _, reply) => {
   session.reset()
   reply.protocol = session.protocol
   reply.simple('RESET')
 }
 
 const setReadOnly =
-  (readOnly: boolean): Serve =>
+  (readOnly: boolean): SessionCommandHandler =>
   (session, _, reply) => {
-    needsCluster(session.listener)
+    requireClusterMode(session.listener)
     session.readOnly = readOnly
     reply.ok()
   }
@@ -325,15 +327,15 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
     // is queued, so a SELECT that runs only at EXEC would come too late.
     isQueued: ({ proxies }) => !proxies,
     serve: (session, args, reply) => {
-      const database = integer(args, 1)
+      const database = parseIntegerArgument(args, 1)
       if (!session.listener.proxies && database !== 0)
         throw new ReplyError('ERR SELECT is not allowed in cluster mode')
-      if (database < 0 || database >= DATABASES) throw new ReplyError('ERR DB index is out of range')
-      session.area = areaOf(database)
+      if (database < 0 || database >= DATABASE_COUNT) throw new ReplyError('ERR DB index is out of range')
+      session.area = databaseKeyPrefix(database)
       reply.ok()
     },
   },
-  { ...BASE, ...container('client', CLIENT), summary: 'Lists and changes connections.' },
+  { ...BASE, ...commandWithSubcommands('client', CLIENT), summary: 'Lists and changes connections.' },
   { ...ROUTING, name: 'readonly', summary: 'Lets this replica answer reads.', serve: setReadOnly(true) },
   { ...ROUTING, name: 'readwrite', summary: 'Sends reads to the head again.', serve: setReadOnly(false) },
   {
@@ -342,7 +344,7 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
     name: 'asking',
     summary: 'Has no effect: a slot moves all at once.',
     serve: ({ listener }, _, reply) => {
-      needsCluster(listener)
+      requireClusterMode(listener)
       reply.ok()
     },
   },

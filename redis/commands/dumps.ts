@@ -1,23 +1,23 @@
 /** DUMP and RESTORE, by which tools move keys from one Redis to another. */
 
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { rootOf } from '../../protocol/collections.ts'
+import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { READ_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import type { Scored } from '../../protocol/sorted-set-layout.ts'
-import { type Collection, openCollection } from '../collections/hash-or-set.ts'
-import { List, putList } from '../collections/list.ts'
-import { NO_VALUE } from '../collections/parts.ts'
-import { SortedSet, scoreOf, storeSorted } from '../collections/sorted/sorted-set.ts'
-import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
-import { NEVER, type Space } from '../programs/program-keyspace.ts'
+import type { ScoredMember } from '../../protocol/sorted-set-layout.ts'
+import { type Collection, findOrCreateCollection } from '../collections/hash-or-set.ts'
+import { putList, RedisList } from '../collections/list.ts'
+import { EMPTY_MEMBER_VALUE } from '../collections/parts.ts'
+import { parseStoredScore, putSortedSet, SortedSet } from '../collections/sorted/sorted-set.ts'
+import { type CommandHandler, KEY_SPEC_ONE, keyArgument, type RedisCommand } from '../command.ts'
+import { EXPIRY_NEVER, type ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { DumpWriter, readDump } from '../rdb/dump.ts'
 import { RdbError } from '../rdb/rdb-error.ts'
-import { FIELDS_EXPIRE, type RdbMember, type RdbValue } from '../rdb/value-reader.ts'
-import { int64, latin1, textOf } from '../resp/numbers.ts'
-import { ReplyError, ReplyTooLong, syntaxError } from '../resp/reply-error.ts'
+import { FIELD_EXPIRY_UNSUPPORTED, type RdbMember, type RdbValue } from '../rdb/value-reader.ts'
+import { decodeLatin1, encodeLatin1, parseInt64Argument } from '../resp/numbers.ts'
+import { ReplyError, ReplyTooLongError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { Args } from '../resp/request-reader.ts'
-import { expiryAt } from './set-options.ts'
+import { parseExpiryArgument } from './set-options.ts'
 
 /**
  * The maximum number of collection members that RESTORE accepts. All of them are written in one log entry,
@@ -38,27 +38,27 @@ const COST_OF_DUMPED = 2
 /** The same for an item of a list, which is copied without a conversion. */
 const COST_OF_DUMPED_ITEM = 0.5
 
-const dump: Run = (space, args, reply) => {
-  const key = keyAt(args, 1)
+const dump: CommandHandler = (space, args, reply) => {
+  const key = keyArgument(args, 1)
   const found = space.item(key)
   if (found === null) return reply.null()
-  const root = rootOf(found.value)
+  const root = decodeCollectionRoot(found.value)
   const writer = new DumpWriter(root?.type ?? 'string')
   space.spend((root?.counts[0] ?? 0) * (root?.type === 'list' ? COST_OF_DUMPED_ITEM : COST_OF_DUMPED))
   if (root === null) writer.string(found.value)
-  else if (root.type === 'list') writeItems(new List(space, key, root), writer)
+  else if (root.type === 'list') writeItems(new RedisList(space, key, root), writer)
   else if (root.type === 'zset') writeScored(new SortedSet(space, key, root), writer)
-  else writeMembers(openCollection(space, key, root.type), writer)
+  else writeMembers(findOrCreateCollection(space, key, root.type), writer)
   space.spendOnEachByte(writer.length) // the checksum
   reply.bulk(writer.end())
 }
 
 /** @throws {ReplyError} there are too many items for one reply. */
-function writeItems(list: List, writer: DumpWriter): void {
+function writeItems(list: RedisList, writer: DumpWriter): void {
   writer.count(list.size)
   for (const item of list.between(0, list.size)) {
     writer.string(item)
-    if (writer.length > READ_BYTES_MAX) throw new ReplyTooLong(READ_BYTES_MAX)
+    if (writer.length > READ_BYTES_MAX) throw new ReplyTooLongError(READ_BYTES_MAX)
   }
 }
 
@@ -67,13 +67,13 @@ function writeMembers(collection: Collection, writer: DumpWriter): void {
   const { type, size } = collection
   writer.count(size)
   for (const { name, value } of collection.members()) {
-    add(latin1(name))
+    add(encodeLatin1(name))
     if (type === 'hash') add(value)
   }
 
   function add(bytes: Uint8Array): void {
     writer.string(bytes)
-    if (writer.length > READ_BYTES_MAX) throw new ReplyTooLong(READ_BYTES_MAX)
+    if (writer.length > READ_BYTES_MAX) throw new ReplyTooLongError(READ_BYTES_MAX)
   }
 }
 
@@ -81,9 +81,9 @@ function writeMembers(collection: Collection, writer: DumpWriter): void {
 function writeScored(zset: SortedSet, writer: DumpWriter): void {
   writer.count(zset.size)
   for (const { name, score } of zset.inOrder()) {
-    writer.string(latin1(name))
+    writer.string(encodeLatin1(name))
     writer.score(score)
-    if (writer.length > READ_BYTES_MAX) throw new ReplyTooLong(READ_BYTES_MAX)
+    if (writer.length > READ_BYTES_MAX) throw new ReplyTooLongError(READ_BYTES_MAX)
   }
 }
 
@@ -100,23 +100,23 @@ function restoreOptions(args: Args): RestoreOptions {
     const option = args.upper(i)
     const hasValue = i + 1 < args.count
     if (option === 'IDLETIME' && hasValue && !given.has('FREQ')) {
-      if (int64(args, ++i) < 0n) throw new ReplyError('ERR Invalid IDLETIME value, must be >= 0')
+      if (parseInt64Argument(args, ++i) < 0n) throw new ReplyError('ERR Invalid IDLETIME value, must be >= 0')
     } else if (option === 'FREQ' && hasValue && !given.has('IDLETIME')) {
-      const frequency = int64(args, ++i)
+      const frequency = parseInt64Argument(args, ++i)
       if (frequency < 0n || frequency > 255n)
         throw new ReplyError('ERR Invalid FREQ value, must be >= 0 and <= 255')
-    } else if (option !== 'REPLACE' && option !== 'ABSTTL') syntaxError()
+    } else if (option !== 'REPLACE' && option !== 'ABSTTL') throwSyntaxError()
     given.add(option)
   }
   return { replaces: given.has('REPLACE'), isAbsolute: given.has('ABSTTL') }
 }
 
 /** Runs RESTORE key ttl payload [options]. */
-const restore: Run = (space, args, reply) => {
+const restore: CommandHandler = (space, args, reply) => {
   const { replaces, isAbsolute } = restoreOptions(args)
-  const key = keyAt(args, 1)
+  const key = keyArgument(args, 1)
   if (!replaces && space.item(key) !== null) throw new ReplyError('BUSYKEY Target key name already exists.')
-  if (int64(args, 2) < 0n) throw new ReplyError('ERR Invalid TTL value, must be >= 0')
+  if (parseInt64Argument(args, 2) < 0n) throw new ReplyError('ERR Invalid TTL value, must be >= 0')
   let bytes = 0
   const charge = (more: number) => {
     bytes += more
@@ -129,27 +129,30 @@ const restore: Run = (space, args, reply) => {
   } catch (error) {
     throw error instanceof RdbError ? new ReplyError('ERR Bad data format') : error
   }
-  if (int64(args, 2) !== 0n) {
+  if (parseInt64Argument(args, 2) !== 0n) {
     const unit = { unitMs: 1, relative: !isAbsolute }
-    space.expire(key, expiryAt(args, 2, unit, { wallMs: space.wallMs, name: 'restore' }))
+    space.expire(key, parseExpiryArgument(args, 2, unit, { wallMs: space.wallMs, name: 'restore' }))
   }
   reply.ok()
 }
 
 /** @throws {RdbError} the members are corrupt. */
-function putValue(space: Space, key: Key, value: RdbValue | null): void {
+function putValue(space: ProgramKeyspace, key: Key, value: RdbValue | null): void {
   if (value === null) throw new ReplyError('ERR DUMP payload version or checksum are wrong')
   if (value.type === 'unsupported') throw new ReplyError(`ERR ${value.reason}`)
   // Copy the data. It may point into the payload, which would then stay in memory.
-  if (value.type === 'string') return space.put(key, new Uint8Array(value.value), NEVER)
+  if (value.type === 'string') return space.put(key, new Uint8Array(value.value), EXPIRY_NEVER)
   if (value.type === 'list') return putList(space, key, itemsIn(value.members))
   if (value.type === 'zset') return putScored(space, key, value.members)
   space.delete(key)
-  const collection = openCollection(space, key, value.type)
+  const collection = findOrCreateCollection(space, key, value.type)
   for (const [name, bytes, expiresAt] of value.members) {
-    if (expiresAt !== undefined) throw new ReplyError(`ERR ${FIELDS_EXPIRE}`)
+    if (expiresAt !== undefined) throw new ReplyError(`ERR ${FIELD_EXPIRY_UNSUPPORTED}`)
     if (collection.size === MEMBERS_MAX) throw new ReplyError(TOO_MANY)
-    const isNew = collection.set(textOf(name), value.type === 'set' ? NO_VALUE : new Uint8Array(bytes))
+    const isNew = collection.set(
+      decodeLatin1(name),
+      value.type === 'set' ? EMPTY_MEMBER_VALUE : new Uint8Array(bytes),
+    )
     if (!isNew) throw new RdbError('a member is there twice')
   }
   if (collection.size === 0) throw new RdbError('a collection is empty')
@@ -166,35 +169,35 @@ function itemsIn(members: Iterable<RdbMember>): Uint8Array[] {
 }
 
 /** @throws {RdbError} the members are corrupt. */
-function putScored(space: Space, key: Key, members: Iterable<RdbMember>): void {
-  const scored = new Map<string, Scored>()
+function putScored(space: ProgramKeyspace, key: Key, members: Iterable<RdbMember>): void {
+  const scored = new Map<string, ScoredMember>()
   for (const [bytes, score] of members) {
     if (scored.size === MEMBERS_MAX) throw new ReplyError(TOO_MANY)
-    const name = textOf(bytes)
+    const name = decodeLatin1(bytes)
     if (scored.has(name)) throw new RdbError('a member is there twice')
-    scored.set(name, { name, score: scoreOf(score) })
+    scored.set(name, { name, score: parseStoredScore(score) })
     space.spend(1)
   }
   if (scored.size === 0) throw new RdbError('a collection is empty')
-  storeSorted(space, key, [...scored.values()])
+  putSortedSet(space, key, [...scored.values()])
 }
 
 const RESTORE = {
   arity: -4,
   flags: ['write', 'denyoom'],
   group: 'generic',
-  keys: ONE_KEY,
+  keys: KEY_SPEC_ONE,
   summary: 'Makes a key from what DUMP has returned.',
   run: restore,
 } as const
 
-export const DUMP_COMMANDS: readonly Command[] = [
+export const DUMP_COMMANDS: readonly RedisCommand[] = [
   {
     name: 'dump',
     arity: 2,
     flags: ['readonly'],
     group: 'generic',
-    keys: ONE_KEY,
+    keys: KEY_SPEC_ONE,
     summary: 'Reads a value in the format of Redis, for RESTORE.',
     run: dump,
   },

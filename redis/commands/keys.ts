@@ -1,46 +1,54 @@
 /** Commands on keys of any type, and on their time to live. */
 
-import { rootOf } from '../../protocol/collections.ts'
+import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { copyKey } from '../collections/copy-key.ts'
-import { encodingOf } from '../collections/encodings.ts'
+import { redisEncodingName } from '../collections/encodings.ts'
 import { memoryUsage } from '../collections/memory-usage.ts'
-import { ALL_KEYS, type Command, keyAt, keysFrom, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
-import { areaOf } from '../keys/databases.ts'
-import { momentOf, NEVER, type Space } from '../programs/program-keyspace.ts'
-import { integer } from '../resp/numbers.ts'
-import { NO_KEY, ReplyError, syntaxError, wrongArity } from '../resp/reply-error.ts'
+import {
+  type CommandHandler,
+  KEY_SPEC_ALL,
+  KEY_SPEC_ONE,
+  KEY_SPEC_TWO,
+  keyArgument,
+  keyArguments,
+  type RedisCommand,
+} from '../command.ts'
+import { databaseKeyPrefix } from '../keys/databases.ts'
+import { absoluteExpiryTime, EXPIRY_NEVER, type ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { parseIntegerArgument } from '../resp/numbers.ts'
+import { ERR_NO_SUCH_KEY, ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
 import type { Args } from '../resp/request-reader.ts'
-import { expiryAt } from './set-options.ts'
+import { parseExpiryArgument } from './set-options.ts'
 
 const READ = { flags: ['readonly', 'fast'], group: 'generic' } as const
 const WRITE = { flags: ['write', 'fast'], group: 'generic' } as const
 
-const remove: Run = (space, args, reply) => {
-  const found = [...new Set(keysFrom(args, 1))].filter((key) => space.item(key) !== null)
+const remove: CommandHandler = (space, args, reply) => {
+  const found = [...new Set(keyArguments(args, 1))].filter((key) => space.item(key) !== null)
   for (const key of found) space.delete(key)
   reply.integer(found.length)
 }
 
-const count = (name: string): Command => ({
+const count = (name: string): RedisCommand => ({
   ...READ,
   name,
   arity: -2,
-  keys: ALL_KEYS,
+  keys: KEY_SPEC_ALL,
   summary: 'Counts the keys that exist.',
   run: (space, args, reply) =>
-    reply.integer(keysFrom(args, 1).filter((key) => space.item(key) !== null).length),
+    reply.integer(keyArguments(args, 1).filter((key) => space.item(key) !== null).length),
 })
 
 /** Implements TTL, PTTL, EXPIRETIME or PEXPIRETIME. `toReply` computes the reply from the time of expiry. */
-const timeOf = (name: string, toReply: (atWallMs: number, nowMs: number) => number): Command => ({
+const timeOf = (name: string, toReply: (atWallMs: number, nowMs: number) => number): RedisCommand => ({
   ...READ,
   name,
   arity: 2,
-  keys: ONE_KEY,
+  keys: KEY_SPEC_ONE,
   summary: 'Reads when a key expires.',
   run: (space, args, reply) => {
-    const value = space.item(keyAt(args, 1))
+    const value = space.item(keyArgument(args, 1))
     if (value === null) reply.integer(-2)
     else reply.integer(value.expiresAtWallMs === 0 ? -1 : toReply(value.expiresAtWallMs, space.wallMs))
   },
@@ -61,26 +69,29 @@ function conditionIn(args: Args): (now: number, next: number) => boolean {
   return (now, next) => (now === 0 ? !xx && !gt : !nx && !(gt && next <= now) && !(lt && next >= now))
 }
 
-const expire = (name: string, unitMs: number, relative: boolean): Command => ({
+const expire = (name: string, unitMs: number, relative: boolean): RedisCommand => ({
   ...WRITE,
   name,
   arity: -3,
-  keys: ONE_KEY,
+  keys: KEY_SPEC_ONE,
   summary: 'Sets the time to live of a key.',
   run: (space, args, reply) => {
     const { wallMs } = space
-    const [key, expiry] = [keyAt(args, 1), expiryAt(args, 2, { unitMs, relative }, { wallMs, name })]
+    const [key, expiry] = [
+      keyArgument(args, 1),
+      parseExpiryArgument(args, 2, { unitMs, relative }, { wallMs, name }),
+    ]
     const allows = args.count > 3 ? conditionIn(args) : () => true
     const old = space.item(key)
-    const applies = old !== null && allows(old.expiresAtWallMs, momentOf(expiry, wallMs))
+    const applies = old !== null && allows(old.expiresAtWallMs, absoluteExpiryTime(expiry, wallMs))
     if (applies) space.expire(key, expiry)
     reply.integer(applies ? 1 : 0)
   },
 })
 
-function rename(space: Space, args: Args, onlyIfFree: boolean): boolean {
-  const [from, to] = [keyAt(args, 1), keyAt(args, 2)]
-  if (space.item(from) === null) throw new ReplyError(NO_KEY)
+function rename(space: ProgramKeyspace, args: Args, onlyIfFree: boolean): boolean {
+  const [from, to] = [keyArgument(args, 1), keyArgument(args, 2)]
+  if (space.item(from) === null) throw new ReplyError(ERR_NO_SUCH_KEY)
   if (onlyIfFree && space.item(to) !== null) return false
   if (from === to) return true
   copyKey(space, from, to)
@@ -88,17 +99,18 @@ function rename(space: Space, args: Args, onlyIfFree: boolean): boolean {
   return true
 }
 
-const copy: Run = (space, args, reply) => {
+const copy: CommandHandler = (space, args, reply) => {
   let replace = false
   for (let i = 3; i < args.count; i++) {
     const option = args.upper(i)
     if (option === 'REPLACE') replace = true
     else if (option === 'DB' && i + 1 < args.count) {
       i++
-      if (areaOf(integer(args, i)) !== args.area) throw new ReplyError('ERR DB index is out of range')
-    } else syntaxError()
+      if (databaseKeyPrefix(parseIntegerArgument(args, i)) !== args.area)
+        throw new ReplyError('ERR DB index is out of range')
+    } else throwSyntaxError()
   }
-  const [from, to] = [keyAt(args, 1), keyAt(args, 2)]
+  const [from, to] = [keyArgument(args, 1), keyArgument(args, 2)]
   if (from === to) throw new ReplyError('ERR source and destination objects are the same')
   if (space.item(from) === null || (!replace && space.item(to) !== null)) return reply.integer(0)
   copyKey(space, from, to)
@@ -123,15 +135,15 @@ const OBJECT_HELP = [
   '    Prints this help.',
 ]
 
-const object: Run = (space, args, reply) => {
+const object: CommandHandler = (space, args, reply) => {
   const subcommand = args.upper(1)
   if (subcommand === 'HELP' && args.count === 2) return reply.lines(OBJECT_HELP)
   const known = ['ENCODING', 'FREQ', 'IDLETIME', 'REFCOUNT'].includes(subcommand)
   if (!known) throw new ReplyError(`ERR unknown subcommand '${args.text(1)}'. Try OBJECT HELP.`)
-  if (args.count !== 3) throw new ReplyError(wrongArity(`object|${args.lower(1)}`))
-  const found = space.item(keyAt(args, 2))
+  if (args.count !== 3) throw new ReplyError(wrongArityMessage(`object|${args.lower(1)}`))
+  const found = space.item(keyArgument(args, 2))
   if (found === null) return reply.null()
-  if (subcommand === 'ENCODING') reply.text(encodingOf(found.value))
+  if (subcommand === 'ENCODING') reply.text(redisEncodingName(found.value))
   else if (subcommand === 'FREQ')
     throw new ReplyError(
       'ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.',
@@ -142,31 +154,32 @@ const object: Run = (space, args, reply) => {
 /** The number of members that MEMORY USAGE looks at by default, as in Redis. */
 const SAMPLES = 5
 
-const memory: Run = (space, args, reply) => {
+const memory: CommandHandler = (space, args, reply) => {
   if (args.upper(1) !== 'USAGE')
     throw new ReplyError(`ERR unknown subcommand '${args.text(1)}'. Try MEMORY HELP.`)
-  if (args.count < 3) throw new ReplyError(wrongArity('memory|usage'))
-  if (args.count === 4 || args.count > 5 || (args.count === 5 && args.upper(3) !== 'SAMPLES')) syntaxError()
-  const samples = args.count === 5 ? integer(args, 4) : SAMPLES
-  if (samples < 0) syntaxError()
-  const bytes = memoryUsage(space, keyAt(args, 2), samples)
+  if (args.count < 3) throw new ReplyError(wrongArityMessage('memory|usage'))
+  if (args.count === 4 || args.count > 5 || (args.count === 5 && args.upper(3) !== 'SAMPLES'))
+    throwSyntaxError()
+  const samples = args.count === 5 ? parseIntegerArgument(args, 4) : SAMPLES
+  if (samples < 0) throwSyntaxError()
+  const bytes = memoryUsage(space, keyArgument(args, 2), samples)
   if (bytes === null) reply.null()
   else reply.integer(bytes)
 }
 
-const type: Run = (space, args, reply) => {
-  const found = space.item(keyAt(args, 1))
-  reply.simple(found === null ? 'none' : (rootOf(found.value)?.type ?? 'string'))
+const type: CommandHandler = (space, args, reply) => {
+  const found = space.item(keyArgument(args, 1))
+  reply.simple(found === null ? 'none' : (decodeCollectionRoot(found.value)?.type ?? 'string'))
 }
 
-const thirdIsKey = (args: Args): Key[] => (args.count > 2 ? [keyAt(args, 2)] : [])
+const thirdIsKey = (args: Args): Key[] => (args.count > 2 ? [keyArgument(args, 2)] : [])
 
-export const KEY_COMMANDS: readonly Command[] = [
-  { ...WRITE, name: 'del', arity: -2, keys: ALL_KEYS, summary: 'Deletes keys.', run: remove },
-  { ...WRITE, name: 'unlink', arity: -2, keys: ALL_KEYS, summary: 'Deletes keys.', run: remove },
+export const KEY_COMMANDS: readonly RedisCommand[] = [
+  { ...WRITE, name: 'del', arity: -2, keys: KEY_SPEC_ALL, summary: 'Deletes keys.', run: remove },
+  { ...WRITE, name: 'unlink', arity: -2, keys: KEY_SPEC_ALL, summary: 'Deletes keys.', run: remove },
   count('exists'),
   count('touch'),
-  { ...READ, name: 'type', arity: 2, keys: ONE_KEY, summary: 'Reads the type of a value.', run: type },
+  { ...READ, name: 'type', arity: 2, keys: KEY_SPEC_ONE, summary: 'Reads the type of a value.', run: type },
   timeOf('ttl', (at, now) => Math.floor((Math.max(0, at - now) + 500) / 1000)),
   timeOf('pttl', (at, now) => Math.max(0, at - Math.floor(now))),
   timeOf('expiretime', (at) => Math.floor((at + 500) / 1000)),
@@ -179,12 +192,12 @@ export const KEY_COMMANDS: readonly Command[] = [
     ...WRITE,
     name: 'persist',
     arity: 2,
-    keys: ONE_KEY,
+    keys: KEY_SPEC_ONE,
     summary: 'Removes the time to live.',
     run: (space, args, reply) => {
-      const old = space.item(keyAt(args, 1))
+      const old = space.item(keyArgument(args, 1))
       const had = old !== null && old.expiresAtWallMs !== 0
-      if (had) space.expire(keyAt(args, 1), NEVER)
+      if (had) space.expire(keyArgument(args, 1), EXPIRY_NEVER)
       reply.integer(had ? 1 : 0)
     },
   },
@@ -193,7 +206,7 @@ export const KEY_COMMANDS: readonly Command[] = [
     flags: ['write'],
     name: 'rename',
     arity: 3,
-    keys: TWO_KEYS,
+    keys: KEY_SPEC_TWO,
     summary: 'Gives a value another key.',
     run: (space, args, reply) => {
       rename(space, args, false)
@@ -204,7 +217,7 @@ export const KEY_COMMANDS: readonly Command[] = [
     ...WRITE,
     name: 'renamenx',
     arity: 3,
-    keys: TWO_KEYS,
+    keys: KEY_SPEC_TWO,
     summary: 'Gives a value another key, if that one is free.',
     run: (space, args, reply) => reply.integer(rename(space, args, true) ? 1 : 0),
   },
@@ -213,7 +226,7 @@ export const KEY_COMMANDS: readonly Command[] = [
     flags: ['write', 'denyoom'],
     name: 'copy',
     arity: -3,
-    keys: TWO_KEYS,
+    keys: KEY_SPEC_TWO,
     summary: 'Copies a value to another key.',
     run: copy,
   },

@@ -1,8 +1,8 @@
 /** The longest common subsequence of two values. */
-import { isRoot } from '../../protocol/collections.ts'
-import { type Command, keyAt, type Run, TWO_KEYS } from '../command.ts'
-import { integer } from '../resp/numbers.ts'
-import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import { isCollectionRoot } from '../../protocol/collections.ts'
+import { type CommandHandler, KEY_SPEC_TWO, keyArgument, type RedisCommand } from '../command.ts'
+import { parseIntegerArgument } from '../resp/numbers.ts'
+import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { Args } from '../resp/request-reader.ts'
 
 /**
@@ -27,8 +27,9 @@ function readOptions(args: Args) {
     if (option === 'LEN') length = true
     else if (option === 'IDX') indexes = true
     else if (option === 'WITHMATCHLEN') withLength = true
-    else if (option === 'MINMATCHLEN' && i + 1 < args.count) least = Math.max(0, integer(args, ++i))
-    else syntaxError()
+    else if (option === 'MINMATCHLEN' && i + 1 < args.count)
+      least = Math.max(0, parseIntegerArgument(args, ++i))
+    else throwSyntaxError()
   }
   if (length && indexes)
     throw new ReplyError('ERR If you want both the length and indexes, please just use IDX.')
@@ -80,9 +81,10 @@ function trace(a: Uint8Array, b: Uint8Array, cells: Uint32Array) {
   return { found, matches }
 }
 
-const run: Run = (space, args, reply) => {
-  const [a = EMPTY, b = EMPTY] = [1, 2].map((i) => space.item(keyAt(args, i))?.value ?? EMPTY)
-  if (isRoot(a) || isRoot(b)) throw new ReplyError('ERR The specified keys must contain string values')
+const run: CommandHandler = (space, args, reply) => {
+  const [a = EMPTY, b = EMPTY] = [1, 2].map((i) => space.item(keyArgument(args, i))?.value ?? EMPTY)
+  if (isCollectionRoot(a) || isCollectionRoot(b))
+    throw new ReplyError('ERR The specified keys must contain string values')
   const options = readOptions(args)
   const cells = table(a, b)
   space.spend((a.length * b.length) / CELLS_PER_LOOKUP)
@@ -106,12 +108,12 @@ const run: Run = (space, args, reply) => {
   reply.pairs({ len: length })
 }
 
-export const LCS_COMMANDS: readonly Command[] = [
+export const LCS_COMMANDS: readonly RedisCommand[] = [
   {
     name: 'lcs',
     arity: -3,
     flags: ['readonly'],
-    keys: TWO_KEYS,
+    keys: KEY_SPEC_TWO,
     group: 'string',
     summary: 'Longest common subsequence of two values.',
     run,

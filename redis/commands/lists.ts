@@ -1,30 +1,38 @@
 /** Commands on lists. None of them blocks to wait for an item. */
 
-import { type End, type List, listAt, openList } from '../collections/list.ts'
-import { type Command, inSteps, keyAt, ONE_KEY, type Run, type Steps, TWO_KEYS } from '../command.ts'
-import type { Space } from '../programs/program-keyspace.ts'
-import { integer } from '../resp/numbers.ts'
-import { NO_KEY, ReplyError, syntaxError, wrongArity } from '../resp/reply-error.ts'
+import { findList, findOrCreateList, type ListEnd, type RedisList } from '../collections/list.ts'
+import {
+  type CommandHandler,
+  KEY_SPEC_ONE,
+  KEY_SPEC_TWO,
+  keyArgument,
+  type PausableCommandHandler,
+  pausableCommand,
+  type RedisCommand,
+} from '../command.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { parseIntegerArgument } from '../resp/numbers.ts'
+import { ERR_NO_SUCH_KEY, ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { Args } from '../resp/request-reader.ts'
-import { countAt } from './members.ts'
+import { parseCountArgument } from './collection-handlers.ts'
 
-const LIST = { group: 'list', keys: ONE_KEY } as const
+const LIST = { group: 'list', keys: KEY_SPEC_ONE } as const
 const READ = { ...LIST, flags: ['readonly'] } as const
 const ADD = { ...LIST, flags: ['write', 'denyoom', 'fast'] } as const
 const CHANGE = { ...LIST, flags: ['write', 'denyoom'] } as const
 
-const stored = (space: Space, args: Args): List | null => listAt(space, keyAt(args, 1))
+const stored = (space: ProgramKeyspace, args: Args): RedisList | null => findList(space, keyArgument(args, 1))
 
 /** Implements LPUSH and RPUSH and, with `onlyIfThere`, LPUSHX and RPUSHX. */
-const pushing = (name: string, end: End, onlyIfThere = false): Command => ({
+const pushing = (name: string, end: ListEnd, onlyIfThere = false): RedisCommand => ({
   ...ADD,
   name,
   arity: -3,
   summary: 'Adds items at an end.',
   run: (space, args, reply) => {
-    const key = keyAt(args, 1)
-    const list = onlyIfThere ? listAt(space, key) : openList(space, key)
+    const key = keyArgument(args, 1)
+    const list = onlyIfThere ? findList(space, key) : findOrCreateList(space, key)
     if (list === null) return reply.integer(0)
     const items: Uint8Array[] = []
     for (let i = 2; i < args.count; i++) items.push(args.bytes(i))
@@ -35,15 +43,15 @@ const pushing = (name: string, end: End, onlyIfThere = false): Command => ({
 })
 
 /** Implements LPOP and RPOP: key [count]. */
-const popping = (name: string, end: End): Command => ({
+const popping = (name: string, end: ListEnd): RedisCommand => ({
   ...LIST,
   name,
   arity: -2,
   flags: ['write', 'fast'],
   summary: 'Takes items from an end.',
   run: (space, args, reply) => {
-    if (args.count > 3) throw new ReplyError(wrongArity(name))
-    const count = args.count === 3 ? countAt(args, 2) : null
+    if (args.count > 3) throw new ReplyError(wrongArityMessage(name))
+    const count = args.count === 3 ? parseCountArgument(args, 2) : null
     const list = stored(space, args)
     if (list === null) return count === null ? reply.null() : reply.nullArray()
     const taken = Math.min(count ?? 1, list.size)
@@ -55,17 +63,21 @@ const popping = (name: string, end: End): Command => ({
 })
 
 /** Turns an index that may count from the end into one that counts from the beginning. */
-const fromStart = (index: number, list: List): number => (index < 0 ? list.size + index : index)
+const fromStart = (index: number, list: RedisList): number => (index < 0 ? list.size + index : index)
 
 /** Converts the start and stop arguments to a range of indices. `to` is exclusive. */
-function rangeOf(start: number, stop: number, list: List): { readonly from: number; readonly to: number } {
+function rangeOf(
+  start: number,
+  stop: number,
+  list: RedisList,
+): { readonly from: number; readonly to: number } {
   const from = Math.max(0, fromStart(start, list))
   const to = Math.min(list.size, fromStart(stop, list) + 1)
   return from < to ? { from, to } : { from: list.size, to: list.size }
 }
 
-const range: Steps = function* (space, args, reply) {
-  const [start, stop] = [integer(args, 2), integer(args, 3)]
+const range: PausableCommandHandler = function* (space, args, reply) {
+  const [start, stop] = [parseIntegerArgument(args, 2), parseIntegerArgument(args, 3)]
   const list = stored(space, args)
   if (list === null) return reply.array(0)
   const { from, to } = rangeOf(start, stop, list)
@@ -76,12 +88,12 @@ const range: Steps = function* (space, args, reply) {
   }
 }
 
-const trim: Run = (space, args, reply) => {
-  const [start, stop] = [integer(args, 2), integer(args, 3)]
+const trim: CommandHandler = (space, args, reply) => {
+  const [start, stop] = [parseIntegerArgument(args, 2), parseIntegerArgument(args, 3)]
   const list = stored(space, args)
   if (list !== null) {
     const { from, to } = rangeOf(start, stop, list)
-    if (from === to) space.delete(keyAt(args, 1))
+    if (from === to) space.delete(keyArgument(args, 1))
     else {
       list.drop('right', list.size - to)
       list.drop('left', from)
@@ -91,18 +103,18 @@ const trim: Run = (space, args, reply) => {
   reply.ok()
 }
 
-const get: Run = (space, args, reply) => {
+const get: CommandHandler = (space, args, reply) => {
   const list = stored(space, args)
   if (list === null) return reply.null()
-  const index = fromStart(integer(args, 2), list)
+  const index = fromStart(parseIntegerArgument(args, 2), list)
   if (index < 0 || index >= list.size) reply.null()
   else list.replySome(index, index + 1, reply)
 }
 
-const set: Run = (space, args, reply) => {
+const set: CommandHandler = (space, args, reply) => {
   const list = stored(space, args)
-  if (list === null) throw new ReplyError(NO_KEY)
-  const index = fromStart(integer(args, 2), list)
+  if (list === null) throw new ReplyError(ERR_NO_SUCH_KEY)
+  const index = fromStart(parseIntegerArgument(args, 2), list)
   if (index < 0 || index >= list.size) throw new ReplyError('ERR index out of range')
   list.set(index, [args.bytes(3)])
   list.close()
@@ -110,9 +122,9 @@ const set: Run = (space, args, reply) => {
 }
 
 /** Runs LINSERT key BEFORE|AFTER pivot item. */
-const insert: Run = (space, args, reply) => {
+const insert: CommandHandler = (space, args, reply) => {
   const where = args.upper(2)
-  if (where !== 'BEFORE' && where !== 'AFTER') syntaxError()
+  if (where !== 'BEFORE' && where !== 'AFTER') throwSyntaxError()
   const list = stored(space, args)
   if (list === null) return reply.integer(0)
   const [pivot] = list.indicesOf(args.bytes(3), 'left')
@@ -131,8 +143,8 @@ function some(indices: Iterable<number>, { skipped, count }: { skipped: number; 
 }
 
 /** Runs LREM key count item. A negative count begins at the end. */
-const remove: Run = (space, args, reply) => {
-  const count = integer(args, 2)
+const remove: CommandHandler = (space, args, reply) => {
+  const count = parseIntegerArgument(args, 2)
   const list = stored(space, args)
   if (list === null) return reply.integer(0)
   const indices = list.indicesOf(args.bytes(3), count < 0 ? 'right' : 'left')
@@ -148,16 +160,16 @@ const RANK_ZERO =
   "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list"
 
 /** Runs LPOS key item [RANK rank] [COUNT count] [MAXLEN items]. */
-const position: Run = (space, args, reply) => {
+const position: CommandHandler = (space, args, reply) => {
   let [rank, itemsMax]: [number, number] = [1, 0]
   let count: number | null = null
   for (let i = 3; i < args.count; i += 2) {
     const option = args.upper(i)
-    if (i + 1 >= args.count) syntaxError()
-    if (option === 'RANK') rank = integer(args, i + 1)
-    else if (option === 'COUNT') count = countAt(args, i + 1, "ERR COUNT can't be negative")
-    else if (option === 'MAXLEN') itemsMax = countAt(args, i + 1, "ERR MAXLEN can't be negative")
-    else syntaxError()
+    if (i + 1 >= args.count) throwSyntaxError()
+    if (option === 'RANK') rank = parseIntegerArgument(args, i + 1)
+    else if (option === 'COUNT') count = parseCountArgument(args, i + 1, "ERR COUNT can't be negative")
+    else if (option === 'MAXLEN') itemsMax = parseCountArgument(args, i + 1, "ERR MAXLEN can't be negative")
+    else throwSyntaxError()
     if (rank === 0) throw new ReplyError(RANK_ZERO)
   }
   const list = stored(space, args)
@@ -170,17 +182,22 @@ const position: Run = (space, args, reply) => {
   else reply.integer(found[0])
 }
 
-function endAt(args: Args, index: number): End {
+function endAt(args: Args, index: number): ListEnd {
   const end = args.lower(index)
-  return end === 'left' || end === 'right' ? end : syntaxError()
+  return end === 'left' || end === 'right' ? end : throwSyntaxError()
 }
 
 /** Runs LMOVE and RPOPLPUSH: source destination. */
-function move(space: Space, args: Args, reply: ReplyWriter, [from, to]: readonly [End, End]): void {
+function move(
+  space: ProgramKeyspace,
+  args: Args,
+  reply: ReplyWriter,
+  [from, to]: readonly [ListEnd, ListEnd],
+): void {
   const source = stored(space, args)
   if (source === null) return reply.null()
-  const isSame = keyAt(args, 1) === keyAt(args, 2)
-  const target = isSame ? source : openList(space, keyAt(args, 2))
+  const isSame = keyArgument(args, 1) === keyArgument(args, 2)
+  const target = isSame ? source : findOrCreateList(space, keyArgument(args, 2))
   const items = source.pop(from, 1)
   target.push(to, items)
   if (!isSame) source.close()
@@ -188,7 +205,7 @@ function move(space: Space, args: Args, reply: ReplyWriter, [from, to]: readonly
   reply.bulkOrNull(items[0] ?? null)
 }
 
-export const LIST_COMMANDS: readonly Command[] = [
+export const LIST_COMMANDS: readonly RedisCommand[] = [
   pushing('lpush', 'left'),
   pushing('rpush', 'right'),
   pushing('lpushx', 'left', true),
@@ -203,7 +220,7 @@ export const LIST_COMMANDS: readonly Command[] = [
     summary: 'Counts the items.',
     run: (space, args, reply) => reply.integer(stored(space, args)?.size ?? 0),
   },
-  { ...READ, name: 'lrange', arity: 4, summary: 'Reads a range of items.', ...inSteps(range) },
+  { ...READ, name: 'lrange', arity: 4, summary: 'Reads a range of items.', ...pausableCommand(range) },
   { ...READ, name: 'lindex', arity: 3, summary: 'Reads the item at an index.', run: get },
   { ...READ, name: 'lpos', arity: -3, summary: 'Finds an item.', run: position },
   { ...CHANGE, name: 'lset', arity: 4, summary: 'Replaces the item at an index.', run: set },
@@ -214,7 +231,7 @@ export const LIST_COMMANDS: readonly Command[] = [
     ...CHANGE,
     name: 'lmove',
     arity: 5,
-    keys: TWO_KEYS,
+    keys: KEY_SPEC_TWO,
     summary: 'Moves an item to an end of another list.',
     run: (space, args, reply) => move(space, args, reply, [endAt(args, 3), endAt(args, 4)]),
   },
@@ -222,7 +239,7 @@ export const LIST_COMMANDS: readonly Command[] = [
     ...CHANGE,
     name: 'rpoplpush',
     arity: 3,
-    keys: TWO_KEYS,
+    keys: KEY_SPEC_TWO,
     summary: 'Moves the last item to the beginning of another list.',
     run: (space, args, reply) => move(space, args, reply, ['right', 'left']),
   },

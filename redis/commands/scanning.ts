@@ -1,34 +1,44 @@
 /**
  * Commands on the whole keyspace, such as KEYS and SCAN. keyspace.ts decides which keys a connection sees.
  */
-import type { Scanned } from '../../client/scan.ts'
+import type { ScannedItem } from '../../client/scan.ts'
 import { sleep } from '../../client/sleep.ts'
-import { rootOf } from '../../protocol/collections.ts'
+import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { WriteResult } from '../../protocol/commands.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { commonRanges, joinRanges, SLOT_COUNT } from '../../protocol/slots.ts'
-import { maySee } from '../access/permissions.ts'
-import { type Answer, isReplica, type RedisSession, type SessionCommand } from '../connection/session.ts'
-import { matchesGlob, patternAt, prefixOf } from '../keys/glob.ts'
+import { intersectRanges, mergeRanges, SLOT_COUNT } from '../../protocol/slots.ts'
+import { mayListKey } from '../access/permissions.ts'
+import {
+  appearsAsReplica,
+  type DeferredReply,
+  type RedisSession,
+  type SessionCommand,
+} from '../connection/session.ts'
+import { globLiteralPrefix, matchesGlob, patternArgument } from '../keys/glob.ts'
 import {
   asReplyError,
-  databaseKeys,
-  MOVE_PATIENCE_MS,
-  PAGE_KEYS,
-  shownRoutes,
-  shownSlots,
-  storedKeys,
-  totalHere,
-  totalOfChains,
+  fetchKeyCount,
+  localKeyCount,
+  SCAN_PAGE_KEYS,
+  SLOT_MOVE_TIMEOUT_MS,
+  scanDatabaseKeys,
+  scanStoredKeys,
+  visibleRoutes,
+  visibleSlots,
 } from '../keys/key-listing.ts'
-import { anchorIn, anchorOf, type Cursors, type ScanPosition } from '../keys/scan-cursors.ts'
-import { LIMITS } from '../listener/settings.ts'
-import { integer, toInt64 } from '../resp/numbers.ts'
-import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import {
+  hashResumeKey,
+  resumeKeyHashInCursor,
+  type ScanCursors,
+  type ScanPosition,
+} from '../keys/scan-cursors.ts'
+import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
+import { parseIntegerArgument, toInt64 } from '../resp/numbers.ts'
+import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import type { Args } from '../resp/request-reader.ts'
-import { ask } from '../routing/client-adapter.ts'
+import { callStore } from '../routing/client-adapter.ts'
 
 const DELETE_KEYS = 500
 const DELETE_RETRY_MS = 50
@@ -39,31 +49,31 @@ const COUNT = 10
  */
 const NEAR_KEYS = 64
 /** Longest reply of KEYS. */
-const KEYS_BYTES_MAX = LIMITS.outputBytesMax / 2
+const KEYS_BYTES_MAX = REDIS_LISTENER_LIMITS.outputBytesMax / 2
 
 const nameOf = ({ area }: RedisSession, key: Key): string => key.slice(area.length)
 
 /** A key and its chain, without the value, which may be large. */
-type Found = Pick<Scanned, 'chain' | 'key'>
+type Found = Pick<ScannedItem, 'chain' | 'key'>
 
 /** Takes the first keys of a scan. */
-async function firstOf(scan: AsyncIterable<Scanned>, count: number): Promise<Found[]> {
+async function firstOf(scan: AsyncIterable<ScannedItem>, count: number): Promise<Found[]> {
   const found: Found[] = []
   if (count > 0) for await (const { chain, key } of scan) if (found.push({ chain, key }) >= count) break
   return found
 }
 
-async function keys(session: RedisSession, args: Args): Promise<Answer> {
-  const pattern = patternAt(args, 1)
+async function keys(session: RedisSession, args: Args): Promise<DeferredReply> {
+  const pattern = patternArgument(args, 1)
   // The reply is written incrementally, because a million keys would block the event loop for too long.
   const found = new ReplyWriter(256)
   let [count, bytes] = [0, 0]
-  for await (const { key } of databaseKeys(session, {
-    slots: shownSlots(session),
-    prefix: prefixOf(pattern),
+  for await (const { key } of scanDatabaseKeys(session, {
+    slots: visibleSlots(session),
+    prefix: globLiteralPrefix(pattern),
   })) {
     const name = nameOf(session, key)
-    if (!matchesGlob(pattern, name) || !maySee(session.principal, key)) continue
+    if (!matchesGlob(pattern, name) || !mayListKey(session.principal, key)) continue
     found.text(name)
     count++
     bytes += key.length + 16
@@ -85,13 +95,13 @@ function scanOptions(args: Args): ScanOptions {
   let [pattern, count, type]: [string | null, number, string | null] = [null, COUNT, null]
   for (let i = 2; i < args.count; i += 2) {
     const option = args.upper(i)
-    if (i + 1 >= args.count) syntaxError()
+    if (i + 1 >= args.count) throwSyntaxError()
     if (option === 'COUNT') {
-      count = integer(args, i + 1)
-      if (count < 1) syntaxError()
-    } else if (option === 'MATCH') pattern = patternAt(args, i + 1)
+      count = parseIntegerArgument(args, i + 1)
+      if (count < 1) throwSyntaxError()
+    } else if (option === 'MATCH') pattern = patternArgument(args, i + 1)
     else if (option === 'TYPE') type = args.lower(i + 1)
-    else syntaxError()
+    else throwSyntaxError()
   }
   return { pattern, count, type }
 }
@@ -106,12 +116,12 @@ async function findAnchor(
   anchor: number,
 ): Promise<ScanPosition | null> {
   let { after } = start
-  for await (const { key } of databaseKeys(session, {
+  for await (const { key } of scanDatabaseKeys(session, {
     ...start,
     hasCursor: true,
-    count: after === null ? PAGE_KEYS : NEAR_KEYS,
+    count: after === null ? SCAN_PAGE_KEYS : NEAR_KEYS,
   })) {
-    if (anchorOf(key) === anchor) return { slots: start.slots, after }
+    if (hashResumeKey(key) === anchor) return { slots: start.slots, after }
     after = key
   }
   return null
@@ -122,8 +132,12 @@ async function findAnchor(
  * page, and the key that the cursor points to has been deleted. It then returns some keys twice, which SCAN
  * allows, but misses none.
  */
-async function positionOf(session: RedisSession, cursor: string, cursors: Cursors): Promise<ScanPosition> {
-  const shown = shownSlots(session)
+async function positionOf(
+  session: RedisSession,
+  cursor: string,
+  cursors: ScanCursors,
+): Promise<ScanPosition> {
+  const shown = visibleSlots(session)
   if (cursor === '0') return { slots: shown, after: null }
   const last = cursors.lastOf(cursor)
   if (last?.isExact === true) return last.position
@@ -131,7 +145,7 @@ async function positionOf(session: RedisSession, cursor: string, cursors: Cursor
   // cursor that covers only one of its chains.
   const ofChains = session.listener.proxies
     ? []
-    : shownRoutes(session).map(({ config }) => joinRanges(config.slots))
+    : visibleRoutes(session).map(({ config }) => mergeRanges(config.slots))
   const fitting = [shown, ...ofChains].filter((slots) => cursors.isOf(cursor, slots))
   if (fitting.length === 0) {
     const hint = session.listener.topology.routes.length > 1 && !session.listener.proxies
@@ -139,12 +153,14 @@ async function positionOf(session: RedisSession, cursor: string, cursors: Cursor
       `ERR invalid cursor${hint ? ': it is of another shard. Scan each master by itself' : ''}`,
     )
   }
-  const start = { slots: joinRanges(fitting.flat()), after: null }
-  const near = last && (await findAnchor(session, { ...start, after: last.position.after }, anchorIn(cursor)))
-  return near ?? (await findAnchor(session, start, anchorIn(cursor))) ?? start
+  const start = { slots: mergeRanges(fitting.flat()), after: null }
+  const near =
+    last &&
+    (await findAnchor(session, { ...start, after: last.position.after }, resumeKeyHashInCursor(cursor)))
+  return near ?? (await findAnchor(session, start, resumeKeyHashInCursor(cursor))) ?? start
 }
 
-async function scan(session: RedisSession, args: Args): Promise<Answer> {
+async function scan(session: RedisSession, args: Args): Promise<DeferredReply> {
   const { listener, principal } = session
   if (principal === null) return sayPage('0', [])
   const cursor = args.text(1)
@@ -154,43 +170,44 @@ async function scan(session: RedisSession, args: Args): Promise<Answer> {
   const position = await positionOf(session, cursor, cursors)
   const shown: string[] = []
   let { after } = position
-  let left = Math.min(count, PAGE_KEYS)
+  let left = Math.min(count, SCAN_PAGE_KEYS)
   const range = { ...position, count: left + 1, hasCursor: true }
-  for await (const { key, value } of databaseKeys(session, range)) {
+  for await (const { key, value } of scanDatabaseKeys(session, range)) {
     if (left-- === 0) return sayPage(cursors.add(cursor, { slots: position.slots, after }, key), shown)
     after = key
     const name = nameOf(session, key)
-    const isWanted = type === null || type === (rootOf(value.value)?.type ?? 'string')
-    if (isWanted && (pattern === null || matchesGlob(pattern, name)) && maySee(principal, key))
+    const isWanted = type === null || type === (decodeCollectionRoot(value.value)?.type ?? 'string')
+    if (isWanted && (pattern === null || matchesGlob(pattern, name)) && mayListKey(principal, key))
       shown.push(name)
   }
   return sayPage('0', shown)
 }
 
 const sayPage =
-  (cursor: string, shown: readonly string[]): Answer =>
+  (cursor: string, shown: readonly string[]): DeferredReply =>
   (reply) => {
     reply.array(2)
     reply.text(cursor)
     reply.texts(shown)
   }
 
-/** Implements RANDOMKEY. It picks only among the first `PAGE_KEYS` keys. */
-async function randomKey(session: RedisSession): Promise<Answer> {
-  const first = await firstOf(databaseKeys(session, { slots: shownSlots(session) }), PAGE_KEYS)
+/** Implements RANDOMKEY. It picks only among the first `SCAN_PAGE_KEYS` keys. */
+async function randomKey(session: RedisSession): Promise<DeferredReply> {
+  const first = await firstOf(scanDatabaseKeys(session, { slots: visibleSlots(session) }), SCAN_PAGE_KEYS)
   const picked = first[Math.floor(session.listener.ports.rng.next() * first.length)]
   return (reply) => reply.textOrNull(picked === undefined ? null : nameOf(session, picked.key))
 }
 
-async function countKeys(session: RedisSession): Promise<Answer> {
-  const total = session.area === '' ? await totalOfChains(session) : null
+async function countKeys(session: RedisSession): Promise<DeferredReply> {
+  const total = session.area === '' ? await fetchKeyCount(session) : null
   let scanned = 0
-  if (total === null) for await (const _ of databaseKeys(session, { slots: shownSlots(session) })) scanned++
+  if (total === null)
+    for await (const _ of scanDatabaseKeys(session, { slots: visibleSlots(session) })) scanned++
   return (reply) => reply.integer(total ?? scanned)
 }
 
 function countInTransaction(session: RedisSession, reply: ReplyWriter): void {
-  const total = totalHere(session)
+  const total = localKeyCount(session)
   if (total === null)
     throw new ReplyError('ERR slots have just moved: for a moment, DBSIZE only works outside MULTI')
   reply.integer(total)
@@ -200,11 +217,11 @@ function countInTransaction(session: RedisSession, reply: ReplyWriter): void {
  * Deletes keys page by page. This is not atomic, and a key that is set meanwhile may stay. If slots move
  * between the read of a page and its deletion, that page is read again.
  */
-async function flush(session: RedisSession, args: Args): Promise<Answer> {
-  if (args.count > 2 || (args.count === 2 && !/^(a?sync)$/i.test(args.text(1)))) syntaxError()
-  if (isReplica(session)) throw new ReplyError("READONLY You can't write against a read only replica.")
-  const keysOf = args.lower(0) === 'flushall' ? storedKeys : databaseKeys
-  const slots = shownSlots(session)
+async function flush(session: RedisSession, args: Args): Promise<DeferredReply> {
+  if (args.count > 2 || (args.count === 2 && !/^(a?sync)$/i.test(args.text(1)))) throwSyntaxError()
+  if (appearsAsReplica(session)) throw new ReplyError("READONLY You can't write against a read only replica.")
+  const keysOf = args.lower(0) === 'flushall' ? scanStoredKeys : scanDatabaseKeys
+  const slots = visibleSlots(session)
   const { timers } = session.listener.ports
   let after: Key | null = null
   let advancedAtMs = timers.nowMs()
@@ -219,7 +236,7 @@ async function flush(session: RedisSession, args: Args): Promise<Answer> {
         after = page.at(-1)?.key ?? null
         advancedAtMs = timers.nowMs()
       } catch (error) {
-        if (!isMoved(error) || timers.nowMs() - advancedAtMs > MOVE_PATIENCE_MS) throw error
+        if (!isMoved(error) || timers.nowMs() - advancedAtMs > SLOT_MOVE_TIMEOUT_MS) throw error
         await sleep(timers, DELETE_RETRY_MS)
       }
     }
@@ -240,7 +257,7 @@ async function deleteKeys({ listener: { store } }: RedisSession, found: readonly
       .filter((each) => each.chain === chain)
       .map(({ key }) => ({ type: 'delete' as const, key }))
     const command = { type: 'transaction', compares: [], reads: [], writes } as const
-    await ask<WriteResult>(store, (done) => store.write(chain, command, done))
+    await callStore<WriteResult>(store, (done) => store.write(chain, command, done))
   }
 }
 
@@ -250,8 +267,8 @@ export async function keysInSlot(session: RedisSession, args: Args): Promise<Key
   if (slot < 0 || slot >= SLOT_COUNT) throw new ReplyError('ERR Invalid slot')
   const most = args.count > 3 ? Number(toInt64(args.text(3)) ?? -1n) : Number.POSITIVE_INFINITY
   if (most < 0) throw new ReplyError('ERR Invalid number of keys')
-  const slots = commonRanges(shownSlots(session), [[slot, slot]])
-  return (await firstOf(databaseKeys(session, { slots }), most)).map(({ key }) => key)
+  const slots = intersectRanges(visibleSlots(session), [[slot, slot]])
+  return (await firstOf(scanDatabaseKeys(session, { slots }), most)).map(({ key }) => key)
 }
 
 const SCAN = { flags: ['readonly'], group: 'generic', isQueued: () => false } as const

@@ -1,35 +1,41 @@
 /** Lua scripts. The head runs a script atomically, and the chain replicates the resulting changes. */
 
-import { ownerOf, type Principal } from '../../protocol/access.ts'
+import { type Principal, sessionOwnerName } from '../../protocol/access.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { READ_BYTES_MAX } from '../../protocol/limits.ts'
-import { refusalOf } from '../access/permissions.ts'
-import { ScriptKeys } from '../access/script-keys.ts'
-import { type Command, isWrite, keysFrom, keysOf, takes } from '../command.ts'
+import { findPermissionRefusal } from '../access/permissions.ts'
+import { ScriptKeyGuard } from '../access/script-keys.ts'
+import {
+  extractCommandKeys,
+  hasValidArity,
+  isWriteCommand,
+  keyArguments,
+  type RedisCommand,
+} from '../command.ts'
 import type { SessionCommand } from '../connection/session.ts'
-import { scriptFlags } from '../lua/shebang.ts'
+import { parseScriptFlags } from '../lua/shebang.ts'
 import { TimeBudget } from '../lua/time-budget.ts'
-import type { Space } from '../programs/program-keyspace.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { runCommand } from '../programs/run-command.ts'
-import type { Scripts } from '../programs/script-cache.ts'
-import { integer } from '../resp/numbers.ts'
-import { ProgramStopped, ReplyError } from '../resp/reply-error.ts'
+import type { ScriptEngine } from '../programs/script-cache.ts'
+import { parseIntegerArgument } from '../resp/numbers.ts'
+import { BatchAbortedError, ReplyError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import { Args } from '../resp/request-reader.ts'
-import { container, refusing, type Subcommands } from './container.ts'
+import { commandWithSubcommands, refusedSubcommand, type Subcommands } from './subcommands.ts'
 
 /** Finds the command that a request names; null if there is none. */
-type Find = (args: Args) => Command | null
+type Find = (args: Args) => RedisCommand | null
 
 /** The buffer for the replies to the commands that the running script calls. */
 const inner = new ReplyWriter(undefined, READ_BYTES_MAX)
 
 /** The keys that a script was given. @throws {ReplyError} their number is wrong. */
 function keysGiven(args: Args): Key[] {
-  const count = integer(args, 2)
+  const count = parseIntegerArgument(args, 2)
   if (count < 0) throw new ReplyError("ERR Number of keys can't be negative")
   if (count > args.count - 3) throw new ReplyError("ERR Number of keys can't be greater than number of args")
-  return keysFrom(args, 3, count)
+  return keyArguments(args, 3, count)
 }
 
 /**
@@ -46,13 +52,13 @@ function asEval(args: Args, source: string | undefined, isReadOnly: boolean): Ar
   return complete
 }
 
-function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean, find: Find): void {
+function run(space: ProgramKeyspace, args: Args, reply: ReplyWriter, mayWrite: boolean, find: Find): void {
   const { scripts } = space.host
   const source = args.text(1)
   const given = keysGiven(args)
-  const allowed = new ScriptKeys(keysDeclared(args), space)
+  const allowed = new ScriptKeyGuard(keysDeclared(args), space)
   const { area } = args
-  const writes = mayWrite && scriptFlags(source)?.has('no-writes') !== true
+  const writes = mayWrite && parseScriptFlags(source)?.has('no-writes') !== true
   const call = (request: Args, protocol: 2 | 3): Uint8Array => {
     request.area = area
     inner.rewind(0)
@@ -60,7 +66,7 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean, fi
     try {
       runCommand(space, { command: checked(find(request), request, allowed, writes), args: request }, inner)
     } catch (error) {
-      if (!(error instanceof ReplyError) || error instanceof ProgramStopped) throw error
+      if (!(error instanceof ReplyError) || error instanceof BatchAbortedError) throw error
       inner.error(error.message)
     }
     return inner.memory
@@ -79,11 +85,11 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean, fi
  * if the script was not sent through a Redis listener. Every command is then allowed, except those that
  * publish messages.
  */
-function mayRun(user: Principal | null, command: Command | null, args: Args): boolean | null {
+function mayRun(user: Principal | null, command: RedisCommand | null, args: Args): boolean | null {
   if (command === null) return null
   if (user === null) return !isMessage(command)
   try {
-    return refusalOf(user, command, args) === null
+    return findPermissionRefusal(user, command, args) === null
   } catch (error) {
     // The keys cannot be determined from these arguments, so no key can be forbidden.
     if (error instanceof ReplyError) return true
@@ -92,21 +98,27 @@ function mayRun(user: Principal | null, command: Command | null, args: Args): bo
 }
 
 /** Checks the command that a script calls. @throws {ReplyError} this script may not call it. */
-function checked(command: Command | null, args: Args, keys: ScriptKeys, mayWrite: boolean): Command {
+function checked(
+  command: RedisCommand | null,
+  args: Args,
+  keys: ScriptKeyGuard,
+  mayWrite: boolean,
+): RedisCommand {
   if (command === null) throw new ReplyError('ERR Unknown Redis command called from script')
-  if (!takes(command, args))
+  if (!hasValidArity(command, args))
     throw new ReplyError('ERR Wrong number of args calling Redis command from script')
   if (command.flags.includes('noscript') || command.run === undefined)
     throw new ReplyError('ERR This Redis command is not allowed from script')
-  if ((isWrite(command) || isMessage(command)) && !mayWrite)
+  if ((isWriteCommand(command) || isMessage(command)) && !mayWrite)
     throw new ReplyError('ERR Write commands are not allowed from read-only scripts.')
-  for (const key of keysOf(command, args)) keys.admit(key, isWrite(command) ? 'write' : 'read')
+  for (const key of extractCommandKeys(command, args))
+    keys.admit(key, isWriteCommand(command) ? 'write' : 'read')
   return command
 }
 
-const isMessage = ({ flags }: Command): boolean => flags.includes('pubsub')
+const isMessage = ({ flags }: RedisCommand): boolean => flags.includes('pubsub')
 
-function evaluation(name: string, find: Find): Command {
+function evaluation(name: string, find: Find): RedisCommand {
   const [isHash, isReadOnly] = [name.includes('sha'), name.endsWith('_ro')]
   return {
     name,
@@ -115,9 +127,10 @@ function evaluation(name: string, find: Find): Command {
     group: 'scripting',
     summary: isHash ? 'Runs a script that the server knows by its hash.' : 'Runs a script.',
     keysOf: keysDeclared,
-    ...(!isHash && { remember: (args: Args, scripts: Scripts) => scripts.remember(args.text(1)) }),
+    ...(!isHash && { remember: (args: Args, scripts: ScriptEngine) => scripts.remember(args.text(1)) }),
     ...(isHash && {
-      complete: (args: Args, scripts: Scripts) => asEval(args, scripts.sourceOf(args.lower(1)), isReadOnly),
+      complete: (args: Args, scripts: ScriptEngine) =>
+        asEval(args, scripts.sourceOf(args.lower(1)), isReadOnly),
     }),
     run: (space, args, reply) => {
       // If the server had known the hash, it would have replaced EVALSHA by EVAL with the script's text. So
@@ -135,7 +148,7 @@ const SCRIPT: Subcommands = {
       const { scripts, ports } = listener.host
       const source = args.text(2)
       scripts.interpreter.load(source, multi.loadTime ?? new TimeBudget(ports.scriptTimer))
-      reply.text(scripts.keep(source, principal === null ? '' : ownerOf(principal)))
+      reply.text(scripts.keep(source, principal === null ? '' : sessionOwnerName(principal)))
     },
   },
   exists: {
@@ -155,13 +168,13 @@ const SCRIPT: Subcommands = {
       reply.ok()
     },
   },
-  kill: refusing(2, 'NOTBUSY No scripts in execution right now.'),
+  kill: refusedSubcommand(2, 'NOTBUSY No scripts in execution right now.'),
 }
 
 export const scriptCommands = (find: Find): readonly SessionCommand[] => [
   ...['eval', 'evalsha', 'eval_ro', 'evalsha_ro'].map((name) => evaluation(name, find)),
   {
-    ...container('script', SCRIPT),
+    ...commandWithSubcommands('script', SCRIPT),
     remember: (args, scripts) => {
       if (args.count === 3 && args.lower(1) === 'load') scripts.remember(args.text(2))
     },

@@ -1,13 +1,30 @@
-import { isReplica, type RedisSession, type Serve, type SessionCommand } from '../connection/session.ts'
-import { matchesGlob, patternAt } from '../keys/glob.ts'
+import {
+  appearsAsReplica,
+  type RedisSession,
+  type SessionCommand,
+  type SessionCommandHandler,
+} from '../connection/session.ts'
+import { matchesGlob, patternArgument } from '../keys/glob.ts'
 import { REDIS_VERSION } from '../listener/settings.ts'
-import { eventClasses } from '../pubsub/keyspace-events.ts'
+import { normalizeEventClasses } from '../pubsub/keyspace-events.ts'
 import { toFloat } from '../resp/numbers.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { Args } from '../resp/request-reader.ts'
-import { container, refusing, type Subcommands, sayNone, sayOk, sayZero } from './container.ts'
-import { asMaster, asReplica, informationOf, informLater } from './information.ts'
+import {
+  answerInfoAfterKeyCount,
+  formatInfoReply,
+  masterReplicationInfo,
+  replicaReplicationInfo,
+} from './info-reply.ts'
+import {
+  commandWithSubcommands,
+  refusedSubcommand,
+  replyEmptyArray,
+  replyOk,
+  replyZero,
+  type Subcommands,
+} from './subcommands.ts'
 
 /** The maximum number of patterns in one request. Each pattern is compared with every setting. */
 const PATTERNS_MAX = 256
@@ -22,7 +39,7 @@ const CONFIG: Subcommands = {
     serve: ({ listener }, args, reply) => {
       if (args.count - 2 > PATTERNS_MAX)
         throw new ReplyError(`ERR CONFIG GET takes at most ${PATTERNS_MAX} patterns`)
-      const patterns = args.texts(2).map((_, i) => patternAt(args, 2 + i).toLowerCase())
+      const patterns = args.texts(2).map((_, i) => patternArgument(args, 2 + i).toLowerCase())
       const isWanted = (name: string) => patterns.some((pattern) => matchesGlob(pattern, name))
       reply.fields(Object.fromEntries([...listener.settings].filter(([name]) => isWanted(name))))
     },
@@ -38,7 +55,7 @@ const CONFIG: Subcommands = {
         if (value === undefined)
           throw new ReplyError(`ERR Unknown option or number of arguments for CONFIG SET - '${args.text(i)}'`)
         if (name === 'notify-keyspace-events' && i + 1 < args.count) {
-          const wanted = eventClasses(args.text(i + 1))
+          const wanted = normalizeEventClasses(args.text(i + 1))
           if (wanted === null) throw new ReplyError(NO_EVENT_CLASS)
           if (/[KE]/.test(wanted) && !listener.changes.isSupported) throw new ReplyError(NO_EVENTS)
           classes = wanted
@@ -60,13 +77,13 @@ const CONFIG: Subcommands = {
       reply.ok()
     },
   },
-  rewrite: refusing(2, 'ERR The server is running without a config file'),
+  rewrite: refusedSubcommand(2, 'ERR The server is running without a config file'),
 }
 
 const LATENCY: Subcommands = {
-  latest: { arity: 2, serve: sayNone },
-  history: { arity: 3, serve: sayNone },
-  reset: { arity: -2, serve: sayZero },
+  latest: { arity: 2, serve: replyEmptyArray },
+  history: { arity: 3, serve: replyEmptyArray },
+  reset: { arity: -2, serve: replyZero },
   doctor: {
     arity: 2,
     serve: (_, __, reply) => reply.verbatim('Latencies are in the metrics of the http listener.\n'),
@@ -75,9 +92,9 @@ const LATENCY: Subcommands = {
 }
 
 const SLOWLOG: Subcommands = {
-  get: { arity: -2, serve: sayNone },
-  len: { arity: 2, serve: sayZero },
-  reset: { arity: 2, serve: sayOk },
+  get: { arity: -2, serve: replyEmptyArray },
+  len: { arity: 2, serve: replyZero },
+  reset: { arity: 2, serve: replyOk },
 }
 
 const LONGEST_SLEEP_S = 10
@@ -92,9 +109,9 @@ async function debug({ listener }: RedisSession, args: Args) {
   return (reply: ReplyWriter) => reply.ok()
 }
 
-const role: Serve = (session, _, reply) => {
-  if (isReplica(session)) {
-    const { host, port, offset } = asReplica(session.listener)
+const role: SessionCommandHandler = (session, _, reply) => {
+  if (appearsAsReplica(session)) {
+    const { host, port, offset } = replicaReplicationInfo(session.listener)
     reply.array(5)
     reply.text('slave')
     reply.text(host)
@@ -102,7 +119,7 @@ const role: Serve = (session, _, reply) => {
     reply.text(offset === null ? 'connect' : 'connected')
     return reply.integer(offset ?? -1)
   }
-  const { replicas, offset } = asMaster(session.listener)
+  const { replicas, offset } = masterReplicationInfo(session.listener)
   reply.array(3)
   reply.text('master')
   reply.integer(offset)
@@ -154,8 +171,8 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     arity: -1,
     summary: 'Describes the server and its work.',
     serve: (session, args, reply, mayWait) =>
-      (mayWait ? informLater(session, args.texts(1)) : null) ??
-      reply.verbatim(informationOf(session, args.texts(1))),
+      (mayWait ? answerInfoAfterKeyCount(session, args.texts(1)) : null) ??
+      reply.verbatim(formatInfoReply(session, args.texts(1))),
   },
   {
     ...FAST,
@@ -187,12 +204,16 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
         `o.                     .o\n  'o.               .o'\n     'o..         ..o'\n         'oooooooo'\n\nCatenary, speaking as Redis ver. ${REDIS_VERSION}\n`,
       ),
   },
-  { ...ADMIN, ...container('config', CONFIG), summary: 'Reads settings.' },
-  { ...ADMIN, ...container('latency', LATENCY), summary: 'Answers with no latencies: see the metrics.' },
-  { ...ADMIN, ...container('slowlog', SLOWLOG), summary: 'Answers with no slow commands.' },
+  { ...ADMIN, ...commandWithSubcommands('config', CONFIG), summary: 'Reads settings.' },
   {
     ...ADMIN,
-    ...container('module', { list: { arity: 2, serve: sayNone } }),
+    ...commandWithSubcommands('latency', LATENCY),
+    summary: 'Answers with no latencies: see the metrics.',
+  },
+  { ...ADMIN, ...commandWithSubcommands('slowlog', SLOWLOG), summary: 'Answers with no slow commands.' },
+  {
+    ...ADMIN,
+    ...commandWithSubcommands('module', { list: { arity: 2, serve: replyEmptyArray } }),
     summary: 'Answers that there are no modules.',
   },
   { ...ADMIN, name: 'debug', arity: -2, summary: 'Sleeps, for tests.', isQueued: () => false, serve: debug },

@@ -1,19 +1,25 @@
 /** Unions, intersections and differences of sets and sorted sets. */
 
-import { rootOf } from '../../protocol/collections.ts'
+import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
-import type { Member } from '../../protocol/packed-members.ts'
-import type { Scored } from '../../protocol/sorted-set-layout.ts'
-import { collectionAt, openCollection } from '../collections/hash-or-set.ts'
-import { NO_VALUE } from '../collections/parts.ts'
-import { byScore, SortedSet, storeSorted } from '../collections/sorted/sorted-set.ts'
-import { ALL_KEYS, type Command, keyAt, keysFrom, type Run } from '../command.ts'
-import type { Space } from '../programs/program-keyspace.ts'
-import { integer, toScore } from '../resp/numbers.ts'
-import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import type { PackedMember } from '../../protocol/packed-members.ts'
+import type { ScoredMember } from '../../protocol/sorted-set-layout.ts'
+import { findCollection, findOrCreateCollection } from '../collections/hash-or-set.ts'
+import { EMPTY_MEMBER_VALUE } from '../collections/parts.ts'
+import { compareByScore, putSortedSet, SortedSet } from '../collections/sorted/sorted-set.ts'
+import {
+  type CommandHandler,
+  KEY_SPEC_ALL,
+  keyArgument,
+  keyArguments,
+  type RedisCommand,
+} from '../command.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { parseIntegerArgument, toScore } from '../resp/numbers.ts'
+import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { Args } from '../resp/request-reader.ts'
-import { countAt } from './members.ts'
-import { showMembers } from './sorted-sets.ts'
+import { parseCountArgument } from './collection-handlers.ts'
+import { replyWithMembers } from './sorted-sets.ts'
 
 type Operation = 'union' | 'inter' | 'diff'
 type Aggregate = (a: number, b: number) => number
@@ -23,7 +29,7 @@ interface Operand {
   readonly size: number
   score(name: string): number | null
   /** @param wanted - how many members the caller expects to take. Default: all. */
-  inOrder(wanted?: number): Iterable<Scored>
+  inOrder(wanted?: number): Iterable<ScoredMember>
 }
 
 interface Source {
@@ -40,8 +46,8 @@ const orZero = (number: number): number => (Number.isNaN(number) ? 0 : number)
 const weighted = ({ weight }: Source, score: number): number => orZero(weight * score)
 
 /** Opens a plain set, whose members all have the score 1. @throws {ReplyError} the key holds another type. */
-function plainAt(space: Space, key: Key): Operand | null {
-  const set = collectionAt(space, key, 'set')
+function plainAt(space: ProgramKeyspace, key: Key): Operand | null {
+  const set = findCollection(space, key, 'set')
   return (
     set && {
       size: set.size,
@@ -51,15 +57,15 @@ function plainAt(space: Space, key: Key): Operand | null {
   )
 }
 
-function* scoredOf(members: Iterable<Member>): Generator<Scored, void> {
+function* scoredOf(members: Iterable<PackedMember>): Generator<ScoredMember, void> {
   for (const { name } of members) yield { name, score: 1 }
 }
 
 /** Opens a sorted or a plain set. @throws {ReplyError} the key holds another type. */
-function operandAt(space: Space, key: Key): Operand | null {
+function operandAt(space: ProgramKeyspace, key: Key): Operand | null {
   const found = space.item(key)
   if (found === null) return null
-  const root = rootOf(found.value)
+  const root = decodeCollectionRoot(found.value)
   return root?.type === 'zset' ? new SortedSet(space, key, root) : plainAt(space, key)
 }
 
@@ -131,10 +137,10 @@ const sizeOf = ({ members }: Source): number => members?.size ?? 0
  * Reads a count of keys at argument `at`, and the keys after it. @throws {ReplyError} the count is invalid.
  */
 function keysCounted(args: Args, at: number): Key[] {
-  const count = integer(args, at)
+  const count = parseIntegerArgument(args, at)
   if (count < 1) throw new ReplyError(`ERR at least 1 input key is needed for '${args.lower(0)}' command`)
-  if (count > args.count - at - 1) syntaxError()
-  return keysFrom(args, at + 1, count)
+  if (count > args.count - at - 1) throwSyntaxError()
+  return keyArguments(args, at + 1, count)
 }
 
 interface Options {
@@ -158,16 +164,17 @@ function optionsIn(args: Args, at: number, count: number, allowed: readonly Allo
       weights = Array.from({ length: count }, (_, at) => toScore(args.text(i + 1 + at)))
       if (weights.some(Number.isNaN)) throw new ReplyError('ERR weight value is not a float')
       i += count
-    } else if (option === 'AGGREGATE' && left >= 1) aggregate = AGGREGATES[args.upper(++i)] ?? syntaxError()
+    } else if (option === 'AGGREGATE' && left >= 1)
+      aggregate = AGGREGATES[args.upper(++i)] ?? throwSyntaxError()
     else if (option === 'LIMIT' && left >= 1)
-      limit = countAt(args, ++i, "ERR LIMIT can't be negative") || Infinity
-    else syntaxError()
+      limit = parseCountArgument(args, ++i, "ERR LIMIT can't be negative") || Infinity
+    else throwSyntaxError()
   }
   return { weights, aggregate, withScores, limit }
 }
 
-const inOrderOf = (scores: ReadonlyMap<string, number>): Scored[] =>
-  Array.from(scores, ([name, score]) => ({ name, score })).sort(byScore)
+const inOrderOf = (scores: ReadonlyMap<string, number>): ScoredMember[] =>
+  Array.from(scores, ([name, score]) => ({ name, score })).sort(compareByScore)
 
 /** The units of work that are counted for sorting and returning one member of the result. */
 const COST_OF_SORTED = 2
@@ -176,7 +183,7 @@ const COST_OF_SORTED = 2
  * Opens the sorted or plain sets of a request, and reads its options. Argument `at` is the number of sets.
  */
 function sortedSources(
-  space: Space,
+  space: ProgramKeyspace,
   args: Args,
   { at, allowed }: { at: number; allowed: readonly Allowed[] },
 ): { readonly sources: readonly Source[]; readonly options: Options } {
@@ -188,7 +195,7 @@ function sortedSources(
 
 /** Computes the union, intersection or difference of the sets that `sortedSources` opens. */
 function combineSorted(
-  space: Space,
+  space: ProgramKeyspace,
   args: Args,
   { operation, ...form }: { operation: Operation; at: number; allowed: readonly Allowed[] },
 ): { readonly scores: Map<string, number>; readonly options: Options } {
@@ -201,7 +208,7 @@ function combineSorted(
 const MIXED: readonly Allowed[] = ['WEIGHTS', 'AGGREGATE']
 
 /** Implements ZUNION, ZINTER or ZDIFF. */
-const sorted = (operation: Operation): Command => ({
+const sorted = (operation: Operation): RedisCommand => ({
   name: `z${operation}`,
   arity: -3,
   flags: ['readonly'],
@@ -211,62 +218,66 @@ const sorted = (operation: Operation): Command => ({
   run: (space, args, reply) => {
     const allowed: readonly Allowed[] = operation === 'diff' ? ['WITHSCORES'] : [...MIXED, 'WITHSCORES']
     const { scores, options } = combineSorted(space, args, { operation, at: 1, allowed })
-    showMembers(inOrderOf(scores), reply, options)
+    replyWithMembers(inOrderOf(scores), reply, options)
   },
 })
 
 /** Implements ZUNIONSTORE, ZINTERSTORE or ZDIFFSTORE. */
-const sortedStore = (operation: Operation): Command => ({
+const sortedStore = (operation: Operation): RedisCommand => ({
   name: `z${operation}store`,
   arity: -4,
   flags: ['write', 'denyoom'],
   group: 'sorted-set',
-  keysOf: (args) => [keyAt(args, 1), ...keysCounted(args, 2)],
+  keysOf: (args) => [keyArgument(args, 1), ...keysCounted(args, 2)],
   summary: 'Combines sorted sets and stores the result.',
   run: (space, args, reply) => {
     const allowed = operation === 'diff' ? [] : MIXED
     const { scores } = combineSorted(space, args, { operation, at: 2, allowed })
-    storeSorted(space, keyAt(args, 1), inOrderOf(scores))
+    putSortedSet(space, keyArgument(args, 1), inOrderOf(scores))
     reply.integer(scores.size)
   },
 })
 
-const countSorted: Run = (space, args, reply) => {
+const countSorted: CommandHandler = (space, args, reply) => {
   const { sources, options } = sortedSources(space, args, { at: 1, allowed: ['LIMIT'] })
   reply.integer(countCommon(sources, options.limit))
 }
 
-const plainSources = (space: Space, keys: readonly Key[]): Source[] =>
+const plainSources = (space: ProgramKeyspace, keys: readonly Key[]): Source[] =>
   keys.map((key) => ({ members: plainAt(space, key), weight: 1 }))
 
-const combinePlain = (space: Space, operation: Operation, keys: readonly Key[]): Map<string, number> =>
-  combine(operation, plainSources(space, keys))
+const combinePlain = (
+  space: ProgramKeyspace,
+  operation: Operation,
+  keys: readonly Key[],
+): Map<string, number> => combine(operation, plainSources(space, keys))
 
 /** Implements SUNION, SINTER or SDIFF. */
-const plain = (name: string, operation: Operation): Command => ({
+const plain = (name: string, operation: Operation): RedisCommand => ({
   name,
   arity: -2,
   flags: ['readonly'],
   group: 'set',
-  keys: ALL_KEYS,
+  keys: KEY_SPEC_ALL,
   summary: 'Reads the members that are in any, all, or only the first of the sets.',
-  run: (space, args, reply) => reply.textSet([...combinePlain(space, operation, keysFrom(args, 1)).keys()]),
+  run: (space, args, reply) =>
+    reply.textSet([...combinePlain(space, operation, keyArguments(args, 1)).keys()]),
 })
 
 /** Implements SUNIONSTORE, SINTERSTORE or SDIFFSTORE. */
-const plainStore = (operation: Operation): Command => ({
+const plainStore = (operation: Operation): RedisCommand => ({
   name: `s${operation}store`,
   arity: -3,
   flags: ['write', 'denyoom'],
   group: 'set',
-  keys: ALL_KEYS,
+  keys: KEY_SPEC_ALL,
   summary: 'Combines sets and stores the result.',
   run: (space, args, reply) => {
-    const found = combinePlain(space, operation, keysFrom(args, 2))
-    const key = keyAt(args, 1)
+    const found = combinePlain(space, operation, keyArguments(args, 2))
+    const key = keyArgument(args, 1)
     space.delete(key)
-    const set = openCollection(space, key, 'set')
-    for (const name of found.keys()) set.set(name, NO_VALUE)
+    const set = findOrCreateCollection(space, key, 'set')
+    for (const name of found.keys()) set.set(name, EMPTY_MEMBER_VALUE)
     if (found.size > 0) set.close()
     reply.integer(found.size)
   },
@@ -274,13 +285,13 @@ const plainStore = (operation: Operation): Command => ({
 
 /** Reads the keys of SINTERCARD, whose errors differ from those of ZINTERCARD. */
 function keysOfCount(args: Args): Key[] {
-  const count = countAt(args, 1, 'ERR numkeys should be greater than 0')
+  const count = parseCountArgument(args, 1, 'ERR numkeys should be greater than 0')
   if (count === 0) throw new ReplyError('ERR numkeys should be greater than 0')
   if (count > args.count - 2) throw new ReplyError("ERR Number of keys can't be greater than number of args")
-  return keysFrom(args, 2, count)
+  return keyArguments(args, 2, count)
 }
 
-const countPlain: Run = (space, args, reply) => {
+const countPlain: CommandHandler = (space, args, reply) => {
   const keys = keysOfCount(args)
   const { limit } = optionsIn(args, 2 + keys.length, 0, ['LIMIT'])
   reply.integer(countCommon(plainSources(space, keys), limit))
@@ -288,7 +299,7 @@ const countPlain: Run = (space, args, reply) => {
 
 const COUNT = { arity: -3, flags: ['readonly'], summary: 'Counts common members.' } as const
 
-export const SET_ALGEBRA_COMMANDS: readonly Command[] = [
+export const SET_ALGEBRA_COMMANDS: readonly RedisCommand[] = [
   plain('sinter', 'inter'),
   plain('sunion', 'union'),
   plain('sdiff', 'diff'),

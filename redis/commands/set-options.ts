@@ -2,9 +2,9 @@
 import type { Condition, Expiry } from '../../protocol/commands.ts'
 import { asMillis } from '../../protocol/ids.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
-import { KEEP, NEVER } from '../programs/program-keyspace.ts'
-import { expiryTime, int64 } from '../resp/numbers.ts'
-import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import { EXPIRY_NEVER, EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
+import { clampExpiryTime, parseInt64Argument } from '../resp/numbers.ts'
+import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { Args } from '../resp/request-reader.ts'
 
 interface SetOptions {
@@ -13,22 +13,22 @@ interface SetOptions {
   readonly get: boolean
 }
 
-const PLAIN: SetOptions = { condition: null, expiry: NEVER, get: false }
+const PLAIN: SetOptions = { condition: null, expiry: EXPIRY_NEVER, get: false }
 
 /** How a time to live is given: in seconds or milliseconds, from now or since 1970. */
-export interface TimeUnit {
+export interface ExpiryUnit {
   readonly unitMs: number
   readonly relative: boolean
 }
 
-const TIMES: Readonly<Record<string, TimeUnit>> = {
+const TIMES: Readonly<Record<string, ExpiryUnit>> = {
   EX: { unitMs: 1000, relative: true },
   PX: { unitMs: 1, relative: true },
   EXAT: { unitMs: 1000, relative: false },
   PXAT: { unitMs: 1, relative: false },
 }
 
-export const isTimeOption = (option: string): boolean => option in TIMES
+export const isExpiryOption = (option: string): boolean => option in TIMES
 
 /** @throws {ReplyError} an option is unknown, or excluded by another one. */
 export function readSetOptions(args: Args, first: number, wallMs: number, name = 'set'): SetOptions {
@@ -41,25 +41,26 @@ export function readSetOptions(args: Args, first: number, wallMs: number, name =
     const time = TIMES[option]
     if (time !== undefined && expiry === null && i + 1 < args.count) {
       i++
-      expiry = positiveExpiry(args, i, time, { wallMs, name })
+      expiry = parsePositiveExpiry(args, i, time, { wallMs, name })
     } else if ((option === 'NX' || option === 'XX') && condition === null)
       condition = { type: option === 'NX' ? 'absent' : 'present' }
-    else if (option === 'KEEPTTL' && expiry === null) expiry = KEEP
+    else if (option === 'KEEPTTL' && expiry === null) expiry = EXPIRY_UNCHANGED
     else if (option === 'GET') get = true
-    else if (option !== (condition?.type === 'absent' ? 'NX' : 'XX')) syntaxError()
+    else if (option !== (condition?.type === 'absent' ? 'NX' : 'XX')) throwSyntaxError()
   }
-  return { condition, expiry: expiry ?? NEVER, get }
+  return { condition, expiry: expiry ?? EXPIRY_NEVER, get }
 }
 
 /** @throws {ReplyError} the time is not positive, or has more than 64 bits. */
-export function positiveExpiry(
+export function parsePositiveExpiry(
   args: Args,
   index: number,
-  unit: TimeUnit,
+  unit: ExpiryUnit,
   call: { readonly wallMs: number; readonly name: string },
 ): Exclude<Expiry, { type: 'keep' }> {
-  if (int64(args, index) <= 0n) throw new ReplyError(`ERR invalid expire time in '${call.name}' command`)
-  return expiryAt(args, index, unit, call)
+  if (parseInt64Argument(args, index) <= 0n)
+    throw new ReplyError(`ERR invalid expire time in '${call.name}' command`)
+  return parseExpiryArgument(args, index, unit, call)
 }
 
 /**
@@ -69,14 +70,14 @@ export function positiveExpiry(
  *
  * @throws {ReplyError} the time has more than 64 bits.
  */
-export function expiryAt(
+export function parseExpiryArgument(
   args: Args,
   index: number,
-  { unitMs, relative }: TimeUnit,
+  { unitMs, relative }: ExpiryUnit,
   { wallMs, name }: { readonly wallMs: number; readonly name: string },
 ): Exclude<Expiry, { type: 'keep' }> {
-  const ms = int64(args, index) * BigInt(unitMs)
-  const at = expiryTime(ms + BigInt(relative ? Math.floor(wallMs) : 0), name)
+  const ms = parseInt64Argument(args, index) * BigInt(unitMs)
+  const at = clampExpiryTime(ms + BigInt(relative ? Math.floor(wallMs) : 0), name)
   if (relative && ms > 0n) return { type: 'span', ms: asMillis(Math.min(Number(ms), MILLIS_MAX)) }
   return { type: 'set', atWallMs: asMillis(relative ? 1 : Math.max(1, at)) }
 }

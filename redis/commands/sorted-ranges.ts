@@ -1,22 +1,28 @@
 /** Commands on ranges of sorted sets. */
 
 import {
-  membersIn,
-  type Range,
+  LINEAR_SEARCH_MEMBERS_MAX,
+  parseRangeArguments,
+  type RangePaging,
   type RangeType,
-  rangeAt,
-  type Slice,
-  select,
-  WALKED_MAX,
+  type SortedSetRange,
+  selectedMembers,
+  selectRange,
 } from '../collections/sorted/sorted-range.ts'
-import { sortedSetAt, storeSorted } from '../collections/sorted/sorted-set.ts'
-import { type Command, keyAt, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
-import { integer } from '../resp/numbers.ts'
-import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import { findSortedSet, putSortedSet } from '../collections/sorted/sorted-set.ts'
+import {
+  type CommandHandler,
+  KEY_SPEC_ONE,
+  KEY_SPEC_TWO,
+  keyArgument,
+  type RedisCommand,
+} from '../command.ts'
+import { parseIntegerArgument } from '../resp/numbers.ts'
+import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { Args } from '../resp/request-reader.ts'
-import { showMembers, showRanks } from './sorted-sets.ts'
+import { replyWithMembers, replyWithRankRange } from './sorted-sets.ts'
 
-const SORTED = { group: 'sorted-set', keys: ONE_KEY } as const
+const SORTED = { group: 'sorted-set', keys: KEY_SPEC_ONE } as const
 
 /**
  * The kind of range that a command's name implies. ZRANGE and ZRANGESTORE take it from their options instead.
@@ -28,8 +34,8 @@ interface Form {
   readonly source: 1 | 2
 }
 
-interface Query extends Slice {
-  readonly range: Range
+interface Query extends RangePaging {
+  readonly range: SortedSetRange
   readonly withScores: boolean
 }
 
@@ -43,11 +49,11 @@ function queryIn(args: Args, form: Form): Query {
     const option = args.upper(i)
     if (option === 'WITHSCORES' && form.source === 1) withScores = true
     else if (option === 'LIMIT' && i + 2 < args.count) {
-      offset = integer(args, ++i)
-      count = integer(args, ++i)
+      offset = parseIntegerArgument(args, ++i)
+      count = parseIntegerArgument(args, ++i)
     } else if (option === 'REV' && form.isReverse === undefined) isReverse = true
     else if (BY[option] !== undefined && type === undefined) type = BY[option]
-    else syntaxError()
+    else throwSyntaxError()
   }
   type ??= 'rank'
   isReverse ??= false
@@ -59,22 +65,27 @@ function queryIn(args: Args, form: Form): Query {
     throw new ReplyError('ERR syntax error, WITHSCORES not supported in combination with BYLEX')
   const [first, second] = [form.source + 1, form.source + 2]
   const isSwapped = isReverse && type !== 'rank'
-  const range = rangeAt(args, type, isSwapped ? { min: second, max: first } : { min: first, max: second })
+  const range = parseRangeArguments(
+    args,
+    type,
+    isSwapped ? { min: second, max: first } : { min: first, max: second },
+  )
   return { range, isReverse, withScores, offset, count }
 }
 
-const store: Run = (space, args, reply) => {
+const store: CommandHandler = (space, args, reply) => {
   const query = queryIn(args, { source: 2 })
-  const zset = sortedSetAt(space, keyAt(args, 2))
-  const found = zset === null ? [] : membersIn(zset, select(zset, query.range, query), query.isReverse)
-  storeSorted(space, keyAt(args, 1), found)
+  const zset = findSortedSet(space, keyArgument(args, 2))
+  const found =
+    zset === null ? [] : selectedMembers(zset, selectRange(zset, query.range, query), query.isReverse)
+  putSortedSet(space, keyArgument(args, 1), found)
   reply.integer(found.length)
 }
 
 /** The units of work for printing a score. */
 const COST_OF_SCORE = 0.6
 
-function reading(name: string, implied: Omit<Form, 'source'> = {}): Command {
+function reading(name: string, implied: Omit<Form, 'source'> = {}): RedisCommand {
   const form: Form = { source: 1, ...implied }
   return {
     ...SORTED,
@@ -84,52 +95,52 @@ function reading(name: string, implied: Omit<Form, 'source'> = {}): Command {
     summary: 'Reads a range of members.',
     run: (space, args, reply) => {
       const query = queryIn(args, form)
-      const zset = sortedSetAt(space, keyAt(args, 1))
+      const zset = findSortedSet(space, keyArgument(args, 1))
       if (zset === null) return reply.array(0)
-      const selection = select(zset, query.range, query)
+      const selection = selectRange(zset, query.range, query)
       if (query.withScores) space.spend((selection.to - selection.from) * COST_OF_SCORE)
-      if (selection.admits === undefined) showRanks(zset, selection, reply, query)
-      else showMembers(membersIn(zset, selection, query.isReverse), reply, query)
+      if (selection.admits === undefined) replyWithRankRange(zset, selection, reply, query)
+      else replyWithMembers(selectedMembers(zset, selection, query.isReverse), reply, query)
     },
   }
 }
 
-const counting = (name: string, type: RangeType): Command => ({
+const counting = (name: string, type: RangeType): RedisCommand => ({
   ...SORTED,
   name,
   arity: 4,
   flags: ['readonly', 'fast'],
   summary: 'Counts the members in a range.',
   run: (space, args, reply) => {
-    const range = rangeAt(args, type, { min: 2, max: 3 })
-    const zset = sortedSetAt(space, keyAt(args, 1))
+    const range = parseRangeArguments(args, type, { min: 2, max: 3 })
+    const zset = findSortedSet(space, keyArgument(args, 1))
     if (zset === null) return reply.integer(0)
-    const selection = select(zset, range)
-    const isChecked = selection.admits !== undefined && zset.size <= WALKED_MAX
-    reply.integer(isChecked ? membersIn(zset, selection).length : selection.to - selection.from)
+    const selection = selectRange(zset, range)
+    const isChecked = selection.admits !== undefined && zset.size <= LINEAR_SEARCH_MEMBERS_MAX
+    reply.integer(isChecked ? selectedMembers(zset, selection).length : selection.to - selection.from)
   },
 })
 
-const removing = (name: string, type: RangeType): Command => ({
+const removing = (name: string, type: RangeType): RedisCommand => ({
   ...SORTED,
   name,
   arity: 4,
   flags: ['write'],
   summary: 'Deletes a range of members.',
   run: (space, args, reply) => {
-    const range = rangeAt(args, type, { min: 2, max: 3 })
-    const zset = sortedSetAt(space, keyAt(args, 1))
+    const range = parseRangeArguments(args, type, { min: 2, max: 3 })
+    const zset = findSortedSet(space, keyArgument(args, 1))
     if (zset === null) return reply.integer(0)
-    const selection = select(zset, range)
+    const selection = selectRange(zset, range)
     const ranked = selection.to - selection.from
-    const admitted = selection.admits === undefined ? null : membersIn(zset, selection)
+    const admitted = selection.admits === undefined ? null : selectedMembers(zset, selection)
     if (admitted === null || admitted.length === ranked) zset.removeRanks(selection)
     else if (admitted.filter(({ name }) => zset.delete(name)).length > 0) zset.close()
     reply.integer(admitted?.length ?? ranked)
   },
 })
 
-export const SORTED_RANGE_COMMANDS: readonly Command[] = [
+export const SORTED_RANGE_COMMANDS: readonly RedisCommand[] = [
   reading('zrange'),
   reading('zrevrange', { type: 'rank', isReverse: true }),
   reading('zrangebyscore', { type: 'score', isReverse: false }),
@@ -146,7 +157,7 @@ export const SORTED_RANGE_COMMANDS: readonly Command[] = [
     name: 'zrangestore',
     arity: -5,
     flags: ['write', 'denyoom'],
-    keys: TWO_KEYS,
+    keys: KEY_SPEC_TWO,
     summary: 'Stores a range of members under another key.',
     run: store,
   },

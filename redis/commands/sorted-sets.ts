@@ -1,28 +1,34 @@
 /** Commands on the members of sorted sets. `sorted-ranges.ts` has those on ranges. */
 
-import type { Scored } from '../../protocol/sorted-set-layout.ts'
+import type { ScoredMember } from '../../protocol/sorted-set-layout.ts'
 import {
+  findSortedSet,
   newSortedSet,
-  type Ranks,
+  parseStoredScore,
+  type RankRange,
   type SortedSet,
-  scoreOf,
-  sortedSetAt,
 } from '../collections/sorted/sorted-set.ts'
-import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
-import type { Space } from '../programs/program-keyspace.ts'
-import { latin1, printNumber, toScore } from '../resp/numbers.ts'
-import { NOT_FLOAT, ReplyError, syntaxError } from '../resp/reply-error.ts'
+import { type CommandHandler, KEY_SPEC_ONE, keyArgument, type RedisCommand } from '../command.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { encodeLatin1, formatDouble, toScore } from '../resp/numbers.ts'
+import { ERR_NOT_FLOAT, ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { Args } from '../resp/request-reader.ts'
-import { countAt, type Look, pick, scan } from './members.ts'
+import {
+  type MemberReplyFormat,
+  parseCountArgument,
+  randomMembersHandler,
+  scanMembersHandler,
+} from './collection-handlers.ts'
 
-const SORTED = { group: 'sorted-set', keys: ONE_KEY } as const
+const SORTED = { group: 'sorted-set', keys: KEY_SPEC_ONE } as const
 const READ = { ...SORTED, flags: ['readonly', 'fast'] } as const
 const READ_ALL = { ...SORTED, flags: ['readonly'] } as const
 const ADD = { ...SORTED, flags: ['write', 'denyoom', 'fast'] } as const
 const REMOVE = { ...SORTED, flags: ['write', 'fast'] } as const
 
-const stored = (space: Space, args: Args): SortedSet | null => sortedSetAt(space, keyAt(args, 1))
+const stored = (space: ProgramKeyspace, args: Args): SortedSet | null =>
+  findSortedSet(space, keyArgument(args, 1))
 
 const OPTIONS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'] as const
 type Option = (typeof OPTIONS)[number]
@@ -30,7 +36,7 @@ const isOption = (text: string): text is Option => (OPTIONS as readonly string[]
 
 interface Addition {
   readonly options: ReadonlySet<Option>
-  readonly pairs: readonly Scored[]
+  readonly pairs: readonly ScoredMember[]
 }
 
 /** Reads the arguments of ZADD from the third on. @throws {ReplyError} they contradict each other. */
@@ -40,7 +46,7 @@ function additionIn(args: Args, given: readonly Option[]): Addition {
   for (let option = args.upper(at); at < args.count && isOption(option); option = args.upper(++at))
     options.add(option)
   const count = args.count - at
-  if (count === 0 || count % 2 !== 0) syntaxError()
+  if (count === 0 || count % 2 !== 0) throwSyntaxError()
   const has = (option: Option) => options.has(option)
   if (has('NX') && has('XX'))
     throw new ReplyError('ERR XX and NX options at the same time are not compatible')
@@ -48,14 +54,14 @@ function additionIn(args: Args, given: readonly Option[]): Addition {
     throw new ReplyError('ERR GT, LT, and/or NX options at the same time are not compatible')
   if (has('INCR') && count > 2)
     throw new ReplyError('ERR INCR option supports a single increment-element pair')
-  const pairs: Scored[] = []
+  const pairs: ScoredMember[] = []
   for (; at < args.count; at += 2) pairs.push({ score: scoreIn(args.text(at)), name: args.text(at + 1) })
   return { options, pairs }
 }
 
 function scoreIn(text: string): number {
   const score = toScore(text)
-  if (Number.isNaN(score)) throw new ReplyError(NOT_FLOAT)
+  if (Number.isNaN(score)) throw new ReplyError(ERR_NOT_FLOAT)
   return score
 }
 
@@ -70,10 +76,10 @@ function scoreAfter(old: number | null, score: number, options: ReadonlySet<Opti
 
 /** Implements ZADD and, with INCR as a given option, ZINCRBY. */
 const add =
-  (...given: readonly Option[]): Run =>
+  (...given: readonly Option[]): CommandHandler =>
   (space, args, reply) => {
     const { options, pairs } = additionIn(args, given)
-    const zset = stored(space, args) ?? newSortedSet(space, keyAt(args, 1))
+    const zset = stored(space, args) ?? newSortedSet(space, keyArgument(args, 1))
     if (!options.has('XX')) for (const { name } of pairs) zset.checkName(name)
     let [added, changed] = [0, 0]
     let last: number | null = null
@@ -94,23 +100,23 @@ const add =
 const showScore = (score: number | null, reply: ReplyWriter): void =>
   score === null ? reply.null() : reply.double(score)
 
-const getScores: Run = (space, args, reply) => {
+const getScores: CommandHandler = (space, args, reply) => {
   const zset = stored(space, args)
   reply.array(args.count - 2)
   for (const name of args.texts(2)) showScore(zset?.score(name) ?? null, reply)
 }
 
-const remove: Run = (space, args, reply) => {
+const remove: CommandHandler = (space, args, reply) => {
   const zset = stored(space, args)
   const count = zset === null ? 0 : args.texts(2).filter((name) => zset.delete(name)).length
   if (count > 0) zset?.close()
   reply.integer(count)
 }
 
-const size: Run = (space, args, reply) => reply.integer(stored(space, args)?.size ?? 0)
+const size: CommandHandler = (space, args, reply) => reply.integer(stored(space, args)?.size ?? 0)
 
 const rank =
-  (isReverse: boolean): Run =>
+  (isReverse: boolean): CommandHandler =>
   (space, args, reply) => {
     const zset = stored(space, args)
     const name = args.text(2)
@@ -122,22 +128,22 @@ const rank =
 
 /** Implements ZPOPMIN and ZPOPMAX: key [count]. */
 const pop =
-  (isReverse: boolean): Run =>
+  (isReverse: boolean): CommandHandler =>
   (space, args, reply) => {
-    if (args.count > 3) syntaxError()
+    if (args.count > 3) throwSyntaxError()
     const hasCount = args.count === 3
-    const count = hasCount ? countAt(args, 2) : 1
+    const count = hasCount ? parseCountArgument(args, 2) : 1
     const zset = stored(space, args)
     if (zset === null) return reply.array(0)
     const from = isReverse ? Math.max(0, zset.size - count) : 0
     const ranks = { from, to: Math.min(zset.size, from + count) }
-    showRanks(zset, ranks, reply, { withScores: true, isReverse }, hasCount && reply.protocol === 3)
+    replyWithRankRange(zset, ranks, reply, { withScores: true, isReverse }, hasCount && reply.protocol === 3)
     zset.removeRanks(ranks, isReverse)
   }
 
 /** Writes members, each with its score if wanted. @param isNested - each pair is an array of its own. */
-export function showMembers(
-  members: readonly Scored[],
+export function replyWithMembers(
+  members: readonly ScoredMember[],
   reply: ReplyWriter,
   { withScores }: { readonly withScores: boolean },
   isNested = reply.protocol === 3,
@@ -150,10 +156,10 @@ export function showMembers(
   }
 }
 
-/** Writes a range of ranks as `showMembers` would. It copies the names straight from the leaves. */
-export function showRanks(
+/** Writes a range of ranks as `replyWithMembers` would. It copies the names straight from the leaves. */
+export function replyWithRankRange(
   zset: SortedSet,
-  ranks: Ranks,
+  ranks: RankRange,
   reply: ReplyWriter,
   { withScores, isReverse }: { readonly withScores: boolean; readonly isReverse: boolean },
   isNested = reply.protocol === 3,
@@ -169,14 +175,14 @@ export function showRanks(
   })
 }
 
-const LOOK: Look = {
-  open: sortedSetAt,
+const LOOK: MemberReplyFormat = {
+  open: findSortedSet,
   option: 'WITHSCORES',
-  show: (value, reply) => reply.double(scoreOf(value)),
-  bytes: (value) => latin1(printNumber(scoreOf(value))),
+  show: (value, reply) => reply.double(parseStoredScore(value)),
+  bytes: (value) => encodeLatin1(formatDouble(parseStoredScore(value))),
 }
 
-export const SORTED_SET_COMMANDS: readonly Command[] = [
+export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
   { ...ADD, name: 'zadd', arity: -4, summary: 'Gives members a score.', run: add() },
   { ...ADD, name: 'zincrby', arity: 4, summary: 'Adds to the score of a member.', run: add('INCR') },
   { ...REMOVE, name: 'zrem', arity: -3, summary: 'Deletes members.', run: remove },
@@ -205,6 +211,18 @@ export const SORTED_SET_COMMANDS: readonly Command[] = [
     summary: 'Takes the members with the greatest scores.',
     run: pop(true),
   },
-  { ...READ_ALL, name: 'zrandmember', arity: -2, summary: 'Reads random members.', run: pick(LOOK) },
-  { ...READ_ALL, name: 'zscan', arity: -3, summary: 'Lists some members at a time.', run: scan(LOOK) },
+  {
+    ...READ_ALL,
+    name: 'zrandmember',
+    arity: -2,
+    summary: 'Reads random members.',
+    run: randomMembersHandler(LOOK),
+  },
+  {
+    ...READ_ALL,
+    name: 'zscan',
+    arity: -3,
+    summary: 'Lists some members at a time.',
+    run: scanMembersHandler(LOOK),
+  },
 ]

@@ -1,18 +1,25 @@
 /** Commands on string values. */
-import { holds } from '../../chain/commands/evaluate.ts'
-import { isRoot } from '../../protocol/collections.ts'
-import type { Expiry, Versioned } from '../../protocol/commands.ts'
+import { conditionHolds } from '../../chain/commands/evaluate.ts'
+import { isCollectionRoot } from '../../protocol/collections.ts'
+import type { Expiry, VersionedValue } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { ALL_KEYS, type Command, keyAt, ONE_KEY, PAIRS, type Run } from '../command.ts'
-import { KEEP, NEVER, type Space } from '../programs/program-keyspace.ts'
-import { integer } from '../resp/numbers.ts'
-import { ReplyError, syntaxError, TOO_LONG, wrongArity } from '../resp/reply-error.ts'
+import {
+  type CommandHandler,
+  KEY_SPEC_ALL,
+  KEY_SPEC_ONE,
+  KEY_SPEC_PAIRS,
+  keyArgument,
+  type RedisCommand,
+} from '../command.ts'
+import { EXPIRY_NEVER, EXPIRY_UNCHANGED, type ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { parseIntegerArgument } from '../resp/numbers.ts'
+import { ERR_VALUE_TOO_LONG, ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { Args } from '../resp/request-reader.ts'
-import { isTimeOption, positiveExpiry, readSetOptions } from './set-options.ts'
+import { isExpiryOption, parsePositiveExpiry, readSetOptions } from './set-options.ts'
 
-const STRING = { group: 'string', keys: ONE_KEY } as const
+const STRING = { group: 'string', keys: KEY_SPEC_ONE } as const
 const READ = { ...STRING, flags: ['readonly', 'fast'] } as const
 const RANGE = { ...STRING, flags: ['readonly'], arity: 4, summary: 'Reads a part of a value.' } as const
 const WRITE = { ...STRING, flags: ['write', 'denyoom'] } as const
@@ -21,113 +28,120 @@ const TAKE = { ...STRING, flags: ['write', 'fast'] } as const
 
 const EMPTY = new Uint8Array(0)
 
-export const showValue = (found: Versioned | null, reply: ReplyWriter): void =>
+export const replyWithValue = (found: VersionedValue | null, reply: ReplyWriter): void =>
   reply.bulkOrNull(found?.value ?? null)
 
-const bytesOf = (space: Space, key: Key): Uint8Array => space.get(key)?.value ?? EMPTY
+const bytesOf = (space: ProgramKeyspace, key: Key): Uint8Array => space.get(key)?.value ?? EMPTY
 
-const get: Run = (space, args, reply) => showValue(space.get(keyAt(args, 1)), reply)
+const get: CommandHandler = (space, args, reply) => replyWithValue(space.get(keyArgument(args, 1)), reply)
 
-const length: Run = (space, args, reply) => reply.integer(bytesOf(space, keyAt(args, 1)).length)
+const length: CommandHandler = (space, args, reply) =>
+  reply.integer(bytesOf(space, keyArgument(args, 1)).length)
 
-const set: Run = (space, args, reply) => {
+const set: CommandHandler = (space, args, reply) => {
   const { condition, expiry, get } = readSetOptions(args, 3, space.wallMs)
-  const key = keyAt(args, 1)
+  const key = keyArgument(args, 1)
   const old = get ? space.get(key) : space.item(key)
-  const applies = condition === null || holds(condition, old)
+  const applies = condition === null || conditionHolds(condition, old)
   if (applies) space.put(key, args.bytes(2), expiry)
-  if (get) showValue(old, reply)
+  if (get) replyWithValue(old, reply)
   else if (applies) reply.ok()
   else reply.null()
 }
 
 /** Implements SETEX and PSETEX. */
-const setWithTime = (name: string, unitMs: number): Command => ({
+const setWithTime = (name: string, unitMs: number): RedisCommand => ({
   ...WRITE,
   name,
   arity: 4,
   summary: 'Sets a value and its time to live.',
   run: (space, args, reply) => {
-    const expiry = positiveExpiry(args, 2, { unitMs, relative: true }, { wallMs: space.wallMs, name })
-    space.put(keyAt(args, 1), args.bytes(3), expiry)
+    const expiry = parsePositiveExpiry(args, 2, { unitMs, relative: true }, { wallMs: space.wallMs, name })
+    space.put(keyArgument(args, 1), args.bytes(3), expiry)
     reply.ok()
   },
 })
 
-const getAndSet: Run = (space, args, reply) => {
+const getAndSet: CommandHandler = (space, args, reply) => {
   get(space, args, reply)
-  space.put(keyAt(args, 1), args.bytes(2), NEVER)
+  space.put(keyArgument(args, 1), args.bytes(2), EXPIRY_NEVER)
 }
 
-const getAndDelete: Run = (space, args, reply) => {
+const getAndDelete: CommandHandler = (space, args, reply) => {
   get(space, args, reply)
-  space.delete(keyAt(args, 1))
+  space.delete(keyArgument(args, 1))
 }
 
 /** Finds the positions of the keys of MSET and MSETNX. @throws {ReplyError} a key has no value. */
 function pairsIn(args: Args): number[] {
-  if (args.count % 2 === 0) throw new ReplyError(wrongArity(args.lower(0)))
+  if (args.count % 2 === 0) throw new ReplyError(wrongArityMessage(args.lower(0)))
   return Array.from({ length: (args.count - 1) / 2 }, (_, i) => 1 + 2 * i)
 }
 
-function putAll(space: Space, args: Args): void {
-  for (const i of pairsIn(args)) space.put(keyAt(args, i), args.bytes(i + 1), NEVER)
+function putAll(space: ProgramKeyspace, args: Args): void {
+  for (const i of pairsIn(args)) space.put(keyArgument(args, i), args.bytes(i + 1), EXPIRY_NEVER)
 }
 
-const setAll: Run = (space, args, reply) => {
+const setAll: CommandHandler = (space, args, reply) => {
   putAll(space, args)
   reply.ok()
 }
 
-const setAllIfAbsent: Run = (space, args, reply) => {
-  const applies = pairsIn(args).every((i) => space.item(keyAt(args, i)) === null)
+const setAllIfAbsent: CommandHandler = (space, args, reply) => {
+  const applies = pairsIn(args).every((i) => space.item(keyArgument(args, i)) === null)
   if (applies) putAll(space, args)
   reply.integer(applies ? 1 : 0)
 }
 
-const append: Run = (space, args, reply) => {
-  const key = keyAt(args, 1)
+const append: CommandHandler = (space, args, reply) => {
+  const key = keyArgument(args, 1)
   const before = bytesOf(space, key)
   reply.integer(overwrite(space, key, before, before.length, args.bytes(2)))
 }
 
 /** Overwrites a part of a value, and extends the value if necessary. @returns the new length. */
-function overwrite(space: Space, key: Key, before: Uint8Array, offset: number, part: Uint8Array): number {
-  if (offset + part.length > VALUE_BYTES_MAX) throw new ReplyError(TOO_LONG)
+function overwrite(
+  space: ProgramKeyspace,
+  key: Key,
+  before: Uint8Array,
+  offset: number,
+  part: Uint8Array,
+): number {
+  if (offset + part.length > VALUE_BYTES_MAX) throw new ReplyError(ERR_VALUE_TOO_LONG)
   const value = new Uint8Array(Math.max(before.length, offset + part.length))
   value.set(before)
   value.set(part, offset)
-  space.put(key, value, KEEP)
+  space.put(key, value, EXPIRY_UNCHANGED)
   return value.length
 }
 
-const setRange: Run = (space, args, reply) => {
-  const offset = integer(args, 2)
+const setRange: CommandHandler = (space, args, reply) => {
+  const offset = parseIntegerArgument(args, 2)
   if (offset < 0) throw new ReplyError('ERR offset is out of range')
-  const key = keyAt(args, 1)
+  const key = keyArgument(args, 1)
   const before = bytesOf(space, key)
   const part = args.bytes(3)
   reply.integer(part.length === 0 ? before.length : overwrite(space, key, before, offset, part))
 }
 
-const getWithExpiry: Run = (space, args, reply) => {
-  const key = keyAt(args, 1)
+const getWithExpiry: CommandHandler = (space, args, reply) => {
+  const key = keyArgument(args, 1)
   const option = args.count > 2 ? args.upper(2) : ''
   const persists = option === 'PERSIST' && args.count === 3
-  const hasTime = args.count === 4 && isTimeOption(option)
-  if (args.count > 2 && !persists && !hasTime) syntaxError()
+  const hasTime = args.count === 4 && isExpiryOption(option)
+  if (args.count > 2 && !persists && !hasTime) throwSyntaxError()
   const old = space.get(key)
   if (old === null) return reply.null()
-  let expiry: Expiry | null = persists ? NEVER : null
+  let expiry: Expiry | null = persists ? EXPIRY_NEVER : null
   if (hasTime) expiry = readSetOptions(args, 2, space.wallMs, 'getex').expiry
   reply.bulk(old.value)
   const isTheSame = expiry?.type === 'set' && expiry.atWallMs === old.expiresAtWallMs
   if (expiry !== null && !isTheSame) space.put(key, old.value, expiry)
 }
 
-const getRange: Run = (space, args, reply) => {
-  const [first, last] = [integer(args, 2), integer(args, 3)]
-  const value = bytesOf(space, keyAt(args, 1))
+const getRange: CommandHandler = (space, args, reply) => {
+  const [first, last] = [parseIntegerArgument(args, 2), parseIntegerArgument(args, 3)]
+  const value = bytesOf(space, keyArgument(args, 1))
   const { length } = value
   if (first < 0 && last < 0 && first > last) return reply.bulk(EMPTY)
   const start = Math.max(0, first < 0 ? length + first : first)
@@ -135,18 +149,25 @@ const getRange: Run = (space, args, reply) => {
   reply.bulk(start > end || length === 0 ? EMPTY : value.subarray(start, end + 1))
 }
 
-const getAll: Run = (space, args, reply) => {
+const getAll: CommandHandler = (space, args, reply) => {
   reply.array(args.count - 1)
   for (let i = 1; i < args.count; i++) {
-    const value = space.item(keyAt(args, i))?.value ?? null
-    reply.bulkOrNull(value !== null && isRoot(value) ? null : value)
+    const value = space.item(keyArgument(args, i))?.value ?? null
+    reply.bulkOrNull(value !== null && isCollectionRoot(value) ? null : value)
   }
 }
 
-export const STRING_COMMANDS: readonly Command[] = [
+export const STRING_COMMANDS: readonly RedisCommand[] = [
   { ...READ, name: 'get', arity: 2, summary: 'Reads a value.', run: get },
   { ...READ, name: 'strlen', arity: 2, summary: 'Length of a value.', run: length },
-  { ...READ, name: 'mget', arity: -2, keys: ALL_KEYS, summary: 'Reads values at one moment.', run: getAll },
+  {
+    ...READ,
+    name: 'mget',
+    arity: -2,
+    keys: KEY_SPEC_ALL,
+    summary: 'Reads values at one moment.',
+    run: getAll,
+  },
   { ...RANGE, name: 'getrange', run: getRange },
   { ...RANGE, name: 'substr', run: getRange },
   { ...WRITE, name: 'set', arity: -3, summary: 'Sets a value.', run: set },
@@ -168,12 +189,19 @@ export const STRING_COMMANDS: readonly Command[] = [
     run: getAndDelete,
   },
   { ...TAKE, name: 'getex', arity: -2, summary: 'Reads a value, sets its expiry.', run: getWithExpiry },
-  { ...WRITE, name: 'mset', arity: -3, keys: PAIRS, summary: 'Sets several values at once.', run: setAll },
+  {
+    ...WRITE,
+    name: 'mset',
+    arity: -3,
+    keys: KEY_SPEC_PAIRS,
+    summary: 'Sets several values at once.',
+    run: setAll,
+  },
   {
     ...WRITE,
     name: 'msetnx',
     arity: -3,
-    keys: PAIRS,
+    keys: KEY_SPEC_PAIRS,
     summary: 'Sets several values if none of them exists.',
     run: setAllIfAbsent,
   },

@@ -1,12 +1,12 @@
 /** The subcommands of CLIENT for client-side caching. */
 
 import type { TrackingMode } from '../connection/client-state.ts'
-import type { RedisSession, Serve } from '../connection/session.ts'
-import { integer } from '../resp/numbers.ts'
-import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import type { RedisSession, SessionCommandHandler } from '../connection/session.ts'
+import { parseIntegerArgument } from '../resp/numbers.ts'
+import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { Args } from '../resp/request-reader.ts'
-import type { Subcommands } from './container.ts'
+import type { Subcommands } from './subcommands.ts'
 
 /** The maximum number of prefixes of one connection. Each new prefix is compared with all others. */
 const PREFIXES_MAX = 1000
@@ -21,7 +21,7 @@ function modeOf(session: RedisSession, args: Args): TrackingMode {
     const option = args.upper(i)
     const value = i + 1 < args.count ? args.text(i + 1) : null
     if (option === 'REDIRECT' && value !== null && redirect === null) {
-      redirect = integer(args, i + 1)
+      redirect = parseIntegerArgument(args, i + 1)
       const { principal, listener } = session
       if (![...listener.sessions].some((other) => other.id === redirect && other.principal === principal))
         throw new ReplyError('ERR The client ID you want redirect to does not exist')
@@ -30,7 +30,7 @@ function modeOf(session: RedisSession, args: Args): TrackingMode {
       prefixes.push(value)
       i++
     } else if (/^(BCAST|OPTIN|OPTOUT|NOLOOP)$/.test(option)) given.add(option)
-    else syntaxError()
+    else throwSyntaxError()
   }
   const broadcast = given.has('BCAST')
   if (prefixes.length > 0 && !broadcast)
@@ -72,7 +72,7 @@ function setTracking(session: RedisSession, args: Args, reply: ReplyWriter): voi
     tracking.end(session)
     return reply.ok()
   }
-  if (wanted !== 'ON') syntaxError()
+  if (wanted !== 'ON') throwSyntaxError()
   const mode = modeOf(session, args)
   const old = session.tracking
   const otherwise =
@@ -90,20 +90,20 @@ function setTracking(session: RedisSession, args: Args, reply: ReplyWriter): voi
  * Implements CLIENT TRACKING. With ON, it first waits until the change feed has started. Otherwise the
  * client's first reads would have to be invalidated immediately.
  */
-const track: Serve = (session, args, reply, mayWait) => {
+const track: SessionCommandHandler = (session, args, reply, mayWait) => {
   const begun = mayWait && args.upper(2) === 'ON' ? session.listener.changes.untilBegun() : null
   if (begun === null) return setTracking(session, args, reply)
   return begun.then(() => (later) => setTracking(session, args, later))
 }
 
-const setCaching: Serve = (session, args, reply) => {
+const setCaching: SessionCommandHandler = (session, args, reply) => {
   if (session.tracking === null)
     throw new ReplyError(
       'ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled',
     )
   const { opt } = session.tracking
   const wanted = args.lower(2)
-  if (wanted !== 'yes' && wanted !== 'no') syntaxError()
+  if (wanted !== 'yes' && wanted !== 'no') throwSyntaxError()
   if (wanted === 'yes' && opt !== 'in')
     throw new ReplyError('ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.')
   if (wanted === 'no' && opt !== 'out')
@@ -115,7 +115,7 @@ const setCaching: Serve = (session, args, reply) => {
 /**
  * Returns the id of the connection that receives invalidations: -1 without tracking, 0 for this connection.
  */
-export const redirectOf = ({ tracking }: RedisSession): number =>
+export const trackingRedirectId = ({ tracking }: RedisSession): number =>
   tracking === null ? -1 : (tracking.redirect ?? 0)
 
 function flagsOf({ tracking, caching }: RedisSession): string[] {
@@ -130,20 +130,20 @@ function flagsOf({ tracking, caching }: RedisSession): string[] {
   ]
 }
 
-const showTracking: Serve = (session, _, reply) => {
+const showTracking: SessionCommandHandler = (session, _, reply) => {
   const { broadcast = false, prefixes = [] } = session.tracking ?? {}
   reply.map(3)
   reply.text('flags')
   reply.textSet(flagsOf(session))
   reply.pairs({
-    redirect: redirectOf(session),
+    redirect: trackingRedirectId(session),
     prefixes: broadcast && prefixes.length === 0 ? [''] : prefixes,
   })
 }
 
-export const TRACKING: Subcommands = {
+export const TRACKING_SUBCOMMANDS: Subcommands = {
   tracking: { arity: -3, serve: track },
   caching: { arity: 3, serve: setCaching },
   trackinginfo: { arity: 2, serve: showTracking },
-  getredir: { arity: 2, serve: (session, _, reply) => reply.integer(redirectOf(session)) },
+  getredir: { arity: 2, serve: (session, _, reply) => reply.integer(trackingRedirectId(session)) },
 }

@@ -1,21 +1,21 @@
 import { asSeq, type Key } from '../../protocol/ids.ts'
 import { COMMAND_KEY_BYTES_MAX, countedKeyBytes } from '../../protocol/limits.ts'
-import { refusalOf } from '../access/permissions.ts'
+import { findPermissionRefusal } from '../access/permissions.ts'
 import {
-  ALL_KEYS,
-  type Command,
-  fullName,
-  isWrite,
-  keysFrom,
-  keysOf,
-  type Request,
-  type Run,
+  type CommandHandler,
+  extractCommandKeys,
+  fullCommandName,
+  isWriteCommand,
+  KEY_SPEC_ALL,
+  keyArguments,
+  type RedisCommand,
+  type RedisRequest,
 } from '../command.ts'
-import type { Done, RedisSession, SessionCommand } from '../connection/session.ts'
-import { LIMITS } from '../listener/settings.ts'
+import type { ExecutedBatch, RedisSession, SessionCommand } from '../connection/session.ts'
+import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 import { TimeBudget } from '../lua/time-budget.ts'
-import { PieceClock } from '../programs/time-slice-clock.ts'
-import { isTracked } from '../pubsub/tracking.ts'
+import { TimeSliceClock } from '../programs/time-slice-clock.ts'
+import { isNextReadTracked } from '../pubsub/tracking.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { Args } from '../resp/request-reader.ts'
@@ -27,15 +27,15 @@ const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
  * Reads the version of each key for WATCH, or 0 for an absent key. Only the function `watch` sees this reply;
  * it is not sent to the client.
  */
-const readVersions: Run = (space, args, reply) =>
+const readVersions: CommandHandler = (space, args, reply) =>
   reply.simple(
-    keysFrom(args, 1)
+    keyArguments(args, 1)
       .map((key) => space.item(key)?.version ?? 0)
       .join(' '),
   )
 
 /** Returns the versions that `readVersions`, the first request of `done`, has read. It writes no reply. */
-function versionsIn(done: Done, reply: ReplyWriter): number[] {
+function versionsIn(done: ExecutedBatch, reply: ReplyWriter): number[] {
   const begun = reply.length
   done.show(0, reply)
   const text = reply.written.toString('latin1', begun + 1)
@@ -46,12 +46,12 @@ function versionsIn(done: Done, reply: ReplyWriter): number[] {
 function watch(session: RedisSession, args: Args): void {
   const { multi } = session
   if (multi.isOpen) throw new ReplyError('ERR WATCH inside MULTI is not allowed')
-  const keys = keysFrom(args, 1)
+  const keys = keyArguments(args, 1)
   // Limit the total size of the watched keys, because EXEC has to send all of them in one command.
   const fresh = keys.filter((key) => !multi.watched.has(key))
   if (multi.watchedBytes + countedKeyBytes(fresh) > COMMAND_KEY_BYTES_MAX)
     throw new ReplyError(`ERR the keys that a connection watches have at most ${COMMAND_KEY_BYTES_MAX} bytes`)
-  const show = (done: Done, reply: ReplyWriter) => {
+  const show = (done: ExecutedBatch, reply: ReplyWriter) => {
     const versions = versionsIn(done, reply)
     for (const [i, key] of keys.entries()) multi.watch(key, versions[i] ? asSeq(versions[i]) : null)
     reply.ok()
@@ -65,8 +65,10 @@ function watch(session: RedisSession, args: Args): void {
 }
 
 /** Returns the keys of a read that are watched, and were absent at their WATCH. */
-export const absentAtWatch = ({ multi }: RedisSession, command: Command, args: Args): Key[] =>
-  isWrite(command) ? [] : keysOf(command, args).filter((key) => multi.watched.get(key) === null)
+export const keysAbsentAtWatch = ({ multi }: RedisSession, command: RedisCommand, args: Args): Key[] =>
+  isWriteCommand(command)
+    ? []
+    : extractCommandKeys(command, args).filter((key) => multi.watched.get(key) === null)
 
 /**
  * Runs a read together with a check of whether its `absent` keys exist by now. An absent key has no version,
@@ -77,11 +79,15 @@ export const absentAtWatch = ({ multi }: RedisSession, command: Command, args: A
  *
  * The pipeline must be empty.
  */
-export function readWatched(session: RedisSession, read: Request, absent: readonly Key[]): void {
+export function readAndRecheckAbsentKeys(
+  session: RedisSession,
+  read: RedisRequest,
+  absent: readonly Key[],
+): void {
   session.pipeline.addTransaction({
     requests: [{ command: WATCH, args: Args.of(['watch', ...absent]) }, read],
     watched: new Map(),
-    isTracked: isTracked(session),
+    isTracked: isNextReadTracked(session),
     show: (done, reply) => {
       const versions = versionsIn(done, reply)
       for (const [i, key] of absent.entries()) if (versions[i]) session.multi.noteChange(key)
@@ -105,13 +111,13 @@ function exec(session: RedisSession): void {
   session.pipeline.addTransaction({
     requests: calls.filter(({ command }) => command.serve === undefined),
     watched,
-    isTracked: isTracked(session) || calls.some(mayBeginTracking),
+    isTracked: isNextReadTracked(session) || calls.some(mayBeginTracking),
     show: (done, reply) => showAll(session, calls, done, reply),
   })
 }
 
-const mayBeginTracking = ({ command, args }: Request): boolean =>
-  ['client|tracking', 'client|caching'].includes(fullName(command, args))
+const mayBeginTracking = ({ command, args }: RedisRequest): boolean =>
+  ['client|tracking', 'client|caching'].includes(fullCommandName(command, args))
 
 /**
  * Writes the reply of EXEC. The queued commands on keys have already run. The other queued commands, which
@@ -119,20 +125,22 @@ const mayBeginTracking = ({ command, args }: Request): boolean =>
  */
 function showAll(
   session: RedisSession,
-  calls: readonly Request<SessionCommand>[],
-  done: Done,
+  calls: readonly RedisRequest<SessionCommand>[],
+  done: ExecutedBatch,
   reply: ReplyWriter,
 ): void {
   reply.array(calls.length)
   const begun = reply.length
   session.multi.loadTime = new TimeBudget(session.listener.ports.scriptTimer)
-  const clock = new PieceClock(session.listener.ports)
+  const clock = new TimeSliceClock(session.listener.ports)
   let shown = 0
   for (const { command, args } of calls)
     session.listener.answer(reply, () => {
       if (command.serve === undefined) done.show(shown++, reply)
-      else if (reply.length - begun > LIMITS.outputBytesMax)
-        throw new ReplyError(`ERR the replies of a transaction have at most ${LIMITS.outputBytesMax} bytes`)
+      else if (reply.length - begun > REDIS_LISTENER_LIMITS.outputBytesMax)
+        throw new ReplyError(
+          `ERR the replies of a transaction have at most ${REDIS_LISTENER_LIMITS.outputBytesMax} bytes`,
+        )
       else if (clock.isOver) throw new ReplyError(TOO_LONG)
       else command.serve(session, args, reply, false)
     })
@@ -141,9 +149,9 @@ function showAll(
 }
 
 /** Checks permissions once more, because they may have changed. @throws {ReplyError} one is missing. */
-function refuseWhatHasChanged({ principal }: RedisSession, calls: readonly Request[]): void {
+function refuseWhatHasChanged({ principal }: RedisSession, calls: readonly RedisRequest[]): void {
   for (const { command, args } of calls) {
-    const refusal = principal === null ? null : refusalOf(principal, command, args)
+    const refusal = principal === null ? null : findPermissionRefusal(principal, command, args)
     if (refusal !== null)
       throw new ReplyError(
         `NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. This command is no longer allowed for the following reason: ${refusal.dryRun}`,
@@ -158,7 +166,7 @@ const WATCH: SessionCommand = {
   ...BASE,
   name: 'watch',
   arity: -2,
-  keys: ALL_KEYS,
+  keys: KEY_SPEC_ALL,
   summary: 'EXEC does nothing if one of these keys changes before it.',
   serve: watch,
   run: readVersions,

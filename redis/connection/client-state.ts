@@ -1,5 +1,5 @@
 import type { Principal } from '../../protocol/access.ts'
-import { areaOf } from '../keys/databases.ts'
+import { databaseKeyPrefix } from '../keys/databases.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 
 /** The options of CLIENT TRACKING for one connection. */
@@ -20,20 +20,20 @@ export interface TrackingMode {
   readonly noLoop: boolean
 }
 
-export const KINDS = ['channels', 'patterns', 'shardChannels'] as const
+export const SUBSCRIPTION_KINDS = ['channels', 'patterns', 'shardChannels'] as const
 /** The kind of a subscription. */
-export type Kind = (typeof KINDS)[number]
+export type SubscriptionKind = (typeof SUBSCRIPTION_KINDS)[number]
 
 /**
  * Holds a Redis client's settings, and sends it messages. Pub/sub and client-side caching use only this part
  * of a connection.
  */
-export abstract class ClientState {
+export abstract class RedisClientState {
   name = ''
   /** The version of RESP. */
   protocol: 2 | 3 = 2
   /** The prefix of all keys in the selected database; empty for database 0. */
-  area = areaOf(0)
+  area = databaseKeyPrefix(0)
   /** True if the client has sent READONLY. */
   readOnly = false
   /** The options of CLIENT TRACKING, or null if tracking is off. */
@@ -43,7 +43,7 @@ export abstract class ClientState {
    * are tracked for client-side caching.
    */
   caching: 'yes' | 'no' | null = null
-  readonly subscriptions: Readonly<Record<Kind, Set<string>>> = {
+  readonly subscriptions: Readonly<Record<SubscriptionKind, Set<string>>> = {
     channels: new Set(),
     patterns: new Set(),
     shardChannels: new Set(),

@@ -4,24 +4,30 @@
  */
 
 import type { Principal } from '../../protocol/access.ts'
-import { remoteText } from '../../protocol/address.ts'
+import { formatRemoteAddress } from '../../protocol/address.ts'
 import type { WorkQueue } from '../../server/scheduler.ts'
-import type { HeldBytes } from '../../transport/held-bytes.ts'
-import { unexpectedTlsIn } from '../../transport/tls-mistakes.ts'
-import { type Command, keysOf } from '../command.ts'
-import { absentAtWatch, readWatched } from '../commands/transactions.ts'
-import { areaOf } from '../keys/databases.ts'
+import type { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
+import { detectUnexpectedTls } from '../../transport/tls-mistakes.ts'
+import { extractCommandKeys, type RedisCommand } from '../command.ts'
+import { keysAbsentAtWatch, readAndRecheckAbsentKeys } from '../commands/transactions.ts'
+import { databaseKeyPrefix } from '../keys/databases.ts'
 import type { ClientSocket } from '../listener/ports.ts'
-import { LIMITS } from '../listener/settings.ts'
+import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 import type { UnauthenticatedClients } from '../listener/unauthenticated-clients.ts'
-import { commandOf } from '../registry.ts'
-import { ReplyError, RequestError } from '../resp/reply-error.ts'
+import { lookUpCommand } from '../registry.ts'
+import { ReplyError, RespProtocolError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
-import { type Args, isBrowsers, RequestReader } from '../resp/request-reader.ts'
-import { ClientState } from './client-state.ts'
-import { MultiState } from './multi-state.ts'
-import { Pipeline } from './pipeline.ts'
-import type { Answer, ListenerServices, RedisSession, Serve, SessionCommand } from './session.ts'
+import { type Args, isHttpRequest, RequestReader } from '../resp/request-reader.ts'
+import { RedisClientState } from './client-state.ts'
+import { TransactionState } from './multi-state.ts'
+import { CommandPipeline } from './pipeline.ts'
+import type {
+  DeferredReply,
+  ListenerServices,
+  RedisSession,
+  SessionCommand,
+  SessionCommandHandler,
+} from './session.ts'
 import { refuseWhileSubscribed } from './session.ts'
 
 const QUIT_GRACE_MS = 500
@@ -30,39 +36,39 @@ const UNCHECKED_BYTES = 4096
 const TOO_MANY_OF_USER = 'max number of clients of this user reached'
 
 /** The parts of a listener that a connection needs, besides those that commands may use. */
-export interface ConnectionListener extends ListenerServices {
+export interface ConnectionServices extends ListenerServices {
   /**
    * The reply buffer that all connections share. One connection sends its replies before the next one writes.
    */
   readonly reply: ReplyWriter
   readonly unauthenticated: UnauthenticatedClients
   /** Counts the replies that clients have not read yet. */
-  readonly unread: HeldBytes
+  readonly unread: BufferMemoryLimit
   /** Bytes that have arrived in all connections and wait to be handled. */
   inputBytes: number
-  admit(connection: Connection, command: Command, args: Args): void
-  takeConnectionSlot(connection: Connection, principal: Principal | null): boolean
-  onClosed(connection: Connection): void
+  admit(connection: RedisClientConnection, command: RedisCommand, args: Args): void
+  takeConnectionSlot(connection: RedisClientConnection, principal: Principal | null): boolean
+  onClosed(connection: RedisClientConnection): void
   onProtocolError(remote: string, reason: string): void
 }
 
-export class Connection extends ClientState implements RedisSession {
+export class RedisClientConnection extends RedisClientState implements RedisSession {
   readonly id: number
-  readonly listener: ConnectionListener
+  readonly listener: ConnectionServices
   readonly remote: string
   readonly local: string
   readonly follows: boolean
   readonly openedMs: number
   lastCommand = 'NULL'
   lastActiveMs: number
-  readonly multi = new MultiState<SessionCommand>()
-  readonly pipeline: Pipeline
+  readonly multi = new TransactionState<SessionCommand>()
+  readonly pipeline: CommandPipeline
   readonly queue: WorkQueue
   readonly #socket: ClientSocket
   #principal: Principal | null
-  readonly #reader = new RequestReader(LIMITS)
+  readonly #reader = new RequestReader(REDIS_LISTENER_LIMITS)
   #task = false
-  #answer: Answer | null = null
+  #answer: DeferredReply | null = null
   /** The next request, while it waits for earlier requests to finish. */
   #held: Args | null = null
   #broken: string | null = null
@@ -84,7 +90,7 @@ export class Connection extends ClientState implements RedisSession {
   #replies: 'all' | 'none' | 'all-but-next' | 'none-yet' = 'all'
 
   constructor(
-    listener: ConnectionListener,
+    listener: ConnectionServices,
     socket: ClientSocket,
     { id, follows }: { id: number; follows: boolean },
   ) {
@@ -97,11 +103,11 @@ export class Connection extends ClientState implements RedisSession {
     this.lastActiveMs = this.openedMs
     this.queue = listener.store.scheduler.queue(() => this.#work())
     this.#principal = listener.access.initial
-    this.pipeline = new Pipeline(this, this.#reader, () => {
+    this.pipeline = new CommandPipeline(this, this.#reader, () => {
       if (!this.#working) this.queue.wake()
     })
-    this.remote = remoteText(socket)
-    this.local = remoteText({ remoteAddress: socket.localAddress, remotePort: socket.localPort })
+    this.remote = formatRemoteAddress(socket)
+    this.local = formatRemoteAddress({ remoteAddress: socket.localAddress, remotePort: socket.localPort })
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
     socket.on('drain', () => this.queue.wake())
     socket.on('timeout', () => this.giveUp('it sends requests and reads no replies'))
@@ -168,7 +174,7 @@ export class Connection extends ClientState implements RedisSession {
   #onData(chunk: Buffer): void {
     if (this.#closed || this.#ending || this.#broken !== null) return
     this.lastActiveMs = this.listener.ports.timers.nowMs()
-    const mistake = this.lastCommand === 'NULL' ? unexpectedTlsIn(chunk) : null
+    const mistake = this.lastCommand === 'NULL' ? detectUnexpectedTls(chunk) : null
     if (mistake !== null) return this.giveUp(mistake)
     this.listener.statistics.inputBytes += chunk.length
     this.#reader.push(chunk)
@@ -185,7 +191,7 @@ export class Connection extends ClientState implements RedisSession {
     this.#hasSentAll = true
     // The client may have closed the connection completely. We would notice that only when we send a reply,
     // and there may be no reply to send. So set a timeout.
-    this.#socket.setTimeout(LIMITS.deadlockMs)
+    this.#socket.setTimeout(REDIS_LISTENER_LIMITS.deadlockMs)
     this.queue.wake()
   }
 
@@ -234,12 +240,12 @@ export class Connection extends ClientState implements RedisSession {
   #loop(reply: ReplyWriter): void {
     for (let checkAtByte = -1; ; ) {
       if (!this.#advance(reply) || this.#ending || !this.#skip(reply)) return
-      if (reply.length > LIMITS.flushBytes) this.#flush(reply)
+      if (reply.length > REDIS_LISTENER_LIMITS.flushBytes) this.#flush(reply)
       // A read that has only joined a batch has cost less than these two checks, and has written nothing.
       if (!this.pipeline.isGathering || this.#reader.takenBytes > checkAtByte) {
         checkAtByte = this.#reader.takenBytes + UNCHECKED_BYTES
         // The loop continues at the socket's `drain` event.
-        if (this.#socket.writableLength > LIMITS.outputPauseBytes) return
+        if (this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputPauseBytes) return
         if (this.queue.isOver) return this.#rest()
       }
       if (this.pipeline.hasMore) continue
@@ -302,7 +308,7 @@ export class Connection extends ClientState implements RedisSession {
     try {
       return this.#reader.next() ? this.#reader.args : null
     } catch (error) {
-      if (!(error instanceof RequestError)) throw error
+      if (!(error instanceof RespProtocolError)) throw error
       this.#broken = error.message
       return null
     }
@@ -343,13 +349,13 @@ export class Connection extends ClientState implements RedisSession {
    * Executes a request or passes it to the pipeline. @returns false if it has to wait for earlier requests.
    */
   #take(args: Args, reply: ReplyWriter): boolean {
-    let admitted: Command | null = null
+    let admitted: RedisCommand | null = null
     try {
-      const command = commandOf(args)
+      const command = lookUpCommand(args)
       this.listener.admit(this, command, args)
       refuseWhileSubscribed(this, command, args)
       admitted = command
-      if (this.multi.isOpen && !MultiState.isAtOnce(command))
+      if (this.multi.isOpen && !TransactionState.isAtOnce(command))
         return this.#isIdle && this.#queue(command, args, reply)
       const done =
         command.serve === undefined
@@ -363,12 +369,12 @@ export class Connection extends ClientState implements RedisSession {
       const { message } = error
       if (!this.#isIdle)
         return message.startsWith('MOVED ') && this.pipeline.refuseNext(message) && this.#taken(false)
-      if (isBrowsers(args)) {
+      if (isHttpRequest(args)) {
         this.listener.onProtocolError(this.remote, 'a web page speaks here in the name of its reader')
         this.kill()
         return true
       }
-      const atOnce = admitted !== null && MultiState.isAtOnce(admitted)
+      const atOnce = admitted !== null && TransactionState.isAtOnce(admitted)
       this.listener.refuse(reply, atOnce ? message : this.multi.refuse(args, message))
       return this.#taken(false)
     }
@@ -386,10 +392,10 @@ export class Connection extends ClientState implements RedisSession {
 
   /** Passes a command on keys to the pipeline. @returns false if it has to wait for earlier requests. */
   #add(command: SessionCommand, args: Args): boolean {
-    const absent = this.multi.watched.size === 0 ? null : absentAtWatch(this, command, args)
+    const absent = this.multi.watched.size === 0 ? null : keysAbsentAtWatch(this, command, args)
     if (absent === null || absent.length === 0) return this.pipeline.add(command, args)
     if (!this.#isIdle) return false
-    readWatched(this, { command, args: args.keep() }, absent)
+    readAndRecheckAbsentKeys(this, { command, args: args.keep() }, absent)
     return true
   }
 
@@ -397,7 +403,7 @@ export class Connection extends ClientState implements RedisSession {
   #queue(command: SessionCommand, args: Args, reply: ReplyWriter): true {
     if (command.isQueued?.(this.listener) === false)
       throw new ReplyError('ERR Command not allowed inside a transaction')
-    const keys = keysOf(command, args)
+    const keys = extractCommandKeys(command, args)
     if (keys.length > 0) this.listener.routeFor(this, command, keys)
     this.multi.queue({ command, args: args.keep() })
     reply.simple('QUEUED')
@@ -408,7 +414,7 @@ export class Connection extends ClientState implements RedisSession {
    * Executes a command that concerns the connection or the server, after all earlier requests have been
    * answered.
    */
-  #serve(name: string, serve: Serve, args: Args, reply: ReplyWriter): boolean {
+  #serve(name: string, serve: SessionCommandHandler, args: Args, reply: ReplyWriter): boolean {
     if (!this.#isIdle) return false
     // A client that has switched replies off still gets push messages, which include subscription
     // confirmations.
@@ -427,9 +433,9 @@ export class Connection extends ClientState implements RedisSession {
     return true
   }
 
-  #start(task: Promise<Answer>): void {
+  #start(task: Promise<DeferredReply>): void {
     this.#task = true
-    const end = (answer: Answer) => {
+    const end = (answer: DeferredReply) => {
       this.#answer = answer
       this.queue.wake()
     }
@@ -463,8 +469,8 @@ export class Connection extends ClientState implements RedisSession {
     this.listener.inputBytes += bytes - this.#countedInput
     this.#countedInput = bytes
     if (
-      this.listener.inputBytes > LIMITS.inputBytesMax &&
-      bytes > LIMITS.inputBytesMax / LIMITS.connectionsMax
+      this.listener.inputBytes > REDIS_LISTENER_LIMITS.inputBytesMax &&
+      bytes > REDIS_LISTENER_LIMITS.inputBytesMax / REDIS_LISTENER_LIMITS.connectionsMax
     ) {
       this.listener.onProtocolError(
         this.remote,
@@ -472,13 +478,13 @@ export class Connection extends ClientState implements RedisSession {
       )
       return this.kill()
     }
-    const isUnread = this.#socket.writableLength > LIMITS.outputPauseBytes
+    const isUnread = this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputPauseBytes
     const blocked = this.#held !== null || !this.#isIdle || this.#isQueued || isUnread
-    const bytesMax = isUnread ? LIMITS.pipelineBytesMax : LIMITS.inputPauseBytes
+    const bytesMax = isUnread ? REDIS_LISTENER_LIMITS.pipelineBytesMax : REDIS_LISTENER_LIMITS.inputPauseBytes
     const pause = this.#ending || (blocked && bytes > bytesMax)
     if (pause === this.#paused) return
     this.#paused = pause
-    this.#socket.setTimeout((pause && isUnread) || this.#hasSentAll ? LIMITS.deadlockMs : 0)
+    this.#socket.setTimeout((pause && isUnread) || this.#hasSentAll ? REDIS_LISTENER_LIMITS.deadlockMs : 0)
     if (pause) this.#socket.pause()
     else this.#socket.resume()
   }
@@ -492,7 +498,7 @@ export class Connection extends ClientState implements RedisSession {
     reply.protocol = this.protocol
     write(reply)
     this.#socket.write(reply.written)
-    if (this.#socket.writableLength > LIMITS.outputBytesMax) this.kill()
+    if (this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputBytesMax) this.kill()
     else if (this.#socket.writableLength > 0) this.listener.unread.look(this)
   }
 
@@ -502,7 +508,7 @@ export class Connection extends ClientState implements RedisSession {
     this.protocol = 2
     if (this.#replies === 'none') this.setReplies('all')
     this.readOnly = false
-    this.area = areaOf(0)
+    this.area = databaseKeyPrefix(0)
     this.listener.tracking.end(this)
     this.principal = this.listener.access.initial
     this.listener.channels.forget(this)

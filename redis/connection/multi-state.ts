@@ -1,8 +1,8 @@
 /** The commands that a connection has queued since MULTI, and the keys that it watches. */
 import { asSeq, type Key, type Seq } from '../../protocol/ids.ts'
 import { countedKeyBytes } from '../../protocol/limits.ts'
-import type { Command, Request } from '../command.ts'
-import { LIMITS } from '../listener/settings.ts'
+import type { RedisCommand, RedisRequest } from '../command.ts'
+import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 import type { TimeBudget } from '../lua/time-budget.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { Args } from '../resp/request-reader.ts'
@@ -16,19 +16,19 @@ const AT_ONCE = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset'])
 /** A version that no key has. A key that is watched with it counts as changed. */
 const CHANGED = asSeq(Number.MAX_SAFE_INTEGER)
 
-export class MultiState<Known extends Command> {
+export class TransactionState<Known extends RedisCommand> {
   isOpen = false
   /** The time budget that all SCRIPT LOAD commands of the current EXEC share. Null outside EXEC. */
   loadTime: TimeBudget | null = null
   /** True if a command could not be queued. EXEC then fails. */
   isSpoilt = false
-  calls: Request<Known>[] = []
+  calls: RedisRequest<Known>[] = []
   bytes = 0
   #argumentCount = 0
   readonly watched = new Map<Key, Seq | null>()
   watchedBytes = 0
 
-  static isAtOnce(command: Command): boolean {
+  static isAtOnce(command: RedisCommand): boolean {
     return AT_ONCE.has(command.name)
   }
 
@@ -46,14 +46,17 @@ export class MultiState<Known extends Command> {
   }
 
   /** Queues a command. @throws {ReplyError} the transaction would be too long. */
-  queue(call: Request<Known>): void {
+  queue(call: RedisRequest<Known>): void {
     const bytes = this.bytes + CALL_BYTES + call.args.byteLength
-    if (bytes > LIMITS.queuedBytesMax)
-      throw new ReplyError(`ERR a transaction has at most ${LIMITS.queuedBytesMax} bytes`)
+    if (bytes > REDIS_LISTENER_LIMITS.queuedBytesMax)
+      throw new ReplyError(`ERR a transaction has at most ${REDIS_LISTENER_LIMITS.queuedBytesMax} bytes`)
     const argumentCount = this.#argumentCount + call.args.count
-    if (this.calls.length >= LIMITS.queuedMax || argumentCount > LIMITS.argumentsMax)
+    if (
+      this.calls.length >= REDIS_LISTENER_LIMITS.queuedMax ||
+      argumentCount > REDIS_LISTENER_LIMITS.argumentsMax
+    )
       throw new ReplyError(
-        `ERR a transaction has at most ${LIMITS.queuedMax} commands with ${LIMITS.argumentsMax} arguments together`,
+        `ERR a transaction has at most ${REDIS_LISTENER_LIMITS.queuedMax} commands with ${REDIS_LISTENER_LIMITS.argumentsMax} arguments together`,
       )
     this.bytes = bytes
     this.#argumentCount = argumentCount

@@ -8,30 +8,30 @@
 import type { Failure, ReadCommand, ReadResult, WriteCommand, WriteResult } from '../../protocol/commands.ts'
 import { ERRORS } from '../../protocol/errors.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
-import { type Command, checkKeySizes, isWrite, keysOf } from '../command.ts'
-import type { Holding } from '../listener/reply-memory.ts'
-import { LIMITS } from '../listener/settings.ts'
+import { checkKeySizes, extractCommandKeys, isWriteCommand, type RedisCommand } from '../command.ts'
+import type { ReplyMemoryReservation } from '../listener/reply-memory.ts'
+import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 import {
+  type AtomicRequests,
+  type BatchOutcome,
+  copyReadRequest,
   type KeyedRequest,
-  keptRead,
-  type Outcome,
-  outcomeOf,
-  readOf,
   runWithoutKeys,
-  type Work,
-  writeOf,
+  toBatchOutcome,
+  toReadCommand,
+  toWriteCommand,
 } from '../programs/store-operations.ts'
-import { isTracked } from '../pubsub/tracking.ts'
-import { ReplyError, TOO_MUCH } from '../resp/reply-error.ts'
+import { isNextReadTracked } from '../pubsub/tracking.ts'
+import { ERR_REQUEST_TOO_COSTLY, ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { Args } from '../resp/request-reader.ts'
-import type { WriteLane } from '../routing/redis-store.ts'
-import type { Route } from '../routing/topology.ts'
-import { type InputPositions, RefusedWrites } from './refused-writes.ts'
-import type { Done, ListenerServices, RedisSession, Transaction } from './session.ts'
-import { failureText } from './store-errors.ts'
+import type { OrderedWriteLane } from '../routing/redis-store.ts'
+import type { RedisChainRoute } from '../routing/topology.ts'
+import { type InputByteOffsets, WriteOrderGuard } from './refused-writes.ts'
+import type { ExecutedBatch, ListenerServices, RedisSession, Transaction } from './session.ts'
+import { failureToRedisError } from './store-errors.ts'
 
-interface GrowingWork extends Work {
+interface GrowingWork extends AtomicRequests {
   readonly requests: KeyedRequest[]
   readonly keys: Key[]
 }
@@ -44,12 +44,12 @@ interface Batch extends GrowingWork {
   readonly isAtHead: boolean
   readonly transaction: Transaction | null
   isSent: boolean
-  outcome: Outcome | null
+  outcome: BatchOutcome | null
   /**
    * Accounts for the memory of a read's result until its reply is written, because that memory is limited for
    * all connections together.
    */
-  held: Holding | null
+  held: ReplyMemoryReservation | null
   /** The error replies for the refused requests that directly follow this batch. */
   refusals: string[] | null
   /**
@@ -71,12 +71,12 @@ const TRIES_MAX = 48
  */
 const TRIES_PER_CHANGE = 12
 
-export class Pipeline {
+export class CommandPipeline {
   readonly #session: RedisSession
   readonly #listener: ListenerServices
   readonly #answered: () => void
-  readonly #lane: WriteLane
-  readonly #refused: RefusedWrites
+  readonly #lane: OrderedWriteLane
+  readonly #refused: WriteOrderGuard
   /**
    * The batches that accept no more requests, oldest first. Either they are all writes, which have already
    * been sent, or they are all reads, which are sent one batch at a time.
@@ -84,17 +84,17 @@ export class Pipeline {
   #batches: Batch[] = []
   /** The batch that further reads may join. */
   #growing: Batch | null = null
-  #readKeysMax: number = LIMITS.readKeysFirst
+  #readKeysMax: number = REDIS_LISTENER_LIMITS.readKeysFirst
   /** The number of reads that were sent to the head since the last write. */
   #readsInRow = 0
 
   /** `answered` is called from inside the store, so it must not call the store. */
-  constructor(session: RedisSession, input: InputPositions, answered: () => void) {
+  constructor(session: RedisSession, input: InputByteOffsets, answered: () => void) {
     this.#session = session
     this.#listener = session.listener
     this.#answered = answered
     this.#lane = session.listener.store.openLane()
-    this.#refused = new RefusedWrites(input)
+    this.#refused = new WriteOrderGuard(input)
   }
 
   get isEmpty(): boolean {
@@ -124,13 +124,13 @@ export class Pipeline {
    * @returns false if it has to wait for earlier requests.
    * @throws {ReplyError} another server has to answer it, or no server can.
    */
-  add(command: Command, args: Args): boolean {
-    const keys = keysOf(command, args)
+  add(command: RedisCommand, args: Args): boolean {
+    const keys = extractCommandKeys(command, args)
     if (keys.length === 0)
       return this.isEmpty && this.#startAlone(this.#workOf({ command, args: args.keep(), keys }), null)
     const { chain, isWriter } = this.#route(command, keys)
     const last = this.#batches.at(-1)
-    if (isWrite(command)) {
+    if (isWriteCommand(command)) {
       if (!this.#mayGoToHead(chain)) return false
       this.#readsInRow = 0
     } else if (last?.isAtHead) {
@@ -151,7 +151,7 @@ export class Pipeline {
     const requests = transaction.requests.map(({ command, args }) => ({
       command,
       args,
-      keys: keysOf(command, args),
+      keys: extractCommandKeys(command, args),
     }))
     const keys = [...new Set([...requests.flatMap((request) => request.keys), ...watched.keys()])]
     checkKeySizes(keys)
@@ -205,7 +205,7 @@ export class Pipeline {
     }
     let shown = 0
     for (const batch of batches) {
-      if (batch.outcome === null || reply.length > LIMITS.outputPauseBytes) break
+      if (batch.outcome === null || reply.length > REDIS_LISTENER_LIMITS.outputPauseBytes) break
       shown++
       this.#show(batch, batch.outcome, reply)
     }
@@ -224,22 +224,23 @@ export class Pipeline {
     batch.held = null
     batch.tries += batch.outcome?.type === 'changed' ? TRIES_PER_CHANGE : 1
     batch.isSent = batch.tries >= TRIES_MAX
-    batch.outcome = batch.isSent ? { type: 'refused', reason: TOO_MUCH } : null
+    batch.outcome = batch.isSent ? { type: 'refused', reason: ERR_REQUEST_TOO_COSTLY } : null
     return true
   }
 
   /** @throws {ReplyError} another server has the keys, or the request must not overtake a refused write. */
-  #route(command: Pick<Command, 'flags'>, keys: readonly Key[]): Route {
+  #route(command: Pick<RedisCommand, 'flags'>, keys: readonly Key[]): RedisChainRoute {
     this.#refused.check(keys)
     try {
       return this.#listener.routeFor(this.#session, command, keys)
     } catch (error) {
-      if (error instanceof ReplyError && isWrite(command)) this.#refused.note(error.message, keys[0] as Key)
+      if (error instanceof ReplyError && isWriteCommand(command))
+        this.#refused.note(error.message, keys[0] as Key)
       throw error
     }
   }
 
-  #workOf(request: KeyedRequest, tracked = isTracked(this.#session)): GrowingWork {
+  #workOf(request: KeyedRequest, tracked = isNextReadTracked(this.#session)): GrowingWork {
     return { requests: [request], keys: [...request.keys], watched: null, isTracked: tracked }
   }
 
@@ -251,7 +252,7 @@ export class Pipeline {
     if (work.keys.length > 0) {
       // If any request writes, route all of them like that write, to the head. The head can answer the reads
       // too.
-      const write = work.requests.find(({ command }) => isWrite(command))?.command
+      const write = work.requests.find(({ command }) => isWriteCommand(command))?.command
       const { chain } = this.#route(write ?? { flags: [] }, work.keys)
       return this.#start(batchOf(work, chain, write !== undefined, transaction))
     }
@@ -273,17 +274,17 @@ export class Pipeline {
     return true
   }
 
-  #addRead(command: Command, args: Args, keys: Key[], chain: ChainId): boolean {
+  #addRead(command: RedisCommand, args: Args, keys: Key[], chain: ChainId): boolean {
     const batch = this.#growing
     if (batch === null) {
-      this.#growing = batchOf(this.#workOf(keptRead(command, args, keys)), chain)
+      this.#growing = batchOf(this.#workOf(copyReadRequest(command, args, keys)), chain)
       return true
     }
     // An EVALSHA may expand to a script of megabytes, so it starts a new batch.
     if (batch.chain !== chain || command.complete !== undefined) return false
     if (batch.keys.length + keys.length > this.#readKeysMax) return false
-    if (batch.isTracked !== isTracked(this.#session)) return false
-    batch.requests.push(keptRead(command, args, keys))
+    if (batch.isTracked !== isNextReadTracked(this.#session)) return false
+    batch.requests.push(copyReadRequest(command, args, keys))
     for (const key of keys) batch.keys.push(key)
     return true
   }
@@ -295,7 +296,9 @@ export class Pipeline {
     // A user with too many writes in flight gets only one write at a time per connection. This leaves room
     // for other users.
     if (this.#listener.writesOnWay.isFull(this.#session.principal)) return false
-    return last.isAtHead && this.#lane.mayFollow(chain) && this.#batches.length < LIMITS.writesMax
+    return (
+      last.isAtHead && this.#lane.mayFollow(chain) && this.#batches.length < REDIS_LISTENER_LIMITS.writesMax
+    )
   }
 
   /**
@@ -303,12 +306,12 @@ export class Pipeline {
    * Otherwise the read waits for the earlier writes, and the later writes wait for the read. An application
    * that mixes reads and writes on one connection would then get only one write per round trip.
    */
-  #isSmallRead({ flags, group }: Command, chain: ChainId, keys: readonly Key[]): boolean {
+  #isSmallRead({ flags, group }: RedisCommand, chain: ChainId, keys: readonly Key[]): boolean {
     const readsOneValue =
       keys.length === 1 && flags.includes('fast') && (group === 'string' || group === 'generic')
-    if (!readsOneValue || this.#readsInRow >= LIMITS.readsBehindWriteMax) return false
+    if (!readsOneValue || this.#readsInRow >= REDIS_LISTENER_LIMITS.readsBehindWriteMax) return false
     const bytes = this.#listener.store.sizeAtHead(chain, keys[0] as Key)
-    return bytes !== null && bytes <= LIMITS.bytesBehindWriteMax
+    return bytes !== null && bytes <= REDIS_LISTENER_LIMITS.bytesBehindWriteMax
   }
 
   /** Gives a batch to the store. @throws {ReplyError} it is malformed or too long, and was not sent. */
@@ -318,7 +321,7 @@ export class Pipeline {
     const chain = batch.chain as ChainId
     batch.isSent = true
     if (batch.isAtHead) {
-      const command = writeOf(batch, session)
+      const command = toWriteCommand(batch, session)
       const user = session.principal
       writesOnWay.add(user, 1)
       return this.#lane.write(chain, command, (result) => {
@@ -326,7 +329,7 @@ export class Pipeline {
         this.#onResult(batch, command, withoutDoubt(batch, result))
       })
     }
-    const command = readOf(batch, session)
+    const command = toReadCommand(batch, session)
     store.read(chain, command, (result) => {
       // A connection that was closed meanwhile must not hold memory.
       if (session.closed) return
@@ -345,7 +348,7 @@ export class Pipeline {
     result: ReadResult | WriteResult | Failure,
   ): void {
     try {
-      this.#end(batch, outcomeOf(command, result))
+      this.#end(batch, toBatchOutcome(command, result))
     } catch (error) {
       this.#session.giveUp(this.#listener.host.errorFor(error).message)
     }
@@ -355,7 +358,7 @@ export class Pipeline {
    * Does what must follow a finished batch: sends the pub/sub messages that it published, and records its
    * writes for client-side caching. This happens even if the client has disconnected.
    */
-  #end(batch: Batch, outcome: Outcome): void {
+  #end(batch: Batch, outcome: BatchOutcome): void {
     if (outcome.type === 'done') {
       for (const message of outcome.messages) this.#listener.channels.publish(message)
       if (this.#session.tracking !== null)
@@ -367,7 +370,7 @@ export class Pipeline {
 
   /** Writes the replies of a batch, and remembers what the client has read. */
   // Mutant: multi-untracked
-  #show(batch: Batch, outcome: Outcome, reply: ReplyWriter): void {
+  #show(batch: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
     const listener = this.#listener
     const { requests, transaction } = batch
     const begun = reply.length
@@ -384,17 +387,18 @@ export class Pipeline {
     if (batch.refusals !== null) for (const text of batch.refusals) listener.refuse(reply, text)
     if (batch.held === null) return
     batch.held.end()
-    if (reply.length - begun > LIMITS.readBytesWanted) this.#readKeysMax = Math.ceil(this.#readKeysMax / 2)
-    else if (this.#readKeysMax < LIMITS.readKeysMax) this.#readKeysMax *= 2
+    if (reply.length - begun > REDIS_LISTENER_LIMITS.readBytesWanted)
+      this.#readKeysMax = Math.ceil(this.#readKeysMax / 2)
+    else if (this.#readKeysMax < REDIS_LISTENER_LIMITS.readKeysMax) this.#readKeysMax *= 2
   }
 
   #showFailure({ requests }: Batch, key: Key | null, failure: Failure, reply: ReplyWriter): void {
-    const text = failureText(failure, key, this.#listener.topology)
-    if (key !== null && requests.some(({ command }) => isWrite(command))) this.#refused.note(text, key)
+    const text = failureToRedisError(failure, key, this.#listener.topology)
+    if (key !== null && requests.some(({ command }) => isWriteCommand(command))) this.#refused.note(text, key)
     this.#listener.refuse(reply, text)
   }
 
-  #showOne({ requests }: Batch, index: number, done: Done, reply: ReplyWriter): void {
+  #showOne({ requests }: Batch, index: number, done: ExecutedBatch, reply: ReplyWriter): void {
     const begun = reply.length
     this.#listener.answer(reply, () => done.show(index, reply))
     if (requests[index]?.command.name !== 'get') return
@@ -406,7 +410,7 @@ export class Pipeline {
    * Records the keys that the client has read, for client-side caching. If the same batch also changed such a
    * key, the client's copy may already be stale, so it gets an invalidation at once.
    */
-  #track({ read, changed, at }: Done): void {
+  #track({ read, changed, at }: ExecutedBatch): void {
     const session = this.#session
     const own = new Set(session.tracking?.noLoop ? [] : changed)
     const [outdated, current] = [read.filter((key) => own.has(key)), read.filter((key) => !own.has(key))]
@@ -444,14 +448,14 @@ function restOf({ requests: all, chain, isTracked }: Batch, answered: number): B
   return batchOf({ requests, keys: requests.flatMap(({ keys }) => keys), watched: null, isTracked }, chain)
 }
 
-const isUnfinished = ({ transaction }: Batch, outcome: Outcome): boolean =>
+const isUnfinished = ({ transaction }: Batch, outcome: BatchOutcome): boolean =>
   transaction === null && (outcome.type === 'changed' || (outcome.type === 'done' && outcome.count === 0))
 
 /**
  * True if a failed batch of reads should be retried as separate reads. The batch may have failed only because
  * the reads were too much work together, or because one of them has a bad key or a slot that has moved.
  */
-function maySucceedApart({ requests, transaction }: Batch, outcome: Outcome): boolean {
+function maySucceedApart({ requests, transaction }: Batch, outcome: BatchOutcome): boolean {
   if (transaction !== null || requests.length === 1) return false
   if (outcome.type !== 'failure') return outcome.type === 'refused'
   return outcome.code === 'WRONG_CHAIN' || ERRORS[outcome.code].retry === 'never'
@@ -463,7 +467,7 @@ function maySucceedApart({ requests, transaction }: Batch, outcome: Outcome): bo
  */
 function withoutDoubt({ requests }: Batch, result: WriteResult | Failure): WriteResult | Failure {
   const isInDoubt = result.type === 'failure' && ERRORS[result.code].outcome === 'indefinite'
-  if (!isInDoubt || requests.some(({ command }) => isWrite(command))) return result
+  if (!isInDoubt || requests.some(({ command }) => isWriteCommand(command))) return result
   return {
     type: 'failure',
     code: 'OVERLOADED',

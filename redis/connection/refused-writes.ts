@@ -9,11 +9,11 @@
  * later may be the retry.
  */
 import type { Key } from '../../protocol/ids.ts'
-import { slotOf } from '../../protocol/slots.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 
 /** Positions in the bytes that a connection has received. */
-export interface InputPositions {
+export interface InputByteOffsets {
   readonly receivedBytes: number
   /** The end of the request that is being handled. */
   readonly takenBytes: number
@@ -34,15 +34,15 @@ interface Refusal {
  */
 const ALL_SLOTS = -1
 
-export class RefusedWrites {
-  readonly #input: InputPositions
+export class WriteOrderGuard {
+  readonly #input: InputByteOffsets
   readonly #bySlot = new Map<number, Refusal>()
   /**
    * The byte offset in the connection's input after which requests are accepted again, whatever their slot.
    */
   #untilByte = 0
 
-  constructor(input: InputPositions) {
+  constructor(input: InputByteOffsets) {
     this.#input = input
   }
 
@@ -54,7 +54,7 @@ export class RefusedWrites {
     const isForSlot = text.startsWith('MOVED ') || text.startsWith('CLUSTERDOWN ')
     if (!isForSlot && !text.startsWith('TRYAGAIN ')) return
     this.#untilByte = this.#input.receivedBytes
-    this.#bySlot.set(isForSlot ? slotOf(key) : ALL_SLOTS, { text, untilByte: this.#untilByte })
+    this.#bySlot.set(isForSlot ? slotOfKey(key) : ALL_SLOTS, { text, untilByte: this.#untilByte })
   }
 
   /** @throws {ReplyError} the current request would overtake a write that its client is going to retry. */
@@ -62,7 +62,7 @@ export class RefusedWrites {
     if (this.#bySlot.size === 0) return
     const { takenBytes } = this.#input
     if (takenBytes > this.#untilByte) return this.#bySlot.clear()
-    for (const slot of [...keys.map(slotOf), ALL_SLOTS]) {
+    for (const slot of [...keys.map(slotOfKey), ALL_SLOTS]) {
       const refusal = this.#bySlot.get(slot)
       if (refusal !== undefined && takenBytes <= refusal.untilByte) throw new ReplyError(refusal.text)
     }

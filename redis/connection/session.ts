@@ -4,45 +4,45 @@
 
 import type { Principal } from '../../protocol/access.ts'
 import type { Key, Seq } from '../../protocol/ids.ts'
-import type { ProgramEffects, Watched } from '../../protocol/programs.ts'
+import type { ProgramEffects, WatchedVersions } from '../../protocol/programs.ts'
 import type { WorkQueue } from '../../server/scheduler.ts'
-import type { Access } from '../access/logins.ts'
-import { type Command, fullName, type Request } from '../command.ts'
-import type { Cursors } from '../keys/scan-cursors.ts'
+import type { RedisAuthenticator } from '../access/logins.ts'
+import { fullCommandName, type RedisCommand, type RedisRequest } from '../command.ts'
+import type { ScanCursors } from '../keys/scan-cursors.ts'
 import type { RedisPorts } from '../listener/ports.ts'
-import type { HeldReplies } from '../listener/reply-memory.ts'
-import type { Settings } from '../listener/settings.ts'
+import type { PendingReplyMemory } from '../listener/reply-memory.ts'
+import type { RedisConfigValues } from '../listener/settings.ts'
 import type { Statistics } from '../listener/statistics.ts'
 import type { ProgramHost } from '../programs/program-host.ts'
 import type { ChangeFollower } from '../pubsub/change-follower.ts'
-import type { Channels } from '../pubsub/channels.ts'
-import type { Tracking } from '../pubsub/tracking.ts'
+import type { PubSubChannels } from '../pubsub/channels.ts'
+import type { ClientCacheTracking } from '../pubsub/tracking.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { Args } from '../resp/request-reader.ts'
 import type { RedisStore } from '../routing/redis-store.ts'
-import type { Route, Topology } from '../routing/topology.ts'
-import type { ClientState } from './client-state.ts'
-import type { MultiState } from './multi-state.ts'
-import type { WritesOnWay } from './writes-in-flight.ts'
+import type { RedisChainRoute, Topology } from '../routing/topology.ts'
+import type { RedisClientState } from './client-state.ts'
+import type { TransactionState } from './multi-state.ts'
+import type { InFlightWriteCounter } from './writes-in-flight.ts'
 
 /** Writes the reply of an asynchronous command that has ended. */
-export type Answer = (reply: ReplyWriter) => void
+export type DeferredReply = (reply: ReplyWriter) => void
 
 /**
  * Executes a command that concerns the connection or the server. It writes the reply, or throws a
  * `ReplyError`. If it has to wait, it returns a promise of its answer. In a transaction `mayWait` is false,
  * and it must not wait.
  */
-export type Serve = Serving<void> | Serving<Promise<Answer>>
+export type SessionCommandHandler = Serving<void> | Serving<Promise<DeferredReply>>
 type Serving<Result> = (session: RedisSession, args: Args, reply: ReplyWriter, mayWait: boolean) => Result
 
 /**
  * A Redis command as a connection sees it. If it has `serve`, the connection executes it itself. Otherwise it
  * is a command on keys, and is sent to a replica.
  */
-export interface SessionCommand extends Command {
-  readonly serve?: Serve
+export interface SessionCommand extends RedisCommand {
+  readonly serve?: SessionCommandHandler
   /** Whether it may be part of a transaction. Default: it may. */
   readonly isQueued?: (listener: ListenerServices) => boolean
 }
@@ -51,7 +51,7 @@ export interface SessionCommand extends Command {
  * The outcome of a batch of requests that was executed. Individual requests may still have failed, each with
  * its own error reply.
  */
-export interface Done extends ProgramEffects {
+export interface ExecutedBatch extends ProgramEffects {
   readonly type: 'done'
   /**
    * The number of replies. It may be less than the number of requests, because a batch of independent reads
@@ -69,15 +69,15 @@ export interface Done extends ProgramEffects {
  * WATCH.
  */
 export interface Transaction {
-  readonly requests: readonly Request[]
-  readonly watched: Watched
+  readonly requests: readonly RedisRequest[]
+  readonly watched: WatchedVersions
   /** True if the client may cache what these commands read. */
   readonly isTracked: boolean
   /** Writes the combined reply. It is called only if the commands were executed. */
-  show(done: Done, reply: ReplyWriter): void
+  show(done: ExecutedBatch, reply: ReplyWriter): void
 }
 
-export interface RedisSession extends ClientState {
+export interface RedisSession extends RedisClientState {
   readonly id: number
   readonly remote: string
   readonly local: string
@@ -87,7 +87,7 @@ export interface RedisSession extends ClientState {
   readonly inputBytes: number
   /** Bytes of replies that the client has not read. */
   readonly heldBytes: number
-  readonly multi: MultiState<SessionCommand>
+  readonly multi: TransactionState<SessionCommand>
   readonly pipeline: { addTransaction(transaction: Transaction): void }
   readonly listener: ListenerServices
   /** Gives this connection its share of the server's time. */
@@ -109,9 +109,9 @@ export interface ListenerServices {
   readonly host: ProgramHost
   readonly store: RedisStore
   readonly topology: Topology
-  readonly access: Access
+  readonly access: RedisAuthenticator
   readonly statistics: Statistics
-  readonly settings: Settings
+  readonly settings: RedisConfigValues
   readonly version: string
   /** True if the listener forwards requests for keys of other servers. */
   readonly proxies: boolean
@@ -122,13 +122,13 @@ export interface ListenerServices {
    * Returns a user's SCAN cursors. They are kept per user, so that one user's scans cannot evict those of
    * another.
    */
-  cursorsOf(principal: Principal): Cursors
+  cursorsOf(principal: Principal): ScanCursors
   readonly commands: ReadonlyMap<string, SessionCommand>
-  readonly channels: Channels
-  readonly heldReplies: HeldReplies
-  readonly writesOnWay: WritesOnWay
+  readonly channels: PubSubChannels
+  readonly heldReplies: PendingReplyMemory
+  readonly writesOnWay: InFlightWriteCounter
   readonly events: { classes: string }
-  readonly tracking: Tracking
+  readonly tracking: ClientCacheTracking
   readonly changes: ChangeFollower
   /** Called with an error that is a bug of ours. */
   readonly onBug: (error: unknown) => void
@@ -141,21 +141,29 @@ export interface ListenerServices {
    */
   answer(reply: ReplyWriter, write: () => void): void
   /** Finds the chain of these keys. @throws {ReplyError} another server has to answer, or no server can. */
-  routeFor(client: { readOnly: boolean }, command: Pick<Command, 'flags'>, keys: readonly Key[]): Route
+  routeFor(
+    client: { readOnly: boolean },
+    command: Pick<RedisCommand, 'flags'>,
+    keys: readonly Key[],
+  ): RedisChainRoute
 }
 
 /** Whether clients see this server as a replica. */
-export const isReplica = ({ listener, follows }: Pick<RedisSession, 'listener' | 'follows'>): boolean =>
+export const appearsAsReplica = ({
+  listener,
+  follows,
+}: Pick<RedisSession, 'listener' | 'follows'>): boolean =>
   !listener.proxies && (follows || !listener.topology.leadsAny)
 
 /**
  * Returns the mode that this server reports to clients. A proxy reports `standalone`: it answers for all
  * keys, so its clients must not switch to their cluster mode.
  */
-export const modeOf = ({ proxies }: ListenerServices): string => (proxies ? 'standalone' : 'cluster')
+export const reportedServerMode = ({ proxies }: ListenerServices): string =>
+  proxies ? 'standalone' : 'cluster'
 
 /** @throws {ReplyError} this is a proxy, which refuses cluster commands as a standalone server does. */
-export function needsCluster({ proxies }: ListenerServices): void {
+export function requireClusterMode({ proxies }: ListenerServices): void {
   if (proxies) throw new ReplyError('ERR This instance has cluster support disabled')
 }
 
@@ -163,10 +171,10 @@ export function needsCluster({ proxies }: ListenerServices): void {
  * Refuses most commands while a RESP2 client is subscribed, because it cannot distinguish a reply from a
  * message.
  */
-export function refuseWhileSubscribed(session: RedisSession, command: Command, args: Args): void {
+export function refuseWhileSubscribed(session: RedisSession, command: RedisCommand, args: Args): void {
   if (session.protocol === 3 || !session.isSubscribed) return
   if (/^([ps]?(un)?subscribe|ping|quit|reset)$/.test(command.name)) return
   throw new ReplyError(
-    `ERR Can't execute '${fullName(command, args)}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
+    `ERR Can't execute '${fullCommandName(command, args)}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
   )
 }

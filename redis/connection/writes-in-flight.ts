@@ -1,15 +1,15 @@
 import type { Principal } from '../../protocol/access.ts'
-import { LIMITS } from '../listener/settings.ts'
+import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 
 /**
  * Counts the writes in flight for each user, across all of the user's connections, so that they can be
  * limited. The cluster's own processes are not counted and have no limit.
  */
-export class WritesOnWay {
+export class InFlightWriteCounter {
   readonly #counts = new WeakMap<Principal, number>()
 
   isFull(user: Principal | null): boolean {
-    return user?.member === false && (this.#counts.get(user) ?? 0) >= LIMITS.writesOfUserMax
+    return user?.member === false && (this.#counts.get(user) ?? 0) >= REDIS_LISTENER_LIMITS.writesOfUserMax
   }
 
   add(user: Principal | null, by: 1 | -1): void {

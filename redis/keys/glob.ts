@@ -127,13 +127,13 @@ function matchClass(pattern: string, start: number, code: number): number {
 }
 
 /** Returns the literal prefix that every match of the pattern has. */
-export function prefixOf(pattern: string): string {
+export function globLiteralPrefix(pattern: string): string {
   const special = pattern.search(/[*?[\\]/)
   return special < 0 ? pattern : pattern.slice(0, special)
 }
 
 /** Reads an argument that is a pattern. @throws {ReplyError} it is too long. */
-export function patternAt(args: Args, index: number): string {
+export function patternArgument(args: Args, index: number): string {
   if (args.length(index) <= PATTERN_BYTES_MAX) return args.text(index)
   throw new ReplyError(`ERR the pattern has more than ${PATTERN_BYTES_MAX} bytes`)
 }

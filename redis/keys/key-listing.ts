@@ -3,29 +3,34 @@
  * sees only the keys of some of this server's chains. The keys are read with the client library's scan, which
  * continues correctly when slots move.
  */
-import { endOfPage, type Scanned, scanAll } from '../../client/scan.ts'
-import { type ChainConfig, lastMoveOf } from '../../protocol/chain-config.ts'
+import { nextPageCursor, type ScannedItem, scanAllChains } from '../../client/scan.ts'
+import { type ChainConfig, lastMoveNumber } from '../../protocol/chain-config.ts'
 import type { ReadCommand, ReadResult } from '../../protocol/commands.ts'
 import { ERRORS, StoreError } from '../../protocol/errors.ts'
 import { asKey, type ChainId, type Key } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import {
   ALL_SLOTS,
-  commonRanges,
-  rangesHave,
-  rangesHaveAll,
+  intersectRanges,
+  rangesContain,
+  rangesContainAll,
   type SlotRange,
-  slotOf,
+  slotOfKey,
 } from '../../protocol/slots.ts'
-import { readableWithin } from '../access/permissions.ts'
-import { isReplica, type ListenerServices, type RedisSession } from '../connection/session.ts'
-import { failureText } from '../connection/store-errors.ts'
-import { ReplyError, SLOT_DOWN } from '../resp/reply-error.ts'
-import { ask, mapOf, slotsOf } from '../routing/client-adapter.ts'
-import type { Route } from '../routing/topology.ts'
-import { endOfDatabase, inDatabase, isOfOthers, NUMBERED } from './databases.ts'
+import { readablePrefixesUnder } from '../access/permissions.ts'
+import { appearsAsReplica, type ListenerServices, type RedisSession } from '../connection/session.ts'
+import { failureToRedisError } from '../connection/store-errors.ts'
+import { ERR_SLOT_NOT_SERVED, ReplyError } from '../resp/reply-error.ts'
+import { callStore, createLiveScanMap, ownedSlotRanges } from '../routing/client-adapter.ts'
+import type { RedisChainRoute } from '../routing/topology.ts'
+import {
+  greatestKeyInDatabase,
+  isOutsideDefaultDatabase,
+  NUMBERED_DATABASE_PREFIX,
+  splitDatabaseKey,
+} from './databases.ts'
 
-export interface KeyRange {
+export interface KeyScanRange {
   readonly slots: readonly SlotRange[]
   /** Only keys with this prefix are read. Default: all keys. */
   readonly prefix?: string
@@ -40,32 +45,34 @@ export interface KeyRange {
   readonly hasCursor?: boolean
 }
 
-export const PAGE_KEYS = 1000
+export const SCAN_PAGE_KEYS = 1000
 /**
  * A command such as SCAN retries while slots move between chains. It gives up if the chains still report a
  * move after this long.
  */
-export const MOVE_PATIENCE_MS = 10_000
+export const SLOT_MOVE_TIMEOUT_MS = 10_000
 const PAGE_KEYS_MIN = 16
 const ALL = asKey('')
 
 /** Returns the chains whose keys this connection sees in commands such as KEYS and SCAN. */
-export function shownRoutes(session: Pick<RedisSession, 'listener' | 'follows'>): readonly Route[] {
+export function visibleRoutes(
+  session: Pick<RedisSession, 'listener' | 'follows'>,
+): readonly RedisChainRoute[] {
   const { routes } = session.listener.topology
   if (session.listener.proxies) return routes
-  return routes.filter(({ isHead, isReader }) => (isReplica(session) ? isReader && !isHead : isHead))
+  return routes.filter(({ isHead, isReader }) => (appearsAsReplica(session) ? isReader && !isHead : isHead))
 }
 
-export const shownSlots = (session: RedisSession): readonly SlotRange[] =>
-  session.listener.proxies ? ALL_SLOTS : slotsOf(shownRoutes(session).map(({ config }) => config))
+export const visibleSlots = (session: RedisSession): readonly SlotRange[] =>
+  session.listener.proxies ? ALL_SLOTS : ownedSlotRanges(visibleRoutes(session).map(({ config }) => config))
 
 /** Finds the chains that have these slots now. @throws {ReplyError} this server cannot read all of them. */
 function chainsOf(
   { store, proxies }: ListenerServices,
-  { slots, hasCursor = false }: KeyRange,
+  { slots, hasCursor = false }: KeyScanRange,
 ): ChainConfig[] {
-  const owners = store.chains.filter((config) => commonRanges(config.slots, slots).length > 0)
-  if (!rangesHaveAll(slotsOf(owners), slots)) throw new ReplyError(SLOT_DOWN)
+  const owners = store.chains.filter((config) => intersectRanges(config.slots, slots).length > 0)
+  if (!rangesContainAll(ownedSlotRanges(owners), slots)) throw new ReplyError(ERR_SLOT_NOT_SERVED)
   if (proxies || owners.every(({ members }) => members.some(({ server }) => server === store.id)))
     return owners
   if (hasCursor) throw new ReplyError('ERR some slots have left this server during the scan; begin it again')
@@ -73,7 +80,7 @@ function chainsOf(
 }
 
 const readPage = ({ store }: ListenerServices, chain: ChainId, command: ReadCommand): Promise<ReadResult> =>
-  ask<ReadResult>(store, (done) => store.read(chain, command, done))
+  callStore<ReadResult>(store, (done) => store.read(chain, command, done))
 
 /**
  * Converts a store error during a read, which is safe to retry, to an error reply. Other errors are returned
@@ -83,27 +90,30 @@ export function asReplyError({ topology }: ListenerServices, error: unknown): un
   if (!(error instanceof StoreError)) return error
   const { message } = error
   const code = ERRORS[error.code].outcome === 'indefinite' ? 'OVERLOADED' : error.code
-  return new ReplyError(failureText({ type: 'failure', code, message }, null, topology))
+  return new ReplyError(failureToRedisError({ type: 'failure', code, message }, null, topology))
 }
 
 /** Reads the keys of all databases in byte order, under their names in the store. */
-export async function* storedKeys(session: RedisSession, range: KeyRange): AsyncGenerator<Scanned> {
+export async function* scanStoredKeys(
+  session: RedisSession,
+  range: KeyScanRange,
+): AsyncGenerator<ScannedItem> {
   const { listener, queue } = session
-  const { slots, after: from = null, count = PAGE_KEYS } = range
+  const { slots, after: from = null, count = SCAN_PAGE_KEYS } = range
   const prefix = asKey(range.prefix ?? '')
   // Keys are spread evenly, so each chain is asked for a little more than its share.
   const share = Math.ceil((1.5 * count) / Math.max(1, chainsOf(listener, range).length))
   const limit = Math.min(count, Math.max(PAGE_KEYS_MIN, share))
-  const scan = scanAll(
-    mapOf(listener.store, () => chainsOf(listener, range).map(({ chain }) => chain)),
+  const scan = scanAllChains(
+    createLiveScanMap(listener.store, () => chainsOf(listener, range).map(({ chain }) => chain)),
     (chain, after, lastMove) => readPage(listener, chain, { type: 'scan', prefix, after, limit, lastMove }),
-    { timers: listener.ports.timers, patienceMs: MOVE_PATIENCE_MS, from },
+    { timers: listener.ports.timers, patienceMs: SLOT_MOVE_TIMEOUT_MS, from },
   )
   try {
     for await (const item of scan) {
       if (queue.isOver) await queue.pause()
       if (session.closed) return
-      if (slots === ALL_SLOTS || rangesHave(slots, slotOf(item.key))) yield item
+      if (slots === ALL_SLOTS || rangesContain(slots, slotOfKey(item.key))) yield item
     }
   } catch (error) {
     throw asReplyError(listener, error)
@@ -114,15 +124,18 @@ export async function* storedKeys(session: RedisSession, range: KeyRange): Async
  * Reads the keys of the session's database in byte order. It examines only keys that the user may read, so
  * that neither cursors nor timing reveal how many other keys exist.
  */
-export async function* databaseKeys(session: RedisSession, range: KeyRange): AsyncGenerator<Scanned> {
+export async function* scanDatabaseKeys(
+  session: RedisSession,
+  range: KeyScanRange,
+): AsyncGenerator<ScannedItem> {
   const skipsOthers = session.listener.proxies && session.area === ''
   let after = range.after ?? null
-  for (const prefix of readableWithin(session.principal, asKey(session.area + (range.prefix ?? '')))) {
+  for (const prefix of readablePrefixesUnder(session.principal, asKey(session.area + (range.prefix ?? '')))) {
     if (after !== null && prefix < after && !after.startsWith(prefix)) continue
-    for (let other: Key | null = null; ; after = endOfDatabase(other)) {
+    for (let other: Key | null = null; ; after = greatestKeyInDatabase(other)) {
       other = null
-      for await (const item of storedKeys(session, { ...range, prefix, after })) {
-        if (skipsOthers && isOfOthers(item.key)) {
+      for await (const item of scanStoredKeys(session, { ...range, prefix, after })) {
+        if (skipsOthers && isOutsideDefaultDatabase(item.key)) {
           other = item.key
           break
         }
@@ -143,11 +156,11 @@ const LAST_KEY = asKey('\xff'.repeat(KEY_BYTES_MAX))
  * Asks the chains for their key counts, without reading all keys. Returns null if a chain does not know its
  * count because slots are moving, or if a database other than 0 has keys.
  */
-export async function totalOfChains(session: RedisSession): Promise<number | null> {
+export async function fetchKeyCount(session: RedisSession): Promise<number | null> {
   const { listener } = session
   const countIn = async (config: ChainConfig) => {
     const pageOf = (prefix: Key, after: Key | null) => {
-      const command = { type: 'scan', prefix, after, limit: 1, lastMove: lastMoveOf(config) } as const
+      const command = { type: 'scan', prefix, after, limit: 1, lastMove: lastMoveNumber(config) } as const
       return readPage(listener, config.chain, command).catch((error: unknown) => {
         if (error instanceof StoreError && error.code === 'WRONG_CHAIN') return null
         throw asReplyError(listener, error)
@@ -155,18 +168,18 @@ export async function totalOfChains(session: RedisSession): Promise<number | nul
     }
     const [page, numbered] = await Promise.all([
       pageOf(ALL, LAST_KEY),
-      listener.proxies ? pageOf(NUMBERED, null) : null,
+      listener.proxies ? pageOf(NUMBERED_DATABASE_PREFIX, null) : null,
     ])
-    const hasOthers = listener.proxies && (numbered?.type !== 'page' || endOfPage(numbered) !== null)
+    const hasOthers = listener.proxies && (numbered?.type !== 'page' || nextPageCursor(numbered) !== null)
     return page?.type !== 'page' || hasOthers ? null : (page.keyCount ?? null)
   }
-  return sumOf(await Promise.all(chainsOf(listener, { slots: shownSlots(session) }).map(countIn)))
+  return sumOf(await Promise.all(chainsOf(listener, { slots: visibleSlots(session) }).map(countIn)))
 }
 
 /** Returns the number of keys according to this server's own replicas, or null if they do not know it. */
-export function totalHere(session: RedisSession): number | null {
+export function localKeyCount(session: RedisSession): number | null {
   if (session.listener.proxies) return null
-  return sumOf(shownRoutes(session).map(({ chain }) => session.listener.store.keyCount(chain)))
+  return sumOf(visibleRoutes(session).map(({ chain }) => session.listener.store.keyCount(chain)))
 }
 
 const sumOf = (counts: readonly (number | null)[]): number | null =>
@@ -175,17 +188,17 @@ const sumOf = (counts: readonly (number | null)[]): number | null =>
 /**
  * Counts the keys of each database. Returns null if that would need a scan of more than `scannedMax` keys.
  */
-export async function countsByDatabase(
+export async function countKeysByDatabase(
   session: RedisSession,
   scannedMax: number,
 ): Promise<ReadonlyMap<string, number> | null> {
-  const total = await totalOfChains(session)
+  const total = await fetchKeyCount(session)
   if (total !== null) return new Map([['0', total]])
   const counts = new Map<string, number>()
   let scanned = 0
-  for await (const { key } of storedKeys(session, { slots: shownSlots(session) })) {
+  for await (const { key } of scanStoredKeys(session, { slots: visibleSlots(session) })) {
     if (++scanned > scannedMax) return null
-    const database = session.listener.proxies ? inDatabase(key).database : '0'
+    const database = session.listener.proxies ? splitDatabaseKey(key).database : '0'
     counts.set(database, (counts.get(database) ?? 0) + 1)
   }
   return counts

@@ -10,7 +10,7 @@
  */
 import type { Rng } from '../../client/core/events.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { rangesText, type SlotRange } from '../../protocol/slots.ts'
+import { formatSlotRanges, type SlotRange } from '../../protocol/slots.ts'
 import { sha1 } from '../programs/sha1.ts'
 
 /** The position of a scan. It names no chain, so it stays valid when slots move. */
@@ -32,7 +32,7 @@ const ANCHORS = 2 ** 33
 const hashOf = (text: string, bound: number): number =>
   Number.parseInt(sha1(Buffer.from(text, 'latin1')).slice(0, 12), 16) % bound
 
-export class Cursors {
+export class ScanCursors {
   readonly #owner: string
   readonly #rng: Rng
   readonly #scans = new Map<number, { readonly cursor: string; readonly position: ScanPosition }>()
@@ -50,7 +50,7 @@ export class Cursors {
    */
   add(before: string, position: ScanPosition, next: Key): string {
     const scan = before === '0' ? 1 + Math.floor(this.#rng.next() * (SCANS - 1)) : Number(before) % SCANS
-    const cursor = String((anchorOf(next) * SCOPES + this.#scopeOf(position.slots)) * SCANS + scan)
+    const cursor = String((hashResumeKey(next) * SCOPES + this.#scopeOf(position.slots)) * SCANS + scan)
     this.#scans.set(scan, { cursor, position })
     return cursor
   }
@@ -71,10 +71,10 @@ export class Cursors {
   }
 
   #scopeOf(slots: readonly SlotRange[]): number {
-    return hashOf(`${this.#owner}/${rangesText(slots)}`, SCOPES)
+    return hashOf(`${this.#owner}/${formatSlotRanges(slots)}`, SCOPES)
   }
 }
 
-export const anchorOf = (next: Key): number => hashOf(next, ANCHORS)
+export const hashResumeKey = (next: Key): number => hashOf(next, ANCHORS)
 
-export const anchorIn = (cursor: string): number => Math.floor(Number(cursor) / SCANS / SCOPES)
+export const resumeKeyHashInCursor = (cursor: string): number => Math.floor(Number(cursor) / SCANS / SCOPES)

@@ -8,7 +8,7 @@ import { InvariantViolation } from '../../protocol/invariants.ts'
 const ofStore = new WeakSet<object>()
 
 /** Calls the store or a replica, and marks any exception from it as fatal. */
-export function inStore<T>(call: () => T): T {
+export function callWithFatalErrors<T>(call: () => T): T {
   try {
     return call()
   } catch (thrown) {
@@ -18,5 +18,5 @@ export function inStore<T>(call: () => T): T {
   }
 }
 
-export const isFatal = (error: unknown): boolean =>
+export const isFatalStoreError = (error: unknown): boolean =>
   error instanceof InvariantViolation || (error instanceof Object && ofStore.has(error))

@@ -3,31 +3,31 @@
  * Cluster. Its requests to the store take the same path as those of native clients.
  */
 
-import { ownerOf, type Principal } from '../../protocol/access.ts'
+import { type Principal, sessionOwnerName } from '../../protocol/access.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
-import { HeldBytes } from '../../transport/held-bytes.ts'
-import { UserShares } from '../../transport/user-shares.ts'
-import { type Access, OPEN_ACCESS } from '../access/logins.ts'
-import { mayStaySubscribed, refusalOf } from '../access/permissions.ts'
-import { type Command, isWrite } from '../command.ts'
-import { Connection, type ConnectionListener } from '../connection/connection.ts'
-import { WritesOnWay } from '../connection/writes-in-flight.ts'
-import { Cursors } from '../keys/scan-cursors.ts'
+import { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
+import { UserQuotas } from '../../transport/user-quotas.ts'
+import { OPEN_AUTHENTICATOR, type RedisAuthenticator } from '../access/logins.ts'
+import { findPermissionRefusal, mayStaySubscribed } from '../access/permissions.ts'
+import { isWriteCommand, type RedisCommand } from '../command.ts'
+import { type ConnectionServices, RedisClientConnection } from '../connection/connection.ts'
+import { InFlightWriteCounter } from '../connection/writes-in-flight.ts'
+import { ScanCursors } from '../keys/scan-cursors.ts'
 import type { ProgramHost } from '../programs/program-host.ts'
 import { ChangeFollower } from '../pubsub/change-follower.ts'
-import { Channels } from '../pubsub/channels.ts'
+import { PubSubChannels } from '../pubsub/channels.ts'
 import { KeyspaceEvents } from '../pubsub/keyspace-events.ts'
-import { Tracking } from '../pubsub/tracking.ts'
+import { ClientCacheTracking } from '../pubsub/tracking.ts'
 import { COMMANDS } from '../registry.ts'
-import { ReplyError, ReplyTooLong } from '../resp/reply-error.ts'
+import { ReplyError, ReplyTooLongError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import type { Args } from '../resp/request-reader.ts'
 import type { RedisStore } from '../routing/redis-store.ts'
-import { type Route, Topology } from '../routing/topology.ts'
+import { type RedisChainRoute, Topology } from '../routing/topology.ts'
 import type { ClientSocket, RedisPorts } from './ports.ts'
-import { HeldReplies } from './reply-memory.ts'
-import { LIMITS, type Settings, settingsOf } from './settings.ts'
+import { PendingReplyMemory } from './reply-memory.ts'
+import { buildRedisConfigValues, REDIS_LISTENER_LIMITS, type RedisConfigValues } from './settings.ts'
 import { Statistics } from './statistics.ts'
 import { UnauthenticatedClients, type UnauthenticatedLimits } from './unauthenticated-clients.ts'
 
@@ -41,7 +41,7 @@ export interface ListenerOptions {
   readonly programs: ProgramHost
   /** If true, requests for keys of other servers are forwarded. By default the client is redirected. */
   readonly proxies?: boolean
-  readonly access?: Access
+  readonly access?: RedisAuthenticator
   /** Default: 10,000. One user may take half of the connections that other users leave free. */
   readonly connectionsMax?: number
   /**
@@ -65,16 +65,16 @@ export interface ListenerOptions {
  * The Redis listener, independent of real sockets. node-listener.ts or the simulator passes sockets to
  * `accept`.
  */
-export class Listener implements ConnectionListener {
+export class RedisListenerCore implements ConnectionServices {
   readonly ports: RedisPorts
   readonly host: ProgramHost
   /** The port that clients use. The code that opens the socket sets it. */
   port = 0
   readonly store: RedisStore
   readonly topology: Topology
-  readonly access: Access
+  readonly access: RedisAuthenticator
   readonly statistics = new Statistics()
-  readonly writesOnWay = new WritesOnWay()
+  readonly writesOnWay = new InFlightWriteCounter()
   readonly version: string
   readonly proxies: boolean
   readonly commands = COMMANDS
@@ -84,19 +84,19 @@ export class Listener implements ConnectionListener {
   readonly onBug: (error: unknown) => void
   /** True if the cluster has no users. Every request is then allowed without a check. */
   readonly #isOpen: boolean
-  readonly #cursors = new WeakMap<Principal, Cursors>()
-  readonly channels: Channels
+  readonly #cursors = new WeakMap<Principal, ScanCursors>()
+  readonly channels: PubSubChannels
   readonly changes: ChangeFollower
   readonly events: KeyspaceEvents
-  readonly tracking: Tracking
-  readonly unread: HeldBytes
+  readonly tracking: ClientCacheTracking
+  readonly unread: BufferMemoryLimit
   readonly unauthenticated: UnauthenticatedClients
-  readonly heldReplies: HeldReplies
-  readonly #connectionSlots: UserShares
+  readonly heldReplies: PendingReplyMemory
+  readonly #connectionSlots: UserQuotas
   /** For each logged-in connection, the user whose quota it counts against. */
-  readonly #owners = new Map<Connection, string>()
+  readonly #owners = new Map<RedisClientConnection, string>()
   readonly #options: ListenerOptions
-  readonly #connections = new Map<number, Connection>()
+  readonly #connections = new Map<number, RedisClientConnection>()
   #nextId = 1
   /** Becomes true once this server knows which server has each hash slot. It never becomes false again. */
   #knowsCluster = false
@@ -105,41 +105,46 @@ export class Listener implements ConnectionListener {
     this.#options = options
     this.host = options.programs
     this.ports = options.programs.ports
-    this.unread = new HeldBytes(options.unreadBytesMax ?? LIMITS.unreadBytesMax)
-    this.heldReplies = new HeldReplies(options.heldRepliesBytesMax ?? LIMITS.heldRepliesBytesMax)
-    this.#connectionSlots = new UserShares(options.connectionsMax ?? LIMITS.connectionsMax)
-    const { unauthenticatedMax: countMax, loginTimeoutMs: timeoutMs } = LIMITS
+    this.unread = new BufferMemoryLimit(options.unreadBytesMax ?? REDIS_LISTENER_LIMITS.unreadBytesMax)
+    this.heldReplies = new PendingReplyMemory(
+      options.heldRepliesBytesMax ?? REDIS_LISTENER_LIMITS.heldRepliesBytesMax,
+    )
+    this.#connectionSlots = new UserQuotas(options.connectionsMax ?? REDIS_LISTENER_LIMITS.connectionsMax)
+    const { unauthenticatedMax: countMax, loginTimeoutMs: timeoutMs } = REDIS_LISTENER_LIMITS
     this.unauthenticated = new UnauthenticatedClients(
       options.unauthenticated ?? { countMax, timeoutMs },
       this.ports.timers,
     )
     this.store = options.store
     this.topology = new Topology(options.store)
-    this.access = options.access ?? OPEN_ACCESS
-    this.channels = new Channels((payload) => options.store.tellOthers(payload), options.store.scheduler)
+    this.access = options.access ?? OPEN_AUTHENTICATOR
+    this.channels = new PubSubChannels(
+      (payload) => options.store.tellOthers(payload),
+      options.store.scheduler,
+    )
     this.proxies = options.proxies ?? false
     this.changes = new ChangeFollower(this)
     this.events = new KeyspaceEvents(this)
-    this.tracking = new Tracking({
+    this.tracking = new ClientCacheTracking({
       listener: this,
       find: (id) => this.#connections.get(id) ?? null,
-      bytesMax: options.trackedBytesMax ?? LIMITS.trackedBytesMax,
+      bytesMax: options.trackedBytesMax ?? REDIS_LISTENER_LIMITS.trackedBytesMax,
     })
     this.changes.listeners.push(this.events, this.tracking)
     options.store.onTold = (payload) => this.channels.onTold(payload)
-    this.#isOpen = this.access === OPEN_ACCESS
+    this.#isOpen = this.access === OPEN_AUTHENTICATOR
     this.access.onChange((principal, change) => this.#onAccessChanged(principal, change))
     this.version = options.version
     this.onProtocolError = options.onProtocolError
     this.onBug = options.onBug
   }
 
-  get settings(): Settings {
+  get settings(): RedisConfigValues {
     const { port, proxies } = this
-    return settingsOf({ host: this.#options.host, port, proxies, events: this.events.classes })
+    return buildRedisConfigValues({ host: this.#options.host, port, proxies, events: this.events.classes })
   }
 
-  get sessions(): Iterable<Connection> {
+  get sessions(): Iterable<RedisClientConnection> {
     return this.#connections.values()
   }
 
@@ -147,8 +152,8 @@ export class Listener implements ConnectionListener {
     return this.#connections.size
   }
 
-  cursorsOf(principal: Principal): Cursors {
-    const cursors = this.#cursors.get(principal) ?? new Cursors(principal.name, this.ports.rng)
+  cursorsOf(principal: Principal): ScanCursors {
+    const cursors = this.#cursors.get(principal) ?? new ScanCursors(principal.name, this.ports.rng)
     this.#cursors.set(principal, cursors)
     return cursors
   }
@@ -166,7 +171,7 @@ export class Listener implements ConnectionListener {
   accept(socket: ClientSocket, follows: boolean): void {
     this.#knowsCluster ||= this.topology.slotsAssigned === SLOT_COUNT
     if (!this.#knowsCluster) return void socket.destroy()
-    const connection = new Connection(this, socket, { id: this.#nextId++, follows })
+    const connection = new RedisClientConnection(this, socket, { id: this.#nextId++, follows })
     this.#connections.set(connection.id, connection)
   }
 
@@ -174,9 +179,9 @@ export class Listener implements ConnectionListener {
    * Counts a connection against a user's quota, or releases it if `principal` is null. @returns false if the
    * user has too many connections.
    */
-  takeConnectionSlot(connection: Connection, principal: Principal | null): boolean {
+  takeConnectionSlot(connection: RedisClientConnection, principal: Principal | null): boolean {
     const before = this.#owners.get(connection)
-    const owner = principal === null ? undefined : ownerOf(principal)
+    const owner = principal === null ? undefined : sessionOwnerName(principal)
     if (owner === before) return true
     if (owner !== undefined && !this.#connectionSlots.take(owner)) return false
     if (before !== undefined) this.#connectionSlots.leave(before)
@@ -185,7 +190,7 @@ export class Listener implements ConnectionListener {
     return true
   }
 
-  onClosed(connection: Connection): void {
+  onClosed(connection: RedisClientConnection): void {
     this.takeConnectionSlot(connection, null)
     this.unread.forget(connection)
     this.channels.forget(connection)
@@ -194,14 +199,14 @@ export class Listener implements ConnectionListener {
   }
 
   /** @throws {ReplyError} the client has to log in first, or may not do this. */
-  admit(connection: Connection, command: Command, args: Args): void {
+  admit(connection: RedisClientConnection, command: RedisCommand, args: Args): void {
     const { principal } = connection
     if (principal !== null && this.#isOpen) return
     if (principal === null) {
       if (command.flags.includes('no_auth')) return
       throw new ReplyError('NOAUTH Authentication required.')
     }
-    const refusal = refusalOf(principal, command, args)
+    const refusal = findPermissionRefusal(principal, command, args)
     if (refusal !== null) throw new ReplyError(refusal.text)
   }
 
@@ -222,13 +227,17 @@ export class Listener implements ConnectionListener {
    *
    * @throws {ReplyError} `MOVED` if another server has to answer, `CLUSTERDOWN` if none can.
    */
-  routeFor(client: { readOnly: boolean }, command: Pick<Command, 'flags'>, keys: readonly Key[]): Route {
+  routeFor(
+    client: { readOnly: boolean },
+    command: Pick<RedisCommand, 'flags'>,
+    keys: readonly Key[],
+  ): RedisChainRoute {
     const { topology } = this
     const route = topology.routeOf(keys, !this.proxies)
     if (route.isWriter || this.proxies) return route
     // A server that is the head of any chain appears as a Redis master, and clients never send READONLY to a
     // master. So such a server answers reads of its other chains even without READONLY.
-    const mayRead = route.isReader && !isWrite(command) && (client.readOnly || topology.leadsAny)
+    const mayRead = route.isReader && !isWriteCommand(command) && (client.readOnly || topology.leadsAny)
     if (mayRead) return route
     this.statistics.redirections++
     throw new ReplyError(topology.redirection(keys[0] as Key))
@@ -244,7 +253,7 @@ export class Listener implements ConnectionListener {
     try {
       write()
     } catch (error) {
-      if (error instanceof ReplyTooLong) throw error
+      if (error instanceof ReplyTooLongError) throw error
       reply.rewind(begun)
       this.refuse(reply, this.host.errorFor(error).message)
     }

@@ -1,11 +1,11 @@
 /** The Redis listener on the sockets of Node.js. */
 import type { AddressInfo, Server, Socket } from 'node:net'
 import type { NodeTls } from '../../runtime/security/tls.ts'
-import { AddressCounts } from '../../transport/address-counts.ts'
+import { ConnectionsPerAddress } from '../../transport/address-counts.ts'
 import { listen } from '../../transport/listen.ts'
 import { createSocketServer } from '../../transport/socket-server.ts'
-import { Listener, type ListenerOptions } from './listener.ts'
-import { LIMITS } from './settings.ts'
+import { type ListenerOptions, RedisListenerCore } from './listener.ts'
+import { REDIS_LISTENER_LIMITS } from './settings.ts'
 
 export interface RedisListenerOptions extends ListenerOptions {
   /** The port to listen on. 0 picks a free port. */
@@ -23,16 +23,18 @@ export interface RedisListenerOptions extends ListenerOptions {
 
 const KEEP_ALIVE_MS = 300_000
 
-export class NodeListener extends Listener {
+export class TcpRedisListener extends RedisListenerCore {
   readonly #options: RedisListenerOptions
-  readonly #addresses: AddressCounts
+  readonly #addresses: ConnectionsPerAddress
   readonly #server: Server
   readonly #replicaServer: Server | null
 
   constructor(options: RedisListenerOptions) {
     super(options)
     this.#options = options
-    this.#addresses = new AddressCounts(options.connectionsPerAddressMax ?? LIMITS.connectionsPerAddressMax)
+    this.#addresses = new ConnectionsPerAddress(
+      options.connectionsPerAddressMax ?? REDIS_LISTENER_LIMITS.connectionsPerAddressMax,
+    )
     this.#server = this.#createServer(false)
     this.#replicaServer = (options.replicaPort ?? null) === null ? null : this.#createServer(true)
   }
@@ -68,7 +70,7 @@ export class NodeListener extends Listener {
 
   #admits(socket: Socket): boolean {
     this.statistics.connectionsReceived++
-    const { connectionsMax = LIMITS.connectionsMax } = this.#options
+    const { connectionsMax = REDIS_LISTENER_LIMITS.connectionsMax } = this.#options
     if (this.sessionCount < connectionsMax && this.#addresses.admits(socket)) return true
     this.statistics.connectionsRejected++
     return false
@@ -89,8 +91,8 @@ const portOf = (server: Server | null): number => (server?.address() as AddressI
  *
  * @throws as `listen` does, `EADDRINUSE` among others.
  */
-export async function openRedisListener(options: RedisListenerOptions): Promise<NodeListener> {
-  const listener = new NodeListener(options)
+export async function openRedisListener(options: RedisListenerOptions): Promise<TcpRedisListener> {
+  const listener = new TcpRedisListener(options)
   await listener.listen()
   return listener
 }

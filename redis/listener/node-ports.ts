@@ -1,23 +1,23 @@
 import { randomBytes } from 'node:crypto'
-import { nodeLoop } from '../../client/node-timers.ts'
+import { nodeEventLoop } from '../../client/node-timers.ts'
 import { nodeScriptTimer } from '../lua/node-script-timer.ts'
-import { threadTimeMs } from '../lua/thread-time.ts'
-import type { ProcessFacts, RedisPorts } from './ports.ts'
+import { threadCpuTimeMs } from '../lua/thread-time.ts'
+import type { ProcessInfo, RedisPorts } from './ports.ts'
 
 /**
  * Gives the Redis listener the real timers, clocks and random numbers of Node.js. The simulator passes its
  * own instead.
  */
 export const nodeRedisPorts: RedisPorts = {
-  ...nodeLoop,
+  ...nodeEventLoop,
   rng: { next: () => Math.random() },
   randomBytes: (count) => randomBytes(count),
-  cpuMs: () => threadTimeMs(),
+  cpuMs: () => threadCpuTimeMs(),
   scriptTimer: nodeScriptTimer,
   processFacts,
 }
 
-function processFacts(): ProcessFacts {
+function processFacts(): ProcessInfo {
   const { rss, heapUsed, heapTotal } = process.memoryUsage()
   const { user, system } = process.cpuUsage()
   return {

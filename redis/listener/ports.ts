@@ -13,11 +13,11 @@ export interface RedisPorts extends EventLoop {
   /** CPU time that this thread has used. */
   cpuMs(): number
   readonly scriptTimer: ScriptTimer
-  processFacts(): ProcessFacts
+  processFacts(): ProcessInfo
 }
 
 /** The facts about the process that INFO shows. */
-export interface ProcessFacts {
+export interface ProcessInfo {
   readonly pid: number
   readonly os: string
   readonly executable: string

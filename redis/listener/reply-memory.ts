@@ -3,9 +3,9 @@ import type { Failure, ReadResult } from '../../protocol/commands.ts'
 /**
  * Counts the memory of replies that cannot be sent yet, for all connections together: values that were read,
  * and replies of transactions that wait for their commit. Replies that were sent but not yet read by the
- * client are counted by `HeldBytes` instead.
+ * client are counted by `BufferMemoryLimit` instead.
  */
-export class HeldReplies {
+export class PendingReplyMemory {
   readonly #bytesMax: number
   #bytes = 0
 
@@ -17,8 +17,8 @@ export class HeldReplies {
     return this.#bytes
   }
 
-  begin(): Holding {
-    return new Holding(this)
+  begin(): ReplyMemoryReservation {
+    return new ReplyMemoryReservation(this)
   }
 
   /**
@@ -36,11 +36,11 @@ export class HeldReplies {
 }
 
 /** Tracks the memory of one request's reply until it is sent. */
-export class Holding {
-  readonly #all: HeldReplies
+export class ReplyMemoryReservation {
+  readonly #all: PendingReplyMemory
   #bytes = 0
 
-  constructor(all: HeldReplies) {
+  constructor(all: PendingReplyMemory) {
     this.#all = all
   }
 

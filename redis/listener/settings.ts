@@ -1,13 +1,13 @@
 /** Limits of this listener, and the settings that CONFIG GET shows because tools ask for them. */
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { DATABASES } from '../keys/databases.ts'
+import { DATABASE_COUNT } from '../keys/databases.ts'
 
-export type Settings = ReadonlyMap<string, string>
+export type RedisConfigValues = ReadonlyMap<string, string>
 
 /** The version of Redis whose commands, replies and errors this listener has. */
 export const REDIS_VERSION = '7.0.15'
 
-export const LIMITS = {
+export const REDIS_LISTENER_LIMITS = {
   connectionsMax: 10_000,
   /** The limit for one IP address, so that a single machine cannot take all connections. */
   connectionsPerAddressMax: 5_000,
@@ -79,30 +79,30 @@ export const LIMITS = {
   commandBytesMax: 17 * 1024 * 1024,
 } as const
 
-export function settingsOf(listener: {
+export function buildRedisConfigValues(listener: {
   host: string
   port: number
   proxies: boolean
   events: string
-}): Settings {
+}): RedisConfigValues {
   return new Map<string, string>([
     ['appendonly', 'yes'],
     ['appendfsync', 'always'],
     ['bind', listener.host],
     [
       'client-output-buffer-limit',
-      `normal ${LIMITS.outputBytesMax} 0 0 slave 0 0 0 pubsub ${LIMITS.outputBytesMax} 0 0`,
+      `normal ${REDIS_LISTENER_LIMITS.outputBytesMax} 0 0 slave 0 0 0 pubsub ${REDIS_LISTENER_LIMITS.outputBytesMax} 0 0`,
     ],
-    ['client-query-buffer-limit', String(LIMITS.requestBytesMax)],
+    ['client-query-buffer-limit', String(REDIS_LISTENER_LIMITS.requestBytesMax)],
     ['cluster-enabled', listener.proxies ? 'no' : 'yes'],
-    ['databases', String(listener.proxies ? DATABASES : 1)],
+    ['databases', String(listener.proxies ? DATABASE_COUNT : 1)],
     ['lfu-log-factor', '10'],
-    ['maxclients', String(LIMITS.connectionsMax)],
+    ['maxclients', String(REDIS_LISTENER_LIMITS.connectionsMax)],
     ['maxmemory', '0'],
     ['maxmemory-policy', 'noeviction'],
     ['notify-keyspace-events', listener.events],
     ['port', String(listener.port)],
-    ['proto-max-bulk-len', String(LIMITS.bulkBytesMax)],
+    ['proto-max-bulk-len', String(REDIS_LISTENER_LIMITS.bulkBytesMax)],
     ['save', ''],
     ['slowlog-log-slower-than', '-1'],
     ['slowlog-max-len', '0'],

@@ -2,10 +2,10 @@
  * Replacements for Lua's base functions. Unlike the originals, they cannot change state that outlives a
  * script.
  */
-import { toNumber, withInts } from './integers.ts'
-import { type Library, original } from './library.ts'
-import { ALL_RESULTS, GLOBALS, type Machine, REGISTRY, TYPE } from './machine.ts'
-import type { SealedTables } from './sealed-tables.ts'
+import { withIntArguments, wrapLuaTonumber } from './integers.ts'
+import { type LuaLibrary, standardLuaFunction } from './library.ts'
+import { LUA_ALL_RESULTS, LUA_GLOBALS_INDEX, LUA_REGISTRY_INDEX, LUA_TYPE, type LuaVm } from './lua-vm.ts'
+import type { ReadOnlyTables } from './read-only-tables.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
 const COLLECT_OPTIONS = ['collect', 'count', 'stop', 'restart', 'step', 'setpause', 'setstepmul']
@@ -14,23 +14,23 @@ const COUNT = 3
 /** Functions that Redis does not offer. */
 const REMOVED = ['dofile', 'loadfile', 'print', 'newproxy', 'getfenv', 'setfenv']
 
-export function openBase(lua: Machine): void {
+export function openStandardLibraries(lua: LuaVm): void {
   const { api, main } = lua
   for (const open of [api.luaopen_base, api.luaopen_table, api.luaopen_string, api.luaopen_math]) open(main)
   for (const name of REMOVED) {
     lua.pushText(main, name)
     api.lua_pushnil(main)
-    api.lua_rawset(main, GLOBALS)
+    api.lua_rawset(main, LUA_GLOBALS_INDEX)
   }
   api.lua_settop(main, 0)
 }
 
-export function baseLibraries(lua: Machine, sealed: SealedTables): Readonly<Record<string, Library>> {
-  const own = (name: string) => original(lua, '_G', name)
-  const table = (name: string) => original(lua, 'table', name)
-  const math = (name: string) => original(lua, 'math', name)
+export function baseLibraries(lua: LuaVm, sealed: ReadOnlyTables): Readonly<Record<string, LuaLibrary>> {
+  const own = (name: string) => standardLuaFunction(lua, '_G', name)
+  const table = (name: string) => standardLuaFunction(lua, 'table', name)
+  const math = (name: string) => standardLuaFunction(lua, 'math', name)
   const insert = table('insert')
-  const insertAt = withInts(lua, insert, 2)
+  const insertAt = withIntArguments(lua, insert, 2)
   return {
     _G: {
       rawset: sealed.writer(own('rawset')),
@@ -44,17 +44,17 @@ export function baseLibraries(lua: Machine, sealed: SealedTables): Readonly<Reco
       load: (thread) => load(lua, thread),
       loadstring: (thread) => loadString(lua, thread),
       collectgarbage: (thread) => collectGarbage(lua, thread),
-      unpack: withInts(lua, own('unpack'), 2, 3),
-      select: withInts(lua, own('select'), 1),
-      error: withInts(lua, own('error'), 2),
-      tonumber: toNumber(lua, own('tonumber')),
+      unpack: withIntArguments(lua, own('unpack'), 2, 3),
+      select: withIntArguments(lua, own('select'), 1),
+      error: withIntArguments(lua, own('error'), 2),
+      tonumber: wrapLuaTonumber(lua, own('tonumber')),
     },
     table: {
       insert: sealed.writer((thread) => (lua.api.lua_gettop(thread) === 3 ? insertAt : insert)(thread)),
-      remove: withInts(lua, table('remove'), 2),
-      concat: withInts(lua, table('concat'), 3, 4),
+      remove: withIntArguments(lua, table('remove'), 2),
+      concat: withIntArguments(lua, table('concat'), 3, 4),
     },
-    math: { ldexp: withInts(lua, math('ldexp'), 2), frexp: fractionAndExponent(lua, math('frexp')) },
+    math: { ldexp: withIntArguments(lua, math('ldexp'), 2), frexp: fractionAndExponent(lua, math('frexp')) },
   }
 }
 
@@ -62,17 +62,17 @@ export function baseLibraries(lua: Machine, sealed: SealedTables): Readonly<Reco
  * Implements `pairs`. For an ordinary table it returns Lua's own `next`, which is fast. Only the read-only
  * (sealed) library tables need our slower iterator.
  */
-function pairs(lua: Machine, sealed: SealedTables): LuaFunction {
+function pairs(lua: LuaVm, sealed: ReadOnlyTables): LuaFunction {
   const { api, main } = lua
   lua.pushText(main, 'next')
-  api.lua_rawget(main, GLOBALS)
-  const next = api.luaL_ref(main, REGISTRY)
+  api.lua_rawget(main, LUA_GLOBALS_INDEX)
+  const next = api.luaL_ref(main, LUA_REGISTRY_INDEX)
   return (thread) => {
-    api.luaL_checktype(thread, 1, TYPE.table)
+    api.luaL_checktype(thread, 1, LUA_TYPE.table)
     if (sealed.has(thread)) {
       lua.pushText(thread, 'next')
-      api.lua_gettable(thread, GLOBALS)
-    } else api.lua_rawgeti(thread, REGISTRY, next)
+      api.lua_gettable(thread, LUA_GLOBALS_INDEX)
+    } else api.lua_rawgeti(thread, LUA_REGISTRY_INDEX, next)
     api.lua_pushvalue(thread, 1)
     api.lua_pushnil(thread)
     return 3
@@ -83,18 +83,18 @@ function pairs(lua: Machine, sealed: SealedTables): LuaFunction {
  * Implements `ipairs`. A script can call the returned iterator with any number as the index, so the iterator
  * first converts that number to a C `int`, as in Redis.
  */
-function indexedPairs(lua: Machine): LuaFunction {
+function indexedPairs(lua: LuaVm): LuaFunction {
   const { api, main } = lua
   lua.pushText(main, 'ipairs')
-  api.lua_rawget(main, GLOBALS)
+  api.lua_rawget(main, LUA_GLOBALS_INDEX)
   api.lua_createtable(main, 0, 0)
   api.lua_call(main, 1, 1)
-  api.lua_pushcclosure(main, lua.addFunctions([withInts(lua, lua.functionAt(main, -1), 2)]), 0)
-  const next = api.luaL_ref(main, REGISTRY)
+  api.lua_pushcclosure(main, lua.addFunctions([withIntArguments(lua, lua.functionAt(main, -1), 2)]), 0)
+  const next = api.luaL_ref(main, LUA_REGISTRY_INDEX)
   api.lua_settop(main, -2)
   return (thread) => {
-    api.luaL_checktype(thread, 1, TYPE.table)
-    api.lua_rawgeti(thread, REGISTRY, next)
+    api.luaL_checktype(thread, 1, LUA_TYPE.table)
+    api.lua_rawgeti(thread, LUA_REGISTRY_INDEX, next)
     api.lua_pushvalue(thread, 1)
     api.lua_pushnumber(thread, 0)
     return 3
@@ -105,7 +105,7 @@ function indexedPairs(lua: Machine): LuaFunction {
  * Implements `math.frexp`. For infinity and NaN, the original would return stale memory from an earlier call.
  */
 const fractionAndExponent =
-  ({ api }: Machine, ofLua: LuaFunction): LuaFunction =>
+  ({ api }: LuaVm, ofLua: LuaFunction): LuaFunction =>
   (thread) => {
     const results = ofLua(thread)
     if (Number.isFinite(api.lua_tonumber(thread, -2))) return results
@@ -118,14 +118,14 @@ const fractionAndExponent =
  * Implements `getmetatable`. For a library table it returns nil. For a string it returns a new copy of the
  * metatable that all strings share.
  */
-function getMetatable(lua: Machine, sealed: SealedTables, ofLua: LuaFunction): LuaFunction {
+function getMetatable(lua: LuaVm, sealed: ReadOnlyTables, ofLua: LuaFunction): LuaFunction {
   const { api } = lua
   return (thread) => {
-    if (api.lua_type(thread, 1) === TYPE.string) {
+    if (api.lua_type(thread, 1) === LUA_TYPE.string) {
       api.lua_createtable(thread, 0, 1)
       lua.pushText(thread, '__index')
       lua.pushText(thread, 'string')
-      api.lua_gettable(thread, GLOBALS)
+      api.lua_gettable(thread, LUA_GLOBALS_INDEX)
       api.lua_rawset(thread, -3)
     } else if (sealed.has(thread)) api.lua_pushnil(thread)
     else return ofLua(thread)
@@ -134,15 +134,15 @@ function getMetatable(lua: Machine, sealed: SealedTables, ofLua: LuaFunction): L
 }
 
 /** Implements `pcall`. For a Redis error, it returns the error's text. */
-function protectedCall(lua: Machine, thread: number): number {
+function protectedCall(lua: LuaVm, thread: number): number {
   const { api } = lua
   const count = api.lua_gettop(thread)
   if (count === 0) return lua.refuse(thread, 1, 'value expected')
   api.lua_pushboolean(thread, 1)
   api.lua_insert(thread, 1)
-  if (api.lua_pcall(thread, count - 1, ALL_RESULTS, 0) !== 0) {
+  if (api.lua_pcall(thread, count - 1, LUA_ALL_RESULTS, 0) !== 0) {
     api.lua_remove(thread, 1)
-    if (api.lua_type(thread, -1) === TYPE.table) {
+    if (api.lua_type(thread, -1) === LUA_TYPE.table) {
       lua.pushText(thread, 'err')
       api.lua_gettable(thread, -2)
       if (api.lua_isstring(thread, -1) === 1) api.lua_replace(thread, -2)
@@ -153,13 +153,13 @@ function protectedCall(lua: Machine, thread: number): number {
   return api.lua_gettop(thread)
 }
 
-function loadString(lua: Machine, thread: number): number {
+function loadString(lua: LuaVm, thread: number): number {
   const source = lua.argumentText(thread, 1)
   const name = lua.api.lua_gettop(thread) > 1 ? lua.argumentText(thread, 2) : source
   return compile(lua, thread, source, name)
 }
 
-function compile(lua: Machine, thread: number, source: string, name: string): number {
+function compile(lua: LuaVm, thread: number, source: string, name: string): number {
   if (lua.compile(thread, source, name) === 0) return 1
   lua.api.lua_pushnil(thread)
   lua.api.lua_insert(thread, -2)
@@ -167,17 +167,17 @@ function compile(lua: Machine, thread: number, source: string, name: string): nu
 }
 
 /** Implements `load`: calls a function until it returns no more text, and compiles the concatenated text. */
-function load(lua: Machine, thread: number): number {
+function load(lua: LuaVm, thread: number): number {
   const { api } = lua
-  api.luaL_checktype(thread, 1, TYPE.function)
-  const name = api.lua_type(thread, 2) === TYPE.string ? lua.text(thread, 2) : '=(load)'
+  api.luaL_checktype(thread, 1, LUA_TYPE.function)
+  const name = api.lua_type(thread, 2) === LUA_TYPE.string ? lua.text(thread, 2) : '=(load)'
   api.lua_settop(thread, 1)
   let source = ''
   for (;;) {
     api.lua_pushvalue(thread, 1)
     api.lua_call(thread, 0, 1)
     const type = api.lua_type(thread, -1)
-    if (type !== TYPE.nil && api.lua_isstring(thread, -1) === 0)
+    if (type !== LUA_TYPE.nil && api.lua_isstring(thread, -1) === 0)
       return lua.fail(thread, 'reader function must return a string')
     const piece = lua.text(thread, -1)
     if (piece === '') break
@@ -189,7 +189,7 @@ function load(lua: Machine, thread: number): number {
 }
 
 /** Implements `collectgarbage`. Collection is automatic, and scripts cannot change its shared settings. */
-function collectGarbage(lua: Machine, thread: number): number {
+function collectGarbage(lua: LuaVm, thread: number): number {
   const { api } = lua
   const chosen = api.lua_gettop(thread) === 0 ? 'collect' : lua.argumentText(thread, 1)
   if (!COLLECT_OPTIONS.includes(chosen)) return lua.refuse(thread, 1, `invalid option '${chosen}'`)

@@ -1,11 +1,11 @@
 /** The library `bit`: operations on integers of 32 bits. */
-import type { Library } from './library.ts'
-import type { Machine } from './machine.ts'
+import type { LuaLibrary } from './library.ts'
+import type { LuaVm } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
 const HEX_DIGITS_MAX = 8
 
-export function bitLibrary(lua: Machine): Library {
+export function bitLibrary(lua: LuaVm): LuaLibrary {
   const { api } = lua
   const argument = (thread: number, index: number) => toBits(api.luaL_checknumber(thread, index))
   const result = (thread: number, bits: number): number => {

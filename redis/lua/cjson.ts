@@ -1,10 +1,10 @@
 /** The library `cjson`, which converts between Lua values and JSON. */
 
-import { printNumber } from '../resp/numbers.ts'
+import { formatDouble } from '../resp/numbers.ts'
 import { castToInt, intArgument } from './integers.ts'
 import { JsonReader } from './json-reader.ts'
-import type { Library } from './library.ts'
-import { type Machine, TYPE } from './machine.ts'
+import type { LuaLibrary } from './library.ts'
+import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
 const INT_MAX = 2 ** 31 - 1
@@ -47,7 +47,7 @@ const DEFAULTS: JsonSettings = {
   decodeInvalid: 1,
 }
 
-export function jsonLibrary(lua: Machine): Library {
+export function jsonLibrary(lua: LuaVm): LuaLibrary {
   let chosen = { ...DEFAULTS }
   let chosenBy = 0
   const settings = () => {
@@ -104,7 +104,7 @@ export function jsonLibrary(lua: Machine): Library {
  * Fills the Lua stack with nil up to `count` arguments, and refuses more than `count`. Otherwise a result
  * that was already pushed could be mistaken for a missing argument.
  */
-function padArguments(lua: Machine, thread: number, count: number): void {
+function padArguments(lua: LuaVm, thread: number, count: number): void {
   if (lua.api.lua_gettop(thread) > count) lua.refuse(thread, count + 1, 'found too many arguments')
   lua.api.lua_settop(thread, count)
 }
@@ -117,13 +117,13 @@ interface IntegerSetting {
 
 /** Changes a setting if the argument is given, and pushes the current value. */
 function setInteger(
-  lua: Machine,
+  lua: LuaVm,
   thread: number,
   argument: number,
   settings: JsonSettings,
   { name, least, greatest }: IntegerSetting,
 ): number {
-  if (lua.api.lua_type(thread, argument) > TYPE.nil) {
+  if (lua.api.lua_type(thread, argument) > LUA_TYPE.nil) {
     const value = intArgument(lua, thread, argument)
     if (value < least || value > greatest)
       return lua.refuse(thread, 1, `expected integer between ${least} and ${greatest}`)
@@ -134,7 +134,7 @@ function setInteger(
 }
 
 function setOption(
-  lua: Machine,
+  lua: LuaVm,
   thread: number,
   settings: JsonSettings,
   name: Setting,
@@ -142,8 +142,8 @@ function setOption(
 ): number {
   const { api } = lua
   const type = api.lua_type(thread, 1)
-  if (type === TYPE.boolean) settings[name] = api.lua_toboolean(thread, 1)
-  else if (type > TYPE.nil) {
+  if (type === LUA_TYPE.boolean) settings[name] = api.lua_toboolean(thread, 1)
+  else if (type > LUA_TYPE.nil) {
     const text = lua.argumentText(thread, 1)
     if (!options.includes(text)) return lua.refuse(thread, 1, `invalid option '${text}'`)
     settings[name] = options.indexOf(text)
@@ -169,11 +169,11 @@ const ESCAPED_AT_ONCE = 16 * 1024
 const escaped = (c: string) => ESCAPES[c] ?? `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`
 
 class JsonWriter {
-  readonly #lua: Machine
+  readonly #lua: LuaVm
   readonly #thread: number
   readonly #settings: JsonSettings
 
-  constructor(lua: Machine, thread: number, settings: JsonSettings) {
+  constructor(lua: LuaVm, thread: number, settings: JsonSettings) {
     this.#lua = lua
     this.#thread = thread
     this.#settings = settings
@@ -183,12 +183,12 @@ class JsonWriter {
   value(depth: number): string {
     const { api } = this.#lua
     const type = api.lua_type(this.#thread, -1)
-    if (type === TYPE.string) return this.#string(-1)
-    if (type === TYPE.number) return this.#number(-1)
-    if (type === TYPE.boolean) return api.lua_toboolean(this.#thread, -1) === 1 ? 'true' : 'false'
-    if (type === TYPE.table) return this.#table(depth + 1)
-    const isNull = type === TYPE.light && api.lua_touserdata(this.#thread, -1) === 0
-    return type === TYPE.nil || isNull ? 'null' : this.#refuse(-1, 'type not supported')
+    if (type === LUA_TYPE.string) return this.#string(-1)
+    if (type === LUA_TYPE.number) return this.#number(-1)
+    if (type === LUA_TYPE.boolean) return api.lua_toboolean(this.#thread, -1) === 1 ? 'true' : 'false'
+    if (type === LUA_TYPE.table) return this.#table(depth + 1)
+    const isNull = type === LUA_TYPE.light && api.lua_touserdata(this.#thread, -1) === 0
+    return type === LUA_TYPE.nil || isNull ? 'null' : this.#refuse(-1, 'type not supported')
   }
 
   #refuse(index: number, reason: string): never {
@@ -207,10 +207,10 @@ class JsonWriter {
   #number(index: number): string {
     const number = this.#lua.api.lua_tonumber(this.#thread, index)
     const { encodeInvalid, precision } = this.#settings
-    if (Number.isFinite(number)) return printNumber(number, precision)
+    if (Number.isFinite(number)) return formatDouble(number, precision)
     if (encodeInvalid === 0) return this.#refuse(index, 'must not be NaN or Inf')
     if (encodeInvalid === 2) return 'null'
-    return Number.isNaN(number) ? 'nan' : printNumber(number)
+    return Number.isNaN(number) ? 'nan' : formatDouble(number)
   }
 
   #table(depth: number): string {
@@ -244,7 +244,7 @@ class JsonWriter {
     api.lua_pushnil(thread)
     while (api.lua_next(thread, -2) !== 0) {
       api.lua_settop(thread, -2)
-      const key = api.lua_type(thread, -1) === TYPE.number ? api.lua_tonumber(thread, -1) : 0
+      const key = api.lua_type(thread, -1) === LUA_TYPE.number ? api.lua_tonumber(thread, -1) : 0
       if (!(Math.floor(key) === key && key >= 1)) {
         api.lua_settop(thread, -2)
         return -1
@@ -264,9 +264,9 @@ class JsonWriter {
     api.lua_pushnil(thread)
     while (api.lua_next(thread, -2) !== 0) {
       const type = api.lua_type(thread, -2)
-      if (type !== TYPE.string && type !== TYPE.number)
+      if (type !== LUA_TYPE.string && type !== LUA_TYPE.number)
         this.#refuse(-2, 'table key must be a number or string')
-      const key = type === TYPE.string ? this.#string(-2) : `"${this.#number(-2)}"`
+      const key = type === LUA_TYPE.string ? this.#string(-2) : `"${this.#number(-2)}"`
       fields = this.#joined(fields, `${key}:${this.value(depth)}`)
       api.lua_settop(thread, -2)
     }

@@ -1,12 +1,12 @@
 /** The library `cmsgpack`, which converts between Lua values and MessagePack. */
 import { longArgument } from './integers.ts'
-import type { Library } from './library.ts'
-import { type Machine, TYPE } from './machine.ts'
+import type { LuaLibrary } from './library.ts'
+import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
 
 /** Tables that are nested more deeply become nil, so that encoding a cyclic table terminates. */
 const NESTING_MAX = 16
 
-export const messagePackLibrary = (lua: Machine): Library => ({
+export const messagePackLibrary = (lua: LuaVm): LuaLibrary => ({
   _NAME: 'cmsgpack',
   _VERSION: 'lua-cmsgpack 0.4.0',
   pack: (thread) => pack(lua, thread),
@@ -18,7 +18,7 @@ export const messagePackLibrary = (lua: Machine): Library => ({
   },
 })
 
-function pack(lua: Machine, thread: number): number {
+function pack(lua: LuaVm, thread: number): number {
   const count = lua.api.lua_gettop(thread)
   if (count === 0) return lua.refuse(thread, 0, 'MessagePack pack needs input.')
   const packer = new Packer(lua, thread)
@@ -38,10 +38,10 @@ function integer(type: number, bytes: number, value: number | bigint): string {
 }
 
 class Packer {
-  readonly #lua: Machine
+  readonly #lua: LuaVm
   readonly #thread: number
 
-  constructor(lua: Machine, thread: number) {
+  constructor(lua: LuaVm, thread: number) {
     this.#lua = lua
     this.#thread = thread
   }
@@ -57,10 +57,10 @@ class Packer {
 
   #written(type: number, depth: number): string {
     const { api } = this.#lua
-    if (type === TYPE.string) return this.#string()
-    if (type === TYPE.number) return packedNumber(api.lua_tonumber(this.#thread, -1))
-    if (type === TYPE.boolean) return api.lua_toboolean(this.#thread, -1) === 1 ? '\xc3' : '\xc2'
-    return type === TYPE.table && depth < NESTING_MAX ? this.#table(depth) : '\xc0'
+    if (type === LUA_TYPE.string) return this.#string()
+    if (type === LUA_TYPE.number) return packedNumber(api.lua_tonumber(this.#thread, -1))
+    if (type === LUA_TYPE.boolean) return api.lua_toboolean(this.#thread, -1) === 1 ? '\xc3' : '\xc2'
+    return type === LUA_TYPE.table && depth < NESTING_MAX ? this.#table(depth) : '\xc0'
   }
 
   #string(): string {
@@ -102,7 +102,7 @@ class Packer {
     api.lua_pushnil(thread)
     while (api.lua_next(thread, -2) !== 0) {
       api.lua_settop(thread, -2)
-      const key = api.lua_type(thread, -1) === TYPE.number ? api.lua_tonumber(thread, -1) : 0
+      const key = api.lua_type(thread, -1) === LUA_TYPE.number ? api.lua_tonumber(thread, -1) : 0
       greatest = Number.isInteger(key) && key > 0 ? Math.max(greatest, key) : Number.POSITIVE_INFINITY
       count++
     }
@@ -137,7 +137,7 @@ function packedInteger(number: number): string {
 }
 
 /** Reads up to `limit` values from an offset on. If both numbers are zero, it reads all values. */
-function unpack(lua: Machine, thread: number, limit: number, offset: number): number {
+function unpack(lua: LuaVm, thread: number, limit: number, offset: number): number {
   const { api } = lua
   const start = lua.argument(thread, 1)
   const length = lua.stringLength
@@ -159,12 +159,12 @@ function unpack(lua: Machine, thread: number, limit: number, offset: number): nu
 }
 
 class Unpacker {
-  readonly #lua: Machine
+  readonly #lua: LuaVm
   readonly #thread: number
   readonly #end: number
   #at: number
 
-  constructor(lua: Machine, thread: number, start: number, end: number) {
+  constructor(lua: LuaVm, thread: number, start: number, end: number) {
     this.#lua = lua
     this.#thread = thread
     this.#at = start

@@ -3,8 +3,8 @@
  * integer have 64. In WebAssembly they all have 32. So the arguments of Lua's library functions are converted
  * here first, and the functions never convert a script's number themselves.
  */
-import { interruptible } from './library.ts'
-import { type Machine, TYPE } from './machine.ts'
+import { makeInterruptible } from './library.ts'
+import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
 const INT_MIN = -(2 ** 31)
@@ -31,25 +31,25 @@ export function castToUnsignedLong(number: number): bigint {
 }
 
 /** Reads an argument as `luaL_checkinteger` does; with a default, as `luaL_optinteger` does. */
-export function longArgument(lua: Machine, thread: number, index: number, usual?: number): number {
-  if (usual !== undefined && lua.api.lua_type(thread, index) <= TYPE.nil) return usual
+export function longArgument(lua: LuaVm, thread: number, index: number, usual?: number): number {
+  if (usual !== undefined && lua.api.lua_type(thread, index) <= LUA_TYPE.nil) return usual
   return truncated(lua.api.luaL_checknumber(thread, index))
 }
 
 /** Reads an argument as `luaL_checkint` does, which keeps the lowest 32 bits of the `long`. */
-export const intArgument = (lua: Machine, thread: number, index: number, usual?: number): number =>
+export const intArgument = (lua: LuaVm, thread: number, index: number, usual?: number): number =>
   longArgument(lua, thread, index, usual) | 0
 
 /** Wraps a Lua function so that it reads the given arguments as `int`. Default: all arguments. */
-export const withInts = (lua: Machine, func: LuaFunction, ...indexes: number[]): LuaFunction =>
+export const withIntArguments = (lua: LuaVm, func: LuaFunction, ...indexes: number[]): LuaFunction =>
   converting(lua, func, indexes, (long) => long | 0)
 
 /** Wraps a Lua function so that it reads the given arguments as 64-bit positions in a string. */
-export const withPositions = (lua: Machine, func: LuaFunction, ...indexes: number[]): LuaFunction =>
+export const withPositionArguments = (lua: LuaVm, func: LuaFunction, ...indexes: number[]): LuaFunction =>
   converting(lua, func, indexes, (long) => Math.max(-POSITION_MAX, Math.min(POSITION_MAX, long)))
 
 function converting(
-  { api }: Machine,
+  { api }: LuaVm,
   func: LuaFunction,
   indexes: readonly number[],
   convert: (long: number) => number,
@@ -71,9 +71,9 @@ function converting(
 const UNSIGNED = /^[ \t-\r]*([+-]?)([0-9a-z]+)[ \t-\r]*(?:\0|$)/i
 
 /** Implements `tonumber`. For a base other than 10, it parses the text like `strtoul`. */
-export function toNumber(lua: Machine, ofLua: LuaFunction): LuaFunction {
-  const decimal = withInts(lua, ofLua, 2)
-  const other = interruptible(lua, (thread) => {
+export function wrapLuaTonumber(lua: LuaVm, ofLua: LuaFunction): LuaFunction {
+  const decimal = withIntArguments(lua, ofLua, 2)
+  const other = makeInterruptible(lua, (thread) => {
     const base = intArgument(lua, thread, 2)
     const text = lua.argumentText(thread, 1)
     if (base < 2 || base > 36) return lua.refuse(thread, 2, 'base out of range')

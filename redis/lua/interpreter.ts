@@ -1,10 +1,10 @@
 /** Runs the Lua scripts of all clients, as Redis 7 does. */
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import { Environment, type EnvironmentOptions } from './environment.ts'
 import type { CallRedis, ScriptCall } from './redis-library.ts'
-import { ScriptRefused, scriptFlags } from './shebang.ts'
-import { ScriptStopped, type TimeBudget } from './time-budget.ts'
+import { LuaSandbox, type LuaSandboxOptions } from './sandbox.ts'
+import { parseScriptFlags, ScriptRefusedError } from './shebang.ts'
+import { ScriptLimitError, type TimeBudget } from './time-budget.ts'
 import { LuaPanic } from './web-assembly.ts'
 
 const MIB = 1024 * 1024
@@ -26,14 +26,14 @@ const BYTES_PER_SCRIPT = 1024
  * itself is compiled then. To avoid that delay, call `load` with any script in advance.
  */
 export class Interpreter {
-  readonly #options: EnvironmentOptions
-  #environment: Environment | null = null
+  readonly #options: LuaSandboxOptions
+  #environment: LuaSandbox | null = null
   /** Compiled scripts by their source, the least recently used first. */
   readonly #scripts = new Map<string, number>()
   #sourceBytes = 0
   #latest = ''
 
-  constructor(options: Partial<EnvironmentOptions> = {}) {
+  constructor(options: Partial<LuaSandboxOptions> = {}) {
     this.#options = { memoryBytesMax: MEMORY_BYTES_MAX, ...options }
   }
 
@@ -49,7 +49,7 @@ export class Interpreter {
   /**
    * Runs a script and writes its reply. Exceptions from `call` propagate to the caller.
    *
-   * @throws {ScriptStopped} the script has used up its time or its memory.
+   * @throws {ScriptLimitError} the script has used up its time or its memory.
    * @throws {ReplyError} the script has failed. The message is that of Redis.
    */
   run(script: ScriptCall, call: CallRedis, reply: ReplyWriter, budget: TimeBudget): void {
@@ -70,8 +70,8 @@ export class Interpreter {
    * Runs `action` in the Lua instance. A JavaScript exception that passes through Lua leaves the instance
    * unusable, so the next script then gets a new one.
    */
-  #guarded<T>(budget: TimeBudget, action: (environment: Environment) => T): T {
-    this.#environment ??= new Environment(this.#options)
+  #guarded<T>(budget: TimeBudget, action: (environment: LuaSandbox) => T): T {
+    this.#environment ??= new LuaSandbox(this.#options)
     const environment = this.#environment
     environment.lua.begin(budget)
     try {
@@ -80,7 +80,7 @@ export class Interpreter {
       if (environment.lua.memoryBytes > KEPT_MEMORY_BYTES_MAX) this.#restart()
       return result
     } catch (thrown) {
-      if (thrown instanceof ScriptRefused) throw thrown
+      if (thrown instanceof ScriptRefusedError) throw thrown
       this.#restart()
       throw whyStopped(thrown)
     }
@@ -93,16 +93,16 @@ export class Interpreter {
     this.#latest = ''
   }
 
-  #compiled(environment: Environment, source: string): number {
+  #compiled(environment: LuaSandbox, source: string): number {
     const known = this.#scripts.get(source)
     if (known !== undefined) {
       if (source !== this.#latest) this.#touch(source, known)
       return known
     }
-    scriptFlags(source)
+    parseScriptFlags(source)
     const compiled = environment.compile(source)
     if (typeof compiled === 'string')
-      throw new ScriptRefused(`ERR Error compiling script (new function): ${compiled}`)
+      throw new ScriptRefusedError(`ERR Error compiling script (new function): ${compiled}`)
     this.#touch(source, compiled)
     this.#sourceBytes += source.length + BYTES_PER_SCRIPT
     this.#forgetOldest(environment)
@@ -115,7 +115,7 @@ export class Interpreter {
     this.#latest = source
   }
 
-  #forgetOldest(environment: Environment): void {
+  #forgetOldest(environment: LuaSandbox): void {
     for (const [source, compiled] of this.#scripts) {
       if (this.#sourceBytes <= SOURCE_BYTES_MAX || source === this.#latest) return
       this.#scripts.delete(source)
@@ -130,8 +130,8 @@ export class Interpreter {
  * memory. V8 throws a `RangeError` or a `RuntimeError` on a stack overflow.
  */
 function whyStopped(thrown: unknown): unknown {
-  if (thrown instanceof LuaPanic) return new ScriptStopped('ERR not enough memory')
+  if (thrown instanceof LuaPanic) return new ScriptLimitError('ERR not enough memory')
   const isNested = thrown instanceof RangeError && thrown.message.includes('call stack')
   const isTrap = thrown instanceof Error && thrown.name === 'RuntimeError'
-  return isNested || isTrap ? new ScriptStopped('ERR stack overflow') : thrown
+  return isNested || isTrap ? new ScriptLimitError('ERR stack overflow') : thrown
 }

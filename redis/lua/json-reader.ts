@@ -1,5 +1,5 @@
 /** Parses JSON and pushes the result as a Lua value. The error messages are those of Redis. */
-import type { Machine } from './machine.ts'
+import type { LuaVm } from './lua-vm.ts'
 
 /** Single-character tokens, and their names in error messages. */
 const SINGLE: Readonly<Record<string, string>> = {
@@ -32,7 +32,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
 }
 
 export class JsonReader {
-  readonly #lua: Machine
+  readonly #lua: LuaVm
   readonly #thread: number
   readonly #text: string
   readonly #depthMax: number
@@ -46,7 +46,7 @@ export class JsonReader {
   #number = 0
 
   /** If `allowsInvalid`, it also reads numbers that JSON does not have, such as `0x1f` and `nan`. */
-  constructor(lua: Machine, thread: number, text: string, depthMax: number, allowsInvalid: boolean) {
+  constructor(lua: LuaVm, thread: number, text: string, depthMax: number, allowsInvalid: boolean) {
     this.#lua = lua
     this.#thread = thread
     this.#text = text

@@ -1,14 +1,14 @@
 /** Libraries for scripts, written in JavaScript. */
-import { GLOBALS, type Machine, TYPE } from './machine.ts'
+import { LUA_GLOBALS_INDEX, LUA_TYPE, type LuaVm } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
 /** The entries of a library. Null becomes the pointer that represents JSON's `null`. */
-export type Library = Readonly<Record<string, LuaFunction | string | number | null>>
+export type LuaLibrary = Readonly<Record<string, LuaFunction | string | number | null>>
 
 /**
  * Adds libraries to the globals; `_G` are the globals themselves. Entries that exist already are replaced.
  */
-export function addLibraries(lua: Machine, libraries: Readonly<Record<string, Library>>): void {
+export function addLibraries(lua: LuaVm, libraries: Readonly<Record<string, LuaLibrary>>): void {
   const { api, main } = lua
   const entries = Object.values(libraries).flatMap((library) => Object.values(library))
   const functions = entries.filter((entry) => typeof entry === 'function')
@@ -32,7 +32,7 @@ export function addLibraries(lua: Machine, libraries: Readonly<Record<string, Li
  * JavaScript.
  */
 const timed =
-  (lua: Machine, func: LuaFunction): LuaFunction =>
+  (lua: LuaVm, func: LuaFunction): LuaFunction =>
   (thread) => {
     lua.checkTime()
     return func(thread)
@@ -45,41 +45,41 @@ const timed =
  * Calls with small arguments run without the timeout. Setting up the timeout would cost many times more than
  * the call, and on a busy machine it could fire although the call is short.
  */
-export const interruptible =
-  (lua: Machine, func: LuaFunction): LuaFunction =>
+export const makeInterruptible =
+  (lua: LuaVm, func: LuaFunction): LuaFunction =>
   (thread) =>
     lua.budget === null || hasSmallArguments(lua, thread)
       ? func(thread)
       : lua.budget.interruptible(() => func(thread))
 
 /** Lets the timer interrupt every function of a library. */
-export const allInterruptible = (lua: Machine, library: Library): Library =>
+export const makeLibraryInterruptible = (lua: LuaVm, library: LuaLibrary): LuaLibrary =>
   Object.fromEntries(
     Object.entries(library).map(([name, entry]) => [
       name,
-      typeof entry === 'function' ? interruptible(lua, entry) : entry,
+      typeof entry === 'function' ? makeInterruptible(lua, entry) : entry,
     ]),
   )
 
 const SMALL_BYTES = 8 * 1024
 const BYTES_PER_VALUE = 16
 
-function hasSmallArguments(lua: Machine, thread: number): boolean {
+function hasSmallArguments(lua: LuaVm, thread: number): boolean {
   let left = SMALL_BYTES
   for (let i = lua.api.lua_gettop(thread); i > 0 && left >= 0; i--) left = without(lua, thread, i, left)
   return left >= 0
 }
 
 /** Subtracts the size of a value on the stack from `bytes`. It stops early once the result is negative. */
-function without(lua: Machine, thread: number, index: number, bytes: number): number {
+function without(lua: LuaVm, thread: number, index: number, bytes: number): number {
   const { api } = lua
   const type = api.lua_type(thread, index)
   let left = bytes - BYTES_PER_VALUE
-  if (type === TYPE.string) {
+  if (type === LUA_TYPE.string) {
     lua.string(thread, index)
     return left - lua.stringLength
   }
-  if (type !== TYPE.table) return left
+  if (type !== LUA_TYPE.table) return left
   if (api.lua_checkstack(thread, 2) === 0) return -1
   const top = api.lua_gettop(thread)
   api.lua_pushnil(thread)
@@ -92,20 +92,20 @@ function without(lua: Machine, thread: number, index: number, bytes: number): nu
 }
 
 /** Pushes the table of a library, and creates the table if it does not exist. */
-function pushLibrary(lua: Machine, name: string): void {
+function pushLibrary(lua: LuaVm, name: string): void {
   const { api, main } = lua
   lua.pushText(main, name)
-  api.lua_rawget(main, GLOBALS)
+  api.lua_rawget(main, LUA_GLOBALS_INDEX)
   if (api.lua_type(main, -1) > 0) return
   api.lua_settop(main, -2)
   api.lua_createtable(main, 0, 0)
   lua.pushText(main, name)
   api.lua_pushvalue(main, -2)
-  api.lua_rawset(main, GLOBALS)
+  api.lua_rawset(main, LUA_GLOBALS_INDEX)
 }
 
 /** Returns a function of Lua's standard library. */
-export function original(lua: Machine, library: string, name: string): LuaFunction {
+export function standardLuaFunction(lua: LuaVm, library: string, name: string): LuaFunction {
   pushLibrary(lua, library)
   lua.pushText(lua.main, name)
   lua.api.lua_rawget(lua.main, -2)

@@ -1,8 +1,8 @@
 /** Writes the value that a script has returned as its reply, with the rules of Redis 7. */
-import { printNumber } from '../resp/numbers.ts'
+import { formatDouble } from '../resp/numbers.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import { castToLong } from './integers.ts'
-import { type Machine, REGISTRY, TYPE } from './machine.ts'
+import { LUA_REGISTRY_INDEX, LUA_TYPE, type LuaVm } from './lua-vm.ts'
 
 /** The field names with which a script selects the type of its reply, as in `return {ok = 'text'}`. */
 const FIELDS = [
@@ -22,7 +22,7 @@ type Field = (typeof FIELDS)[number]
 const SLOTS = 5
 
 export class LuaToReply {
-  readonly #lua: Machine
+  readonly #lua: LuaVm
   readonly #thread: number
   /** The registry references of the field names. Pushing a stored name is faster than creating the string. */
   readonly #names: Readonly<Record<Field, number>>
@@ -32,12 +32,12 @@ export class LuaToReply {
    */
   #protocol: 2 | 3 = 2
 
-  constructor(lua: Machine) {
+  constructor(lua: LuaVm) {
     this.#lua = lua
     this.#thread = lua.main
     const names = FIELDS.map((name) => {
       lua.pushText(lua.main, name)
-      return [name, lua.api.luaL_ref(lua.main, REGISTRY)] as const
+      return [name, lua.api.luaL_ref(lua.main, LUA_REGISTRY_INDEX)] as const
     })
     this.#names = Object.fromEntries(names) as Record<Field, number>
   }
@@ -54,16 +54,16 @@ export class LuaToReply {
     const { api } = this.#lua
     const thread = this.#thread
     switch (api.lua_type(thread, -1)) {
-      case TYPE.string:
+      case LUA_TYPE.string:
         this.#bulk()
         break
-      case TYPE.number:
+      case LUA_TYPE.number:
         this.#reply.integer(truncated(api.lua_tonumber(thread, -1)))
         break
-      case TYPE.boolean:
+      case LUA_TYPE.boolean:
         this.#boolean(api.lua_toboolean(thread, -1) === 1)
         break
-      case TYPE.table:
+      case LUA_TYPE.table:
         if (api.lua_checkstack(thread, SLOTS) === 0) this.#reply.error('ERR reached lua stack limit')
         else this.#table()
         break
@@ -90,7 +90,7 @@ export class LuaToReply {
    */
   #has(field: Field, type: number): boolean {
     const { api } = this.#lua
-    api.lua_rawgeti(this.#thread, REGISTRY, this.#names[field])
+    api.lua_rawgeti(this.#thread, LUA_REGISTRY_INDEX, this.#names[field])
     api.lua_rawget(this.#thread, -2)
     if (api.lua_type(this.#thread, -1) === type) return true
     api.lua_settop(this.#thread, -2)
@@ -112,14 +112,14 @@ export class LuaToReply {
     const { api } = this.#lua
     const reply = this.#reply
     const text = () => this.#lua.line(this.#thread, -1)
-    if (this.#has('err', TYPE.string)) reply.error(text())
-    else if (this.#has('ok', TYPE.string)) reply.simple(text().replace(/[\r\n]/g, ' '))
-    else if (this.#has('double', TYPE.number))
-      this.#scalar(',', printNumber(api.lua_tonumber(this.#thread, -1)))
-    else if (this.#has('big_number', TYPE.string)) this.#scalar('(', text().replace(/[\r\n]/g, ' '))
-    else if (this.#has('verbatim_string', TYPE.table)) return this.#verbatim()
-    else if (this.#has('map', TYPE.table)) this.#pairs(true)
-    else if (this.#has('set', TYPE.table)) this.#pairs(false)
+    if (this.#has('err', LUA_TYPE.string)) reply.error(text())
+    else if (this.#has('ok', LUA_TYPE.string)) reply.simple(text().replace(/[\r\n]/g, ' '))
+    else if (this.#has('double', LUA_TYPE.number))
+      this.#scalar(',', formatDouble(api.lua_tonumber(this.#thread, -1)))
+    else if (this.#has('big_number', LUA_TYPE.string)) this.#scalar('(', text().replace(/[\r\n]/g, ' '))
+    else if (this.#has('verbatim_string', LUA_TYPE.table)) return this.#verbatim()
+    else if (this.#has('map', LUA_TYPE.table)) this.#pairs(true)
+    else if (this.#has('set', LUA_TYPE.table)) this.#pairs(false)
     else return false
     return true
   }
@@ -132,10 +132,10 @@ export class LuaToReply {
 
   #verbatim(): boolean {
     const { api } = this.#lua
-    if (!this.#has('format', TYPE.string)) return this.#drop(1)
+    if (!this.#has('format', LUA_TYPE.string)) return this.#drop(1)
     const format = this.#lua.text(this.#thread, -1)
     api.lua_settop(this.#thread, -2)
-    if (!this.#has('string', TYPE.string)) return this.#drop(1)
+    if (!this.#has('string', LUA_TYPE.string)) return this.#drop(1)
     const text = this.#lua.text(this.#thread, -1)
     this.#drop(1)
     if (this.#reply.protocol === 2) this.#reply.text(text)
@@ -174,7 +174,7 @@ export class LuaToReply {
     const { api } = this.#lua
     const thread = this.#thread
     let count = -1
-    for (let type: number = TYPE.table; type !== TYPE.nil; count++) {
+    for (let type: number = LUA_TYPE.table; type !== LUA_TYPE.nil; count++) {
       api.lua_rawgeti(thread, -1, count + 2)
       type = api.lua_type(thread, -1)
       api.lua_settop(thread, -2)

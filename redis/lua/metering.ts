@@ -43,7 +43,7 @@ const OPERAND_COUNTS = Array.from(
  * @throws the module has an instruction that is not known here, such as one that copies a large block of
  * memory.
  */
-export function metered(module: Uint8Array, host: number): Uint8Array {
+export function addWasmMetering(module: Uint8Array, host: number): Uint8Array {
   const reader = new Reader(module)
   const parts = [reader.bytes(HEADER_BYTES)]
   let counter = 0
@@ -54,27 +54,37 @@ export function metered(module: Uint8Array, host: number): Uint8Array {
     if (id === GLOBAL_SECTION) {
       counter = section.integer()
       const global = Uint8Array.of(I32, MUTABLE, I32_CONST, 1, END)
-      body = Buffer.concat([Uint8Array.from(leb128(counter + 1)), section.rest(), global])
+      body = Buffer.concat([Uint8Array.from(encodeLeb128(counter + 1)), section.rest(), global])
     } else if (id === CODE_SECTION) body = meteredFunctions(section, countDown(counter, host))
-    parts.push(Uint8Array.of(id, ...leb128(body.length)), body)
+    parts.push(Uint8Array.of(id, ...encodeLeb128(body.length)), body)
   }
   return Buffer.concat(parts)
 }
 
 /** Returns the code of `if (--counter === 0) counter = host()`. */
 function countDown(counter: number, host: number): Uint8Array {
-  const get = [GLOBAL_GET, ...leb128(counter)]
-  const set = [GLOBAL_SET, ...leb128(counter)]
+  const get = [GLOBAL_GET, ...encodeLeb128(counter)]
+  const set = [GLOBAL_SET, ...encodeLeb128(counter)]
   const decrement = [...get, I32_CONST, 1, I32_SUB, ...set]
-  return Uint8Array.from([...decrement, ...get, I32_EQZ, IF, NO_RESULT, CALL, ...leb128(host), ...set, END])
+  return Uint8Array.from([
+    ...decrement,
+    ...get,
+    I32_EQZ,
+    IF,
+    NO_RESULT,
+    CALL,
+    ...encodeLeb128(host),
+    ...set,
+    END,
+  ])
 }
 
 function meteredFunctions(section: Reader, counting: Uint8Array): Uint8Array {
   const count = section.integer()
-  const parts: Uint8Array[] = [Uint8Array.from(leb128(count))]
+  const parts: Uint8Array[] = [Uint8Array.from(encodeLeb128(count))]
   for (let i = 0; i < count; i++) {
     const body = meteredFunction(section.bytes(section.integer()), counting)
-    parts.push(Uint8Array.from(leb128(body.length)), body)
+    parts.push(Uint8Array.from(encodeLeb128(body.length)), body)
   }
   return Buffer.concat(parts)
 }
@@ -142,6 +152,6 @@ class Reader {
 }
 
 /** Writes a number as WebAssembly does: seven bits in each byte, the lowest first. */
-export function leb128(number: number): number[] {
-  return number < 128 ? [number] : [(number & 127) | 128, ...leb128(number >>> 7)]
+export function encodeLeb128(number: number): number[] {
+  return number < 128 ? [number] : [(number & 127) | 128, ...encodeLeb128(number >>> 7)]
 }

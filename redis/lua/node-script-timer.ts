@@ -1,9 +1,9 @@
 import { type Context, createContext, Script } from 'node:vm'
 import type { ScriptTimer } from './script-timer.ts'
-import { threadTimeMs } from './thread-time.ts'
+import { threadCpuTimeMs } from './thread-time.ts'
 
 /** The script timer for production, based on real time. */
-export const nodeScriptTimer: ScriptTimer = { nowMs: () => performance.now(), cpuMs: threadTimeMs, runFor }
+export const nodeScriptTimer: ScriptTimer = { nowMs: () => performance.now(), cpuMs: threadCpuTimeMs, runFor }
 
 const CALL = new Script('work()')
 let context: Context | undefined

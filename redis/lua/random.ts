@@ -4,7 +4,7 @@ const [FACTOR, INCREMENT, MASK] = [0x5deece66dn, 0xbn, (1n << 48n) - 1n]
 const FIRST = 0x1234abcd330en
 const RANGE = 2 ** 31
 
-export class Random {
+export class LuaRandom {
   #state = FIRST
 
   /** Restarts the generator from a seed. */

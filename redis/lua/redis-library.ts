@@ -2,13 +2,13 @@
 
 import { REDIS_VERSION } from '../listener/settings.ts'
 import { sha1 } from '../programs/sha1.ts'
-import { printNumber } from '../resp/numbers.ts'
+import { formatDouble } from '../resp/numbers.ts'
 import { Args } from '../resp/request-reader.ts'
 import { castToInt, intArgument } from './integers.ts'
-import type { Library } from './library.ts'
-import { type Machine, TYPE } from './machine.ts'
-import { Random } from './random.ts'
-import { pushError, pushField, ReplyToLua } from './reply-to-lua.ts'
+import type { LuaLibrary } from './library.ts'
+import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
+import { LuaRandom } from './random.ts'
+import { pushError, pushSingleFieldTable, ReplyToLua } from './reply-to-lua.ts'
 
 export interface ScriptCall {
   /** The text of the script. Here and below, each character stands for one byte. */
@@ -39,18 +39,18 @@ const WRONG_ARGUMENTS = 'wrong number or type of arguments'
 export class RedisLibrary {
   /** The protocol version that the script chose with `redis.setresp`. */
   protocol: 2 | 3 = 2
-  readonly #lua: Machine
+  readonly #lua: LuaVm
   readonly #args = new Args()
   readonly #argumentBytes = Buffer.alloc(ARGUMENTS_BYTES)
   readonly #replies: ReplyToLua
   #call: CallRedis | null = null
   #isAllowed: ScriptCall['isAllowed']
   /** The random generator that all scripts share, as in Redis. */
-  readonly #random = new Random()
+  readonly #random = new LuaRandom()
   /** The private random generator of a script that has called `math.randomseed`. */
-  #seeded: Random | null = null
+  #seeded: LuaRandom | null = null
 
-  constructor(lua: Machine) {
+  constructor(lua: LuaVm) {
     this.#lua = lua
     this.#replies = new ReplyToLua(lua)
   }
@@ -68,7 +68,7 @@ export class RedisLibrary {
     this.#args.buffer = this.#argumentBytes
   }
 
-  libraries(): { readonly redis: Library; readonly math: Library } {
+  libraries(): { readonly redis: LuaLibrary; readonly math: LuaLibrary } {
     const [major = 0, minor = 0, patch = 0] = REDIS_VERSION.split('.').map(Number)
     return {
       redis: {
@@ -100,7 +100,7 @@ export class RedisLibrary {
         random: (thread) => this.#nextRandom(thread),
         randomseed: (thread) => {
           const seed = intArgument(this.#lua, thread, 1)
-          this.#seeded = new Random()
+          this.#seeded = new LuaRandom()
           this.#seeded.seed(seed)
           return 0
         },
@@ -155,9 +155,9 @@ export class RedisLibrary {
     args.clear()
     let bytes = 0
     for (let i = 1; i <= count; i++) {
-      if (lua.api.lua_type(thread, i) === TYPE.number) {
+      if (lua.api.lua_type(thread, i) === LUA_TYPE.number) {
         // Convert the number to text ourselves, because Lua would keep only 14 digits.
-        lua.pushText(thread, printNumber(lua.api.lua_tonumber(thread, i)))
+        lua.pushText(thread, formatDouble(lua.api.lua_tonumber(thread, i)))
         lua.api.lua_replace(thread, i)
       }
       const at = lua.string(thread, i)
@@ -195,14 +195,14 @@ export class RedisLibrary {
   }
 
   #statusReply(thread: number): number {
-    if (this.#isOneText(thread)) pushField(this.#lua, thread, 'ok', this.#lua.line(thread, 1))
+    if (this.#isOneText(thread)) pushSingleFieldTable(this.#lua, thread, 'ok', this.#lua.line(thread, 1))
     else pushError(this.#lua, thread, WRONG_ARGUMENTS)
     return 1
   }
 
   #isOneText(thread: number): boolean {
     const { api } = this.#lua
-    return api.lua_gettop(thread) === 1 && api.lua_type(thread, 1) === TYPE.string
+    return api.lua_gettop(thread) === 1 && api.lua_type(thread, 1) === LUA_TYPE.string
   }
 
   #sha1(thread: number): number {

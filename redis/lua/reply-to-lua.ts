@@ -1,5 +1,5 @@
 /** Converts the reply of a Redis command to a Lua value, by the rules of Redis 7. */
-import type { Machine } from './machine.ts'
+import type { LuaVm } from './lua-vm.ts'
 
 const [CR, MINUS, ZERO, TRUE] = [13, 45, 48, 116]
 /** A double represents an integer with this many digits exactly. */
@@ -10,11 +10,11 @@ const SLOTS = 10
 
 /** Reads one reply in RESP. */
 export class ReplyToLua {
-  readonly #lua: Machine
+  readonly #lua: LuaVm
   #bytes: Uint8Array = new Uint8Array()
   #at = 0
 
-  constructor(lua: Machine) {
+  constructor(lua: LuaVm) {
     this.#lua = lua
   }
 
@@ -40,7 +40,7 @@ export class ReplyToLua {
       case '*':
         return this.#array(thread, this.#integer())
       case '+':
-        return pushField(lua, thread, 'ok', this.#line())
+        return pushSingleFieldTable(lua, thread, 'ok', this.#line())
       case '-':
         return pushError(lua, thread, `-${this.#line()}`)
       default:
@@ -66,7 +66,7 @@ export class ReplyToLua {
         api.lua_rawset(thread, -3)
         return
       case '(':
-        return pushField(this.#lua, thread, 'big_number', this.#line())
+        return pushSingleFieldTable(this.#lua, thread, 'big_number', this.#line())
       case '=':
         return this.#verbatim(thread, this.#integer())
       case '%':
@@ -159,7 +159,7 @@ function toDouble(text: string): number {
 }
 
 /** Pushes a table with one field that is a text. */
-export function pushField(lua: Machine, thread: number, name: string, text: string): void {
+export function pushSingleFieldTable(lua: LuaVm, thread: number, name: string, text: string): void {
   lua.api.lua_createtable(thread, 0, 1)
   lua.pushText(thread, name)
   lua.pushText(thread, text)
@@ -171,12 +171,12 @@ export function pushField(lua: Machine, thread: number, name: string, text: stri
  *
  * @param text - begins with `-` and the error code, or is a text without a code.
  */
-export function pushError(lua: Machine, thread: number, text: string): void {
+export function pushError(lua: LuaVm, thread: number, text: string): void {
   const hasCode = text.startsWith('-')
   const space = text.indexOf(' ')
   const code = hasCode && space > 0 ? text.slice(1, space) : 'ERR'
   const message = hasCode ? text.slice(space > 0 ? space + 1 : 1) : text
   // Trim line breaks at both ends. Without its lookbehind, the regular expression would take quadratic time
   // for a text with many line breaks in the middle.
-  pushField(lua, thread, 'err', `${code} ${message.replace(/^[\r\n]+|(?<![\r\n])[\r\n]+$/g, '')}`)
+  pushSingleFieldTable(lua, thread, 'err', `${code} ${message.replace(/^[\r\n]+|(?<![\r\n])[\r\n]+$/g, '')}`)
 }

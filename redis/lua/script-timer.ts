@@ -23,7 +23,7 @@ const MS_PER_LOOK = 0.1
  * Creates a timer for simulations. Its time advances with each reading, so a script's timeout is
  * deterministic.
  */
-export function countingTimer(): ScriptTimer {
+export function deterministicScriptTimer(): ScriptTimer {
   let looks = 0
   return { nowMs: () => ++looks * MS_PER_LOOK, cpuMs: () => looks * MS_PER_LOOK, runFor: (_, work) => work() }
 }

@@ -1,28 +1,34 @@
 /** The functions for strings that take integers (see integers.ts). */
-import { castToLong, castToUnsignedLong, intArgument, withInts, withPositions } from './integers.ts'
-import { type Library, original } from './library.ts'
-import type { Machine } from './machine.ts'
+import {
+  castToLong,
+  castToUnsignedLong,
+  intArgument,
+  withIntArguments,
+  withPositionArguments,
+} from './integers.ts'
+import { type LuaLibrary, standardLuaFunction } from './library.ts'
+import type { LuaVm } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
 /**
  * Returns the string functions that Lua implements itself, wrapped so that their arguments are converted
  * first.
  */
-export function positionFunctions(lua: Machine): Library {
-  const own = (name: string) => original(lua, 'string', name)
+export function wrapNativeStringFunctions(lua: LuaVm): LuaLibrary {
+  const own = (name: string) => standardLuaFunction(lua, 'string', name)
   return {
-    sub: withPositions(lua, own('sub'), 2, 3),
-    byte: withPositions(lua, own('byte'), 2, 3),
-    find: withPositions(lua, own('find'), 3),
-    match: withPositions(lua, own('match'), 3),
-    gsub: withInts(lua, own('gsub'), 4),
-    char: withInts(lua, own('char')),
+    sub: withPositionArguments(lua, own('sub'), 2, 3),
+    byte: withPositionArguments(lua, own('byte'), 2, 3),
+    find: withPositionArguments(lua, own('find'), 3),
+    match: withPositionArguments(lua, own('match'), 3),
+    gsub: withIntArguments(lua, own('gsub'), 4),
+    char: withIntArguments(lua, own('char')),
   }
 }
 
 /** Returns the string functions that are implemented in JavaScript. */
-export function stringLibrary(lua: Machine): Library {
-  const ofLua = original(lua, 'string', 'format')
+export function stringLibrary(lua: LuaVm): LuaLibrary {
+  const ofLua = standardLuaFunction(lua, 'string', 'format')
   return {
     format: (thread) => format(lua, thread, ofLua),
     rep: (thread) => {
@@ -47,7 +53,7 @@ interface Directive {
  * Implements `string.format`. It formats integers that exceed 32 bits itself, passes them to Lua as strings,
  * and leaves the rest to Lua.
  */
-function format(lua: Machine, thread: number, ofLua: LuaFunction): number {
+function format(lua: LuaVm, thread: number, ofLua: LuaFunction): number {
   const { api } = lua
   const count = api.lua_gettop(thread)
   const isWide = (index: number) => {

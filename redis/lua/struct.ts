@@ -1,7 +1,7 @@
 /** The library `struct`, which packs values into bytes with the layout of a C struct, and unpacks them. */
 import { castToLong, castToUnsignedLong, longArgument } from './integers.ts'
-import type { Library } from './library.ts'
-import type { Machine } from './machine.ts'
+import type { LuaLibrary } from './library.ts'
+import type { LuaVm } from './lua-vm.ts'
 
 const INTEGER_BYTES_MAX = 32
 const ALIGNMENT_DEFAULT = 8
@@ -37,14 +37,14 @@ interface Item {
 
 /** Reads a format from left to right. */
 class Format {
-  readonly #lua: Machine
+  readonly #lua: LuaVm
   readonly #thread: number
   readonly #text: string
   #at = 0
   #isLittle = true
   #alignment = 1
 
-  constructor(lua: Machine, thread: number) {
+  constructor(lua: LuaVm, thread: number) {
     this.#lua = lua
     this.#thread = thread
     this.#text = lua.argumentText(thread, 1).split('\0', 1)[0] ?? ''
@@ -101,13 +101,13 @@ class Format {
   }
 }
 
-export const structLibrary = (lua: Machine): Library => ({
+export const structLibrary = (lua: LuaVm): LuaLibrary => ({
   pack: (thread) => pack(lua, thread),
   unpack: (thread) => unpack(lua, thread),
   size: (thread) => size(lua, thread),
 })
 
-function pack(lua: Machine, thread: number): number {
+function pack(lua: LuaVm, thread: number): number {
   const format = new Format(lua, thread)
   let result = ''
   let argument = 2
@@ -145,7 +145,7 @@ function floatBytes(number: number, size: number): Buffer {
   return bytes
 }
 
-function unpack(lua: Machine, thread: number): number {
+function unpack(lua: LuaVm, thread: number): number {
   const { api } = lua
   const format = new Format(lua, thread)
   const start = lua.argument(thread, 2)
@@ -202,7 +202,7 @@ function numberOf(bytes: Buffer, letter: string): number {
   return Number(isSigned ? BigInt.asIntN(Math.min(64, 8 * bytes.length), unsigned) : unsigned)
 }
 
-function size(lua: Machine, thread: number): number {
+function size(lua: LuaVm, thread: number): number {
   const format = new Format(lua, thread)
   let bytes = 0
   for (let item = format.next(0); item !== null; item = format.next(bytes)) {

@@ -1,11 +1,11 @@
-import { ProgramStopped } from '../resp/reply-error.ts'
+import { BatchAbortedError } from '../resp/reply-error.ts'
 import type { ScriptTimer } from './script-timer.ts'
 
 /** The interpreter has stopped a script, which has used up its time or its memory. */
-export class ScriptStopped extends ProgramStopped {}
+export class ScriptLimitError extends BatchAbortedError {}
 
 /** A script was interrupted because the machine gave it little CPU time. Another run may succeed. */
-export class ScriptStarved extends ScriptStopped {}
+export class ScriptCpuStarvedError extends ScriptLimitError {}
 
 /**
  * The CPU time limit for all scripts of one request, including the Redis commands that they call. Other
@@ -38,7 +38,7 @@ export class TimeBudget {
     this.#onUsed = onUsed
   }
 
-  /** @throws {ScriptStopped} no time is left. */
+  /** @throws {ScriptLimitError} no time is left. */
   check(): void {
     const nowMs = this.#timer.nowMs()
     this.#readsAtMs ??= nowMs + MS_BETWEEN_READINGS
@@ -51,14 +51,14 @@ export class TimeBudget {
    * Runs work that never calls `check`, and interrupts it when the time is up. The interruption can come
    * between any two statements, so the work must change nothing that outlives the interpreter.
    *
-   * @throws {ScriptStopped} it was interrupted.
+   * @throws {ScriptLimitError} it was interrupted.
    */
   interruptible(work: () => number): number {
     this.#read()
     const result = this.#timer.runFor(SCRIPT_MS_MAX + 1 - this.#usedMs, work)
     if (result !== null) return result
     this.#read()
-    throw new (this.#usedMs < SCRIPT_MS_MAX / 2 ? ScriptStarved : ScriptStopped)(TOO_LONG)
+    throw new (this.#usedMs < SCRIPT_MS_MAX / 2 ? ScriptCpuStarvedError : ScriptLimitError)(TOO_LONG)
   }
 
   #read(): void {
@@ -66,7 +66,7 @@ export class TimeBudget {
     const ms = cpuMs - (this.#cpuMs ?? cpuMs)
     this.#cpuMs = cpuMs
     this.#usedMs += ms
-    if (this.#usedMs > SCRIPT_MS_MAX) throw new ScriptStopped(TOO_LONG)
+    if (this.#usedMs > SCRIPT_MS_MAX) throw new ScriptLimitError(TOO_LONG)
     this.#onUsed(ms)
   }
 }

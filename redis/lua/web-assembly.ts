@@ -1,7 +1,7 @@
 /** Loads Lua 5.1 as WebAssembly, and lets it call JavaScript functions. */
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { leb128, metered } from './metering.ts'
+import { addWasmMetering, encodeLeb128 } from './metering.ts'
 
 type Func = (...args: number[]) => number
 /** A function that Lua calls. It gets the Lua thread that calls it. */
@@ -13,7 +13,7 @@ interface Table {
   grow(by: number): number
 }
 
-export interface Memory {
+export interface WasmMemory {
   readonly buffer: ArrayBuffer
   grow(pages: number): number
 }
@@ -110,7 +110,7 @@ export type LuaApi = Readonly<Record<(typeof FUNCTIONS)[number], Func>>
 
 export interface LuaInstance {
   readonly api: LuaApi
-  readonly memory: Memory
+  readonly memory: WasmMemory
   readonly table: Table
 }
 
@@ -139,7 +139,7 @@ function compile(): Module {
   const bytes = readFileSync(createRequire(import.meta.url).resolve('wasmoon-lua5.1/dist/liblua5.1.wasm'))
   const imports = WebAssembly.Module.imports(new WebAssembly.Module(bytes))
   const host = imports.findIndex(({ name }) => name === COUNTER_IMPORT)
-  return new WebAssembly.Module(metered(bytes, host))
+  return new WebAssembly.Module(addWasmMetering(bytes, host))
 }
 
 interface Host {
@@ -151,7 +151,7 @@ interface Host {
 }
 
 /** Creates a Lua instance with its own memory. It has no access to files, clocks or anything else outside. */
-export function instantiate(host: Host): LuaInstance {
+export function instantiateLua(host: Host): LuaInstance {
   lua ??= compile()
   const module = lua
   const imports: Record<string, Record<string, unknown>> = { env: {}, wasi_snapshot_preview1: {} }
@@ -199,7 +199,7 @@ export function instantiate(host: Host): LuaInstance {
   // The library asks for environment variables when it starts. The code 1 means that there are none.
   imports['wasi_snapshot_preview1'] = { ...imports['wasi_snapshot_preview1'], environ_sizes_get: () => 1 }
   const { exports } = new WebAssembly.Instance(module, imports)
-  const memory = exports['memory'] as Memory
+  const memory = exports['memory'] as WasmMemory
   const table = exports['__indirect_function_table'] as Table
   // Calls through a plain object are faster than through the `exports` object.
   const api = Object.fromEntries(FUNCTIONS.map((name) => [name, exports[name]])) as unknown as LuaApi
@@ -211,7 +211,7 @@ export function instantiate(host: Host): LuaInstance {
  * Adds JavaScript functions to Lua's function table. The table accepts only WebAssembly functions, so this
  * builds a small module that imports the functions and exports them again.
  */
-export function addFunctions(table: Table, functions: readonly LuaFunction[]): number {
+export function addToFunctionTable(table: Table, functions: readonly LuaFunction[]): number {
   const names = functions.map((_, index) => [2, 97 + Math.floor(index / 26), 97 + (index % 26)])
   const module = new WebAssembly.Module(
     Uint8Array.from([
@@ -231,7 +231,7 @@ export function addFunctions(table: Table, functions: readonly LuaFunction[]): n
       ),
       ...section(
         7,
-        names.map((name, index) => [...name, 0, ...leb128(index)]),
+        names.map((name, index) => [...name, 0, ...encodeLeb128(index)]),
       ),
     ]),
   )
@@ -244,6 +244,6 @@ export function addFunctions(table: Table, functions: readonly LuaFunction[]): n
 }
 
 function section(id: number, items: readonly (readonly number[])[]): number[] {
-  const body = [...leb128(items.length), ...items.flat()]
-  return [id, ...leb128(body.length), ...body]
+  const body = [...encodeLeb128(items.length), ...items.flat()]
+  return [id, ...encodeLeb128(body.length), ...body]
 }

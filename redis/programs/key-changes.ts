@@ -1,12 +1,12 @@
 import { SortedList } from '../../chain/store/sorted-list.ts'
-import { isReserved, noteOf, partIn, silenceOf } from '../../protocol/collections.ts'
-import type { Mutation, Versioned } from '../../protocol/commands.ts'
+import { changeNoteKey, decodePartKey, hideChangeNoteKey, isReservedKey } from '../../protocol/collections.ts'
+import type { Mutation, VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
 
 /** What a batch of commands has done to one key. */
 interface Change {
   /** The item to store, null to delete it, or undefined if the store does not change. */
-  readonly item: Versioned | null | undefined
+  readonly item: VersionedValue | null | undefined
   /** The value that watchers are shown, null for a deletion, or undefined if they are shown nothing. */
   readonly shown: Uint8Array | null | undefined
   /** Whether watchers knew the member before the batch. If undefined, they did if the store has the key. */
@@ -18,7 +18,7 @@ interface Change {
  * member of a collection, what is stored can differ from what watchers are shown (see the notes in
  * `protocol/collections.ts`).
  */
-export class Changes {
+export class PendingChanges {
   /** The changes, in the order in which watchers are shown them. */
   readonly #byKey = new Map<Key, Change>()
   /** The undo log of the current command: the previous entry of `#byKey` for each change. */
@@ -35,12 +35,12 @@ export class Changes {
   }
 
   /** Returns the new item of a key, null if it was deleted, or undefined if it is unchanged. */
-  item(key: Key): Versioned | null | undefined {
+  item(key: Key): VersionedValue | null | undefined {
     return this.#byKey.get(key)?.item
   }
 
   /** Stores or deletes an item, and shows that to watchers. */
-  write(key: Key, item: Versioned | null): void {
+  write(key: Key, item: VersionedValue | null): void {
     const before = this.#byKey.get(key)
     // A part that was written without being shown holds a member that was stored elsewhere until then.
     const existed = before?.shown === undefined && before?.item != null ? true : before?.existed
@@ -48,7 +48,7 @@ export class Changes {
   }
 
   /** Stores or deletes an item, and shows nothing. */
-  writeSilently(key: Key, item: Versioned | null): void {
+  writeSilently(key: Key, item: VersionedValue | null): void {
     const before = this.#byKey.get(key)
     this.#change(key, before, { item, shown: before?.shown, existed: before?.existed })
   }
@@ -95,15 +95,17 @@ export class Changes {
       this.#sorted?.delete(key)
     } else {
       this.#byKey.set(key, change)
-      if (isReserved(key)) this.#sorted?.add(key)
+      if (isReservedKey(key)) this.#sorted?.add(key)
     }
   }
 
-  /** Yields the changed internal keys that begin with `prefix` and are greater than `after`, in byte order. */
+  /**
+   * Yields the changed internal keys that begin with `prefix` and are greater than `after`, in byte order.
+   */
   *keysFrom(prefix: Key, after: Key | null): Generator<Key, void> {
     if (this.#sorted === null) {
       this.#sorted = new SortedList((a, b) => a < b)
-      for (const key of this.#byKey.keys()) if (isReserved(key)) this.#sorted.add(key)
+      for (const key of this.#byKey.keys()) if (isReservedKey(key)) this.#sorted.add(key)
     }
     for (const key of this.#sorted.from(after ?? prefix)) {
       if (!key.startsWith(prefix)) return
@@ -120,8 +122,10 @@ export class Changes {
       const isShown =
         shown !== undefined && (shown !== null || (existed ?? (item === null ? isWritten : isStored(key))))
       if (isShown && isWritten && isSame(shown, item?.value ?? null)) continue
-      if ((!isShown && !isWritten) || partIn(key)?.type == null) continue
-      mutations.push(isShown ? mutationOf(noteOf(key), shown) : mutationOf(silenceOf(key), null))
+      if ((!isShown && !isWritten) || decodePartKey(key)?.type == null) continue
+      mutations.push(
+        isShown ? mutationOf(changeNoteKey(key), shown) : mutationOf(hideChangeNoteKey(key), null),
+      )
     }
     return mutations
   }

@@ -7,18 +7,18 @@
  * gives the key a new version. So the reply is the same as if the last request had done all the work.
  */
 import type { Seq } from '../../protocol/ids.ts'
-import { CHANGED, encodeReplies } from '../../protocol/programs.ts'
-import { keyAt, type Steps } from '../command.ts'
-import { ProgramStopped } from '../resp/reply-error.ts'
+import { encodeReplies, WATCHED_KEY_CHANGED } from '../../protocol/programs.ts'
+import { keyArgument, type PausableCommandHandler } from '../command.ts'
+import { BatchAbortedError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { Args } from '../resp/request-reader.ts'
-import type { Space } from './program-keyspace.ts'
+import type { ProgramKeyspace } from './program-keyspace.ts'
 
 /**
  * Thrown when a long read of a collection has not finished. It ends the current request, which the Redis
  * listener then sends again.
  */
-export class ReadUnfinished extends ProgramStopped {
+export class ReadUnfinishedError extends BatchAbortedError {
   /**
    * The answer for the Redis listener. It contains no replies if the read has paused. It is `CHANGED` if the
    * read's partial work was discarded.
@@ -33,7 +33,7 @@ export class ReadUnfinished extends ProgramStopped {
 
 interface LongRead {
   readonly version: Seq | undefined
-  readonly space: Space
+  readonly space: ProgramKeyspace
   readonly steps: Iterator<void, void>
   /** The reply so far. */
   readonly written: Uint8Array
@@ -54,7 +54,7 @@ const IDLE_MS_MAX = 30_000
  */
 const REQUEST_BYTES_MAX = 8192
 
-export class LongReads {
+export class PausableReads {
   /** The saved long reads by request, the least recently used first. Identical requests share one read. */
   readonly #reads = new Map<string, LongRead>()
   #bytes = 0
@@ -63,12 +63,12 @@ export class LongReads {
    * Starts a long read of a collection, or resumes the paused read of an identical request. `reply` must be
    * empty, and must be the same object in every call.
    *
-   * @throws {ReadUnfinished} the request has to be sent again.
+   * @throws {ReadUnfinishedError} the request has to be sent again.
    */
-  run(begin: Steps, space: Space, args: Args, reply: ReplyWriter): void {
+  run(begin: PausableCommandHandler, space: ProgramKeyspace, args: Args, reply: ReplyWriter): void {
     const earlier = this.#reads.size === 0 ? null : this.#take(space, args, reply)
     if (earlier !== null) {
-      if (earlier.version !== versionIn(space, args)) throw new ReadUnfinished(CHANGED)
+      if (earlier.version !== versionIn(space, args)) throw new ReadUnfinishedError(WATCHED_KEY_CHANGED)
       earlier.space.resumeOn(space)
       reply.raw(earlier.written)
     }
@@ -84,11 +84,11 @@ export class LongReads {
     this.#reads.set(nameOf(args, reply), { ...read, version: versionIn(space, args), written, usedAtMs })
     this.#bytes += READ_BYTES + written.length
     this.#forgetOldest(usedAtMs)
-    if (!isDone) throw new ReadUnfinished(encodeReplies(new Uint8Array(0), []))
+    if (!isDone) throw new ReadUnfinishedError(encodeReplies(new Uint8Array(0), []))
   }
 
   /** Removes a request's read from the cache and returns it, so that a read that then fails is not kept. */
-  #take(space: Space, args: Args, reply: ReplyWriter): LongRead | null {
+  #take(space: ProgramKeyspace, args: Args, reply: ReplyWriter): LongRead | null {
     this.#forgetOldest(space.host.ports.timers.nowMs())
     if (args.byteLength > REQUEST_BYTES_MAX) return null
     const name = nameOf(args, reply)
@@ -110,7 +110,8 @@ export class LongReads {
   }
 }
 
-const versionIn = (space: Space, args: Args): Seq | undefined => space.versionOf(keyAt(args, 1))
+const versionIn = (space: ProgramKeyspace, args: Args): Seq | undefined =>
+  space.versionOf(keyArgument(args, 1))
 
 const nameOf = (args: Args, { protocol }: ReplyWriter): string =>
   JSON.stringify([protocol, args.area, ...args.texts(0)])

@@ -1,7 +1,7 @@
-import { isFatal } from '../listener/fatal-errors.ts'
+import { isFatalStoreError } from '../listener/fatal-errors.ts'
 import type { RedisPorts } from '../listener/ports.ts'
 import { ReplyError } from '../resp/reply-error.ts'
-import { Scripts } from './script-cache.ts'
+import { ScriptEngine } from './script-cache.ts'
 
 /**
  * The state that one server process needs to run batches of Redis commands (programs), such as its script
@@ -9,7 +9,7 @@ import { Scripts } from './script-cache.ts'
  */
 export class ProgramHost {
   readonly ports: RedisPorts
-  readonly scripts = new Scripts()
+  readonly scripts = new ScriptEngine()
   readonly #onFault: (error: unknown) => void
 
   /** @param onFault - is called with each unexpected exception that failed only one request. */
@@ -25,7 +25,7 @@ export class ProgramHost {
    */
   errorFor(thrown: unknown): ReplyError {
     if (thrown instanceof ReplyError) return thrown
-    if (isFatal(thrown)) throw thrown
+    if (isFatalStoreError(thrown)) throw thrown
     this.#onFault(thrown)
     return new ReplyError('ERR the request has failed because of a fault in this server; see its log')
   }

@@ -1,24 +1,31 @@
 import type { ProgramState } from '../../chain/programs/programs.ts'
 import type { Principal } from '../../protocol/access.ts'
-import { isReserved, isRoot, partsOf, type Root, rootOf, rootToBytes } from '../../protocol/collections.ts'
-import type { Expiry, Mutation, Versioned } from '../../protocol/commands.ts'
+import {
+  type CollectionRoot,
+  decodeCollectionRoot,
+  encodeCollectionRoot,
+  isCollectionRoot,
+  isReservedKey,
+  partKeyPrefix,
+} from '../../protocol/collections.ts'
+import type { Expiry, Mutation, VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, type Key, type Millis, type Seq } from '../../protocol/ids.ts'
 import { MILLIS_MAX, READ_BYTES_MAX } from '../../protocol/limits.ts'
-import type { Reach } from '../access/script-keys.ts'
-import { inStore } from '../listener/fatal-errors.ts'
+import type { UndeclaredKeyPolicy } from '../access/script-keys.ts'
+import { callWithFatalErrors } from '../listener/fatal-errors.ts'
 import { TimeBudget } from '../lua/time-budget.ts'
-import { mixed } from '../resp/numbers.ts'
-import { ProgramStopped, ReplyError, TOO_MUCH, WRONG_TYPE } from '../resp/reply-error.ts'
-import { Changes } from './key-changes.ts'
+import { mixBits } from '../resp/numbers.ts'
+import { BatchAbortedError, ERR_REQUEST_TOO_COSTLY, ERR_WRONG_TYPE, ReplyError } from '../resp/reply-error.ts'
+import { PendingChanges } from './key-changes.ts'
 import type { ProgramHost } from './program-host.ts'
-import { PieceClock, USED_MS_MAX } from './time-slice-clock.ts'
+import { SLICE_CPU_MS_MAX, TimeSliceClock } from './time-slice-clock.ts'
 
 const ZERO = asMillis(0)
-export const NEVER = { type: 'set', atWallMs: ZERO } as const satisfies Expiry
-export const KEEP: Expiry = { type: 'keep' }
+export const EXPIRY_NEVER = { type: 'set', atWallMs: ZERO } as const satisfies Expiry
+export const EXPIRY_UNCHANGED: Expiry = { type: 'keep' }
 
 /** Returns the absolute expiry time for a write that happens at `wallMs`. */
-export const momentOf = (expiry: Exclude<Expiry, { type: 'keep' }>, wallMs: number): Millis =>
+export const absoluteExpiryTime = (expiry: Exclude<Expiry, { type: 'keep' }>, wallMs: number): Millis =>
   expiry.type === 'set' ? expiry.atWallMs : asMillis(Math.min(Math.ceil(wallMs + expiry.ms), MILLIS_MAX))
 
 /**
@@ -66,13 +73,13 @@ interface PartBuffer {
   flush(): void
 }
 
-type Item = Versioned & { readonly key: Key }
+type Item = VersionedValue & { readonly key: Key }
 
 /**
  * The keys as one batch of Redis commands (a program) sees them: the replica's state, plus the changes that
  * the batch has made so far.
  */
-export class Space {
+export class ProgramKeyspace {
   #state: ProgramState
   readonly #seed: number
   readonly #host: ProgramHost | null
@@ -94,19 +101,19 @@ export class Space {
    * The rules for the keys that a Lua script may use besides those that it declares in KEYS. Null if it may
    * use no others.
    */
-  reach: Reach | null = null
+  reach: UndeclaredKeyPolicy | null = null
   /** True if this is a long read that pauses when its time is up, instead of failing (long-reads.ts). */
   mayPause = false
   /** True once a read that can pause has used up its time. */
   mustPause = false
   #messageBytes = 0
-  readonly #changes = new Changes()
+  readonly #changes = new PendingChanges()
   #buffers: Map<Key, { readonly root: Uint8Array; readonly buffer: PartBuffer }> | null = null
   #scriptTime: TimeBudget | null = null
   #draws = 0
   #cost = 0
   #looksAtCost = COST_BETWEEN_LOOKS
-  #clock: PieceClock | null = null
+  #clock: TimeSliceClock | null = null
 
   /** `seed` varies the results of `random`. Only a batch of read-only commands may have a seed. */
   constructor(state: ProgramState, seed = 0, user: Principal | null = null, host: ProgramHost | null = null) {
@@ -117,8 +124,8 @@ export class Space {
   }
 
   /**
-   * The server that runs this batch of commands (the program). @throws if this `Space` only wraps values that
-   * were already read, and so has no server.
+   * The server that runs this batch of commands (the program). @throws if this `ProgramKeyspace` only wraps
+   * values that were already read, and so has no server.
    */
   get host(): ProgramHost {
     if (this.#host === null) throw new Error('only a program can walk collections and run scripts')
@@ -159,7 +166,7 @@ export class Space {
    */
   random(): number {
     const draw = Math.imul(++this.#draws, 0x9e3779b1)
-    return mixed(this.#seed ^ this.#state.seq ^ Math.floor(this.wallMs) ^ draw) / 2 ** 32
+    return mixBits(this.#seed ^ this.#state.seq ^ Math.floor(this.wallMs) ^ draw) / 2 ** 32
   }
 
   /** The work so far, in the unit of `COST_MAX`. */
@@ -171,7 +178,7 @@ export class Space {
    * Resumes a paused long read with a fresh time limit. `later` belongs to the request that was sent again to
    * continue the read. From now on, the replica's state is read from there.
    */
-  resumeOn(later: Space): void {
+  resumeOn(later: ProgramKeyspace): void {
     this.#state = later.#state
     this.#clock = null
     this.mustPause = false
@@ -183,19 +190,19 @@ export class Space {
    */
   #usedMs(): number {
     if (this.#state.isRepeated || this.#host === null) return 0
-    this.#clock ??= new PieceClock(this.#host.ports)
+    this.#clock ??= new TimeSliceClock(this.#host.ports)
     return this.#clock.usedMs()
   }
 
   /**
    * Checks the time limit, and asks a long read to pause if its time is up.
-   * @throws {ProgramStopped} the batch of commands has taken too long.
+   * @throws {BatchAbortedError} the batch of commands has taken too long.
    */
   lookAtTime(): void {
     this.#looksAtCost = this.#cost + COST_BETWEEN_LOOKS
     const usedMs = this.#usedMs()
     if (this.mayPause && !this.mustPause) this.mustPause = usedMs > PAUSE_MS
-    else if (usedMs > this.#msMax) throw new ProgramStopped(TOO_MUCH)
+    else if (usedMs > this.#msMax) throw new BatchAbortedError(ERR_REQUEST_TOO_COSTLY)
   }
 
   /**
@@ -205,12 +212,12 @@ export class Space {
    */
   get #msMax(): number {
     if (this.#cost <= SMALL_COST_MAX) return SMALL_MS_MAX
-    return USED_MS_MAX / (1 + (this.#changes.size * COST_OF_CHANGE) / this.#cost)
+    return SLICE_CPU_MS_MAX / (1 + (this.#changes.size * COST_OF_CHANGE) / this.#cost)
   }
 
   /**
    * Counts `cost` units of work, each about a microsecond.
-   * @throws {ProgramStopped} the batch of commands has exceeded its work limit, `COST_MAX`.
+   * @throws {BatchAbortedError} the batch of commands has exceeded its work limit, `COST_MAX`.
    */
   spend(cost: number): void {
     this.#count(cost)
@@ -219,12 +226,12 @@ export class Space {
 
   #count(cost: number): void {
     this.#cost += cost
-    if (this.#cost > COST_MAX) throw new ProgramStopped(TOO_MUCH)
+    if (this.#cost > COST_MAX) throw new BatchAbortedError(ERR_REQUEST_TOO_COSTLY)
   }
 
   /**
    * Counts the work of copying `bytes` bytes.
-   * @throws {ProgramStopped} the batch of commands has exceeded its work limit.
+   * @throws {BatchAbortedError} the batch of commands has exceeded its work limit.
    */
   spendBytes(bytes: number): void {
     this.spend(Math.floor(bytes / BYTES_PER_UNIT))
@@ -244,13 +251,13 @@ export class Space {
 
   /**
    * Queues a pub/sub message, which is sent after the commit.
-   * @throws {ProgramStopped} the batch of commands publishes too much.
+   * @throws {BatchAbortedError} the batch of commands publishes too much.
    */
   publish(message: Uint8Array): void {
     this.spend(COST_OF_MESSAGE)
     this.#messageBytes += message.length
     if (this.#messageBytes > READ_BYTES_MAX)
-      throw new ProgramStopped('ERR this request publishes too much at once; no key was changed')
+      throw new BatchAbortedError('ERR this request publishes too much at once; no key was changed')
     this.messages.push(message)
   }
 
@@ -264,7 +271,7 @@ export class Space {
     this.#changes.undo()
   }
 
-  #change(key: Key, now: Versioned | null): void {
+  #change(key: Key, now: VersionedValue | null): void {
     this.#spendOnChange(key, now?.value)
     this.#changes.write(key, now)
   }
@@ -274,18 +281,18 @@ export class Space {
   }
 
   /** Reads a plain value. @throws {ReplyError} the key holds a collection. */
-  get(key: Key): Versioned | null {
-    return plain(this.item(key))
+  get(key: Key): VersionedValue | null {
+    return requireStringValue(this.item(key))
   }
 
   /**
    * Reads the stored item at a key without checking its type. It may be a string, the header (root) of a
    * collection, or a part of a collection, such as a hash field.
    */
-  item(key: Key): Versioned | null {
+  item(key: Key): VersionedValue | null {
     const changed = this.#changes.item(key)
     const item = changed === undefined ? this.#stored(key) : changed
-    this.spendOnItem(key.length + (item?.value.length ?? 0), isReserved(key) ? COST_OF_PART : COST_OF_KEY)
+    this.spendOnItem(key.length + (item?.value.length ?? 0), isReservedKey(key) ? COST_OF_PART : COST_OF_KEY)
     return item
   }
 
@@ -296,8 +303,8 @@ export class Space {
     return this.#stored(key)?.version
   }
 
-  #stored(key: Key): Versioned | null {
-    return inStore(() => this.#state.newest(key))
+  #stored(key: Key): VersionedValue | null {
+    return callWithFatalErrors(() => this.#state.newest(key))
   }
 
   /**
@@ -308,14 +315,14 @@ export class Space {
     refuseRoot(value)
     const before = this.item(key)
     const expiresAtWallMs =
-      expiry.type === 'keep' ? (before?.expiresAtWallMs ?? ZERO) : momentOf(expiry, this.wallMs)
+      expiry.type === 'keep' ? (before?.expiresAtWallMs ?? ZERO) : absoluteExpiryTime(expiry, this.wallMs)
     this.#replace(key, before, { value, expiresAtWallMs })
   }
 
   /** Sets when a key expires, whatever it holds. */
   expire(key: Key, expiry: Exclude<Expiry, { type: 'keep' }>): void {
     const before = this.item(key)
-    const expiresAtWallMs = momentOf(expiry, this.wallMs)
+    const expiresAtWallMs = absoluteExpiryTime(expiry, this.wallMs)
     if (before !== null) this.#replace(key, before, { value: before.value, expiresAtWallMs })
   }
 
@@ -323,15 +330,18 @@ export class Space {
     this.#replace(key, this.item(key), null)
   }
 
-  #replace(key: Key, before: Versioned | null, now: Omit<Versioned, 'version'> | null): void {
+  #replace(key: Key, before: VersionedValue | null, now: Omit<VersionedValue, 'version'> | null): void {
     const isPast = now !== null && now.expiresAtWallMs !== 0 && now.expiresAtWallMs <= this.wallMs
     const next =
       now === null || isPast
         ? null
         : { value: now.value, version: this.#state.seq, expiresAtWallMs: now.expiresAtWallMs }
-    const root = before === null ? null : rootOf(before.value)
-    if (root?.born === this.#state.seq && (next === null || rootOf(next.value)?.born !== root.born))
-      this.forgetParts(partsOf(key, root.born))
+    const root = before === null ? null : decodeCollectionRoot(before.value)
+    if (
+      root?.born === this.#state.seq &&
+      (next === null || decodeCollectionRoot(next.value)?.born !== root.born)
+    )
+      this.forgetParts(partKeyPrefix(key, root.born))
     this.#change(key, next)
   }
 
@@ -353,9 +363,9 @@ export class Space {
    * `bufferAt`, and it is flushed at the end if this is still the root. `undo` cannot restore a buffer, so a
    * command must not fail once it has changed or set one.
    */
-  putRoot(key: Key, root: Root, buffer?: PartBuffer): void {
+  putRoot(key: Key, root: CollectionRoot, buffer?: PartBuffer): void {
     const expiresAtWallMs = this.item(key)?.expiresAtWallMs ?? ZERO
-    const value = rootToBytes(root)
+    const value = encodeCollectionRoot(root)
     this.#change(key, { value, version: this.#state.seq, expiresAtWallMs })
     if (buffer === undefined) return
     this.#buffers ??= new Map()
@@ -414,7 +424,7 @@ export class Space {
     for (let from = after; ; ) {
       this.lookAtTime()
       const page = { prefix, after: from, limit }
-      const stored = inStore(() => this.#state.newestFrom(page))
+      const stored = callWithFatalErrors(() => this.#state.newestFrom(page))
       this.spend(COST_OF_PAGE + COST_OF_WALKED * stored.length)
       for (const { key, value } of stored) this.spendBytes(key.length + value.length)
       if (this.#changes.size === 0) return stored
@@ -437,7 +447,7 @@ export class Space {
 
   /** The keys that commands have changed, even if a later command reverted the change. */
   get changed(): Key[] {
-    return [...this.#changes.keys].filter((key) => !isReserved(key))
+    return [...this.#changes.keys].filter((key) => !isReservedKey(key))
   }
 
   /** The writes that are needed, one for each key. A key that was created and deleted again is left out. */
@@ -452,14 +462,14 @@ export class Space {
  * client could forge a collection.
  */
 function refuseRoot(value: Uint8Array): void {
-  if (isRoot(value)) throw new ReplyError('ERR the value begins with eight bytes that are reserved')
+  if (isCollectionRoot(value)) throw new ReplyError('ERR the value begins with eight bytes that are reserved')
 }
 
 /**
  * Returns `found` unchanged if it is a string value or null.
  * @throws {ReplyError} the key holds a collection, such as a hash.
  */
-export function plain(found: Versioned | null): Versioned | null {
-  if (found !== null && isRoot(found.value)) throw new ReplyError(WRONG_TYPE)
+export function requireStringValue(found: VersionedValue | null): VersionedValue | null {
+  if (found !== null && isCollectionRoot(found.value)) throw new ReplyError(ERR_WRONG_TYPE)
   return found
 }

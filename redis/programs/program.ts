@@ -5,40 +5,40 @@
  */
 
 import type { ProgramOutcome, ProgramRunner, ProgramState } from '../../chain/programs/programs.ts'
-import { ANYBODY, type Grant, type Principal } from '../../protocol/access.ts'
+import { type Grant, type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { CodecError, FieldReader } from '../../protocol/codec/fields.ts'
-import type { Call } from '../../protocol/commands.ts'
+import type { ProgramCall } from '../../protocol/commands.ts'
 import { asSeq, type Key } from '../../protocol/ids.ts'
 import { PAYLOAD_BYTES_MAX, READ_BYTES_MAX } from '../../protocol/limits.ts'
 import {
-  CHANGED,
   encodeProgram,
   encodeRefusal,
   encodeReplies,
   type ProgramMode,
   readGrants,
-  readMode,
-  type Watched,
-  withKeys,
-  withMessages,
+  readProgramMode,
+  WATCHED_KEY_CHANGED,
+  type WatchedVersions,
+  withAccessedKeys,
+  withPublishedMessages,
 } from '../../protocol/programs.ts'
-import type { Reach } from '../access/script-keys.ts'
-import { cleanTrimmed } from '../collections/trim-cleaners.ts'
-import { isWrite, keysOf, type Request } from '../command.ts'
+import type { UndeclaredKeyPolicy } from '../access/script-keys.ts'
+import { runBackgroundTrimCleanup } from '../collections/trim-cleaners.ts'
+import { extractCommandKeys, isWriteCommand, type RedisRequest } from '../command.ts'
 import type { ListenerServices, RedisSession } from '../connection/session.ts'
-import { areaOf, DATABASES } from '../keys/databases.ts'
-import { inStore } from '../listener/fatal-errors.ts'
-import { LIMITS } from '../listener/settings.ts'
-import { ScriptStarved } from '../lua/time-budget.ts'
-import { commandOf } from '../registry.ts'
+import { DATABASE_COUNT, databaseKeyPrefix } from '../keys/databases.ts'
+import { callWithFatalErrors } from '../listener/fatal-errors.ts'
+import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
+import { ScriptCpuStarvedError } from '../lua/time-budget.ts'
+import { lookUpCommand } from '../registry.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import { Args } from '../resp/request-reader.ts'
-import { LongReads, ReadUnfinished } from './long-reads.ts'
+import { PausableReads, ReadUnfinishedError } from './long-reads.ts'
 import type { ProgramHost } from './program-host.ts'
-import { Space } from './program-keyspace.ts'
+import { ProgramKeyspace } from './program-keyspace.ts'
 import { runCommand } from './run-command.ts'
-import type { Scripts } from './script-cache.ts'
+import type { ScriptEngine } from './script-cache.ts'
 
 /**
  * The properties of a client's connection that affect the replies to its commands, such as its RESP version
@@ -51,32 +51,32 @@ type Asker = Pick<RedisSession, 'protocol' | 'principal'> & {
 interface ProgramOptions extends Pick<ProgramMode, 'reportsKeys' | 'mayEndEarly'> {
   /** The keys of the requests, and the watched keys. By default they are extracted from the requests. */
   readonly keys?: readonly Key[]
-  readonly watched?: Watched | null
+  readonly watched?: WatchedVersions | null
 }
 
-const NOTHING_WATCHED: Watched = new Map()
+const NOTHING_WATCHED: WatchedVersions = new Map()
 
 /**
  * A program made of requests whose keys all belong to one chain. It is encoded only if it is sent to another
  * process; a local replica runs the object directly. The requests must not change before the program has run
  * or been encoded.
  */
-export class Program implements Call {
+export class RedisProgram implements ProgramCall {
   readonly type = 'call'
   readonly keys: readonly Key[]
-  readonly requests: readonly Request[]
+  readonly requests: readonly RedisRequest[]
   readonly mode: ProgramMode
   readonly user: Principal | null
-  readonly watched: Watched
+  readonly watched: WatchedVersions
 
   constructor(
-    given: readonly Request[],
+    given: readonly RedisRequest[],
     { protocol, principal, listener }: Asker,
     options: ProgramOptions = {},
   ) {
     const { keys = keysOfAll(given), watched, reportsKeys = false, mayEndEarly = false } = options
     // Repeated keys do no harm, but count toward the limit on the keys of one command.
-    this.keys = keys.length <= LIMITS.readKeysMax ? keys : [...new Set(keys)]
+    this.keys = keys.length <= REDIS_LISTENER_LIMITS.readKeysMax ? keys : [...new Set(keys)]
     this.requests = completedAll(given, listener.host.scripts)
     this.mode = { protocol, reportsKeys, mayEndEarly, isOfProxy: listener.proxies }
     this.user = principal
@@ -90,8 +90,8 @@ export class Program implements Call {
   }
 }
 
-const keysOfAll = (requests: readonly Request[]): readonly Key[] =>
-  requests.flatMap(({ command, args }) => keysOf(command, args))
+const keysOfAll = (requests: readonly RedisRequest[]): readonly Key[] =>
+  requests.flatMap(({ command, args }) => extractCommandKeys(command, args))
 
 /**
  * When EVALSHA is replaced by its script, the script counts as at least this many bytes toward the
@@ -100,31 +100,32 @@ const keysOfAll = (requests: readonly Request[]): readonly Key[] =>
 const SCRIPT_BYTES_MIN = 4096
 
 /** Expands each EVALSHA to its script. @throws {ReplyError} the expanded requests are too long together. */
-function completedAll(given: readonly Request[], scripts: Scripts): readonly Request[] {
+function completedAll(given: readonly RedisRequest[], scripts: ScriptEngine): readonly RedisRequest[] {
   let bytes = 0
   return given.map((request, i) => {
     const whole = completed(request, scripts)
     // The first request is not counted, so that a single EVALSHA is never refused for its size.
     if (i > 0 && whole !== request) bytes += Math.max(whole.args.byteLength, SCRIPT_BYTES_MIN)
-    if (bytes > LIMITS.queuedBytesMax)
+    if (bytes > REDIS_LISTENER_LIMITS.queuedBytesMax)
       throw new ReplyError(
-        `ERR the scripts of a transaction have at most ${LIMITS.queuedBytesMax} bytes together`,
+        `ERR the scripts of a transaction have at most ${REDIS_LISTENER_LIMITS.queuedBytesMax} bytes together`,
       )
     return whole
   })
 }
 
-function completed(request: Request, scripts: Scripts): Request {
+function completed(request: RedisRequest, scripts: ScriptEngine): RedisRequest {
   request.command.remember?.(request.args, scripts)
   const args = request.command.complete?.(request.args, scripts) ?? null
-  return args === null ? request : { command: commandOf(args), args }
+  return args === null ? request : { command: lookUpCommand(args), args }
 }
 
 /** @throws {CodecError | ReplyError} the request is malformed, or is not allowed in a program. */
-function readRequest(reader: FieldReader): Request {
+function readRequest(reader: FieldReader): RedisRequest {
   const args = new Args()
   args.area = reader.name()
-  if (args.area.length > areaOf(DATABASES).length) throw new CodecError('there is no such database')
+  if (args.area.length > databaseKeyPrefix(DATABASE_COUNT).length)
+    throw new CodecError('there is no such database')
   for (let left = reader.listLength(); left > 0; left--) {
     const start = reader.count()
     // Overlapping arguments could be much longer in total than the encoded request.
@@ -134,12 +135,12 @@ function readRequest(reader: FieldReader): Request {
   const { buffer, byteOffset, length } = reader.bytes()
   args.buffer = Buffer.from(buffer, byteOffset, length)
   if (args.ends.some((end) => end > length)) throw new CodecError('an argument ends behind its request')
-  return { command: commandOf(args), args }
+  return { command: lookUpCommand(args), args }
 }
 
 /** Creates the function that a server's replicas call to run a batch of Redis commands (a program). */
-export function programRunnerOf(host: ProgramHost): ProgramRunner {
-  const longReads = new LongReads()
+export function createProgramRunner(host: ProgramHost): ProgramRunner {
+  const longReads = new PausableReads()
   return (call, state) => runProgram(call, state, host, longReads)
 }
 
@@ -148,34 +149,41 @@ export function programRunnerOf(host: ProgramHost): ProgramRunner {
  * nothing is changed. Only failures of the store are thrown to the caller.
  */
 export function runProgram(
-  call: Call,
+  call: ProgramCall,
   state: ProgramState,
   host: ProgramHost,
-  longReads?: LongReads,
+  longReads?: PausableReads,
 ): ProgramOutcome {
   try {
     if (state.trimBudget !== undefined)
-      return { writes: cleanTrimmed(call.keys, state, state.trimBudget), reply: new Uint8Array(0) }
-    const program = call instanceof Program ? call : decodeProgram(call, state)
+      return {
+        writes: runBackgroundTrimCleanup(call.keys, state, state.trimBudget),
+        reply: new Uint8Array(0),
+      }
+    const program = call instanceof RedisProgram ? call : decodeProgram(call, state)
     for (const [key, version] of program.watched)
-      if ((inStore(() => state.newest(key))?.version ?? null) !== version)
-        return { writes: [], reply: CHANGED }
+      if ((callWithFatalErrors(() => state.newest(key))?.version ?? null) !== version)
+        return { writes: [], reply: WATCHED_KEY_CHANGED }
     const reach = reachOf(call, program, state)
     try {
       return runRequests(program, state, host, reach, longReads)
     } catch (error) {
-      if (!(error instanceof ScriptStarved)) throw error
+      if (!(error instanceof ScriptCpuStarvedError)) throw error
       return runRequests(program, state, host, reach)
     }
   } catch (error) {
-    if (error instanceof ReadUnfinished) return { writes: [], reply: error.answer }
+    if (error instanceof ReadUnfinishedError) return { writes: [], reply: error.answer }
     const message =
       error instanceof CodecError ? `ERR no program: ${error.message}` : host.errorFor(error).message
     return { writes: [], reply: encodeRefusal(Buffer.from(message)) }
   }
 }
 
-const userWith = (grants: readonly Grant[]): Principal => ({ ...ANYBODY, member: false, grants })
+const userWith = (grants: readonly Grant[]): Principal => ({
+  ...UNRESTRICTED_PRINCIPAL,
+  member: false,
+  grants,
+})
 
 /**
  * Determines which keys a Lua script may use besides those that it declares in KEYS. A proxy sends the
@@ -183,11 +191,11 @@ const userWith = (grants: readonly Grant[]): Principal => ({ ...ANYBODY, member:
  * So both the Redis user and the sender must have permission for a key.
  */
 function reachOf(
-  call: Call,
-  { user, mode: { isOfProxy = false } }: Omit<Program, keyof Call>,
+  call: ProgramCall,
+  { user, mode: { isOfProxy = false } }: Omit<RedisProgram, keyof ProgramCall>,
   { undeclared }: ProgramState,
-): Reach | null {
-  const sender = call instanceof Program ? user : call.senderGrants && userWith(call.senderGrants)
+): UndeclaredKeyPolicy | null {
+  const sender = call instanceof RedisProgram ? user : call.senderGrants && userWith(call.senderGrants)
   if (!sender || undeclared === undefined) return null
   return { undeclared, users: user === null || user === sender ? [sender] : [sender, user], isOfProxy }
 }
@@ -198,20 +206,24 @@ function reachOf(
  * transaction that a Redis listener accepts, with its watched keys, scripts and permissions.
  */
 const PROGRAM_LIMITS = {
-  itemsMax: LIMITS.argumentsMax + 3 * LIMITS.queuedMax,
+  itemsMax: REDIS_LISTENER_LIMITS.argumentsMax + 3 * REDIS_LISTENER_LIMITS.queuedMax,
   keyBytesMax: PAYLOAD_BYTES_MAX,
 }
-const PROGRAM_BYTES_MAX = 2 * LIMITS.queuedBytesMax + PAYLOAD_BYTES_MAX
+const PROGRAM_BYTES_MAX = 2 * REDIS_LISTENER_LIMITS.queuedBytesMax + PAYLOAD_BYTES_MAX
 
 /** @throws {CodecError | ReplyError} the program is malformed, or may not run here. */
-function decodeProgram({ keys, payload }: Call, state: ProgramState): Omit<Program, keyof Call> {
+function decodeProgram(
+  { keys, payload }: ProgramCall,
+  state: ProgramState,
+): Omit<RedisProgram, keyof ProgramCall> {
   if (payload.length > PROGRAM_BYTES_MAX) throw new CodecError(`more than ${PROGRAM_BYTES_MAX} bytes`)
   const reader = new FieldReader(payload)
   reader.limit(PROGRAM_LIMITS)
-  const mode = readMode(reader)
+  const mode = readProgramMode(reader)
   const versions = reader.list((from) => [from.key(), from.count()] as const)
   const count = reader.listLength()
-  if (count > LIMITS.queuedMax) throw new CodecError(`more than ${LIMITS.queuedMax} requests`)
+  if (count > REDIS_LISTENER_LIMITS.queuedMax)
+    throw new CodecError(`more than ${REDIS_LISTENER_LIMITS.queuedMax} requests`)
   const requests = Array.from({ length: count }, () => readRequest(reader))
   if (state.isRepeated) refuseScripts(requests)
   const grants = readGrants(reader)
@@ -219,7 +231,7 @@ function decodeProgram({ keys, payload }: Call, state: ProgramState): Omit<Progr
   // The sender's permissions were checked only for the keys that it declared in `keys`, so refuse any other
   // key. That includes watched keys, because watching reveals whether a key has changed.
   const isForeign = (key: Key) => !given.has(key)
-  const hasForeign = ({ command, args }: Request) => keysOf(command, args).some(isForeign)
+  const hasForeign = ({ command, args }: RedisRequest) => extractCommandKeys(command, args).some(isForeign)
   if (versions.some(([key]) => isForeign(key)) || requests.some(hasForeign))
     throw new ReplyError('ERR a program may only use the keys that it names')
   const watched = new Map(versions.map(([key, seq]) => [key, seq === 0 ? null : asSeq(seq)]))
@@ -234,7 +246,7 @@ function decodeProgram({ keys, payload }: Call, state: ProgramState): Omit<Progr
  *
  * @throws {ReplyError} one of the requests is a script.
  */
-function refuseScripts(requests: readonly Request[]): void {
+function refuseScripts(requests: readonly RedisRequest[]): void {
   if (requests.some(({ command }) => command.group === 'scripting'))
     throw new ReplyError(
       'ERR a write cannot run scripts with --replication raft or raft-lease; no key was changed',
@@ -255,16 +267,21 @@ const replies = new ReplyWriter(undefined, READ_BYTES_MAX)
  * @throws {ReplyError} the whole batch is refused.
  */
 function runRequests(
-  { requests, mode, user }: Omit<Program, keyof Call>,
+  { requests, mode, user }: Omit<RedisProgram, keyof ProgramCall>,
   state: ProgramState,
   host: ProgramHost,
-  reach: Reach | null,
-  longReads?: LongReads,
+  reach: UndeclaredKeyPolicy | null,
+  longReads?: PausableReads,
 ): ProgramOutcome {
   // Whether the reply may become part of a log entry. That can happen even if the batch only reads, because a
   // client can send read-only commands to the head as a write.
-  const isLogged = state.isRepeated || requests.some(({ command }) => isWrite(command))
-  const space = new Space(state, isLogged ? 0 : Math.floor(host.ports.rng.next() * 2 ** 32), user, host)
+  const isLogged = state.isRepeated || requests.some(({ command }) => isWriteCommand(command))
+  const space = new ProgramKeyspace(
+    state,
+    isLogged ? 0 : Math.floor(host.ports.rng.next() * 2 ** 32),
+    user,
+    host,
+  )
   space.reach = reach
   if (mode.reportsKeys) space.read = new Set()
   replies.reset(false)
@@ -274,9 +291,13 @@ function runRequests(
   for (const request of requests) {
     runCommand(space, request, replies, mayPause ? longReads : undefined)
     ends.push(replies.length)
-    if (mode.mayEndEarly && (space.cost > EARLY_END_COST || replies.length > LIMITS.readBytesWanted)) break
+    if (
+      mode.mayEndEarly &&
+      (space.cost > EARLY_END_COST || replies.length > REDIS_LISTENER_LIMITS.readBytesWanted)
+    )
+      break
   }
   const answer = encodeReplies(replies.written, ends)
-  const reported = space.read === null ? answer : withKeys(answer, [...space.read], space.changed)
-  return { writes: space.mutations, reply: withMessages(reported, space.messages) }
+  const reported = space.read === null ? answer : withAccessedKeys(answer, [...space.read], space.changed)
+  return { writes: space.mutations, reply: withPublishedMessages(reported, space.messages) }
 }

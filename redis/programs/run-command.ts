@@ -1,9 +1,9 @@
 /** Runs one command on a snapshot of the keys, whether a client has sent it or a script has called it. */
-import { keysOf, type Request } from '../command.ts'
-import { ProgramStopped, ReplyError } from '../resp/reply-error.ts'
+import { extractCommandKeys, type RedisRequest } from '../command.ts'
+import { BatchAbortedError, ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import type { LongReads } from './long-reads.ts'
-import type { Space } from './program-keyspace.ts'
+import type { PausableReads } from './long-reads.ts'
+import type { ProgramKeyspace } from './program-keyspace.ts'
 
 /**
  * Runs one command of a batch (a program) and writes its reply. If the reply is an error, the command has
@@ -11,15 +11,20 @@ import type { Space } from './program-keyspace.ts'
  *
  * @param longReads - allows a read to pause, if it is the only command of its batch. By default it runs to
  * its end.
- * @throws {ProgramStopped} the whole batch is aborted, and its changes are discarded.
+ * @throws {BatchAbortedError} the whole batch is aborted, and its changes are discarded.
  */
-export function runCommand(space: Space, request: Request, reply: ReplyWriter, longReads?: LongReads): void {
+export function runCommand(
+  space: ProgramKeyspace,
+  request: RedisRequest,
+  reply: ReplyWriter,
+  longReads?: PausableReads,
+): void {
   const begun = reply.length
   try {
     runOn(space, request, reply, longReads)
     space.keep()
   } catch (error) {
-    if (!(error instanceof ReplyError) || error instanceof ProgramStopped) throw error
+    if (!(error instanceof ReplyError) || error instanceof BatchAbortedError) throw error
     space.undo()
     reply.rewind(begun)
     reply.error(error.message)
@@ -32,14 +37,19 @@ export function runCommand(space: Space, request: Request, reply: ReplyWriter, l
  */
 const ARGUMENTS_PER_UNIT = 4
 
-function runOn(space: Space, { command, args }: Request, reply: ReplyWriter, longReads?: LongReads): void {
+function runOn(
+  space: ProgramKeyspace,
+  { command, args }: RedisRequest,
+  reply: ReplyWriter,
+  longReads?: PausableReads,
+): void {
   space.spend(args.count / ARGUMENTS_PER_UNIT)
   space.spendBytes(args.byteLength)
   if (command.run === undefined) throw new ReplyError('ERR Command not allowed inside a transaction')
   // Record the keys of a read for client-side caching. Skip scripts: their keys are recorded when the
   // commands that they call read them.
   if (space.read !== null && command.flags.includes('readonly') && command.group !== 'scripting')
-    for (const key of keysOf(command, args)) space.read.add(key)
+    for (const key of extractCommandKeys(command, args)) space.read.add(key)
   if (longReads !== undefined && command.steps !== undefined) longReads.run(command.steps, space, args, reply)
   else command.run(space, args, reply)
 }

@@ -6,35 +6,40 @@
  */
 import type { Failure, ReadCommand, ReadResult, WriteCommand, WriteResult } from '../../protocol/commands.ts'
 import { asMillis, type Key, NO_SEQ, type Seq } from '../../protocol/ids.ts'
-import { answerBytesOf, effectsIn, joinedAnswerIn, type Watched } from '../../protocol/programs.ts'
-import { type Command, hasLeadingKeys, type Request } from '../command.ts'
+import {
+  decodeAnswerUnsplit,
+  decodeProgramEffects,
+  encodedProgramAnswer,
+  type WatchedVersions,
+} from '../../protocol/programs.ts'
+import { hasLeadingKeys, type RedisCommand, type RedisRequest } from '../command.ts'
 import { readSetOptions } from '../commands/set-options.ts'
-import { showValue } from '../commands/strings.ts'
-import type { Done, RedisSession } from '../connection/session.ts'
-import { ProgramStopped } from '../resp/reply-error.ts'
+import { replyWithValue } from '../commands/strings.ts'
+import type { ExecutedBatch, RedisSession } from '../connection/session.ts'
+import { BatchAbortedError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { Args } from '../resp/request-reader.ts'
-import { Program, runProgram } from './program.ts'
-import { plain } from './program-keyspace.ts'
+import { RedisProgram, runProgram } from './program.ts'
+import { requireStringValue } from './program-keyspace.ts'
 
 /** A request whose keys are known. */
-export interface KeyedRequest extends Request {
+export interface KeyedRequest extends RedisRequest {
   readonly keys: readonly Key[]
 }
 
 /** Requests that are executed atomically. */
-export interface Work {
+export interface AtomicRequests {
   readonly requests: readonly KeyedRequest[]
   /** The keys of all requests, and those that are watched. */
   readonly keys: readonly Key[]
   /** The watched keys, or null if this is not a transaction. */
-  readonly watched: Watched | null
+  readonly watched: WatchedVersions | null
   /** True if the client may cache what the requests read. */
   readonly isTracked: boolean
 }
 
-export type Outcome =
-  | Done
+export type BatchOutcome =
+  | ExecutedBatch
   /** A watched key had changed, so nothing was done. */
   | { readonly type: 'changed' }
   /** The whole batch of requests was refused with this error. */
@@ -48,21 +53,21 @@ const NO_ARGUMENTS = new Args()
  * Copies a read request so that it can be sent later. A GET needs only its key, so its arguments are not
  * copied.
  */
-export function keptRead(command: Command, given: Args, keys: readonly Key[]): KeyedRequest {
+export function copyReadRequest(command: RedisCommand, given: Args, keys: readonly Key[]): KeyedRequest {
   if (command.name === 'get') return { command, args: NO_ARGUMENTS, keys }
   const args = given.share()
   if (hasLeadingKeys(command)) args.leadingKeys = keys
   return { command, args, keys }
 }
 
-export function readOf(work: Work, session: RedisSession): ReadCommand {
+export function toReadCommand(work: AtomicRequests, session: RedisSession): ReadCommand {
   const onlyGets = work.watched === null && work.requests.every(({ args }) => args === NO_ARGUMENTS)
   return onlyGets
     ? { type: 'get', keys: work.keys }
     : programOf(work, work.requests.map(withArguments), session)
 }
 
-const withArguments = (request: KeyedRequest): Request =>
+const withArguments = (request: KeyedRequest): RedisRequest =>
   request.args === NO_ARGUMENTS
     ? { command: request.command, args: Args.of(['get', ...request.keys]) }
     : request
@@ -72,7 +77,7 @@ const withArguments = (request: KeyedRequest): Request =>
  * input buffer, so that buffer may be reused.
  * @throws {ReplyError} SET has invalid options.
  */
-export function writeOf(work: Work, session: RedisSession): WriteCommand {
+export function toWriteCommand(work: AtomicRequests, session: RedisSession): WriteCommand {
   if (work.watched !== null) return programOf(work, work.requests, session)
   const { command, args, keys } = work.requests[0] as KeyedRequest
   const options = command.name === 'set' ? readSetOptions(args, 3, session.listener.wallMs()) : null
@@ -83,9 +88,13 @@ export function writeOf(work: Work, session: RedisSession): WriteCommand {
   return programOf(work, [{ command, args: args.keep() }], session)
 }
 
-function programOf({ keys, watched, isTracked }: Work, requests: readonly Request[], session: RedisSession) {
+function programOf(
+  { keys, watched, isTracked }: AtomicRequests,
+  requests: readonly RedisRequest[],
+  session: RedisSession,
+) {
   const reportsKeys = isTracked || session.tracking?.noLoop === true
-  return new Program(requests, session, { keys, watched, reportsKeys, mayEndEarly: watched === null })
+  return new RedisProgram(requests, session, { keys, watched, reportsKeys, mayEndEarly: watched === null })
 }
 
 /**
@@ -94,12 +103,12 @@ function programOf({ keys, watched, isTracked }: Work, requests: readonly Reques
  * @returns the outcome, or the first key that a script tried to use. In that case the run was stopped, and
  * must be repeated at the chain of that key.
  */
-export function runWithoutKeys(work: Work, session: RedisSession): Outcome | Key {
+export function runWithoutKeys(work: AtomicRequests, session: RedisSession): BatchOutcome | Key {
   const { listener } = session
   const wanted: Key[] = []
   const use = (key: Key) => {
     wanted.push(key)
-    throw new ProgramStopped('ERR the script needs a key')
+    throw new BatchAbortedError('ERR the script needs a key')
   }
   const undeclared = { isOnlyChain: listener.topology.isOneChain, use }
   const state = {
@@ -113,10 +122,10 @@ export function runWithoutKeys(work: Work, session: RedisSession): Outcome | Key
   return wanted[0] ?? outcomeOfProgram(reply, NO_SEQ)
 }
 
-export function outcomeOf(
+export function toBatchOutcome(
   command: ReadCommand | WriteCommand,
   result: ReadResult | WriteResult | Failure,
-): Outcome {
+): BatchOutcome {
   if (result.type === 'failure') return result
   if (result.type === 'refused') return { type: 'refused', reason: `ERR ${result.message}` }
   const at = 'at' in result ? result.at : 'version' in result ? result.version : NO_SEQ
@@ -124,8 +133,10 @@ export function outcomeOf(
     return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: NONE, show: showNull }
   if (command.type === 'put')
     return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: [command.key], show: showOk }
-  if (command.type !== 'get' || result.type !== 'values') return outcomeOfProgram(answerBytesOf(result), at)
-  const show = (index: number, reply: ReplyWriter) => showValue(plain(result.values[index] ?? null), reply)
+  if (command.type !== 'get' || result.type !== 'values')
+    return outcomeOfProgram(encodedProgramAnswer(result), at)
+  const show = (index: number, reply: ReplyWriter) =>
+    replyWithValue(requireStringValue(result.values[index] ?? null), reply)
   return {
     type: 'done',
     count: command.keys.length,
@@ -140,12 +151,12 @@ export function outcomeOf(
 const showNull = (_: number, reply: ReplyWriter): void => reply.null()
 const showOk = (_: number, reply: ReplyWriter): void => reply.ok()
 
-function outcomeOfProgram(bytes: Uint8Array, at: Seq): Outcome {
-  const answer = joinedAnswerIn(bytes)
+function outcomeOfProgram(bytes: Uint8Array, at: Seq): BatchOutcome {
+  const answer = decodeAnswerUnsplit(bytes)
   if (answer.type === 'changed') return answer
   if (answer.type === 'refused')
     return { type: 'refused', reason: Buffer.from(answer.reason).toString('latin1') }
-  const { messages, read, changed } = effectsIn(bytes)
+  const { messages, read, changed } = decodeProgramEffects(bytes)
   const { joined, bounds } = answer
   const show = (index: number, reply: ReplyWriter) =>
     reply.relay(joined, bounds[index] ?? 0, bounds[index + 1] ?? 0)

@@ -1,19 +1,20 @@
-import { PIECE_MS_MAX } from '../../server/scheduler.ts'
+import { WORK_UNIT_MS_MAX } from '../../server/scheduler.ts'
 import type { RedisPorts } from '../listener/ports.ts'
 
 /** The CPU time is read this often. Most work ends before it is read for the first time. */
 const MS_BETWEEN_READINGS = 10
 /**
  * Work must stop once it has used this much CPU time. That is a little less than its time slice
- * (`PIECE_MS_MAX`), because the clock is read only at intervals, and the work continues between two readings.
+ * (`WORK_UNIT_MS_MAX`), because the clock is read only at intervals, and the work continues between two
+ * readings.
  */
-export const USED_MS_MAX = PIECE_MS_MAX - MS_BETWEEN_READINGS
+export const SLICE_CPU_MS_MAX = WORK_UNIT_MS_MAX - MS_BETWEEN_READINGS
 
 /**
  * Measures the time of work that runs without yielding to the event loop, so that the work can stop before it
  * blocks other clients for too long. It measures CPU time, so a busy machine does not abort the work.
  */
-export class PieceClock {
+export class TimeSliceClock {
   readonly #ports: Pick<RedisPorts, 'timers' | 'cpuMs'>
   #readsAtMs: number
   #firstCpuMs: number | null = null
@@ -40,6 +41,6 @@ export class PieceClock {
 
   /** Whether the work has used up its time slice, and must stop. */
   get isOver(): boolean {
-    return this.usedMs() > USED_MS_MAX
+    return this.usedMs() > SLICE_CPU_MS_MAX
   }
 }

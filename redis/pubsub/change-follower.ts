@@ -13,23 +13,23 @@
 import type { FeedItem } from '../../client/chain-feed.ts'
 import { ChangeFeed } from '../../client/change-feed.ts'
 import { sleep } from '../../client/sleep.ts'
-import { type ChainConfig, isUnused, lastMoveOf } from '../../protocol/chain-config.ts'
+import { type ChainConfig, hasNeverOwnedSlots, lastMoveNumber } from '../../protocol/chain-config.ts'
 import type { ChangesResult, ReadResult } from '../../protocol/commands.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { asKey, asMillis, type ChainId, type Key } from '../../protocol/ids.ts'
-import { supports } from '../../protocol/replication.ts'
+import { supportsFeature } from '../../protocol/replication.ts'
 import {
   ALL_SLOTS,
-  joinRanges,
-  rangesHave,
-  rangesHaveAll,
-  rangesWithout,
+  mergeRanges,
+  rangesContain,
+  rangesContainAll,
   SLOT_COUNT,
   type SlotRange,
-  slotOf,
+  slotOfKey,
+  subtractRanges,
 } from '../../protocol/slots.ts'
 import type { EventLoop, Timer } from '../../protocol/timers.ts'
-import { ask, configOf, mapOf, slotsOf } from '../routing/client-adapter.ts'
+import { callStore, createLiveScanMap, findChainConfig, ownedSlotRanges } from '../routing/client-adapter.ts'
 import type { RedisStore } from '../routing/redis-store.ts'
 import type { Topology } from '../routing/topology.ts'
 
@@ -138,7 +138,7 @@ export class ChangeFollower {
 
   constructor(listener: FollowerListener) {
     this.#listener = listener
-    this.isSupported = supports(listener.store.view.protocol, 'changes')
+    this.isSupported = supportsFeature(listener.store.view.protocol, 'changes')
   }
 
   /** Starts to follow the changes, unless that is already running. */
@@ -164,8 +164,8 @@ export class ChangeFollower {
    * already moved past that version, or it does not cover the key's slot.
    */
   hasPassed(key: Key, version: number): boolean {
-    const slot = slotOf(key)
-    return version < (this.#passed[slot] ?? 0) || !rangesHave(this.#followed, slot)
+    const slot = slotOfKey(key)
+    return version < (this.#passed[slot] ?? 0) || !rangesContain(this.#followed, slot)
   }
 
   /**
@@ -174,7 +174,7 @@ export class ChangeFollower {
    */
   silentMs(configs: readonly ChainConfig[] = this.#wanted): number {
     const ages = configs
-      .filter((config) => !isUnused(config))
+      .filter((config) => !hasNeverOwnedSlots(config))
       .map(({ chain }) => this.#nowMs - (this.#progress.get(chain)?.confirmedAtMs ?? this.#nowMs))
     return Math.max(0, ...ages)
   }
@@ -196,7 +196,7 @@ export class ChangeFollower {
 
   get #isWorthWaiting(): boolean {
     if (!this.isSupported || this.#ticker === null || this.#nowMs >= this.#beginByMs) return false
-    return !rangesHaveAll(this.#followed, slotsOf(this.#wanted))
+    return !rangesContainAll(this.#followed, ownedSlotRanges(this.#wanted))
   }
 
   #releaseWaiting(): void {
@@ -250,7 +250,7 @@ export class ChangeFollower {
     for (const chain of this.#progress.keys()) {
       if (wanted.some((config) => config.chain === chain)) continue
       this.#progress.delete(chain)
-      if (configOf(this.#listener.store, chain)?.removed) continue
+      if (findChainConfig(this.#listener.store, chain)?.removed) continue
       this.#feed?.remove(chain)
       this.#lose(chain)
     }
@@ -273,7 +273,7 @@ export class ChangeFollower {
   }
 
   get #followsAll(): boolean {
-    return this.#listener.proxies && rangesHaveAll(this.#followed, ALL_SLOTS)
+    return this.#listener.proxies && rangesContainAll(this.#followed, ALL_SLOTS)
   }
 
   /**
@@ -290,9 +290,9 @@ export class ChangeFollower {
       prefix: ALL,
       after: LAST_KEY,
       limit: 1,
-      lastMove: lastMoveOf(config),
+      lastMove: lastMoveNumber(config),
     } as const
-    const page = await ask<ReadResult>(store, (done) => store.read(chain, command, done)).catch(
+    const page = await callStore<ReadResult>(store, (done) => store.read(chain, command, done)).catch(
       (error: unknown) => {
         if (error instanceof StoreError) return null
         throw error
@@ -323,9 +323,9 @@ export class ChangeFollower {
    * slots is newly followed.
    */
   #followSlots(slots: readonly SlotRange[], version: number): boolean {
-    const added = rangesWithout(slots, this.#followed)
+    const added = subtractRanges(slots, this.#followed)
     for (const [first, last] of added) for (let slot = first; slot <= last; slot++) this.#pass(slot, version)
-    this.#followed = joinRanges([...this.#followed, ...added])
+    this.#followed = mergeRanges([...this.#followed, ...added])
     return added.length > 0
   }
 
@@ -348,9 +348,9 @@ export class ChangeFollower {
     const feed: ChangeFeed = new ChangeFeed([], {
       prefix: ALL,
       waitMs: WAIT_MS,
-      map: mapOf(store, () => []), // starts empty: `#probe` adds each chain
+      map: createLiveScanMap(store, () => []), // starts empty: `#probe` adds each chain
       askChanges: (chain, command) =>
-        ask<ChangesResult>(store, (done) => store.changes(chain, command, done)),
+        callStore<ChangesResult>(store, (done) => store.changes(chain, command, done)),
       // This feed delivers only new changes, and never reads the existing keys first. So it needs no way to
       // read them.
       readPage: () => Promise.reject(new Error('the listener reads no snapshot')),
@@ -402,7 +402,7 @@ export class ChangeFollower {
       if (item === null) break
       items.push(item)
     }
-    for (const { change } of items) this.#pass(slotOf(change.key), change.seq)
+    for (const { change } of items) this.#pass(slotOfKey(change.key), change.seq)
     for (const listener of this.listeners) listener.onChanges(items)
   }
 }

@@ -4,15 +4,19 @@
  * from the change feed.
  */
 
-import { ANYBODY, ownerOf } from '../../protocol/access.ts'
+import { sessionOwnerName, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import type { Scheduler } from '../../server/scheduler.ts'
-import { UserShares } from '../../transport/user-shares.ts'
-import { type ClientState, KINDS, type Kind } from '../connection/client-state.ts'
-import { matchesGlob, PATTERN_BYTES_MAX, prefixOf } from '../keys/glob.ts'
+import { UserQuotas } from '../../transport/user-quotas.ts'
+import {
+  type RedisClientState,
+  SUBSCRIPTION_KINDS,
+  type SubscriptionKind,
+} from '../connection/client-state.ts'
+import { globLiteralPrefix, matchesGlob, PATTERN_BYTES_MAX } from '../keys/glob.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import { Deliveries, type Delivery, type Message } from './delivery-queue.ts'
+import { type PublishedMessage, type PubSubDelivery, PubSubDeliveryQueue } from './delivery-queue.ts'
 
 /** The size of a message's header: its kind, and the length of the channel name. */
 const HEAD_BYTES = 5
@@ -43,21 +47,21 @@ const COMPARISONS_PER_US = 200
  * True if a subscription to this channel name or pattern may receive keyspace events (Redis's notifications
  * about changed keys).
  */
-export function isOfEvents(kind: Kind, name: string): boolean {
+export function mayReceiveKeyspaceEvents(kind: SubscriptionKind, name: string): boolean {
   if (kind === 'shardChannels') return false
   if (kind === 'channels') return name.startsWith(EVENTS)
-  const prefix = prefixOf(name)
+  const prefix = globLiteralPrefix(name)
   return prefix.startsWith(EVENTS) || (prefix !== name && EVENTS.startsWith(prefix))
 }
 
-export class Channels {
+export class PubSubChannels {
   readonly #tellOthers: (payload: Uint8Array) => void
   readonly #scheduler: Scheduler
-  readonly #deliveries: Deliveries
+  readonly #deliveries: PubSubDeliveryQueue
   #patternSubscriptions = 0
   /** The total length of all distinct patterns. */
   #patternBytes = 0
-  readonly #subscribers: Readonly<Record<Kind, Map<string, Set<ClientState>>>> = {
+  readonly #subscribers: Readonly<Record<SubscriptionKind, Map<string, Set<RedisClientState>>>> = {
     channels: new Map(),
     patterns: new Map(),
     shardChannels: new Map(),
@@ -66,9 +70,9 @@ export class Channels {
    * For each client, the user whose subscription quota it uses. That is the user who was logged in at the
    * client's first subscription.
    */
-  readonly #owners = new Map<ClientState, string>()
-  readonly #nameShares = new UserShares(NAMES_BYTES_MAX)
-  readonly #patternShares = new UserShares(PATTERNS_BYTES_MAX)
+  readonly #owners = new Map<RedisClientState, string>()
+  readonly #nameShares = new UserQuotas(NAMES_BYTES_MAX)
+  readonly #patternShares = new UserQuotas(PATTERNS_BYTES_MAX)
   /** Number of names and patterns that may receive keyspace events. */
   #eventNames = 0
   /** Called when the first subscription that may receive keyspace events is added. */
@@ -77,18 +81,18 @@ export class Channels {
   constructor(tellOthers: (payload: Uint8Array) => void, scheduler: Scheduler) {
     this.#tellOthers = tellOthers
     this.#scheduler = scheduler
-    this.#deliveries = new Deliveries(scheduler, {
+    this.#deliveries = new PubSubDeliveryQueue(scheduler, {
       deliver: (message) => this.#deliver(message),
       onLost: (messages) => this.#onLost(messages),
     })
   }
 
   /** @throws {ReplyError} the name is too long, or the user has too many subscriptions. */
-  subscribe(client: ClientState, kind: Kind, name: string): void {
+  subscribe(client: RedisClientState, kind: SubscriptionKind, name: string): void {
     const names = client.subscriptions[kind]
     if (names.has(name)) return
     checkName(kind, name)
-    const owner = this.#owners.get(client) ?? ownerOf(client.principal ?? ANYBODY)
+    const owner = this.#owners.get(client) ?? sessionOwnerName(client.principal ?? UNRESTRICTED_PRINCIPAL)
     if (!this.#sharesOf(kind).take(owner, name.length + SUBSCRIPTION_OVERHEAD_BYTES))
       throw new ReplyError('ERR too many subscriptions of this user at this server')
     this.#owners.set(client, owner)
@@ -99,10 +103,10 @@ export class Channels {
     if (clients !== undefined) return void clients.add(client)
     map.set(name, new Set([client]))
     if (kind === 'patterns') this.#patternBytes += name.length
-    if (isOfEvents(kind, name) && ++this.#eventNames === 1) this.onEventsWanted()
+    if (mayReceiveKeyspaceEvents(kind, name) && ++this.#eventNames === 1) this.onEventsWanted()
   }
 
-  unsubscribe(client: ClientState, kind: Kind, name: string): void {
+  unsubscribe(client: RedisClientState, kind: SubscriptionKind, name: string): void {
     if (!client.subscriptions[kind].delete(name)) return
     this.#sharesOf(kind).leave(this.#owners.get(client) ?? '', name.length + SUBSCRIPTION_OVERHEAD_BYTES)
     const clients = this.#subscribers[kind].get(name)
@@ -111,16 +115,16 @@ export class Channels {
     if (clients?.size !== 0) return
     this.#subscribers[kind].delete(name)
     if (kind === 'patterns') this.#patternBytes -= name.length
-    if (isOfEvents(kind, name)) this.#eventNames--
+    if (mayReceiveKeyspaceEvents(kind, name)) this.#eventNames--
   }
 
-  forget(client: ClientState): void {
-    for (const kind of KINDS)
+  forget(client: RedisClientState): void {
+    for (const kind of SUBSCRIPTION_KINDS)
       for (const name of client.subscriptions[kind]) this.unsubscribe(client, kind, name)
     this.#owners.delete(client)
   }
 
-  #sharesOf(kind: Kind): UserShares {
+  #sharesOf(kind: SubscriptionKind): UserQuotas {
     return kind === 'patterns' ? this.#patternShares : this.#nameShares
   }
 
@@ -129,16 +133,16 @@ export class Channels {
     return this.#eventNames > 0
   }
 
-  get eventSubscribers(): ReadonlySet<ClientState> {
-    const found = new Set<ClientState>()
-    for (const kind of KINDS)
+  get eventSubscribers(): ReadonlySet<RedisClientState> {
+    const found = new Set<RedisClientState>()
+    for (const kind of SUBSCRIPTION_KINDS)
       for (const [name, clients] of this.#subscribers[kind])
-        if (isOfEvents(kind, name)) for (const client of clients) found.add(client)
+        if (mayReceiveKeyspaceEvents(kind, name)) for (const client of clients) found.add(client)
     return found
   }
 
   /**
-   * Sends a message encoded by `messageBytes` to all servers. @returns the number of receivers at this
+   * Sends a message encoded by `encodePubSubMessage` to all servers. @returns the number of receivers at this
    * server.
    */
   publish(payload: Uint8Array): number {
@@ -170,7 +174,7 @@ export class Channels {
    * @returns the number of receivers. Pattern subscribers are not counted if the message is queued and
    * matching the patterns would take long.
    */
-  tell(kind: Message['kind'], channel: string, payload: Uint8Array): number {
+  tell(kind: PublishedMessage['kind'], channel: string, payload: Uint8Array): number {
     const message = { kind, channel, payload }
     if (!this.#mustWait(message)) return finish(this.#deliver(message))
     this.#deliveries.add(message)
@@ -185,7 +189,7 @@ export class Channels {
    * True if a message must be queued instead of delivered now. That is the case if it may have receivers, and
    * either earlier messages are queued or the current time slice is too short for it.
    */
-  #mustWait({ kind, channel, payload }: Message): boolean {
+  #mustWait({ kind, channel, payload }: PublishedMessage): boolean {
     const byPattern = kind === 'channels' ? this.#patternSubscriptions : 0
     const receiversMax = (this.#subscribers[kind].get(channel)?.size ?? 0) + byPattern
     if (receiversMax === 0) return false
@@ -199,7 +203,7 @@ export class Channels {
     return (this.#patternBytes * (channel.length + 1)) / COMPARISONS_PER_US
   }
 
-  *#deliver({ kind, channel, payload }: Message): Delivery {
+  *#deliver({ kind, channel, payload }: PublishedMessage): PubSubDelivery {
     let count = 0
     const word = kind === 'channels' ? 'message' : 'smessage'
     // Iterate over copies, so that a client that keeps resubscribing cannot prolong a delivery forever.
@@ -226,7 +230,7 @@ export class Channels {
    * Disconnects each subscriber that may have missed one of these dropped messages. Redis's protocol has no
    * other way to report lost messages.
    */
-  #onLost(messages: readonly Message[]): void {
+  #onLost(messages: readonly PublishedMessage[]): void {
     const groups = new Set(messages.map(({ kind, channel }) => this.#subscribers[kind].get(channel)))
     const clients = [...groups, ...this.#subscribers.patterns.values()].flatMap((group) => [...(group ?? [])])
     for (const client of new Set(clients)) client.giveUp('messages come faster than they can be delivered')
@@ -236,7 +240,7 @@ export class Channels {
    * Yields the channels or patterns that have subscribers at the TCP port that `asker` uses. A server may
    * have two Redis ports, and clients see each one as a separate cluster node.
    */
-  *names(asker: ClientState, kind: Kind): Generator<string, void> {
+  *names(asker: RedisClientState, kind: SubscriptionKind): Generator<string, void> {
     for (const name of this.#subscribers[kind].keys()) if (this.count(asker, kind, name) > 0) yield name
   }
 
@@ -244,7 +248,7 @@ export class Channels {
    * Counts the subscribers of a channel or pattern. A server may have two Redis ports, and only the
    * subscribers at this client's port are counted.
    */
-  count({ follows }: ClientState, kind: Kind, name: string): number {
+  count({ follows }: RedisClientState, kind: SubscriptionKind, name: string): number {
     let count = 0
     for (const client of this.#subscribers[kind].get(name) ?? []) if (client.follows === follows) count++
     return count
@@ -252,7 +256,7 @@ export class Channels {
 }
 
 /** Encodes a message for other servers. @throws {ReplyError} the channel name is too long. */
-export function messageBytes(
+export function encodePubSubMessage(
   kind: 'channels' | 'shardChannels',
   channel: string,
   message: Uint8Array,
@@ -266,8 +270,8 @@ export function messageBytes(
   return payload
 }
 
-/** Decodes the result of `messageBytes`. Returns null if the bytes are malformed. */
-function messageIn(payload: Uint8Array): Message | null {
+/** Decodes the result of `encodePubSubMessage`. Returns null if the bytes are malformed. */
+function messageIn(payload: Uint8Array): PublishedMessage | null {
   const kind = PUBLISHED[payload[0] ?? -1]
   if (kind === undefined || payload.length < HEAD_BYTES) return null
   const length = Math.min(
@@ -278,14 +282,14 @@ function messageIn(payload: Uint8Array): Message | null {
   return { kind, channel, payload: payload.subarray(HEAD_BYTES + length) }
 }
 
-function finish(delivery: Delivery): number {
+function finish(delivery: PubSubDelivery): number {
   for (;;) {
     const step = delivery.next()
     if (step.done) return step.value
   }
 }
 
-function checkName(kind: Kind, name: string): void {
+function checkName(kind: SubscriptionKind, name: string): void {
   const [what, most] = kind === 'patterns' ? ['pattern', PATTERN_BYTES_MAX] : ['channel', CHANNEL_BYTES_MAX]
   if (name.length > most) throw new ReplyError(`ERR the ${what} has more than ${most} bytes`)
 }

@@ -9,7 +9,7 @@ const WAITING_BYTES_MAX = 128 * 1024 * 1024
 /** The estimated memory overhead of a waiting message, in addition to its bytes. */
 const MESSAGE_BYTES = 400
 
-export interface Message {
+export interface PublishedMessage {
   readonly kind: 'channels' | 'shardChannels'
   readonly channel: string
   readonly payload: Uint8Array
@@ -19,21 +19,21 @@ export interface Message {
  * A delivery in progress. Each step matches one pattern or sends to one subscriber. It returns the number of
  * receivers.
  */
-export type Delivery = Generator<void, number>
+export type PubSubDelivery = Generator<void, number>
 
 interface Waiting {
-  readonly message: Message
+  readonly message: PublishedMessage
   readonly onDelivered: ((count: number) => void) | undefined
-  delivery: Delivery | null
+  delivery: PubSubDelivery | null
 }
 
 interface Subscribers {
-  deliver(message: Message): Delivery
+  deliver(message: PublishedMessage): PubSubDelivery
   /** Called with the messages that were dropped. */
-  onLost(messages: readonly Message[]): void
+  onLost(messages: readonly PublishedMessage[]): void
 }
 
-export class Deliveries {
+export class PubSubDeliveryQueue {
   readonly #queue: WorkQueue
   readonly #subscribers: Subscribers
   /** The waiting messages, the oldest first. */
@@ -49,7 +49,7 @@ export class Deliveries {
     return this.#waiting.size === 0
   }
 
-  add(message: Message, onDelivered?: (count: number) => void): void {
+  add(message: PublishedMessage, onDelivered?: (count: number) => void): void {
     this.#waiting.add({ message, onDelivered, delivery: null })
     this.#bytes += bytesOf(message)
     if (this.#bytes <= WAITING_BYTES_MAX) return this.#queue.wake()
@@ -78,4 +78,5 @@ export class Deliveries {
   }
 }
 
-const bytesOf = ({ channel, payload }: Message): number => MESSAGE_BYTES + channel.length + payload.length
+const bytesOf = ({ channel, payload }: PublishedMessage): number =>
+  MESSAGE_BYTES + channel.length + payload.length

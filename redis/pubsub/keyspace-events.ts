@@ -9,15 +9,15 @@
  * disconnected.
  */
 
-import type { FeedItem, ReadChange } from '../../client/chain-feed.ts'
+import type { DecodedChange, FeedItem } from '../../client/chain-feed.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { type CollectionType, isRoot } from '../../protocol/collections.ts'
+import { type CollectionType, isCollectionRoot } from '../../protocol/collections.ts'
 import type { ChainId } from '../../protocol/ids.ts'
-import { rangesHaveAll } from '../../protocol/slots.ts'
+import { rangesContainAll } from '../../protocol/slots.ts'
 import type { ListenerServices } from '../connection/session.ts'
-import { inDatabase } from '../keys/databases.ts'
-import { latin1 } from '../resp/numbers.ts'
-import { slotsOf } from '../routing/client-adapter.ts'
+import { splitDatabaseKey } from '../keys/databases.ts'
+import { encodeLatin1 } from '../resp/numbers.ts'
+import { ownedSlotRanges } from '../routing/client-adapter.ts'
 import type { ChangeListener } from './change-follower.ts'
 
 /**
@@ -54,16 +54,16 @@ const MEMBER_EVENTS: Readonly<Record<CollectionType, readonly [Event, Event]>> =
   list: ['rpush', 'lpop'],
 }
 
-function eventsOf({ field, type, value, expiresAtWallMs }: ReadChange): readonly Event[] {
+function eventsOf({ field, type, value, expiresAtWallMs }: DecodedChange): readonly Event[] {
   if (field !== null && type !== null && type !== 'string')
     return [MEMBER_EVENTS[type][value === null ? 1 : 0]]
   if (value === null) return [expiresAtWallMs === 0 ? 'del' : 'expired']
-  if (isRoot(value)) return [expiresAtWallMs === 0 ? 'persist' : 'expire']
+  if (isCollectionRoot(value)) return [expiresAtWallMs === 0 ? 'persist' : 'expire']
   return expiresAtWallMs === 0 ? ['set'] : ['set', 'expire']
 }
 
 /** Sorts event classes into Redis's order. Returns null if a character is not a valid class. */
-export function eventClasses(text: string): string | null {
+export function normalizeEventClasses(text: string): string | null {
   if (!/^[Ag$lshzxeKEtmdn]*$/.test(text)) return null
   const given = new Set(text.replace('A', ALL_CLASSES))
   const isAll = [...ALL_CLASSES].every((name) => given.has(name))
@@ -85,7 +85,7 @@ export class KeyspaceEvents implements ChangeListener {
   /** The time when the subscribers were last disconnected, or when the first one subscribed. */
   #sinceMs = 0
   /** The last change of each chain. */
-  readonly #last = new Map<ChainId, ReadChange>()
+  readonly #last = new Map<ChainId, DecodedChange>()
 
   constructor(listener: EventsListener) {
     this.#listener = listener
@@ -152,7 +152,10 @@ export class KeyspaceEvents implements ChangeListener {
    */
   #checkReported(): readonly ChainConfig[] {
     const reported = this.#reported
-    if (!this.#listener.proxies && !rangesHaveAll(slotsOf(reported), slotsOf(this.#before)))
+    if (
+      !this.#listener.proxies &&
+      !rangesContainAll(ownedSlotRanges(reported), ownedSlotRanges(this.#before))
+    )
       this.#disconnect('another server reports some of them now')
     this.#before = reported
     return reported
@@ -168,15 +171,15 @@ export class KeyspaceEvents implements ChangeListener {
     for (const client of channels.eventSubscribers) client.giveUp(`it would miss keyspace events: ${reason}`)
   }
 
-  #tell(change: ReadChange): void {
+  #tell(change: DecodedChange): void {
     const { channels, proxies } = this.#listener
-    const { database, name } = proxies ? inDatabase(change.key) : { database: '0', name: change.key }
+    const { database, name } = proxies ? splitDatabaseKey(change.key) : { database: '0', name: change.key }
     for (const event of eventsOf(change)) {
       if (!this.classes.includes('A') && !this.classes.includes(CLASS_OF[event])) continue
       if (this.classes.includes('K'))
-        channels.tell('channels', `__keyspace@${database}__:${name}`, latin1(event))
+        channels.tell('channels', `__keyspace@${database}__:${name}`, encodeLatin1(event))
       if (this.classes.includes('E'))
-        channels.tell('channels', `__keyevent@${database}__:${event}`, latin1(name))
+        channels.tell('channels', `__keyevent@${database}__:${event}`, encodeLatin1(name))
     }
   }
 }
@@ -185,7 +188,7 @@ export class KeyspaceEvents implements ChangeListener {
  * True if both changes belong to one event: the same log entry changed fields of the same hash in the same
  * way.
  */
-function isSameEvent(one: ReadChange, other: ReadChange): boolean {
+function isSameEvent(one: DecodedChange, other: DecodedChange): boolean {
   if (one.field === null || other.field === null || one.seq !== other.seq) return false
   return one.key === other.key && one.type === other.type && (one.value === null) === (other.value === null)
 }

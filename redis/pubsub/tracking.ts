@@ -5,18 +5,18 @@
  */
 
 import type { FeedItem } from '../../client/chain-feed.ts'
-import { ANYBODY, ownerOf } from '../../protocol/access.ts'
+import { sessionOwnerName, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import type { Key } from '../../protocol/ids.ts'
 import type { EventLoop } from '../../protocol/timers.ts'
-import { UserShares } from '../../transport/user-shares.ts'
-import { INVALIDATIONS, maySee } from '../access/permissions.ts'
-import type { ClientState, TrackingMode } from '../connection/client-state.ts'
-import { inDatabase } from '../keys/databases.ts'
+import { UserQuotas } from '../../transport/user-quotas.ts'
+import { INVALIDATION_CHANNEL, mayListKey } from '../access/permissions.ts'
+import type { RedisClientState, TrackingMode } from '../connection/client-state.ts'
+import { splitDatabaseKey } from '../keys/databases.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ChangeFollower, ChangeListener } from './change-follower.ts'
 
 /** True if the client caches what its next command reads. */
-export function isTracked({ tracking, caching }: ClientState): boolean {
+export function isNextReadTracked({ tracking, caching }: RedisClientState): boolean {
   if (tracking === null) return false
   return tracking.opt === 'in' ? caching === 'yes' : caching !== 'no'
 }
@@ -39,7 +39,7 @@ const SILENCE_MS = 3_000
  */
 interface Reader {
   /** Null once the connection has closed. */
-  client: ClientState | null
+  client: RedisClientState | null
   /**
    * The user whose quota is charged for the key prefixes that this connection tracks (CLIENT TRACKING with
    * PREFIX).
@@ -55,12 +55,12 @@ interface TrackingOptions {
     readonly proxies: boolean
   }
   /** Returns the connection with the given client id. */
-  find(id: number): ClientState | null
+  find(id: number): RedisClientState | null
   /** The memory limit for tracked keys. Above it, the oldest key is invalidated and evicted. */
   readonly bytesMax: number
 }
 
-export class Tracking implements ChangeListener {
+export class ClientCacheTracking implements ChangeListener {
   /**
    * For each key, the connections that may have cached it, each with the commit point of its oldest read of
    * the key.
@@ -68,10 +68,10 @@ export class Tracking implements ChangeListener {
   readonly #readers = new Map<Key, Map<Reader, number>>()
   #readBytes = 0
   readonly #readBytesMax: number
-  readonly #clients = new Map<ClientState, Reader>()
-  readonly #prefixShares = new UserShares(PREFIX_BYTES_MAX)
+  readonly #clients = new Map<RedisClientState, Reader>()
+  readonly #prefixShares = new UserQuotas(PREFIX_BYTES_MAX)
   /** The clients in broadcast mode, which get invalidations for all keys with given prefixes. */
-  readonly #broadcasts = new Set<ClientState>()
+  readonly #broadcasts = new Set<RedisClientState>()
   /**
    * The newest write of each key by a connection with the option NOLOOP, which wants no invalidations for its
    * own writes.
@@ -79,7 +79,7 @@ export class Tracking implements ChangeListener {
   readonly #written = new Map<Key, { readonly reader: Reader; readonly seq: number }>()
   #flushedAtMs = Number.NEGATIVE_INFINITY
   readonly #listener: TrackingOptions['listener']
-  readonly #find: (id: number) => ClientState | null
+  readonly #find: (id: number) => RedisClientState | null
 
   constructor({ listener, find, bytesMax }: TrackingOptions) {
     this.#listener = listener
@@ -102,10 +102,10 @@ export class Tracking implements ChangeListener {
    *
    * @throws {ReplyError} the user has too many prefixes. Nothing is changed then.
    */
-  begin(client: ClientState, mode: TrackingMode): void {
+  begin(client: RedisClientState, mode: TrackingMode): void {
     const reader = this.#clients.get(client) ?? {
       client,
-      owner: ownerOf(client.principal ?? ANYBODY),
+      owner: sessionOwnerName(client.principal ?? UNRESTRICTED_PRINCIPAL),
       prefixBytes: 0,
     }
     const bytes = mode.prefixes.reduce((sum, prefix) => sum + prefix.length + PREFIX_BYTES, 0)
@@ -118,7 +118,7 @@ export class Tracking implements ChangeListener {
     this.#listener.changes.begin()
   }
 
-  end(client: ClientState): void {
+  end(client: RedisClientState): void {
     const reader = this.#clients.get(client)
     if (reader === undefined) return
     reader.client = null
@@ -138,7 +138,7 @@ export class Tracking implements ChangeListener {
    *
    * @param at - the commit point at which the values were read.
    */
-  note(client: ClientState, shown: readonly Key[], at: number): void {
+  note(client: RedisClientState, shown: readonly Key[], at: number): void {
     const isBroadcast = this.#broadcasts.has(client)
     const [keys, passed]: [Key[], Key[]] = [[], []]
     for (const key of shown) {
@@ -173,7 +173,7 @@ export class Tracking implements ChangeListener {
   }
 
   /** Sends a connection an invalidation for keys that it has just read. */
-  invalidate(client: ClientState, keys: readonly Key[]): void {
+  invalidate(client: RedisClientState, keys: readonly Key[]): void {
     this.#tell(client, keys)
   }
 
@@ -184,7 +184,7 @@ export class Tracking implements ChangeListener {
   }
 
   /** Records a write of a connection with NOLOOP, which wants no invalidations for its own changes. */
-  wrote(client: ClientState, keys: readonly Key[], seq: number): void {
+  wrote(client: RedisClientState, keys: readonly Key[], seq: number): void {
     const reader = this.#clients.get(client)
     if (reader === undefined || client.tracking?.noLoop !== true) return
     // Bound the size of this map. After it is cleared, a client may get an invalidation for its own write,
@@ -193,14 +193,14 @@ export class Tracking implements ChangeListener {
     for (const key of keys) this.#written.set(key, { reader, seq })
   }
 
-  #isOwn(client: ClientState, key: Key, seq: number): boolean {
+  #isOwn(client: RedisClientState, key: Key, seq: number): boolean {
     const written = this.#written.get(key)
     return written?.seq === seq && written.reader.client === client && client.tracking?.noLoop === true
   }
 
   onChanges(items: readonly FeedItem[]): void {
-    const told = new Map<ClientState, Set<Key>>()
-    const add = (client: ClientState, key: Key) => {
+    const told = new Map<RedisClientState, Set<Key>>()
+    const add = (client: RedisClientState, key: Key) => {
       const keys = told.get(client)
       if (keys === undefined) told.set(client, new Set([key]))
       else keys.add(key)
@@ -226,15 +226,15 @@ export class Tracking implements ChangeListener {
    * True if a connection gets an invalidation for every change of this key. As in Redis, its selected
    * database does not matter.
    */
-  #hearsAllOf({ tracking, principal }: ClientState, key: Key): boolean {
+  #hearsAllOf({ tracking, principal }: RedisClientState, key: Key): boolean {
     const prefixes = tracking?.prefixes ?? []
     const name = this.#nameOf(key)
     const isAsked = prefixes.length === 0 || prefixes.some((prefix) => name.startsWith(prefix))
-    return isAsked && maySee(principal, key)
+    return isAsked && mayListKey(principal, key)
   }
 
   #nameOf(key: Key): string {
-    return this.#listener.proxies ? inDatabase(key).name : key
+    return this.#listener.proxies ? splitDatabaseKey(key).name : key
   }
 
   onTick(): void {
@@ -255,7 +255,7 @@ export class Tracking implements ChangeListener {
    * Tells a client in broadcast mode (BCAST) to flush its cache after its user's permissions have changed. It
    * may have cached keys that the user can no longer read, and would get no more invalidations for them.
    */
-  onRightsChanged(client: ClientState): void {
+  onRightsChanged(client: RedisClientState): void {
     if (this.#broadcasts.has(client)) this.#tell(client, null)
   }
 
@@ -268,7 +268,7 @@ export class Tracking implements ChangeListener {
   }
 
   /** Sends a client an invalidation for these keys, or for all keys if `keys` is null. */
-  #tell(client: ClientState, keys: readonly Key[] | null): void {
+  #tell(client: RedisClientState, keys: readonly Key[] | null): void {
     const { tracking } = client
     if (tracking === null || client.closed) return
     const target = tracking.redirect === null ? client : this.#find(tracking.redirect)
@@ -282,7 +282,7 @@ export class Tracking implements ChangeListener {
       return
     }
     // In RESP2, only a subscribed client can distinguish a message from a reply.
-    if (target.protocol === 2 && !target.subscriptions.channels.has(INVALIDATIONS)) return
+    if (target.protocol === 2 && !target.subscriptions.channels.has(INVALIDATION_CHANNEL)) return
     target.say((message) => {
       if (target.protocol === 3) {
         message.push(2)
@@ -290,7 +290,7 @@ export class Tracking implements ChangeListener {
       } else {
         message.array(3)
         message.text('message')
-        message.text(INVALIDATIONS)
+        message.text(INVALIDATION_CHANNEL)
       }
       if (keys === null) message.null()
       else message.texts(keys.map((key) => this.#nameOf(key)))

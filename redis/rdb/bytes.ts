@@ -92,7 +92,7 @@ export class RdbReader {
     if (first >>> 6 !== OTHER_FORM) return this.take(this.#lengthFrom(first))
     const form = first & 0x3f
     const integerBytes = INTEGER_BYTES[form]
-    if (integerBytes !== undefined) return textBytes(this.take(integerBytes).readIntLE(0, integerBytes))
+    if (integerBytes !== undefined) return toLatin1Buffer(this.take(integerBytes).readIntLE(0, integerBytes))
     if (form !== COMPRESSED) throw new RdbError('a string has an unknown form')
     const packedBytes = this.length()
     const unpackedBytes = this.length()
@@ -102,4 +102,5 @@ export class RdbReader {
   }
 }
 
-export const textBytes = (value: number | bigint | string): Buffer => Buffer.from(String(value), 'latin1')
+export const toLatin1Buffer = (value: number | bigint | string): Buffer =>
+  Buffer.from(String(value), 'latin1')

@@ -3,7 +3,7 @@
  * different things. For example, type 22 is a hash with expiring fields only in Valkey. So the version
  * decides how a value is read.
  */
-export type Dialect = 'redis' | 'valkey'
+export type RdbDialect = 'redis' | 'valkey'
 
 /** The RDB format version of Redis 8.8. */
 const REDIS_VERSION_MAX = 14
@@ -11,10 +11,10 @@ const REDIS_VERSION_MAX = 14
 const VALKEY_VERSION = 80
 
 /** The supported versions as text, for error messages. */
-export const KNOWN_VERSIONS = `up to ${REDIS_VERSION_MAX} (Redis 8.8), and ${VALKEY_VERSION} (Valkey 9.1)`
+export const SUPPORTED_VERSIONS_TEXT = `up to ${REDIS_VERSION_MAX} (Redis 8.8), and ${VALKEY_VERSION} (Valkey 9.1)`
 
 /** Finds the dialect of a format version. @returns null if the version is unknown. */
-export function dialectOf(version: number): Dialect | null {
+export function dialectForVersion(version: number): RdbDialect | null {
   if (version <= REDIS_VERSION_MAX) return 'redis'
   return version === VALKEY_VERSION ? 'valkey' : null
 }

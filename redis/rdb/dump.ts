@@ -1,9 +1,9 @@
 /** Payloads of DUMP and RESTORE: a type, a value, the version of the format, and a checksum. */
 import type { CollectionType } from '../../protocol/collections.ts'
-import { textOf, toInt64 } from '../resp/numbers.ts'
+import { decodeLatin1, toInt64 } from '../resp/numbers.ts'
 import { MemorySource, RdbReader } from './bytes.ts'
 import { Crc64 } from './crc64.ts'
-import { dialectOf } from './dialect.ts'
+import { dialectForVersion } from './dialect.ts'
 import { type RdbValue, readValue } from './value-reader.ts'
 
 /**
@@ -24,7 +24,7 @@ export function readDump(payload: Buffer, charge: (bytes: number) => void): RdbV
   charge(payload.length)
   const checksumAt = payload.length - CHECKSUM_BYTES
   const versionAt = checksumAt - VERSION_BYTES
-  const dialect = versionAt < 0 ? null : dialectOf(payload.readUInt16LE(versionAt))
+  const dialect = versionAt < 0 ? null : dialectForVersion(payload.readUInt16LE(versionAt))
   if (dialect === null) return null
   const checksum = new Crc64().add(payload.subarray(0, checksumAt)).bytes
   if (!checksum.equals(payload.subarray(checksumAt))) return null
@@ -67,7 +67,7 @@ export class DumpWriter {
   }
 
   string(bytes: Uint8Array): void {
-    const number = bytes.length > INTEGER_TEXT_MAX ? null : toInt64(textOf(bytes))
+    const number = bytes.length > INTEGER_TEXT_MAX ? null : toInt64(decodeLatin1(bytes))
     const integer = number === null ? null : integerBytes(Number(number))
     if (integer !== null) return this.#add(integer)
     this.#add(lengthBytes(bytes.length))

@@ -2,9 +2,9 @@
  * Reads RDB files, which Redis and Valkey write with SAVE and BGSAVE, and which `redis-cli --rdb` downloads.
  */
 import { type ByteSource, RdbReader } from './bytes.ts'
-import { type Dialect, dialectOf, KNOWN_VERSIONS } from './dialect.ts'
+import { dialectForVersion, type RdbDialect, SUPPORTED_VERSIONS_TEXT } from './dialect.ts'
 import { RdbError } from './rdb-error.ts'
-import { skipMetadata, skipModule } from './skipped.ts'
+import { skipModule, skipModuleMetadata } from './skip-unsupported.ts'
 import { type RdbValue, readValue } from './value-reader.ts'
 
 /** Length of the beginning of a file, such as `REDIS0014` or `VALKEY080`. */
@@ -68,7 +68,7 @@ type RdbItem = RdbKey | { readonly type: 'other'; readonly what: string }
  * @throws {RdbError} the file is corrupt or is not an RDB file. A wrong checksum is detected only after the
  * last item.
  */
-export function* itemsOfRdb(source: RdbSource): Generator<RdbItem, void> {
+export function* readRdbItems(source: RdbSource): Generator<RdbItem, void> {
   const reader = new RdbReader(source)
   const { version, dialect } = readHeader(reader)
   let database = 0
@@ -96,17 +96,17 @@ export function* itemsOfRdb(source: RdbSource): Generator<RdbItem, void> {
   readEnd(source)
 }
 
-function readHeader(reader: RdbReader): { readonly version: number; readonly dialect: Dialect } {
+function readHeader(reader: RdbReader): { readonly version: number; readonly dialect: RdbDialect } {
   const [header, ofRedis, ofValkey] = HEADER.exec(reader.take(HEADER_BYTES).toString('latin1')) ?? []
   if (header === undefined) throw new RdbError('this is no RDB file')
   const version = Number(ofRedis ?? ofValkey)
   const dialect = ofRedis === undefined ? 'valkey' : 'redis'
-  if (dialectOf(version) === dialect) return { version, dialect }
-  throw new RdbError(`its format ${header} is unknown; the known versions are ${KNOWN_VERSIONS}`)
+  if (dialectForVersion(version) === dialect) return { version, dialect }
+  throw new RdbError(`its format ${header} is unknown; the known versions are ${SUPPORTED_VERSIONS_TEXT}`)
 }
 
-function readKey(reader: RdbReader, mark: number, dialect: Dialect): Pick<RdbKey, 'key' | 'value'> {
-  const type = mark === MARK.metadata ? skipMetadata(reader) : mark
+function readKey(reader: RdbReader, mark: number, dialect: RdbDialect): Pick<RdbKey, 'key' | 'value'> {
+  const type = mark === MARK.metadata ? skipModuleMetadata(reader) : mark
   const key = reader.string()
   const value = readValue(reader, type, dialect)
   if (mark !== MARK.metadata) return { key, value }

@@ -1,11 +1,11 @@
 /** Reads values in the format of DUMP and RDB files. */
 import type { CollectionType } from '../../protocol/collections.ts'
 import { toFloat } from '../resp/numbers.ts'
-import { type RdbReader, textBytes } from './bytes.ts'
-import { intsetEntries, listpackEntries, ziplistEntries, zipmapEntries } from './compact.ts'
-import type { Dialect } from './dialect.ts'
+import { type RdbReader, toLatin1Buffer } from './bytes.ts'
+import { intsetEntries, listpackEntries, ziplistEntries, zipmapEntries } from './compact-encodings.ts'
+import type { RdbDialect } from './dialect.ts'
 import { RdbError } from './rdb-error.ts'
-import { skipArray, skipModule, skipStream } from './skipped.ts'
+import { skipArray, skipModule, skipStream } from './skip-unsupported.ts'
 
 /**
  * A member's name and value, as this store keeps them. Set members have no value, and list items have no
@@ -62,7 +62,7 @@ function* pairsOf(entries: Iterable<Buffer>): Generator<RdbMember, void> {
 
 function scoreBytes(score: number): Buffer {
   if (Number.isNaN(score)) throw new RdbError('a score is not a number')
-  return textBytes(score)
+  return toLatin1Buffer(score)
 }
 
 /** Reads a count of members, and then `each` strings for every member. */
@@ -188,7 +188,7 @@ const unsupported =
 
 const STREAM = 'this store has no streams'
 const MODULE = 'its type belongs to a module of Redis'
-export const FIELDS_EXPIRE = 'fields of a hash cannot expire in this store'
+export const FIELD_EXPIRY_UNSUPPORTED = 'fields of a hash cannot expire in this store'
 
 type Types = Readonly<Record<number, ReadValue>>
 
@@ -216,7 +216,7 @@ const COMMON_TYPES: Types = {
   21: unsupported(STREAM, (reader) => skipStream(reader, 3)),
 }
 
-const TYPES: Readonly<Record<Dialect, Types>> = {
+const TYPES: Readonly<Record<RdbDialect, Types>> = {
   redis: {
     ...COMMON_TYPES,
     24: collection('hash', fieldsWithOffsets),
@@ -229,7 +229,7 @@ const TYPES: Readonly<Record<Dialect, Types>> = {
 }
 
 /** @throws {RdbError} the type is unknown, or the data is corrupt; also while the members are read. */
-export function readValue(reader: RdbReader, type: number, dialect: Dialect): RdbValue {
+export function readValue(reader: RdbReader, type: number, dialect: RdbDialect): RdbValue {
   const read = TYPES[dialect][type]
   if (read === undefined) throw new RdbError(`type ${type} is unknown`)
   return read(reader)

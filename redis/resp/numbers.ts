@@ -1,9 +1,9 @@
 /** Numbers as Redis reads and writes them. */
 
 import { MILLIS_MAX } from '../../protocol/limits.ts'
-import { NOT_FLOAT, NOT_INTEGER, ReplyError } from './reply-error.ts'
+import { ERR_NOT_FLOAT, ERR_NOT_INTEGER, ReplyError } from './reply-error.ts'
 import type { Args } from './request-reader.ts'
-import { SHORT_DIGITS, shortIntegerIn } from './short-integer.ts'
+import { parseSafeInteger, SAFE_INTEGER_DIGITS } from './short-integer.ts'
 
 const INTEGER = /^(0|-?[1-9]\d{0,18})$/
 const INT64_MIN = -(2n ** 63n)
@@ -19,9 +19,9 @@ export function toInt64(text: string): bigint | null {
 export const isInt64 = (number: bigint) => number >= INT64_MIN && number <= INT64_MAX
 
 /** Parses an argument as a 64-bit integer. @throws {ReplyError} the argument is not such an integer. */
-export function int64(args: Args, index: number): bigint {
+export function parseInt64Argument(args: Args, index: number): bigint {
   const number = toInt64(args.text(index))
-  if (number === null) throw new ReplyError(NOT_INTEGER)
+  if (number === null) throw new ReplyError(ERR_NOT_INTEGER)
   return number
 }
 
@@ -30,7 +30,7 @@ export function int64(args: Args, index: number): bigint {
  *
  * @throws {ReplyError} the time has more than 64 bits.
  */
-export function expiryTime(atWallMs: bigint, command: string): number {
+export function clampExpiryTime(atWallMs: bigint, command: string): number {
   if (!isInt64(atWallMs)) throw new ReplyError(`ERR invalid expire time in '${command}' command`)
   return Math.min(Number(atWallMs), MILLIS_MAX)
 }
@@ -39,9 +39,10 @@ export function expiryTime(atWallMs: bigint, command: string): number {
  * Parses a 64-bit integer as a JavaScript number. Above 2^53 it is inexact, which is good enough for
  * comparisons.
  */
-export function integer(args: Args, index: number): number {
+export function parseIntegerArgument(args: Args, index: number): number {
   return (
-    shortIntegerIn(args.buffer, args.starts[index] ?? 0, args.ends[index] ?? 0) ?? Number(int64(args, index))
+    parseSafeInteger(args.buffer, args.starts[index] ?? 0, args.ends[index] ?? 0) ??
+    Number(parseInt64Argument(args, index))
   )
 }
 
@@ -69,8 +70,8 @@ export function toScore(text: string): number {
  * Adds to a stored integer. Null counts as 0. @throws {ReplyError} the value is not an integer, or the sum
  * overflows.
  */
-export function addToInteger(stored: Uint8Array | null, by: bigint, refusal = NOT_INTEGER): bigint {
-  const number = stored === null ? 0n : toInt64(textOf(stored))
+export function addToInteger(stored: Uint8Array | null, by: bigint, refusal = ERR_NOT_INTEGER): bigint {
+  const number = stored === null ? 0n : toInt64(decodeLatin1(stored))
   if (number === null) throw new ReplyError(refusal)
   if (!isInt64(number + by)) throw new ReplyError('ERR increment or decrement would overflow')
   return number + by
@@ -80,8 +81,8 @@ export function addToInteger(stored: Uint8Array | null, by: bigint, refusal = NO
  * Adds to a stored number. Null counts as 0. @throws {ReplyError} an operand or the sum is not a valid
  * number.
  */
-export function addToDecimal(stored: Uint8Array | null, by: string, refusal = NOT_FLOAT): string {
-  const value = stored === null ? '0' : textOf(stored)
+export function addToDecimal(stored: Uint8Array | null, by: string, refusal = ERR_NOT_FLOAT): string {
+  const value = stored === null ? '0' : decodeLatin1(stored)
   if (Number.isNaN(toFloat(value)) || Number.isNaN(toFloat(by))) throw new ReplyError(refusal)
   const sum = addDecimals(value, by)
   if (sum === null) throw new ReplyError('ERR increment would produce NaN or Infinity')
@@ -132,19 +133,19 @@ function plain(number: number): string {
 }
 
 /** Converts a text to bytes, one byte for each character. */
-export function latin1(text: string): Uint8Array {
+export function encodeLatin1(text: string): Uint8Array {
   const bytes = new Uint8Array(text.length)
   for (let i = 0; i < bytes.length; i++) bytes[i] = text.charCodeAt(i)
   return bytes
 }
 
-export const textOf = (bytes: Uint8Array): string =>
+export const decodeLatin1 = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1', 0, bytes.length)
 
 /** Prints a number as `%.17g` does, for instance `3`, `0.10000000000000001` or `1e+20`. */
-export function printNumber(number: number, precision = 17): string {
+export function formatDouble(number: number, precision = 17): string {
   if (Object.is(number, -0)) return '-0'
-  if (precision >= SHORT_DIGITS && isShort(number)) return String(number)
+  if (precision >= SAFE_INTEGER_DIGITS && isShort(number)) return String(number)
   return printFixed(number, precision) ?? printAny(number, precision)
 }
 
@@ -202,7 +203,7 @@ function rounded(number: number, precision: number): { digits: string; exponent:
 }
 
 /** Mixes the bits of a number, so that similar inputs give very different results. @returns 0 to 2^32 - 1. */
-export function mixed(number: number): number {
+export function mixBits(number: number): number {
   let bits = number
   bits = Math.imul(bits ^ (bits >>> 16), 0x85ebca6b)
   bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35)

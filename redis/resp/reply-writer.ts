@@ -1,6 +1,6 @@
 /** Writes replies in RESP2 or RESP3 into one buffer. */
-import { printNumber, textOf } from './numbers.ts'
-import { ReplyError, ReplyTooLong } from './reply-error.ts'
+import { decodeLatin1, formatDouble } from './numbers.ts'
+import { ReplyError, ReplyTooLongError } from './reply-error.ts'
 
 const FIRST_BYTES = 64 * 1024
 const KEPT_BYTES_MAX = 1024 * 1024
@@ -24,7 +24,7 @@ export class ReplyWriter {
   #length = 0
   readonly #bytesMax: number
 
-  /** Writing more than `bytesMax` throws `ReplyTooLong`. Default: no limit. */
+  /** Writing more than `bytesMax` throws `ReplyTooLongError`. Default: no limit. */
   constructor(bytes = FIRST_BYTES, bytesMax = Number.POSITIVE_INFINITY) {
     this.#buffer = Buffer.allocUnsafeSlow(bytes)
     this.#bytesMax = bytesMax
@@ -71,7 +71,7 @@ export class ReplyWriter {
   }
 
   #grow(needed: number): void {
-    if (needed > this.#bytesMax) throw new ReplyTooLong(this.#bytesMax)
+    if (needed > this.#bytesMax) throw new ReplyTooLongError(this.#bytesMax)
     const larger = Buffer.allocUnsafeSlow(Math.min(this.#bytesMax, Math.max(needed, 2 * this.#buffer.length)))
     this.#buffer.copy(larger, 0, 0, this.#length)
     this.#buffer = larger
@@ -94,7 +94,8 @@ export class ReplyWriter {
    * statistics.
    */
   relay(made: Uint8Array, start = 0, end = made.length): void {
-    if (start < end && made[start] === MINUS) throw new ReplyError(textOf(made.subarray(start + 1, end - 2)))
+    if (start < end && made[start] === MINUS)
+      throw new ReplyError(decodeLatin1(made.subarray(start + 1, end - 2)))
     this.rawOf(made, start, end)
   }
 
@@ -135,7 +136,7 @@ export class ReplyWriter {
 
   /** Writes a number that need not be an integer. */
   double(number: number): void {
-    const text = printNumber(number)
+    const text = formatDouble(number)
     if (this.protocol === 2) return this.text(text)
     this.#room(text.length + 3)
     this.#buffer[this.#length] = COMMA

@@ -4,8 +4,8 @@
  * request is kept.
  */
 import type { Key } from '../../protocol/ids.ts'
-import { RequestError } from './reply-error.ts'
-import { shortIntegerIn } from './short-integer.ts'
+import { RespProtocolError } from './reply-error.ts'
+import { parseSafeInteger } from './short-integer.ts'
 
 interface RequestLimits {
   /** Longest single argument (`proto-max-bulk-len`). */
@@ -224,7 +224,8 @@ export class RequestReader {
   /**
    * Reads the next request into `args`.
    * @returns false if no complete request is available.
-   * @throws {RequestError} the input violates the protocol. Nothing more can be read from this connection.
+   * @throws {RespProtocolError} the input violates the protocol. Nothing more can be read from this
+   *   connection.
    */
   next(): boolean {
     while (this.#at < this.#end || this.#bulk === 0) {
@@ -269,10 +270,10 @@ export class RequestReader {
   #header(): boolean {
     const end = this.#lineEnd('too big mbulk count string')
     if (end < 0) return false
-    const count = shortIntegerIn(this.#buffer, this.#at + 1, end)
-    if (count === null || count > ARGUMENTS_MAX) throw new RequestError('invalid multibulk length')
+    const count = parseSafeInteger(this.#buffer, this.#at + 1, end)
+    if (count === null || count > ARGUMENTS_MAX) throw new RespProtocolError('invalid multibulk length')
     if (this.isUnauthenticated && count > UNAUTHENTICATED_ARGUMENTS_MAX)
-      throw new RequestError('unauthenticated multibulk length')
+      throw new RespProtocolError('unauthenticated multibulk length')
     this.#at = end + 2
     this.#missing = Math.max(0, count)
     this.#bulk = -1
@@ -288,16 +289,16 @@ export class RequestReader {
         const end = this.#lineEnd('too big bulk count string')
         if (end < 0) return false
         const first = this.#buffer[this.#at] ?? 0
-        if (first !== DOLLAR) throw new RequestError(`expected '$', got '${printable(first)}'`)
-        const length = shortIntegerIn(this.#buffer, this.#at + 1, end)
+        if (first !== DOLLAR) throw new RespProtocolError(`expected '$', got '${printable(first)}'`)
+        const length = parseSafeInteger(this.#buffer, this.#at + 1, end)
         if (length === null || length < 0 || length > this.#limits.bulkBytesMax)
-          throw new RequestError('invalid bulk length')
+          throw new RespProtocolError('invalid bulk length')
         if (this.isUnauthenticated && length > UNAUTHENTICATED_BULK_BYTES_MAX)
-          throw new RequestError('unauthenticated bulk length')
+          throw new RespProtocolError('unauthenticated bulk length')
         this.#at = end + 2
         this.#bulk = length
         if (this.#at - this.#start + length > this.#limits.requestBytesMax)
-          throw new RequestError('too big request')
+          throw new RespProtocolError('too big request')
       }
       if (this.#end - this.#at < this.#bulk + 2) return false
       args.add(this.#at, this.#at + this.#bulk)
@@ -318,7 +319,7 @@ export class RequestReader {
     if (buffer[at] !== CR) {
       at = buffer.indexOf(CR, at)
       if (at < 0 || at >= this.#end) {
-        if (this.#end - this.#at > LINE_BYTES_MAX) throw new RequestError(tooLong)
+        if (this.#end - this.#at > LINE_BYTES_MAX) throw new RespProtocolError(tooLong)
         return -1
       }
     }
@@ -329,11 +330,11 @@ export class RequestReader {
     const newline = this.#buffer.indexOf(LF, this.#at)
     const isWhole = newline >= 0 && newline < this.#end
     if ((isWhole ? newline : this.#end) - this.#at > LINE_BYTES_MAX)
-      throw new RequestError('too big inline request')
+      throw new RespProtocolError('too big inline request')
     if (!isWhole) return false
     const end = newline > this.#at && this.#buffer[newline - 1] === CR ? newline - 1 : newline
-    const words = splitLine(this.#buffer.toString('latin1', this.#at, end))
-    if (words === null) throw new RequestError('unbalanced quotes in request')
+    const words = splitInlineCommand(this.#buffer.toString('latin1', this.#at, end))
+    if (words === null) throw new RespProtocolError('unbalanced quotes in request')
     const line = Args.of(words)
     this.args.buffer = line.buffer
     for (let i = 0; i < line.count; i++) this.args.add(line.starts[i] ?? 0, line.ends[i] ?? 0)
@@ -352,7 +353,7 @@ const isBlank = (c: string | undefined) =>
  * Splits an inline command into arguments. `"a b\x00
  * "` and `'a b'` are one argument each. Returns null if the quotes are unbalanced.
  */
-export function splitLine(line: string): string[] | null {
+export function splitInlineCommand(line: string): string[] | null {
   const words: string[] = []
   let at = 0
   for (;;) {
@@ -414,4 +415,4 @@ function singleQuoted(line: string, start: number): Quoted | null {
 }
 
 /** Recognizes an HTTP request. A malicious web page can make a browser send one to this port. */
-export const isBrowsers = (args: Args): boolean => /^(post|host:)$/i.test(args.text(0).slice(0, 8))
+export const isHttpRequest = (args: Args): boolean => /^(post|host:)$/i.test(args.text(0).slice(0, 8))

@@ -1,15 +1,15 @@
 /** A double holds every integer of this many digits exactly. */
-export const SHORT_DIGITS = 15
+export const SAFE_INTEGER_DIGITS = 15
 const [MINUS, ZERO] = [45, 48]
 
 /**
  * Parses an integer of at most 15 digits as Redis does, without a plus sign or leading zeros. Returns null
  * for any other bytes.
  */
-export function shortIntegerIn(bytes: Uint8Array, start: number, end: number): number | null {
+export function parseSafeInteger(bytes: Uint8Array, start: number, end: number): number | null {
   const isNegative = bytes[start] === MINUS
   let at = isNegative ? start + 1 : start
-  if (at >= end || end - at > SHORT_DIGITS) return null
+  if (at >= end || end - at > SAFE_INTEGER_DIGITS) return null
   if (bytes[at] === ZERO && (end - at > 1 || isNegative)) return null
   let number = 0
   for (; at < end; at++) {

@@ -11,9 +11,9 @@ import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { DataServer } from '../../server/data-server.ts'
 import type { Scheduler } from '../../server/scheduler.ts'
-import { inStore } from '../listener/fatal-errors.ts'
-import type { ReadDone, RedisStore, WriteDone, WriteLane } from './redis-store.ts'
-import { LocalLane } from './write-lane.ts'
+import { callWithFatalErrors } from '../listener/fatal-errors.ts'
+import type { OrderedWriteLane, ReadCallback, RedisStore, WriteCallback } from './redis-store.ts'
+import { LocalWriteLane } from './write-lane.ts'
 
 export class LocalStore implements RedisStore {
   readonly #server: DataServer
@@ -39,29 +39,29 @@ export class LocalStore implements RedisStore {
   }
 
   updateTime(): void {
-    inStore(() => this.#server.tellTime())
+    callWithFatalErrors(() => this.#server.tellTime())
   }
 
-  read(chain: ChainId, command: ReadCommand, done: ReadDone): void {
-    inStore(() => this.#server.local.read(chain, command, done))
+  read(chain: ChainId, command: ReadCommand, done: ReadCallback): void {
+    callWithFatalErrors(() => this.#server.local.read(chain, command, done))
   }
 
   /** @returns whether the write was appended to the log at once. */
-  write(chain: ChainId, command: WriteCommand, done: WriteDone): boolean {
-    return inStore(() => this.#server.local.write(chain, command, done))
+  write(chain: ChainId, command: WriteCommand, done: WriteCallback): boolean {
+    return callWithFatalErrors(() => this.#server.local.write(chain, command, done))
   }
 
-  openLane(): WriteLane {
-    return new LocalLane(this)
+  openLane(): OrderedWriteLane {
+    return new LocalWriteLane(this)
   }
 
   sizeAtHead(chain: ChainId, key: Key): number | null {
     if (this.view.isBetweenMaps) return null
-    return inStore(() => this.#server.hosted(chain)?.newestSize?.(key)) ?? null
+    return callWithFatalErrors(() => this.#server.hosted(chain)?.newestSize?.(key)) ?? null
   }
 
   changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void {
-    inStore(() => this.#server.local.changes(chain, command, done))
+    callWithFatalErrors(() => this.#server.local.changes(chain, command, done))
   }
 
   tellOthers(payload: Uint8Array): void {

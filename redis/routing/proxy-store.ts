@@ -6,8 +6,8 @@
 import type { Destination, Operation } from '../../client/core/events.ts'
 import { CLIENT_LIMITS } from '../../client/core/limits.ts'
 import { createClientState } from '../../client/core/state.ts'
-import { Engine } from '../../client/engine.ts'
-import { addressText } from '../../protocol/address.ts'
+import { ClientEngine } from '../../client/engine.ts'
+import { formatAddress } from '../../protocol/address.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClusterMap } from '../../protocol/cluster.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
@@ -22,14 +22,14 @@ import type {
 import { ERRORS, type StoreError } from '../../protocol/errors.ts'
 import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
 import { bytesOfCommand } from '../../protocol/message-bytes.ts'
-import { SLOT_COUNT, slotOf } from '../../protocol/slots.ts'
+import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import type { Address, Transport, TransportEvents } from '../../protocol/transport.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { Scheduler } from '../../server/scheduler.ts'
 import type { RedisPorts } from '../listener/ports.ts'
-import type { ReadDone, RedisStore, WriteDone, WriteLane } from './redis-store.ts'
-import { isWriter } from './topology.ts'
-import { isElsewhere, ProxyLane } from './write-lane.ts'
+import type { OrderedWriteLane, ReadCallback, RedisStore, WriteCallback } from './redis-store.ts'
+import { acceptsChainWrites } from './topology.ts'
+import { needsRedirect, ProxyWriteLane } from './write-lane.ts'
 
 const TIMEOUT_MS = 10_000
 const CONNECT_TIMEOUT_MS = 5_000
@@ -59,7 +59,7 @@ export class ProxyStore implements RedisStore {
    * The client (of Catenary's own library) that forwards requests to other servers. It is opened when it is
    * first needed.
    */
-  #engine: Promise<Engine> | null = null
+  #engine: Promise<ClientEngine> | null = null
   /** The number and total size of the forwarded writes that are still in flight. */
   readonly #forwarded = { count: 0, bytes: 0 }
   #closed = false
@@ -68,7 +68,7 @@ export class ProxyStore implements RedisStore {
    * The client that forwards requests, once it knows the cluster. The next field is the last cluster map that
    * this server passed to that client.
    */
-  #started: Engine | null = null
+  #started: ClientEngine | null = null
   #sharedMap: ClusterMap | null = null
 
   constructor(options: ProxyStoreOptions) {
@@ -111,7 +111,7 @@ export class ProxyStore implements RedisStore {
       // If the local replica no longer has the requested changes in its log, ask another replica, which may
       // still have them.
       const isLost = result.type === 'failure' && result.code === 'POSITION_LOST'
-      if (isLost || isElsewhere(result)) this.#readElsewhere(chain, command, done)
+      if (isLost || needsRedirect(result)) this.#readElsewhere(chain, command, done)
       else done(result)
     })
   }
@@ -138,15 +138,15 @@ export class ProxyStore implements RedisStore {
     return members.some(({ server, serving }) => server === this.id && serving)
   }
 
-  read(chain: ChainId, command: ReadCommand, done: ReadDone): void {
+  read(chain: ChainId, command: ReadCommand, done: ReadCallback): void {
     if (!this.#reads(chain)) return this.#readElsewhere(chain, command, done)
     this.#local.read(chain, command, (result) => {
-      if (isElsewhere(result)) this.#readElsewhere(chain, command, done)
+      if (needsRedirect(result)) this.#readElsewhere(chain, command, done)
       else done(result)
     })
   }
 
-  write(chain: ChainId, command: WriteCommand, done: WriteDone): void {
+  write(chain: ChainId, command: WriteCommand, done: WriteCallback): void {
     this.openLane().write(chain, command, done)
   }
 
@@ -154,13 +154,13 @@ export class ProxyStore implements RedisStore {
    * Opens a lane (a queue of ordered writes) for one Redis connection. Each connection has its own, so that
    * it never waits for the writes of another connection.
    */
-  openLane(): WriteLane {
+  openLane(): OrderedWriteLane {
     // Mutant: proxy-reorders
     const lanes = [this.#nextLane++]
-    return new ProxyLane({
+    return new ProxyWriteLane({
       local: this.#local.openLane(),
       configOf: (chain) => this.view.config(chain),
-      isHead: (config) => config !== null && isWriter(this, config),
+      isHead: (config) => config !== null && acceptsChainWrites(this, config),
       forward: (chain, command, done) => this.#writeElsewhere(chain, command, lanes, done),
       // Without a leader, the native client does not keep writes in order. So they are sent one at a time.
       hasRoom: () =>
@@ -186,7 +186,12 @@ export class ProxyStore implements RedisStore {
     this.#submit((id) => ({ id, timeoutMs: TIMEOUT_MS, ...request }), done)
   }
 
-  #writeElsewhere(chain: ChainId, command: WriteCommand, lanes: readonly number[], done: WriteDone): void {
+  #writeElsewhere(
+    chain: ChainId,
+    command: WriteCommand,
+    lanes: readonly number[],
+    done: WriteCallback,
+  ): void {
     const [destination, bytes] = [destinationOf(chain, command), 64 + bytesOfCommand(command)]
     this.#forwarded.count++
     this.#forwarded.bytes += bytes
@@ -209,7 +214,7 @@ export class ProxyStore implements RedisStore {
     done: (result: Result | Failure) => void,
   ): void {
     if (this.#closed) return done({ type: 'failure', code: 'CLOSED', message: 'this server is stopping' })
-    const use = (engine: Engine) => {
+    const use = (engine: ClientEngine) => {
       const operation = request(engine.newId())
       engine.submit(operation, {
         done: (result) => done(result as Result),
@@ -224,10 +229,10 @@ export class ProxyStore implements RedisStore {
     })
   }
 
-  async #open(): Promise<Engine> {
+  async #open(): Promise<ClientEngine> {
     const { address, site, ports, dial } = this.#options
     const self = `client-${Buffer.from(ports.randomBytes(8)).toString('hex')}`
-    const peer = address === null ? this.id : `@${addressText(address)}`
+    const peer = address === null ? this.id : `@${formatAddress(address)}`
     const bootstrap = new Map<string, Address>(address === null ? [] : [[peer, address]])
     const state = createClientState({
       bootstrap: [peer],
@@ -238,7 +243,7 @@ export class ProxyStore implements RedisStore {
       limits: CLIENT_LIMITS,
       clusterId: this.view.map.clusterId,
     })
-    const engine = new Engine({ state, bootstrap, loop: ports })
+    const engine = new ClientEngine({ state, bootstrap, loop: ports })
     const opened = await dial(self, engine.events)
     try {
       if (!(await engine.start(opened, CONNECT_TIMEOUT_MS)))
@@ -264,7 +269,7 @@ export class ProxyStore implements RedisStore {
  */
 function destinationOf(chain: ChainId, command: ReadCommand | ChangesCommand | WriteCommand): Destination {
   const [key] = command.type === 'changes' ? [] : keysOfCommand(command)
-  return key === undefined ? { type: 'chain', chain } : { type: 'slot', slot: slotOf(key) }
+  return key === undefined ? { type: 'chain', chain } : { type: 'slot', slot: slotOfKey(key) }
 }
 
 /**

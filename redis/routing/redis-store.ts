@@ -15,18 +15,18 @@ import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { Scheduler } from '../../server/scheduler.ts'
 
-export type ReadDone = (result: ReadResult | Failure) => void
-export type WriteDone = (result: WriteResult | Failure) => void
+export type ReadCallback = (result: ReadResult | Failure) => void
+export type WriteCallback = (result: WriteResult | Failure) => void
 
 /**
  * A lane: the queue of ordered writes of one Redis connection. The writes are applied in the order of the
  * calls to `write`.
  */
-export interface WriteLane {
+export interface OrderedWriteLane {
   /** True if a write to this chain may be sent now, while earlier writes are still in flight. */
   mayFollow(chain: ChainId): boolean
   /** Call it only if `mayFollow` allows it, or if all earlier writes have ended. */
-  write(chain: ChainId, command: WriteCommand, done: WriteDone): void
+  write(chain: ChainId, command: WriteCommand, done: WriteCallback): void
 }
 
 /**
@@ -47,10 +47,10 @@ export interface RedisStore {
    * scheduler runs.
    */
   updateTime(): void
-  read(chain: ChainId, command: ReadCommand, done: ReadDone): void
+  read(chain: ChainId, command: ReadCommand, done: ReadCallback): void
   /** Sends a write that is not ordered relative to any other write. */
-  write(chain: ChainId, command: WriteCommand, done: WriteDone): void
-  openLane(): WriteLane
+  write(chain: ChainId, command: WriteCommand, done: WriteCallback): void
+  openLane(): OrderedWriteLane
   /**
    * Returns the size of a key's newest value at the head, committed or not, or -1 if the key is absent.
    * Returns null if this server could not append a write to the chain's log right now, for example because

@@ -4,13 +4,13 @@
 
 import type { ChainConfig, Member } from '../../protocol/chain-config.ts'
 import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
-import { rangesHave, SLOT_COUNT, type SlotRange, slotOf, slotsIn } from '../../protocol/slots.ts'
+import { countSlots, rangesContain, SLOT_COUNT, type SlotRange, slotOfKey } from '../../protocol/slots.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { sha1 } from '../programs/sha1.ts'
-import { CROSS_SLOT, ReplyError, SLOT_DOWN } from '../resp/reply-error.ts'
+import { ERR_CROSS_SLOT, ERR_SLOT_NOT_SERVED, ReplyError } from '../resp/reply-error.ts'
 import type { RedisStore } from './redis-store.ts'
 
-export interface Route {
+export interface RedisChainRoute {
   readonly chain: ChainId
   readonly config: ChainConfig
   /** Whether this server is the head of the chain. */
@@ -22,7 +22,7 @@ export interface Route {
 }
 
 /** An address at which clients of Redis find a member of a chain. */
-export interface Seat {
+export interface MemberEndpoint {
   readonly server: ServerId
   /** 40 hexadecimal digits, the same at every server and after a restart. */
   readonly id: string
@@ -30,7 +30,7 @@ export interface Seat {
 }
 
 /** A node as CLUSTER NODES lists it. */
-export interface ClusterNode extends Seat {
+export interface ClusterNode extends MemberEndpoint {
   /**
    * True if this node is a server's second Redis port. There the server appears as a replica, for the chains
    * of which it is not the head.
@@ -47,9 +47,9 @@ const serves = (member: Member) => member.serving && !member.leaving
 export class Topology {
   readonly #store: RedisStore
   #map: unknown = null
-  #only: Route | null = null
-  #slots: (Route | null)[] = []
-  #routes: Route[] = []
+  #only: RedisChainRoute | null = null
+  #slots: (RedisChainRoute | null)[] = []
+  #routes: RedisChainRoute[] = []
   #leaders = new Set<ServerId>()
 
   constructor(store: RedisStore) {
@@ -69,7 +69,7 @@ export class Topology {
         chain: config.chain,
         config,
         isHead: config.members[0]?.server === self,
-        isWriter: isWriter(this.#store, config),
+        isWriter: acceptsChainWrites(this.#store, config),
         isReader: config.members.some((member) => member.server === self && serves(member)),
       }))
     this.#leaders = new Set(
@@ -81,19 +81,19 @@ export class Topology {
     this.#only = isWhole ? (route ?? null) : null
     this.#slots = []
     if (isWhole) return
-    this.#slots = new Array<Route | null>(SLOT_COUNT).fill(null)
+    this.#slots = new Array<RedisChainRoute | null>(SLOT_COUNT).fill(null)
     for (const each of this.#routes)
       for (const [first, last] of each.config.slots) this.#slots.fill(each, first, last + 1)
   }
 
-  get routes(): readonly Route[] {
+  get routes(): readonly RedisChainRoute[] {
     this.#current()
     return this.#routes
   }
 
   /** Whether one chain has all slots. */
   get isOneChain(): boolean {
-    return this.routes.some(({ config }) => slotsIn(config.slots) === SLOT_COUNT)
+    return this.routes.some(({ config }) => countSlots(config.slots) === SLOT_COUNT)
   }
 
   /** Whether this server is the head of any chain. */
@@ -102,7 +102,7 @@ export class Topology {
     return this.#leaders.has(this.#store.id)
   }
 
-  routeOfSlot(slot: number): Route | null {
+  routeOfSlot(slot: number): RedisChainRoute | null {
     this.#current()
     return this.#only ?? this.#slots[slot] ?? null
   }
@@ -114,17 +114,18 @@ export class Topology {
    * is enough.
    * @throws {ReplyError} the keys are in different slots or chains, or no server has them.
    */
-  routeOf(keys: readonly Key[], oneSlot: boolean): Route {
+  routeOf(keys: readonly Key[], oneSlot: boolean): RedisChainRoute {
     this.#current()
     const [first] = keys
     if (this.#only !== null && (keys.length < 2 || !oneSlot)) return this.#only
-    const slot = slotOf(first as Key)
+    const slot = slotOfKey(first as Key)
     const route = this.#incoming(slot) ?? this.#only ?? this.#slots[slot] ?? null
-    if (route === null) throw new ReplyError(SLOT_DOWN)
+    if (route === null) throw new ReplyError(ERR_SLOT_NOT_SERVED)
     for (let i = 1; i < keys.length; i++) {
-      const other = slotOf(keys[i] as Key)
+      const other = slotOfKey(keys[i] as Key)
       if (other === slot) continue
-      if (oneSlot || (this.#incoming(other) ?? this.#slots[other]) !== route) throw new ReplyError(CROSS_SLOT)
+      if (oneSlot || (this.#incoming(other) ?? this.#slots[other]) !== route)
+        throw new ReplyError(ERR_CROSS_SLOT)
     }
     return route
   }
@@ -134,21 +135,21 @@ export class Topology {
    * finished move before this server does, so its request is accepted. If the move has not finished after
    * all, the replica redirects the client.
    */
-  #incoming(slot: number): Route | null {
+  #incoming(slot: number): RedisChainRoute | null {
     const move = this.#slots[slot]?.config.moving
-    if (move === undefined || !rangesHave(move.slots, slot)) return null
+    if (move === undefined || !rangesContain(move.slots, slot)) return null
     return this.#routes.find(({ chain, isHead }) => chain === move.to && isHead) ?? null
   }
 
   /** The error that sends a client to the head. Like Redis, it writes IPv6 addresses without brackets. */
   redirection(key: Key): string {
-    const slot = slotOf(key)
+    const slot = slotOfKey(key)
     const config = this.routeOfSlot(slot)?.config
     const head = config?.members[0]?.server
     if (head === this.#store.id && config?.moving !== undefined)
       return 'TRYAGAIN the slot is on its way to another chain'
     const address = head === undefined || head === this.#store.id ? null : this.addressOf(head)
-    return address === null ? SLOT_DOWN : `MOVED ${slot} ${address.host}:${address.port}`
+    return address === null ? ERR_SLOT_NOT_SERVED : `MOVED ${slot} ${address.host}:${address.port}`
   }
 
   addressOf(server: ServerId): Address | null {
@@ -168,7 +169,7 @@ export class Topology {
    * Some clients cache forever whether an address is a master or a replica. So a server that is the head of
    * one chain uses a second port for its other chains.
    */
-  seatsOf(config: ChainConfig): Seat[] {
+  seatsOf(config: ChainConfig): MemberEndpoint[] {
     this.#current()
     return config.members.flatMap((member, i) => {
       if (i > 0 && !serves(member)) return []
@@ -177,7 +178,7 @@ export class Topology {
     })
   }
 
-  #seatOf(server: ServerId, follows: boolean): Seat | null {
+  #seatOf(server: ServerId, follows: boolean): MemberEndpoint | null {
     const { view } = this.#store
     const address = follows ? view.redisReplicaAddress(server) : view.redisAddress(server)
     return address === null ? null : { server, id: this.idOf(server, follows), address }
@@ -216,7 +217,10 @@ export class Topology {
 }
 
 /** Whether a server accepts the writes of a chain. */
-export const isWriter = ({ id, view }: Pick<RedisStore, 'id' | 'view'>, { members }: ChainConfig): boolean =>
+export const acceptsChainWrites = (
+  { id, view }: Pick<RedisStore, 'id' | 'view'>,
+  { members }: ChainConfig,
+): boolean =>
   view.protocol.writers === 'any'
     ? members.some(({ server, serving }) => server === id && serving)
     : members[0]?.server === id

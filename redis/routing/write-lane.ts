@@ -14,13 +14,13 @@ import type {
 import { ERRORS } from '../../protocol/errors.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import type { LocalCalls } from '../../server/clients/local-calls.ts'
-import type { WriteDone, WriteLane } from './redis-store.ts'
+import type { OrderedWriteLane, WriteCallback } from './redis-store.ts'
 
 /**
  * Sends the writes of one connection, in order, to chains whose head is on this server. A write need not wait
  * for the previous one if that is already in the same chain's log.
  */
-export class LocalLane implements WriteLane {
+export class LocalWriteLane implements OrderedWriteLane {
   readonly #calls: Pick<LocalCalls, 'write'>
   /**
    * The chain whose log contains this connection's last write. Null if the head delayed or refused that
@@ -36,7 +36,7 @@ export class LocalLane implements WriteLane {
     return chain === this.#loggedIn
   }
 
-  write(chain: ChainId, command: WriteCommand, done: WriteDone): void {
+  write(chain: ChainId, command: WriteCommand, done: WriteCallback): void {
     this.#loggedIn = this.#calls.write(chain, command, done) ? chain : null
   }
 }
@@ -44,15 +44,15 @@ export class LocalLane implements WriteLane {
 /**
  * The two ways in which a proxy can send a write: to a head on this server, or forwarded to another server.
  */
-export interface ProxyPaths {
-  readonly local: WriteLane
+export interface ProxyWritePaths {
+  readonly local: OrderedWriteLane
   configOf(chain: ChainId): ChainConfig | null
   isHead(config: ChainConfig | null): boolean
   /**
    * Forwards a write through Catenary's own client library, which keeps this connection's writes in order
    * through all retries.
    */
-  forward(chain: ChainId, command: WriteCommand, done: WriteDone): void
+  forward(chain: ChainId, command: WriteCommand, done: WriteCallback): void
   /**
    * True if the client that forwards writes has capacity for pipelined writes. Otherwise each connection
    * sends one write at a time.
@@ -65,7 +65,7 @@ interface RefusedWrite {
   readonly index: number
   readonly chain: ChainId
   readonly command: WriteCommand
-  readonly done: WriteDone
+  readonly done: WriteCallback
 }
 
 /**
@@ -73,8 +73,8 @@ interface RefusedWrite {
  * server, or is forwarded to another server. Each of these two paths keeps only its own order, so a
  * connection never has writes in flight on both.
  */
-export class ProxyLane implements WriteLane {
-  readonly #paths: ProxyPaths
+export class ProxyWriteLane implements OrderedWriteLane {
+  readonly #paths: ProxyWritePaths
   /**
    * The chain configuration that decided whether writes go to a local head or are forwarded. When it changes,
    * we wait for the writes in flight, and then decide again.
@@ -86,7 +86,7 @@ export class ProxyLane implements WriteLane {
   /** Writes that the local head has refused. They are forwarded once all other local writes have finished. */
   #refused: RefusedWrite[] = []
 
-  constructor(paths: ProxyPaths) {
+  constructor(paths: ProxyWritePaths) {
     this.#paths = paths
   }
 
@@ -97,7 +97,7 @@ export class ProxyLane implements WriteLane {
     return this.#refused.length === 0 && paths.local.mayFollow(chain)
   }
 
-  write(chain: ChainId, command: WriteCommand, done: WriteDone): void {
+  write(chain: ChainId, command: WriteCommand, done: WriteCallback): void {
     const paths = this.#paths
     this.#config = paths.configOf(chain)
     if (this.#forwardedCount > 0 || !paths.isHead(this.#config)) return this.#forward(chain, command, done)
@@ -105,7 +105,7 @@ export class ProxyLane implements WriteLane {
     this.#localCount++
     paths.local.write(chain, command, (result) => {
       this.#localCount--
-      if (isElsewhere(result)) this.#refused.push({ index, chain, command, done })
+      if (needsRedirect(result)) this.#refused.push({ index, chain, command, done })
       else done(result)
       if (this.#localCount === 0 && this.#refused.length > 0) this.#forwardRefused()
     })
@@ -117,7 +117,7 @@ export class ProxyLane implements WriteLane {
     for (const { chain, command, done } of refused) this.#forward(chain, command, done)
   }
 
-  #forward(chain: ChainId, command: WriteCommand, done: WriteDone): void {
+  #forward(chain: ChainId, command: WriteCommand, done: WriteCallback): void {
     this.#forwardedCount++
     this.#paths.forward(chain, command, (result) => {
       this.#forwardedCount--
@@ -127,5 +127,5 @@ export class ProxyLane implements WriteLane {
 }
 
 /** True if a request had no effect here, and must be sent to another server or chain. */
-export const isElsewhere = (result: ReadResult | WriteResult | ChangesResult | Failure): boolean =>
+export const needsRedirect = (result: ReadResult | WriteResult | ChangesResult | Failure): boolean =>
   result.type === 'failure' && ERRORS[result.code].retry === 'after-refresh'

@@ -1,16 +1,16 @@
 /** Joins a member of an ABD group to the data server (`--replication abd`, `abd-no-write-back`). */
-import { failure, refuseReadFields, refuseWriteFields } from '../../chain/commands/refusals.ts'
+import { failure, validateReadFields, validateWriteFields } from '../../chain/commands/validation.ts'
 import { CHAIN_LIMITS, type ChainLimits } from '../../chain/limits.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asMillis, asSeq, type Incarnation, NO_EPOCH, type ServerId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import { unsupported } from '../../protocol/replication.ts'
+import { unsupportedMessage } from '../../protocol/replication.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { HostEvent, HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
-import { encodedMessages, type Messages, type ProtocolEvent } from '../base-host.ts'
+import { createMessageCodec, type MessageCodec, type ProtocolEvent } from '../base-host.ts'
 import { RegisterHost } from '../leaderless/register-host.ts'
 import type { AbdMessage } from './core/messages.ts'
-import { type Abd, type AbdEvent, createAbd, type Outbox } from './core/state.ts'
+import { type AbdEvent, type AbdState, createAbd, type Outbox } from './core/state.ts'
 import { step } from './core/step.ts'
 import { decodeAbdMessage, encodeAbdMessage } from './wire.ts'
 
@@ -22,7 +22,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
   /** The group, or null until the manager has named its members. They never change. */
   config: ChainConfig | null = null
   /** The state of the core. It is null while there is no group. */
-  abd: Abd | null = null
+  abd: AbdState | null = null
   readonly outbox: Outbox = {
     send: (to, message) => {
       const server = this.#members[to]
@@ -144,7 +144,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
 
   /** Every read is a strong one, which also keeps the promises of the weaker kinds. */
   #onRead({ request, command }: Extract<HostEvent, { type: 'read' }>): void {
-    const refusal = refuseReadFields(command, this.#limits)
+    const refusal = validateReadFields(command, this.#limits)
     if (refusal !== null) return this.reply(request, refusal)
     const key = command.type === 'get' ? command.keys[0] : undefined
     if (key === undefined) return this.reply(request, failure('BAD_ARGUMENT', 'a read must name one key'))
@@ -152,19 +152,19 @@ export class AbdHost extends RegisterHost<AbdMessage> {
   }
 
   #onWrite({ request, command }: Extract<HostEvent, { type: 'write' }>): void {
-    const refusal = refuseWriteFields(command, this.#limits)
+    const refusal = validateWriteFields(command, this.#limits)
     if (refusal !== null) return this.reply(request, refusal)
     if (command.type !== 'put' && command.type !== 'delete')
-      return this.reply(request, failure('BAD_ARGUMENT', unsupported(command.type)))
+      return this.reply(request, failure('BAD_ARGUMENT', unsupportedMessage(command.type)))
     const value = command.type === 'put' ? command.value : null
     this.#step({ type: 'write', request, key: command.key, value })
   }
 }
 
-/** Returns ABD's `Messages`. A message that goes to several members in a row is encoded only once. */
-function encodingOnce(): Messages<AbdMessage> {
+/** Returns ABD's `MessageCodec`. A message that goes to several members in a row is encoded only once. */
+function encodingOnce(): MessageCodec<AbdMessage> {
   let last: { readonly message: AbdMessage; readonly payload: Uint8Array } | null = null
-  return encodedMessages((message) => {
+  return createMessageCodec((message) => {
     if (last?.message !== message) last = { message, payload: encodeAbdMessage(message) }
     return last.payload
   }, decodeAbdMessage)

@@ -1,10 +1,10 @@
 /** Encodes ABD's messages. */
 import { beginPayload, type FieldWriter } from '../../protocol/codec/field-writer.ts'
-import { FieldReader, unknownKind } from '../../protocol/codec/fields.ts'
+import { FieldReader, throwUnknownKind } from '../../protocol/codec/fields.ts'
 import { readRegister, writeRegister } from '../leaderless/register.ts'
 import type { KeyedRegister } from '../leaderless/registers.ts'
 import { readTag, writeTag } from '../leaderless/tag.ts'
-import type { AbdMessage, Query } from './core/messages.ts'
+import type { AbdMessage, RegisterQuery } from './core/messages.ts'
 
 const KIND = { query: 0, store: 1, answer: 2, ack: 3 } as const
 
@@ -49,17 +49,17 @@ function readMessage(reader: FieldReader): AbdMessage {
     case KIND.ack:
       return { type: 'ack', stamp, settles: reader.flag() }
     default:
-      return unknownKind('message', kind)
+      return throwUnknownKind('message', kind)
   }
 }
 
-function writeQuery(writer: FieldWriter, { key, known }: Query): void {
+function writeQuery(writer: FieldWriter, { key, known }: RegisterQuery): void {
   writer.key(key)
   writer.flag(known !== null)
   if (known !== null) writeTag(writer, known)
 }
 
-const readQuery = (reader: FieldReader): Query => ({
+const readQuery = (reader: FieldReader): RegisterQuery => ({
   key: reader.key(),
   known: reader.flag() ? readTag(reader) : null,
 })

@@ -1,12 +1,12 @@
 import type { DeferredEvent, ReplicaEvent } from '../../chain/events.ts'
-import { expiresSoon } from '../../chain/expiry/expiry.ts'
+import { hasKeyExpiringSoon } from '../../chain/expiry/expiry.ts'
 import { createReplica } from '../../chain/extensions.ts'
-import { bytesOnWay } from '../../chain/recovery/snapshot-outgoing.ts'
-import { newestGiven, ownKeyCount } from '../../chain/slots/slot-owner.ts'
+import { bytesInFlight } from '../../chain/recovery/snapshot-outgoing.ts'
+import { countOwnedKeys, newestHandover } from '../../chain/slots/slot-owner.ts'
 import { isHead, type Replica } from '../../chain/state.ts'
-import { replicaStatus, waitsForNothing } from '../../chain/status/replica-status.ts'
+import { isReplicaIdle, replicaStatus } from '../../chain/status/replica-status.ts'
 import { step } from '../../chain/step.ts'
-import { newestOf } from '../../chain/write-path.ts'
+import { newestVersionOfKey } from '../../chain/write-path.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { Key, Millis, Seq, ServerId } from '../../protocol/ids.ts'
@@ -15,12 +15,12 @@ import type { Timer } from '../../protocol/timers.ts'
 import type { HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
 import type { ProtocolEvent } from '../base-host.ts'
 import { OutboxHost } from './outbox-host.ts'
-import { Reconfigurations } from './reconfigurations.ts'
+import { ReconfigurationLogger } from './reconfigurations.ts'
 
 /** Runs a replica of a chain in a data server (`--replication craq`, `chain`). The protocol is in chain/. */
 export class ChainHost extends OutboxHost {
   readonly replica: Replica
-  readonly #reconfigurations: Reconfigurations
+  readonly #reconfigurations: ReconfigurationLogger
   /** The last seq and the configuration at the last tick, to detect whether the replica is idle. */
   #ticked: { readonly last: Seq; readonly config: ChainConfig | null } | null = null
   #wasIdle = false
@@ -31,12 +31,12 @@ export class ChainHost extends OutboxHost {
   constructor(options: HostOptions & { readonly tailReadsOnly?: boolean }) {
     super(options)
     this.replica = createReplica(options)
-    this.#reconfigurations = new Reconfigurations(options.self, options.server.ports.logger)
+    this.#reconfigurations = new ReconfigurationLogger(options.self, options.server.ports.logger)
   }
 
   protected run(event: ProtocolEvent<ChainMessage> | DeferredEvent): void {
     if (event.type === 'tick') {
-      this.#wasIdle = this.#isUnchanged && !expiresSoon(this.replica)
+      this.#wasIdle = this.#isUnchanged && !hasKeyExpiringSoon(this.replica)
       this.#ticked = { last: this.replica.log.last, config: this.replica.config }
       this.#reconfigurations.tick(this.replica.nowMs)
     } else if (event.type === 'config') this.#reconfigurations.heardWhy(event.config, event.reason ?? null)
@@ -84,7 +84,7 @@ export class ChainHost extends OutboxHost {
 
   #noteOnWay(): void {
     const { downstream } = this.replica
-    const bytes = downstream === null ? 0 : bytesOnWay(downstream)
+    const bytes = downstream === null ? 0 : bytesInFlight(downstream)
     this.server.shares.note(this.chain, downstream?.server ?? null, bytes)
   }
 
@@ -97,11 +97,11 @@ export class ChainHost extends OutboxHost {
   }
 
   override get keyCount(): number | null {
-    return ownKeyCount(this.replica)
+    return countOwnedKeys(this.replica)
   }
 
   get isHandingOver(): boolean {
-    return newestGiven(this.replica) !== null
+    return newestHandover(this.replica) !== null
   }
 
   get delegationCount(): number {
@@ -118,16 +118,16 @@ export class ChainHost extends OutboxHost {
 
   get #isUnchanged(): boolean {
     const { log, config } = this.replica
-    return this.#ticked?.last === log.last && this.#ticked.config === config && waitsForNothing(this.replica)
+    return this.#ticked?.last === log.last && this.#ticked.config === config && isReplicaIdle(this.replica)
   }
 
   newestSize(key: Key): number | null {
     const { replica } = this
     if (!isHead(replica) || !replica.serving || replica.parked.length > 0) return null
-    return newestOf(replica, key)?.value.length ?? -1
+    return newestVersionOfKey(replica, key)?.value.length ?? -1
   }
 }
 
 /** Returns a host's replica, for the simulator and tests. Returns null unless the host is a `ChainHost`. */
-export const chainReplicaOf = (host: ReplicaHost | null): Replica | null =>
+export const getChainReplica = (host: ReplicaHost | null): Replica | null =>
   host instanceof ChainHost ? host.replica : null

@@ -1,18 +1,18 @@
-import { retainEntries } from '../../chain/commit.ts'
-import type { DeferredEvent, Holder, LogRecord, Outbox } from '../../chain/events.ts'
-import { restateReplica, restoreReplica } from '../../chain/recovery/restore.ts'
-import { isDamaged } from '../../chain/recovery/unreadable.ts'
+import { trimLogToBytes } from '../../chain/commit.ts'
+import type { DeferredEvent, DelegationHolder, LogRecord, Outbox } from '../../chain/events.ts'
+import { hasCorruptLog } from '../../chain/recovery/decode-failures.ts'
+import { checkpointRecords, restoreReplica } from '../../chain/recovery/restore.ts'
 import type { Replica } from '../../chain/state.ts'
-import type { Addressee } from '../../protocol/chain-config.ts'
+import type { ChainRecipient } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
 import { asEpoch, type ChainId, type Key, NO_SEQ } from '../../protocol/ids.ts'
 import type { HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
-import { BaseHost, type Messages, type ProtocolEvent } from '../base-host.ts'
+import { BaseHost, type MessageCodec, type ProtocolEvent } from '../base-host.ts'
 
 /** The servers' codec already knows the chain's messages, so they need no wrapping. */
-const CHAIN_MESSAGES: Messages<ChainMessage> = {
+const CHAIN_MESSAGES: MessageCodec<ChainMessage> = {
   pack: (message) => message,
   unpack: (message) => {
     if (message.type === 'encoded') throw new CodecError('a chain has no encoded messages')
@@ -48,7 +48,7 @@ export abstract class OutboxHost extends BaseHost<ChainMessage, DeferredEvent> i
   }
 
   get held(): ReplicaHost['held'] {
-    return heldBy(this.replica)
+    return describeStoredData(this.replica)
   }
 
   get writesOrdered(): number {
@@ -61,7 +61,7 @@ export abstract class OutboxHost extends BaseHost<ChainMessage, DeferredEvent> i
   }
 
   retain(bytesMax: number): void {
-    retainEntries(this.replica, bytesMax)
+    trimLogToBytes(this.replica, bytesMax)
   }
 
   restore(records: readonly LogRecord[]): void {
@@ -69,10 +69,10 @@ export abstract class OutboxHost extends BaseHost<ChainMessage, DeferredEvent> i
   }
 
   restate(): readonly LogRecord[] | null {
-    return restateReplica(this.replica)
+    return checkpointRecords(this.replica)
   }
 
-  tellChain(chain: ChainId, to: Addressee, message: ChainMessage): void {
+  tellChain(chain: ChainId, to: ChainRecipient, message: ChainMessage): void {
     this.server.peers.tellChain(chain, to, message)
   }
 
@@ -84,7 +84,7 @@ export abstract class OutboxHost extends BaseHost<ChainMessage, DeferredEvent> i
     this.later(event.request, () => this.step(event))
   }
 
-  recall(holder: Holder, key: Key): void {
+  recall(holder: DelegationHolder, key: Key): void {
     this.server.delegations.recall(holder, this.chain, key)
   }
 
@@ -105,12 +105,12 @@ function needsLease(event: ProtocolEvent<ChainMessage> | DeferredEvent, replica:
  * Describes the replica's data on disk. The server puts this into its registration, so that the manager can
  * restart the chain from it. Returns null if the replica never served, or if its snapshot is incomplete.
  */
-export function heldBy(replica: Replica): ReplicaHost['held'] {
+export function describeStoredData(replica: Replica): ReplicaHost['held'] {
   const { store, log, incoming } = replica
   if (store.meta.memberEpoch === 0 || incoming !== null) return null
   // Use the last epoch of membership too, not only the epoch of the last entry. A chain that was never
   // written has no entry, but must also be able to restart after a power cut.
   const epoch = Math.max(store.meta.memberEpoch, log.lastPosition.epoch)
   const held = { epoch: asEpoch(epoch), last: log.last, commit: log.commit.seq }
-  return isDamaged(replica) ? { ...held, unreadable: replica.unreadable?.seq ?? NO_SEQ } : held
+  return hasCorruptLog(replica) ? { ...held, unreadable: replica.unreadable?.seq ?? NO_SEQ } : held
 }

@@ -3,7 +3,7 @@
  * for how long no write committed. The line is written when the first write of the new epoch has committed,
  * or after `QUIET_MS` without a write.
  */
-import { describe } from '../../chain/configuration.ts'
+import { chainConfigSummary } from '../../chain/configuration.ts'
 import type { Replica } from '../../chain/state.ts'
 import { type ChainConfig, headOf } from '../../protocol/chain-config.ts'
 import { type Epoch, NO_SEQ, type Seq, type ServerId } from '../../protocol/ids.ts'
@@ -15,7 +15,7 @@ import type { Logger } from '../../runtime/logger.ts'
  */
 const QUIET_MS = 5000
 
-export class Reconfigurations {
+export class ReconfigurationLogger {
   /** How many configurations the replica has adopted. */
   count = 0
   readonly #self: ServerId
@@ -89,8 +89,8 @@ export class Reconfigurations {
         event: 'reconfiguration',
         chain: config.chain,
         epoch: config.epoch,
-        before: before === null ? null : describe(before),
-        after: describe(config),
+        before: before === null ? null : chainConfigSummary(before),
+        after: chainConfigSummary(config),
         left,
         joined,
         why,
@@ -123,7 +123,9 @@ function storyOf(told: {
 }): string {
   const { before, config, left, joined, why, stillMs, waitedMs, committed } = told
   const parts = [
-    before === null ? `is ${describe(config)}` : `was ${describe(before)}, is ${describe(config)}`,
+    before === null
+      ? `is ${chainConfigSummary(config)}`
+      : `was ${chainConfigSummary(before)}, is ${chainConfigSummary(config)}`,
     ...(left.length > 0 ? [`left: ${left.join(', ')}`] : []),
     ...(joined.length > 0 ? [`joined: ${joined.join(', ')}`] : []),
     ...(why === null ? [] : [`because ${why}`]),

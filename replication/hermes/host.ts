@@ -4,21 +4,21 @@ import { NO_EPOCH } from '../../protocol/ids.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
 import { RegisterHost } from '../leaderless/register-host.ts'
-import { roleOf } from './core/membership.ts'
+import { describeHermesRole } from './core/membership.ts'
 import type { HermesMessage } from './core/messages.ts'
 import { stalledPeer } from './core/repair.ts'
-import { createHermes, type Hermes, hasLease, isServing, type Outbox, selfMember } from './core/state.ts'
+import { createHermes, type HermesState, hasLease, isServing, type Outbox, selfMember } from './core/state.ts'
 import { type HermesEvent, step } from './core/step.ts'
-import { HERMES_MESSAGES } from './wire.ts'
+import { HERMES_CODEC } from './wire.ts'
 
 /** Runs a member of a Hermes group in a data server (`--replication hermes`). The protocol is in core/. */
 export class HermesHost extends RegisterHost<HermesMessage> implements Outbox {
-  readonly state: Hermes
+  readonly state: HermesState
   /** Whether this iteration has had a read, for which the server must keep its lease. */
   #hadReader = false
 
   constructor(options: HostOptions) {
-    super(options, HERMES_MESSAGES)
+    super(options, HERMES_CODEC)
     this.state = createHermes({ ...options, registers: this.registers })
   }
 
@@ -57,7 +57,7 @@ export class HermesHost extends RegisterHost<HermesMessage> implements Outbox {
     const { state, config } = this
     return {
       chain: this.chain,
-      role: roleOf(state),
+      role: describeHermesRole(state),
       epoch: config?.epoch ?? 0,
       members: config?.members ?? [],
       joining: config?.joining ?? null,

@@ -1,9 +1,9 @@
 /** Encodes the messages of Hermes. */
 import { beginPayload, type FieldWriter } from '../../protocol/codec/field-writer.ts'
-import { CodecError, FieldReader, unknownKind } from '../../protocol/codec/fields.ts'
+import { CodecError, FieldReader, throwUnknownKind } from '../../protocol/codec/fields.ts'
 import { asEpoch, type Key } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import type { Messages } from '../base-host.ts'
+import type { MessageCodec } from '../base-host.ts'
 import { readRegister, writeRegister } from '../leaderless/register.ts'
 import { readTag, writeTag } from '../leaderless/tag.ts'
 import type { ConfigMessage, CopiedKey, HermesMessage, Invalidation, Validation } from './core/messages.ts'
@@ -12,7 +12,7 @@ type OwnMessage = Exclude<HermesMessage, ConfigMessage>
 
 const KIND = { batch: 1, 'copy-request': 2, 'copy-page': 3 } as const
 
-export const HERMES_MESSAGES: Messages<HermesMessage> = {
+export const HERMES_CODEC: MessageCodec<HermesMessage> = {
   pack: (message) => (message.type === 'config' ? message : { type: 'encoded', payload: encode(message) }),
   unpack: (message) => {
     if (message.type === 'config') return message
@@ -79,7 +79,7 @@ function readMessage(from: FieldReader): OwnMessage {
         next: readCursor(from),
       }
     default:
-      return unknownKind('message of Hermes', kind)
+      return throwUnknownKind('message of Hermes', kind)
   }
 }
 

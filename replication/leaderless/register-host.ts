@@ -1,5 +1,5 @@
 import type { LogRecord } from '../../chain/events.ts'
-import { BaseHost, encodedRecord, type ProtocolEvent } from '../base-host.ts'
+import { BaseHost, type ProtocolEvent, toLogRecord } from '../base-host.ts'
 import { Registers } from './registers.ts'
 
 /**
@@ -31,8 +31,7 @@ export abstract class RegisterHost<
 
   override flush(): void {
     super.flush()
-    for (const { number, payload } of this.registers.takeRecords())
-      this.persist(encodedRecord(number, payload))
+    for (const { number, payload } of this.registers.takeRecords()) this.persist(toLogRecord(number, payload))
   }
 }
 

@@ -1,7 +1,7 @@
 /** The state of one key in a protocol without a leader, and its form in messages, replies and the store. */
 import type { FieldWriter } from '../../protocol/codec/field-writer.ts'
 import type { FieldReader } from '../../protocol/codec/fields.ts'
-import type { ReadResult, Versioned, WriteResult } from '../../protocol/commands.ts'
+import type { ReadResult, VersionedValue, WriteResult } from '../../protocol/commands.ts'
 import { asMillis, NO_SEQ } from '../../protocol/ids.ts'
 import { NO_TAG, readTag, type Tag, versionOfTag, writeTag } from './tag.ts'
 
@@ -16,7 +16,7 @@ export interface Register {
 }
 
 /** The register of a key that was never written. */
-export const UNWRITTEN: Register = { tag: NO_TAG, value: null, isRmw: false }
+export const UNWRITTEN_REGISTER: Register = { tag: NO_TAG, value: null, isRmw: false }
 
 export function writeRegister(writer: FieldWriter, { tag, value, isRmw }: Register): void {
   writeTag(writer, tag)
@@ -32,18 +32,18 @@ export const readRegister = (reader: FieldReader): Register => ({
 
 const NEVER = asMillis(0)
 
-export const versionedOf = ({ tag, value }: Register): Versioned | null =>
+export const registerToVersioned = ({ tag, value }: Register): VersionedValue | null =>
   value === null ? null : { value, version: versionOfTag(tag), expiresAtWallMs: NEVER }
 
 /** Returns the answer to a `get`. It names no position in a log, because the members have no common one. */
-export const readResultOf = (register: Register): ReadResult => ({
+export const registerToReadResult = (register: Register): ReadResult => ({
   type: 'values',
-  values: [versionedOf(register)],
+  values: [registerToVersioned(register)],
   committed: true,
   at: NO_SEQ,
 })
 
-export const writtenResultOf = (tag: Tag): WriteResult => ({
+export const tagToWriteResult = (tag: Tag): WriteResult => ({
   type: 'written',
   version: versionOfTag(tag),
   number: null,
@@ -57,7 +57,7 @@ const TRAILER_BYTES = 2 * NUMBER_BYTES + 2
 const IS_TOMBSTONE = 1
 const IS_RMW = 2
 
-export function toStored({ tag, value, isRmw }: Register): Uint8Array {
+export function encodeStoredRegister({ tag, value, isRmw }: Register): Uint8Array {
   const at = value?.length ?? 0
   const bytes = allocate(at + TRAILER_BYTES)
   if (value !== null) bytes.set(value)
@@ -69,7 +69,7 @@ export function toStored({ tag, value, isRmw }: Register): Uint8Array {
 }
 
 /** Decodes a stored value. The register shares its bytes. */
-export function fromStored(bytes: Uint8Array): Register {
+export function decodeStoredRegister(bytes: Uint8Array): Register {
   const at = bytes.length - TRAILER_BYTES
   const flags = bytes[bytes.length - 1] ?? 0
   return {

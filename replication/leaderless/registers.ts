@@ -9,8 +9,15 @@ import { FieldReader } from '../../protocol/codec/fields.ts'
 import type { Write } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq, type Epoch, type Key, NO_EPOCH } from '../../protocol/ids.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
-import { fromStored, type Register, readRegister, toStored, UNWRITTEN, writeRegister } from './register.ts'
-import { isHigher } from './tag.ts'
+import {
+  decodeStoredRegister,
+  encodeStoredRegister,
+  type Register,
+  readRegister,
+  UNWRITTEN_REGISTER,
+  writeRegister,
+} from './register.ts'
+import { isHigherTag } from './tag.ts'
 
 export interface KeyedRegister {
   readonly key: Key
@@ -98,7 +105,7 @@ export class Registers {
   /** Returns the newest register that a power cut cannot take back. */
   synced(key: Key): Register {
     const stored = this.#clearedAt > this.#durable ? null : this.#store.get(key)
-    return stored === null ? UNWRITTEN : fromStored(stored.value)
+    return stored === null ? UNWRITTEN_REGISTER : decodeStoredRegister(stored.value)
   }
 
   /**
@@ -110,7 +117,7 @@ export class Registers {
     const options = { prefix: asKey(''), after: from, limit: PAGE_KEYS_MAX, bytesMax }
     const stored = this.#clearedAt > this.#durable ? [] : this.#store.scan(options)
     const last = stored.at(-1)?.key ?? null
-    const found = new Map(stored.map(({ key, value }) => [key, fromStored(value)]))
+    const found = new Map(stored.map(({ key, value }) => [key, decodeStoredRegister(value)]))
     for (const { key, register } of this.#unsynced.values())
       if (key > from && (last === null || key <= last)) found.set(key, register)
     const items: KeyedRegister[] = []
@@ -162,8 +169,8 @@ export class Registers {
   put(key: Key, register: Register): boolean {
     const unsynced = this.#unsynced.get(key)
     const old = unsynced?.register ?? this.synced(key)
-    if (!isHigher(register.tag, old.tag)) return false
-    const added = Number(register.value === null) - Number(old.value === null && old !== UNWRITTEN)
+    if (!isHigherTag(register.tag, old.tag)) return false
+    const added = Number(register.value === null) - Number(old.value === null && old !== UNWRITTEN_REGISTER)
     if (added !== 0) this.#summary = { ...this.#summary, tombstones: this.#summary.tombstones + added }
     const batch = this.#openBatch()
     batch.summary = this.#summary
@@ -247,7 +254,7 @@ export class Registers {
 
   #apply({ number, clears, writes: registers, summary }: Batch): void {
     if (clears) this.#store.clear()
-    const writes = registers.map(({ key, register }) => storeWrite(key, toStored(register)))
+    const writes = registers.map(({ key, register }) => storeWrite(key, encodeStoredRegister(register)))
     if (clears || summary !== this.#storedSummary)
       writes.push(storeWrite(SUMMARY_KEY, encodeSummary(summary)))
     this.#store.apply({ epoch: ENTRY_EPOCH, seq: asSeq(number), origin: null, writes, sessions: null })

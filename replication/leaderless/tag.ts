@@ -26,7 +26,7 @@ export const NO_TAG: Tag = { counter: 0, incarnation: 0, member: 0 }
 export const compareTags = (a: Tag, b: Tag): number =>
   a.counter - b.counter || tieBreakOf(a) - tieBreakOf(b) || a.incarnation - b.incarnation
 
-export const isHigher = (a: Tag, b: Tag): boolean => compareTags(a, b) > 0
+export const isHigherTag = (a: Tag, b: Tag): boolean => compareTags(a, b) > 0
 export const sameTag = (a: Tag, b: Tag): boolean => compareTags(a, b) === 0
 
 const MEMBERS = 32

@@ -1,15 +1,15 @@
 /**
  * Strong reads at a backup (`primary-backup-local`). They are CRAQ's apportioned queries (CRAQ §2.3), with
- * the primary in the place of the tail. The chain's `strongRead` answers a clean key at once under the lease.
- * That is safe, because no write commits before this backup has it, and its key is dirty here from then on.
- * All other reads wait for one version query, and this file sends it.
+ * the primary in the place of the tail. The chain's `serveStrongRead` answers a clean key at once under the
+ * lease. That is safe, because no write commits before this backup has it, and its key is dirty here from
+ * then on. All other reads wait for one version query, and this file sends it.
  *
  * A backup without a lease needs no barrier of its own. The primary replies only if it is sure to be the
  * primary (`reads.ts`), so its commit point was the newest one at some moment after the reads began.
  */
 import { learnCommit } from '../../chain/commit.ts'
 import type { Outbox } from '../../chain/events.ts'
-import { answerCommitted, answerLater, beginQuery } from '../../chain/read-path.ts'
+import { answerCommittedReads, beginQuery, scheduleReadAnswer } from '../../chain/read-path.ts'
 import type { Replica } from '../../chain/state.ts'
 import type { Seq } from '../../protocol/ids.ts'
 
@@ -37,6 +37,6 @@ export function onVersionReply(replica: Replica, id: number, commit: Seq | null,
   replica.query = null
   // Mutant: backup-ignores-version
   learnCommit(replica, commit, out)
-  for (const read of query.reads) answerLater(replica, { isAsked: true, ...read }, out)
-  answerCommitted(replica, out)
+  for (const read of query.reads) scheduleReadAnswer(replica, { isAsked: true, ...read }, out)
+  answerCommittedReads(replica, out)
 }

@@ -5,7 +5,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { HostOptions } from '../../server/hosting/replica-host.ts'
 import { OutboxHost } from '../chain/outbox-host.ts'
-import { createPrimaryBackup, isPrimary, type PrimaryBackup, primaryFirst } from './state.ts'
+import { configWithPrimaryFirst, createPrimaryBackup, isPrimary, type PrimaryBackup } from './state.ts'
 import { step } from './step.ts'
 
 /** Runs a primary or a backup in a data server (`--replication primary-backup`, `primary-backup-local`). */
@@ -20,7 +20,7 @@ export class PrimaryBackupHost extends OutboxHost {
   }
 
   get config(): ChainConfig | null {
-    return this.state.config === null ? null : primaryFirst(this.state.config)
+    return this.state.config === null ? null : configWithPrimaryFirst(this.state.config)
   }
 
   get status(): ReplicaStatus {

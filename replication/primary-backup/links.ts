@@ -4,14 +4,14 @@
  */
 import { advanceCommit } from '../../chain/commit.ts'
 import type { Outbox } from '../../chain/events.ts'
-import { heardOf, onLinkRequest, pumpDownstream } from '../../chain/link-downstream.ts'
+import { onLinkRequest, sendEntriesDownstream, updateLinkFromAck } from '../../chain/link-downstream.ts'
 import type { Log } from '../../chain/log.ts'
-import { onSnapshotAck, pumpSnapshot } from '../../chain/recovery/snapshot-outgoing.ts'
-import { durableOf, type Replica } from '../../chain/state.ts'
+import { onSnapshotAck, sendSnapshotPages } from '../../chain/recovery/snapshot-outgoing.ts'
+import { localDurableSeq, type Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asSeq, NO_SEQ, type Position, type Seq, type ServerId } from '../../protocol/ids.ts'
-import { type PrimaryBackup, viewOf } from './state.ts'
+import { configAsChain, type PrimaryBackup } from './state.ts'
 
 type LinkRequest = Extract<ChainMessage, { type: 'link-request' }>
 type Ack = Extract<ChainMessage, { type: 'ack' }>
@@ -21,7 +21,7 @@ type SnapshotAck = Extract<ChainMessage, { type: 'snapshot-ack' }>
  * Creates a link for each other member, and for the joiner. A link is kept if its server has the same
  * incarnation.
  */
-export function arrangeLinks(state: PrimaryBackup, config: ChainConfig): void {
+export function updateBackupLinks(state: PrimaryBackup, config: ChainConfig): void {
   const { links, replica } = state
   const others = [...config.members, ...(config.joining === null ? [] : [config.joining])].filter(
     ({ server }) => server !== replica.self,
@@ -33,7 +33,7 @@ export function arrangeLinks(state: PrimaryBackup, config: ChainConfig): void {
     if (link === undefined || (link.downstream !== null && link.downstream.incarnation !== incarnation))
       links.set(server, newLink(replica))
     const view = links.get(server)
-    if (view !== undefined) view.config = viewOf(config, server)
+    if (view !== undefined) view.config = configAsChain(config, server)
   }
 }
 
@@ -60,13 +60,18 @@ export function forgetAcks({ links }: PrimaryBackup): void {
   for (const { downstream } of links.values()) if (downstream !== null) downstream.received = NO_SEQ
 }
 
-export function onBackupLinks(state: PrimaryBackup, from: ServerId, message: LinkRequest, out: Outbox): void {
+export function onBackupLinkRequest(
+  state: PrimaryBackup,
+  from: ServerId,
+  message: LinkRequest,
+  out: Outbox,
+): void {
   const { replica } = state
   const link = state.links.get(from)
   if (link === undefined) return
   const before = link.downstream
   link.transfers = replica.transfers
-  onLinkRequest(link, from, { ...message, last: meetingPoint(replica.log, message.last) }, out)
+  onLinkRequest(link, from, { ...message, last: newestCommonPosition(replica.log, message.last) }, out)
   replica.transfers = link.transfers // all links share one counter of snapshots
   // The backup may have entries only in memory. In primary/backup, only durable entries count as received.
   if (link.downstream !== null && link.downstream !== before) link.downstream.received = NO_SEQ
@@ -82,7 +87,7 @@ export function onBackupLinks(state: PrimaryBackup, from: ServerId, message: Lin
  * No entry that both logs have is dropped. Such an entry may be committed, and would be lost if a backup
  * dropped it and then became the primary.
  */
-export function meetingPoint(log: Log, last: Position): Position {
+export function newestCommonPosition(log: Log, last: Position): Position {
   for (let seq = Math.min(last.seq, log.last); seq >= log.base.seq; seq--) {
     const mine = log.positionAt(asSeq(seq))
     if (mine !== null && mine.epoch <= last.epoch) return mine
@@ -95,8 +100,8 @@ export function onBackupAck(state: PrimaryBackup, from: ServerId, message: Ack, 
   const link = state.links.get(from)
   const downstream = link?.downstream ?? null
   if (link === undefined || downstream === null || downstream.attempt !== message.attempt) return
-  heardOf(link, downstream, message)
-  decide(state, out)
+  updateLinkFromAck(link, downstream, message)
+  commitDurableEntries(state, out)
 }
 
 export function onBackupSnapshotAck(state: PrimaryBackup, from: ServerId, message: SnapshotAck): void {
@@ -105,7 +110,7 @@ export function onBackupSnapshotAck(state: PrimaryBackup, from: ServerId, messag
 }
 
 /** Commits the entries that are durable at every member. */
-export function decide(state: PrimaryBackup, out: Outbox): void {
+export function commitDurableEntries(state: PrimaryBackup, out: Outbox): void {
   const { replica } = state
   if (!replica.serving) return
   const commit = Math.min(leastDurable(state, null), replica.log.last)
@@ -116,7 +121,7 @@ export function decide(state: PrimaryBackup, out: Outbox): void {
  * Returns the last seq that is durable at all members other than `without`, or 0 if one of them has no link.
  */
 function leastDurable({ config, replica, links }: PrimaryBackup, without: ServerId | null): Seq {
-  let least = durableOf(replica)
+  let least = localDurableSeq(replica)
   for (const { server, incarnation } of config?.members ?? []) {
     if (server === replica.self || server === without) continue
     const downstream = links.get(server)?.downstream ?? null
@@ -137,7 +142,7 @@ function leastDurable({ config, replica, links }: PrimaryBackup, without: Server
  * 1. A backup learns that a write is durable at all members, and returns its value to a client.
  * 2. That backup's ack is still on its way, so the primary returns the older value to the next client.
  */
-export function pumpLinks(state: PrimaryBackup, out: Outbox): void {
+export function sendEntriesToBackups(state: PrimaryBackup, out: Outbox): void {
   const { replica } = state
   for (const [server, link] of state.links) {
     const { downstream } = link
@@ -146,8 +151,8 @@ export function pumpLinks(state: PrimaryBackup, out: Outbox): void {
     // Mutant: backup-commits-first
     if (state.localReads) link.walDurable = replica.log.commit.seq
     else if (due || downstream.sent < replica.log.last) link.walDurable = leastDurable(state, server)
-    pumpDownstream(link, out)
-    pumpSnapshot(link, out)
+    sendEntriesDownstream(link, out)
+    sendSnapshotPages(link, out)
   }
 }
 

@@ -4,30 +4,30 @@
  * conditions. Every member answers eventual reads.
  */
 
-import { failure } from '../../chain/commands/refusals.ts'
+import { failure } from '../../chain/commands/validation.ts'
 import type { ClearedRead, Outbox, ReplicaEvent } from '../../chain/events.ts'
 import {
-  answerClean,
-  answerHere,
-  answerLater,
+  answerFromCleanStore,
+  answerLocally,
   failReads,
-  isStillCleared,
+  isReadStillAnswerable,
   isSurelyMember,
-  refuseRead,
-  strongRead,
-  waitingReadOf,
+  scheduleReadAnswer,
+  serveStrongRead,
+  toWaitingRead,
+  validateRead,
 } from '../../chain/read-path.ts'
 import { onWeakRead } from '../../chain/weak-reads/weak-reads.ts'
 import type { Seq, ServerId } from '../../protocol/ids.ts'
-import { isPrimary, type PrimaryBackup, type Round } from './state.ts'
+import { type BarrierRound, isPrimary, type PrimaryBackup } from './state.ts'
 
 type Read = Extract<ReplicaEvent, { type: 'read' }>
-type Waiting = Pick<Round, 'reads' | 'queries'>
+type Waiting = Pick<BarrierRound, 'reads' | 'queries'>
 
 export function onRead(state: PrimaryBackup, read: Read, out: Outbox): void {
   const { replica } = state
   const { request } = read
-  const refusal = refuseRead(replica, read.command)
+  const refusal = validateRead(replica, read.command)
   if (refusal !== null) return out.reply(request, refusal)
   switch (read.options.consistency.type) {
     case 'strong':
@@ -45,9 +45,9 @@ export function onRead(state: PrimaryBackup, read: Read, out: Outbox): void {
 function onStrongRead(state: PrimaryBackup, read: Read, out: Outbox): void {
   const { replica } = state
   if (isPrimary(state)) {
-    if (mayAnswer(state)) answerHere(replica, read, out)
-    else replica.waitingReads.push(waitingReadOf(replica, read))
-  } else if (state.localReads) strongRead(replica, read, out)
+    if (mayAnswer(state)) answerLocally(replica, read, out)
+    else replica.waitingReads.push(toWaitingRead(replica, read))
+  } else if (state.localReads) serveStrongRead(replica, read, out)
   else {
     const message = `${replica.self} is a backup of ${replica.chain}; the primary answers strong reads`
     out.reply(read.request, failure('NOT_SERVING', message))
@@ -56,7 +56,7 @@ function onStrongRead(state: PrimaryBackup, read: Read, out: Outbox): void {
 
 export function onClearedRead(state: PrimaryBackup, read: ClearedRead, out: Outbox): void {
   const { request, command, options } = read
-  if (isStillCleared(state.replica, read)) answerClean(state.replica, read, out)
+  if (isReadStillAnswerable(state.replica, read)) answerFromCleanStore(state.replica, read, out)
   else onRead(state, { type: 'read', request, command, options }, out)
 }
 
@@ -94,7 +94,7 @@ function answer({ replica, config }: PrimaryBackup, { reads, queries }: Waiting,
     out.send(backup, { type: 'version-reply', epoch: config.epoch, query, commit: replica.log.commit.seq })
   for (const read of reads) {
     replica.counters.localReads++
-    answerLater(replica, { isAsked: true, ...read }, out)
+    scheduleReadAnswer(replica, { isAsked: true, ...read }, out)
   }
 }
 
@@ -109,7 +109,7 @@ function takeWaiting(state: PrimaryBackup): Waiting {
  * lease first asks all backups to confirm that it is still the primary (a barrier). Reads that arrive
  * meanwhile share the next barrier.
  */
-export function askBackups(state: PrimaryBackup, out: Outbox): void {
+export function answerOrSendBarrier(state: PrimaryBackup, out: Outbox): void {
   const { replica, config } = state
   if (replica.waitingReads.length + state.waitingQueries.size === 0 && state.round === null) return
   if (config === null || !replica.serving || !isReadable(state)) return
@@ -164,21 +164,21 @@ export function onBarrier(
 }
 
 /** Cancels the round of an epoch that ends. Its reads wait for the next one, and the backups ask again. */
-export function takeBackRound(state: PrimaryBackup): void {
+export function cancelBarrierRound(state: PrimaryBackup): void {
   if (state.round !== null) state.replica.waitingReads.unshift(...state.round.reads)
   state.round = null
   state.waitingQueries.clear()
 }
 
 /** Sends the barrier again to the backups that have not replied. Replies to the earlier copy still count. */
-export function repeatRound({ round, replica, config }: PrimaryBackup, out: Outbox): void {
+export function resendBarrier({ round, replica, config }: PrimaryBackup, out: Outbox): void {
   if (round === null || config === null || replica.nowMs - round.requestedAt < replica.limits.retryMs) return
   round.requestedAt = replica.nowMs
   for (const server of round.waitsFor)
     out.send(server, { type: 'barrier', epoch: config.epoch, query: round.query, origin: replica.self })
 }
 
-export function abandonReads(state: PrimaryBackup, reason: string, out: Outbox): void {
-  takeBackRound(state)
+export function failReadsAndQueries(state: PrimaryBackup, reason: string, out: Outbox): void {
+  cancelBarrierRound(state)
   failReads(state.replica, state.replica.waitingReads.splice(0), reason, out)
 }

@@ -11,22 +11,22 @@ import type { WaitingRead } from '../../chain/events.ts'
 import type { ReplicaOptions } from '../../chain/extensions.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import type { Replica } from '../../chain/state.ts'
-import { type ChainConfig, memberOf } from '../../protocol/chain-config.ts'
+import { type ChainConfig, findMember } from '../../protocol/chain-config.ts'
 import { type Millis, NO_SEQ, type Seq, type ServerId } from '../../protocol/ids.ts'
 
 /** Version queries that wait at the primary: the number of the newest query of each backup. */
-export type Queries = Map<ServerId, number>
+export type WaitingVersionQueries = Map<ServerId, number>
 
 /**
  * One barrier that asks all backups whether they still follow the primary. It proves that a primary without a
  * lease has not been replaced.
  */
-export interface Round {
+export interface BarrierRound {
   readonly query: number
   readonly waitsFor: Set<ServerId>
   readonly reads: readonly WaitingRead[]
   /** The version queries that this round answers. They arrived before it began. */
-  readonly queries: Queries
+  readonly queries: WaitingVersionQueries
   /** When the barrier was last sent. */
   requestedAt: Millis
 }
@@ -34,7 +34,7 @@ export interface Round {
 export interface PrimaryBackup {
   /**
    * This member's state, in the form that the chain's code uses. Its configuration is not the real one, but
-   * the chain that `viewOf` builds for this member.
+   * the chain that `configAsChain` builds for this member.
    */
   readonly replica: Replica
   /** Whether backups answer strong reads. They then commit only what the primary has committed. */
@@ -52,8 +52,8 @@ export interface PrimaryBackup {
    */
   readableFrom: Seq
   /** The version queries that wait for the next round. The primary's own reads wait in `replica`. */
-  waitingQueries: Queries
-  round: Round | null
+  waitingQueries: WaitingVersionQueries
+  round: BarrierRound | null
   rounds: number
 }
 
@@ -85,10 +85,10 @@ export const isPrimary = ({ config, replica }: PrimaryBackup): boolean =>
   config !== null &&
   replica.alive &&
   primaryOf(config) === replica.self &&
-  memberOf(config, replica.self)?.incarnation === replica.incarnation
+  findMember(config, replica.self)?.incarnation === replica.incarnation
 
 /** Returns the configuration with the primary as its first member, where clients send writes. */
-export function primaryFirst(config: ChainConfig): ChainConfig {
+export function configWithPrimaryFirst(config: ChainConfig): ChainConfig {
   const primary = primaryOf(config)
   const first = config.members.filter(({ server }) => server === primary)
   return { ...config, members: [...first, ...config.members.filter(({ server }) => server !== primary)] }
@@ -98,12 +98,12 @@ export function primaryFirst(config: ChainConfig): ChainConfig {
  * Returns the configuration as a chain, as `server` sees it. The primary is the head, and a backup or joiner
  * is its direct successor.
  */
-export function viewOf(config: ChainConfig, server: ServerId): ChainConfig {
+export function configAsChain(config: ChainConfig, server: ServerId): ChainConfig {
   const primary = primaryOf(config)
-  const whole = primaryFirst(config)
+  const whole = configWithPrimaryFirst(config)
   if (primary === server) return whole
   const part = config.members.filter((member) => member.server === primary || member.server === server)
   const joining = config.joining?.server === server ? config.joining : null
-  if (joining === null && memberOf(config, server) === null) return whole
-  return { ...primaryFirst({ ...config, members: part }), joining }
+  if (joining === null && findMember(config, server) === null) return whole
+  return { ...configWithPrimaryFirst({ ...config, members: part }), joining }
 }

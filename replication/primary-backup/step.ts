@@ -1,24 +1,28 @@
 /** The core of primary/backup: events in, effects out, like the chain's. */
-import { allowBackgroundWork, workInBackground } from '../../chain/background/background.ts'
-import { learnDurable } from '../../chain/commit.ts'
-import { onConfig, onIncarnation, onSessionLost, onStorageFailed } from '../../chain/configuration.ts'
+import { resetBackgroundAllowance, runBackgroundWork } from '../../chain/background/background.ts'
+import { recordDurablePosition } from '../../chain/commit.ts'
+import { onConfig, onNewIncarnation, onSessionLost, onStorageFailed } from '../../chain/configuration.ts'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
-import { forgetUnwantedReads, onExpiryQuery, tendVerdicts } from '../../chain/expiry/expiry-reads.ts'
-import { tendParked } from '../../chain/leaving/leaving.ts'
 import {
-  advance,
+  advanceExpiryQueries,
+  dropDisconnectedReads,
+  onExpiryQuery,
+} from '../../chain/expiry/expiry-reads.ts'
+import { retryOrTimeOutParked } from '../../chain/leaving/leaving.ts'
+import {
+  advanceReplica,
   onAppend,
   onLinkAccept,
   onPeerDown,
   onSnapshotPage,
-  repairUpstream,
+  retryUpstreamHandshake,
 } from '../../chain/link-upstream.ts'
-import { answerCommitted, abandonReads as stopReading } from '../../chain/read-path.ts'
+import { answerCommittedReads, failAllWaitingReads } from '../../chain/read-path.ts'
 import { onStoreFlushed } from '../../chain/recovery/snapshot-incoming.ts'
 import { sendReport } from '../../chain/report.ts'
-import { durableOf, isJoiner, selfMember } from '../../chain/state.ts'
-import { passesFence, repeatFenced } from '../../chain/step.ts'
-import { giveUpBehindReads, releaseBehindReads } from '../../chain/weak-reads/weak-reads.ts'
+import { isJoiner, localDurableSeq, selfMember } from '../../chain/state.ts'
+import { passesEpochFence, resendAfterEpochMismatch } from '../../chain/step.ts'
+import { answerCaughtUpReads, timeOutWeakReads } from '../../chain/weak-reads/weak-reads.ts'
 import { onWrite } from '../../chain/write-path.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
@@ -26,28 +30,28 @@ import { asMillis, type ServerId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { askPrimary, onVersionReply, sendVersionQuery } from './backup-reads.ts'
 import {
-  arrangeLinks,
-  decide,
+  commitDurableEntries,
   forgetAcks,
-  meetingPoint,
+  newestCommonPosition,
   onBackupAck,
-  onBackupLinks,
+  onBackupLinkRequest,
   onBackupSnapshotAck,
-  pumpLinks,
+  sendEntriesToBackups,
   stalledBackup,
+  updateBackupLinks,
 } from './links.ts'
 import {
-  abandonReads,
-  askBackups,
+  answerOrSendBarrier,
+  cancelBarrierRound,
+  failReadsAndQueries,
   onBarrier,
   onBarrierReply,
   onClearedRead,
   onRead,
   onVersionQuery,
-  repeatRound,
-  takeBackRound,
+  resendBarrier,
 } from './reads.ts'
-import { isPrimary, type PrimaryBackup, viewOf } from './state.ts'
+import { configAsChain, isPrimary, type PrimaryBackup } from './state.ts'
 
 /**
  * Handles one event. It is deterministic: the same state and event always give the same effects. It changes
@@ -75,7 +79,7 @@ export function step(state: PrimaryBackup, event: ReplicaEvent, out: Outbox): vo
       onMessage(state, event.from, event.message, out)
       return repeatDropped(state, event.from, event.message, out)
     case 'durable':
-      if (learnDurable(replica, event)) advanceByRole(state, out)
+      if (recordDurablePosition(replica, event)) advanceByRole(state, out)
       return
     case 'store-flushed':
       onStoreFlushed(replica, out)
@@ -89,7 +93,7 @@ export function step(state: PrimaryBackup, event: ReplicaEvent, out: Outbox): vo
       onSessionLost(replica, out)
       return retire(state, 'lost its coordinator session', out)
     case 'incarnation':
-      onIncarnation(replica, event.incarnation, out)
+      onNewIncarnation(replica, event.incarnation, out)
       return retire(state, 'begins another incarnation', out)
     case 'storage-failed':
       onStorageFailed(replica, event.reason, out)
@@ -104,13 +108,13 @@ export function step(state: PrimaryBackup, event: ReplicaEvent, out: Outbox): vo
 }
 
 function advanceByRole(state: PrimaryBackup, out: Outbox): void {
-  if (isPrimary(state)) decide(state, out)
-  else advance(state.replica, out)
+  if (isPrimary(state)) commitDurableEntries(state, out)
+  else advanceReplica(state.replica, out)
 }
 
 function retire(state: PrimaryBackup, reason: string, out: Outbox): void {
   state.links.clear()
-  abandonReads(state, reason, out)
+  failReadsAndQueries(state, reason, out)
 }
 
 function adopt(state: PrimaryBackup, config: ChainConfig, out: Outbox): void {
@@ -123,8 +127,8 @@ function adopt(state: PrimaryBackup, config: ChainConfig, out: Outbox): void {
   // Reset `upstreamDurable`, which says how far the log is durable at the other members. Its value was about
   // the members of the old epoch. The primary sends a new value with each heartbeat.
   replica.upstreamDurable = replica.log.commit.seq
-  takeBackRound(state)
-  onConfig(replica, viewOf(config, replica.self), out)
+  cancelBarrierRound(state)
+  onConfig(replica, configAsChain(config, replica.self), out)
   if (!isPrimary(state)) {
     if (wasPrimary) retire(state, 'is not the primary', out)
     return
@@ -133,18 +137,18 @@ function adopt(state: PrimaryBackup, config: ChainConfig, out: Outbox): void {
     state.links.clear()
     state.readableFrom = replica.log.last
   }
-  arrangeLinks(state, config)
-  decide(state, out)
+  updateBackupLinks(state, config)
+  commitDurableEntries(state, out)
 }
 
 function onMessage(state: PrimaryBackup, from: ServerId, message: ChainMessage, out: Outbox): void {
   const { replica } = state
   if (message.type === 'config') return adopt(state, message.config, out)
-  if (!passesFence(state.config, from, message, out)) return
+  if (!passesEpochFence(state.config, from, message, out)) return
   if (!replica.alive || (selfMember(replica) === null && !isJoiner(replica))) return
   switch (message.type) {
     case 'link-request':
-      return onBackupLinks(state, from, message, out)
+      return onBackupLinkRequest(state, from, message, out)
     case 'ack':
       return onBackupAck(state, from, message, out)
     case 'snapshot-ack':
@@ -185,7 +189,7 @@ function repeatDropped(state: PrimaryBackup, from: ServerId, message: ChainMessa
   const { replica, config } = state
   if ((message.type !== 'config' && message.type !== 'config-request') || message.epoch !== config?.epoch)
     return
-  repeatFenced(replica, from, message, out)
+  resendAfterEpochMismatch(replica, from, message, out)
   const downstream = state.links.get(from)?.downstream ?? null
   if (downstream !== null) downstream.sentAt = asMillis(0) // a heartbeat is due
   if (replica.upstream?.server === from) askPrimary(replica, out)
@@ -200,7 +204,7 @@ function onPrimaryAppend(
 ): void {
   const before = replica.log.commit.seq
   onAppend(replica, from, message, out)
-  if (replica.log.commit.seq > before) answerCommitted(replica, out)
+  if (replica.log.commit.seq > before) answerCommittedReads(replica, out)
 }
 
 /**
@@ -219,7 +223,7 @@ function onPrimaryAccept(
     if (upstream.server !== from || upstream.attempt !== message.attempt || upstream.linked) return
     upstream.attempt = ++replica.attempts
     const { incarnation } = replica
-    const last = meetingPoint(log, message.from)
+    const last = newestCommonPosition(log, message.from)
     const request = { epoch: config.epoch, incarnation, attempt: upstream.attempt, last, transfer: 0 }
     return out.send(from, { type: 'link-request', ...request, commit: log.commit })
   }
@@ -228,32 +232,32 @@ function onPrimaryAccept(
   // A backup that receives a snapshot starts from an empty store, and serves again only when the snapshot is
   // complete.
   if (replica.incoming === null) replica.serving = serving
-  else stopReading(replica, 'receives a snapshot', out)
+  else failAllWaitingReads(replica, 'receives a snapshot', out)
 }
 
 function onTick(state: PrimaryBackup, out: Outbox): void {
   const { replica } = state
-  repairUpstream(replica, out)
-  giveUpBehindReads(replica, out)
-  tendParked(replica, out)
-  repeatRound(state, out)
+  retryUpstreamHandshake(replica, out)
+  timeOutWeakReads(replica, out)
+  retryOrTimeOutParked(replica, out)
+  resendBarrier(state, out)
   const { upstream, query, limits, nowMs } = replica
   if (query !== null && nowMs - query.requestedAt >= limits.retryMs) askPrimary(replica, out)
   const above = upstream !== null && nowMs - upstream.heardAt >= limits.stallMs ? upstream.server : null
   replica.suspects = stalledBackup(state) ?? above
-  forgetUnwantedReads(replica, out)
-  allowBackgroundWork(replica)
+  dropDisconnectedReads(replica, out)
+  resetBackgroundAllowance(replica)
 }
 
 function flush(state: PrimaryBackup, out: Outbox): void {
   const { replica } = state
-  releaseBehindReads(replica, out)
-  tendVerdicts(replica, out, (_, read) => onRead(state, read, out))
+  answerCaughtUpReads(replica, out)
+  advanceExpiryQueries(replica, out, (_, read) => onRead(state, read, out))
   if (isPrimary(state)) {
-    workInBackground(replica, out)
-    pumpLinks(state, out)
-    decide(state, out)
-    askBackups(state, out)
+    runBackgroundWork(replica, out)
+    sendEntriesToBackups(state, out)
+    commitDurableEntries(state, out)
+    answerOrSendBarrier(state, out)
   } else {
     ackDurable(state, out)
     sendVersionQuery(replica, out)
@@ -265,7 +269,7 @@ function flush(state: PrimaryBackup, out: Outbox): void {
 function ackDurable({ replica }: PrimaryBackup, out: Outbox): void {
   const { upstream, config, log } = replica
   if (upstream === null || !upstream.linked || config === null) return
-  const durable = durableOf(replica)
+  const durable = localDurableSeq(replica)
   if (durable <= upstream.ackedReceived && !upstream.ackWanted) return
   out.send(upstream.server, {
     type: 'ack',

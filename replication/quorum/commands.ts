@@ -2,7 +2,7 @@
  * Commands in the replicated log. Every replica must get the same result, so everything that may differ
  * between them, such as the time, is in the command.
  */
-import { OPERATORS } from '../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
 import {
   readKey,
@@ -11,7 +11,7 @@ import {
   writeWriteCommand,
 } from '../../protocol/codec/command-fields.ts'
 import { beginPayload } from '../../protocol/codec/field-writer.ts'
-import { FieldReader, unknownKind } from '../../protocol/codec/fields.ts'
+import { FieldReader, throwUnknownKind } from '../../protocol/codec/fields.ts'
 import type { WriteCommand } from '../../protocol/commands.ts'
 import { asRequestNumber, asSessionId, type Key, type Millis, type SessionId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
@@ -21,7 +21,7 @@ export type QuorumCommand =
   | {
       readonly type: 'write'
       readonly wallMs: Millis
-      /** The user who made the request, as `ownerOf` returns it. */
+      /** The user who made the request, as `sessionOwnerName` returns it. */
       readonly owner: string
       readonly identity: RequestIdentity | null
       readonly command: WriteCommand
@@ -93,7 +93,7 @@ export function encodeCommand(command: QuorumCommand): Uint8Array {
 function kindOf(command: QuorumCommand): number {
   if (command.type !== 'write') return KIND[command.type]
   if (command.identity?.after !== undefined) return KIND.orderedWrite
-  return command.owner === OPERATORS ? KIND.write : KIND.usersWrite
+  return command.owner === OPERATOR_SESSION_OWNER ? KIND.write : KIND.usersWrite
 }
 
 /** @throws {CodecError} the bytes do not come from `encodeCommand`. */
@@ -104,7 +104,7 @@ export function decodeCommand(bytes: Uint8Array): QuorumCommand {
     case KIND.write:
     case KIND.usersWrite:
     case KIND.orderedWrite: {
-      const owner = kind === KIND.write ? OPERATORS : reader.name()
+      const owner = kind === KIND.write ? OPERATOR_SESSION_OWNER : reader.name()
       const wallMs = reader.millis()
       const identity = readIdentity(reader, kind === KIND.orderedWrite)
       return { type: 'write', wallMs, owner, identity, command: readWriteCommand(reader) }
@@ -118,7 +118,7 @@ export function decodeCommand(bytes: Uint8Array): QuorumCommand {
     case KIND['expire-sessions']:
       return { type: 'expire-sessions', sessions: reader.list((each) => asSessionId(each.count())) }
     default:
-      return unknownKind('command', kind)
+      return throwUnknownKind('command', kind)
   }
 }
 

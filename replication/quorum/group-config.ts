@@ -10,9 +10,9 @@ import { asEpoch, type Epoch, type ServerId } from '../../protocol/ids.ts'
  * Converts a Raft term to the epoch of the configuration that clients get. Clients accept only a higher
  * epoch, so the result grows with the term, and is above the epoch of the manager's own configuration.
  */
-export const epochOf = (term: number): Epoch => asEpoch(1 + term)
+export const termToEpoch = (term: number): Epoch => asEpoch(1 + term)
 
-export function ledBy(group: ChainConfig, leader: MemberId, epoch: Epoch): ChainConfig {
+export function configWithLeader(group: ChainConfig, leader: MemberId, epoch: Epoch): ChainConfig {
   const isLeader = ({ server }: { readonly server: ServerId }) => (server as string) === leader
   const members = [...group.members.filter(isLeader), ...group.members.filter((one) => !isLeader(one))]
   return { ...group, epoch, members: members.map((member) => ({ ...member, serving: true, leaving: false })) }

@@ -11,8 +11,8 @@
 import type { RaftMessage } from '../../coordinator/raft/messages.ts'
 import { type Raft, reachedByQuorum } from '../../coordinator/raft/state.ts'
 import type { Millis } from '../../protocol/ids.ts'
-import { UNNOTICED_SLEEP_MS } from '../../protocol/sleep-watch.ts'
-import { DRIFT_BOUND, PROMISE_MS_MAX } from './limits.ts'
+import { UNDETECTED_SUSPEND_MS } from '../../protocol/suspend-detector.ts'
+import { DRIFT_BOUND, NO_VOTE_PROMISE_MS_MAX } from './limits.ts'
 
 /** A round of heartbeats: when it began, and the promise that all its messages ask for. */
 interface Round {
@@ -97,16 +97,16 @@ export class LeaderLease {
 }
 
 const endOf = ({ atMs, promiseMs }: Round): number =>
-  atMs + promiseMs * (1 - DRIFT_BOUND) - UNNOTICED_SLEEP_MS
+  atMs + promiseMs * (1 - DRIFT_BOUND) - UNDETECTED_SUSPEND_MS
 
 /** Keeps a member from voting while a leader may still have a lease. */
-export class Loyalty {
+export class NoVotePromise {
   #untilMs = 0
 
   /** Renews the longest possible promise, which the process may have given just before it restarted. */
   // Mutant: restart-ends-promise
   onStart(nowMs: Millis): void {
-    this.promise(nowMs, PROMISE_MS_MAX)
+    this.promise(nowMs, NO_VOTE_PROMISE_MS_MAX)
   }
 
   promise(nowMs: Millis, forMs: number): void {

@@ -11,7 +11,7 @@ const MiB = 1024 * 1024
 /** The length of a tick of the Raft core. The server's timer usually passes several at once. */
 export const RAFT_TICK_MS = 25
 
-/** The timeouts and the heartbeat are not here, because `Timing` sets them. */
+/** The timeouts and the heartbeat are not here, because `RaftTimeouts` sets them. */
 export const QUORUM_RAFT_LIMITS: RaftLimits = {
   ...DEFAULT_RAFT_LIMITS,
   // A transaction may contain 8 MiB of values, and a thousand keys of 4 KiB.
@@ -54,8 +54,8 @@ export const TIMING_LIMITS = {
 export const FOLLOWER_ALIVE_MS = 1_000
 
 /** The longest promise not to vote. A member that starts keeps one of this length. */
-export const PROMISE_MS_MAX = 1_000
+export const NO_VOTE_PROMISE_MS_MAX = 1_000
 /**
  * A read that the leader has not confirmed within this time is refused, and the client asks another member.
  */
-export const READ_GIVE_UP_MS = 1_000
+export const READ_TIMEOUT_MS = 1_000

@@ -4,11 +4,11 @@
  * The coordinator's `RaftHost` and `RaftStorage` run the core; this file joins them to the data server.
  */
 
-import { failure, refuseWriteFields } from '../../chain/commands/refusals.ts'
+import { failure, validateWriteFields } from '../../chain/commands/validation.ts'
 import type { LogRecord } from '../../chain/events.ts'
-import { CHAIN_LIMITS, type ChainLimits, checkLimits } from '../../chain/limits.ts'
+import { CHAIN_LIMITS, type ChainLimits, checkChainLimits } from '../../chain/limits.ts'
 import type { ProgramRunner } from '../../chain/programs/programs.ts'
-import { RaftHost, type RaftUser } from '../../coordinator/process/raft-host.ts'
+import { RaftHost, type RaftHostCallbacks } from '../../coordinator/process/raft-host.ts'
 import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { Proposal, RejectReason, Rng } from '../../coordinator/raft/events.ts'
 import {
@@ -20,7 +20,7 @@ import {
 } from '../../coordinator/raft/ids.ts'
 import type { AppendEntries, RaftMessage, SnapshotChunk } from '../../coordinator/raft/messages.ts'
 import { answerUnderLease } from '../../coordinator/raft/read-index.ts'
-import { retainEntries } from '../../coordinator/raft/snapshot.ts'
+import { trimRaftLogToBytes } from '../../coordinator/raft/snapshot.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { Failure } from '../../protocol/commands.ts'
@@ -39,19 +39,19 @@ import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { HostEvent, HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
 import { BaseHost, type ProtocolEvent } from '../base-host.ts'
+import { CommandApplier } from './command-applier.ts'
 import { decodeCommand, encodeCommand, type QuorumCommand } from './commands.ts'
-import { CommittedWork } from './committed-work.ts'
-import { epochOf, ledBy } from './group-config.ts'
+import { configWithLeader, termToEpoch } from './group-config.ts'
 import { Housekeeping } from './housekeeping.ts'
-import { LeaderLease, Loyalty } from './leader-lease.ts'
-import { FOLLOWER_ALIVE_MS, PROMISE_MS_MAX, QUORUM_RAFT_LIMITS, TIMING_LIMITS } from './limits.ts'
-import { Pacemaker } from './pacemaker.ts'
+import { LeaderLease, NoVotePromise } from './leader-lease.ts'
+import { FOLLOWER_ALIVE_MS, NO_VOTE_PROMISE_MS_MAX, QUORUM_RAFT_LIMITS, TIMING_LIMITS } from './limits.ts'
 import { QuorumLog } from './quorum-log.ts'
+import { RaftTicker } from './raft-ticker.ts'
 import { QuorumReads } from './reads.ts'
-import { atLeast, type Recovered, recover } from './recover.ts'
-import { applied } from './state-machine.ts'
+import { type RecoveredQuorumLog, recoverQuorumLog, withTermAtLeast } from './recover.ts'
+import { commandToEntry } from './state-machine.ts'
 import { replaceStore, StoreSnapshots } from './store-snapshot.ts'
-import { QUORUM_MESSAGES, type QuorumMessage } from './wire.ts'
+import { QUORUM_CODEC, type QuorumMessage } from './wire.ts'
 
 interface QuorumOptions extends HostOptions {
   /** Whether strong reads at the leader use a lease, instead of a round of messages. */
@@ -74,7 +74,7 @@ type WriteEvent = Extract<HostEvent, { type: 'write' }>
 export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly limits: ChainLimits
   readonly programRunner: ProgramRunner
-  readonly committed = new CommittedWork(this.server.scheduler)
+  readonly committed = new CommandApplier(this.server.scheduler)
   readonly #self: MemberId
   readonly #rng: Rng
   readonly #withLease: boolean
@@ -83,11 +83,11 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly #reads: QuorumReads
   readonly #housekeeping = new Housekeeping()
   readonly #snapshots: StoreSnapshots
-  readonly #loyalty = new Loyalty()
+  readonly #loyalty = new NoVotePromise()
   /** When each other member last sent a message. */
   readonly #heardAt = new Map<MemberId, Millis>()
-  #pacemaker: Pacemaker | null = null
-  #recovered: Recovered | null = null
+  #pacemaker: RaftTicker | null = null
+  #recovered: RecoveredQuorumLog | null = null
   #group: ChainConfig | null = null
   #config: ChainConfig | null = null
   #raftHost: RaftHost | null = null
@@ -105,11 +105,11 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   #writes = 0
 
   constructor(options: QuorumOptions) {
-    super(options, QUORUM_MESSAGES)
+    super(options, QUORUM_CODEC)
     this.#self = asMemberId(options.self)
     this.#rng = options.rng
     this.#withLease = options.lease
-    this.limits = checkLimits({ ...CHAIN_LIMITS, ...options.limits })
+    this.limits = checkChainLimits({ ...CHAIN_LIMITS, ...options.limits })
     this.programRunner = options.programRunner
     this.#reads = new QuorumReads({ quorumHost: this, limits: this.limits })
     this.#snapshots = new StoreSnapshots(
@@ -147,7 +147,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const term = raft?.term ?? this.#recovered?.stored.hardState.term ?? 0
     if (term === 0) return null
     const { applied: at } = this.store.meta
-    return { epoch: this.config?.epoch ?? epochOf(term), last: raft?.log.last ?? at.seq, commit: at.seq }
+    return { epoch: this.config?.epoch ?? termToEpoch(term), last: raft?.log.last ?? at.seq, commit: at.seq }
   }
 
   get writesOrdered(): number {
@@ -201,7 +201,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const last = asSeq(raft?.log.last ?? 0)
     const durable = asSeq(raft?.writes.durableLast ?? 0)
     const commit = store.meta.applied.seq
-    const leaseMs = Math.max(0, Math.round(Math.min(this.leaseUntilMs - this.#nowMs, PROMISE_MS_MAX)))
+    const leaseMs = Math.max(0, Math.round(Math.min(this.leaseUntilMs - this.#nowMs, NO_VOTE_PROMISE_MS_MAX)))
     return {
       chain: this.chain,
       role: raft?.role.type ?? 'none',
@@ -225,7 +225,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   // Recovery and events.
 
   restore(records: readonly LogRecord[]): void {
-    this.#recovered = recover(this, this.#log, records)
+    this.#recovered = recoverQuorumLog(this, this.#log, records)
   }
 
   /** Forms the group with the first configuration. Its members never change. */
@@ -233,7 +233,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const isMember = config.members.some(({ server }) => asMemberId(server) === this.#self)
     if (this.#raftHost !== null || !isMember || this.#failed) return
     // A chain that is new here has no log to recover.
-    this.#recovered ??= recover(this, this.#log, [])
+    this.#recovered ??= recoverQuorumLog(this, this.#log, [])
     const { storage, stored } = this.#recovered
     const { retainedBytesMax } = this.limits
     this.#group = config
@@ -245,14 +245,14 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       limits: { ...QUORUM_RAFT_LIMITS, retainedBytesMax },
       hasEagerFollowers: false,
       readsSkipDisk: true,
-      hardState: atLeast(stored.hardState, this.#snapshots.newest),
+      hardState: withTermAtLeast(stored.hardState, this.#snapshots.newest),
       entries: stored.entries,
       storage,
       snapshots: this.#snapshots,
       rng: this.#rng,
       user: this.#user,
     })
-    this.#pacemaker = new Pacemaker(this.server, this.#raftHost, this.#nowMs)
+    this.#pacemaker = new RaftTicker(this.server, this.#raftHost, this.#nowMs)
   }
 
   protected run(event: ProtocolEvent<QuorumMessage>): void {
@@ -302,7 +302,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   }
 
   retain(bytesMax: number): void {
-    if (this.raft !== null) retainEntries(this.raft, bytesMax)
+    if (this.raft !== null) trimRaftLogToBytes(this.raft, bytesMax)
   }
 
   onWoke(atMs: Millis): void {
@@ -408,7 +408,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const { raft } = this
     if (raft === null) return this.reply(request, this.#notServing())
     if (raft.role.type !== 'leader') return this.reply(request, this.#notLeader())
-    const refusal = refuseWriteFields(command, this.limits)
+    const refusal = validateWriteFields(command, this.limits)
     if (refusal !== null) return this.reply(request, refusal)
     if (this.committed.count >= this.limits.dirtyEntriesMax) return this.reply(request, this.#overloaded())
     const isOwn = identity !== null && this.store.results(identity.session)?.owner === owner
@@ -487,7 +487,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   #apply(at: Position, command: QuorumCommand | null): void {
     // A snapshot from the leader may have replaced the store while this command was queued.
     if (this.#failed || at.seq <= this.store.meta.applied.seq) return
-    const { entry, answer } = applied(this.store, at, command, this)
+    const { entry, answer } = commandToEntry(this.store, at, command, this)
     this.store.apply(entry)
     if (command !== null && command.type !== 'write') this.#housekeeping.done()
     if (entry.sessions?.opens) this.#housekeeping.heard(at.seq as number as SessionId, this.#nowMs)
@@ -501,7 +501,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   // Effects that the Raft core requests.
 
-  readonly #user: RaftUser = {
+  readonly #user: RaftHostCallbacks = {
     send: (to, message) => this.#send(to, message),
     commit: (entries) => this.#onCommit(entries),
     proposed: (id, { index, term }) => {
@@ -534,7 +534,8 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       this.#housekeeping.forget()
       this.#snapshots.drop()
     }
-    if (leader !== null && this.#group !== null) this.#config = ledBy(this.#group, leader, epochOf(term))
+    if (leader !== null && this.#group !== null)
+      this.#config = configWithLeader(this.#group, leader, termToEpoch(term))
   }
 }
 

@@ -3,10 +3,10 @@
 import type { LogRecord } from '../../chain/events.ts'
 import { encodeRecordPayload, RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
 import type { RecordLog } from '../../coordinator/process/raft-storage.ts'
-import { entryBytes, type LogEntry } from '../../coordinator/raft/entry.ts'
+import { type LogEntry, raftEntryBytes } from '../../coordinator/raft/entry.ts'
 import { beginPayload } from '../../protocol/codec/field-writer.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
-import { encodedRecord } from '../base-host.ts'
+import { toLogRecord } from '../base-host.ts'
 import { decodeEntryBlock, encodeEntryBlock } from './entry-block.ts'
 
 /**
@@ -46,7 +46,7 @@ export class QuorumLog implements RecordLog {
     const to = beginPayload()
     to.byte(type)
     to.copy(payload)
-    const record = encodedRecord(this.#last, to.end())
+    const record = toLogRecord(this.#last, to.end())
     const waiting = this.#replacing.at(-1)
     if (waiting === undefined) this.#persist(record)
     else waiting.push(record)
@@ -57,7 +57,7 @@ export class QuorumLog implements RecordLog {
     let from = 0
     let bytes = 0
     entries.forEach((entry, i) => {
-      bytes += entryBytes(entry)
+      bytes += raftEntryBytes(entry)
       if (bytes < RECORD_BYTES && i < entries.length - 1) return
       this.append(ENTRIES, encodeEntryBlock(entries.slice(from, i + 1)))
       from = i + 1

@@ -1,7 +1,7 @@
 import { asReadId, type ReadId } from '../../coordinator/raft/ids.ts'
 import type { ReadCommand } from '../../protocol/commands.ts'
 import type { Millis, RequestId } from '../../protocol/ids.ts'
-import { READ_GIVE_UP_MS } from './limits.ts'
+import { READ_TIMEOUT_MS } from './limits.ts'
 
 export interface WaitingRead {
   readonly request: RequestId
@@ -14,7 +14,7 @@ export interface WaitingRead {
  * event loop iteration share one request to the Raft core. The core in turn lets several requests share one
  * round of heartbeats.
  */
-export class ReadRounds {
+export class ReadIndexBatches {
   /** Reads that the next request will cover: new reads, and retried ones. */
   #gathered: WaitingRead[] = []
   #refused: WaitingRead[] = []
@@ -64,7 +64,7 @@ export class ReadRounds {
     if (this.#refused.length === 0) return []
     const wanted = this.#refused.filter(({ request }) => isWanted(request))
     this.#refused = []
-    const isLate = ({ since }: WaitingRead) => nowMs - since >= READ_GIVE_UP_MS
+    const isLate = ({ since }: WaitingRead) => nowMs - since >= READ_TIMEOUT_MS
     this.#gathered.push(...wanted.filter((read) => !isLate(read)))
     return wanted.filter(isLate)
   }

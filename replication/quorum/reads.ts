@@ -5,20 +5,26 @@
  * atomic, because the store is always at one applied index.
  */
 
-import { failure, refuseReadFields } from '../../chain/commands/refusals.ts'
+import { failure, validateReadFields } from '../../chain/commands/validation.ts'
 import type { ReplicaEvent } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import { answerCall, type ProgramRunner } from '../../chain/programs/programs.ts'
-import { refuseUsed, UsedKeys } from '../../chain/programs/undeclared-keys.ts'
-import { pageOf } from '../../chain/scans/newest-page.ts'
+import { type ProgramRunner, runReadOnlyProgram } from '../../chain/programs/programs.ts'
+import { UsedKeyCollector, validateUsedKeys } from '../../chain/programs/undeclared-keys.ts'
+import { scanVisiblePage } from '../../chain/scans/newest-page.ts'
 import type { ReadId } from '../../coordinator/raft/ids.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import type { Failure, ReadCommand, ReadOptions, ReadResult, Versioned } from '../../protocol/commands.ts'
+import type {
+  Failure,
+  ReadCommand,
+  ReadOptions,
+  ReadResult,
+  VersionedValue,
+} from '../../protocol/commands.ts'
 import type { Millis, RequestId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { DeferredStore } from '../../server/storage/deferred-store.ts'
-import { ReadRounds, type WaitingRead } from './read-rounds.ts'
+import { ReadIndexBatches, type WaitingRead } from './read-rounds.ts'
 
 /** The fields and methods of a Raft member (`QuorumHost`) that the read path uses. */
 interface ReadingHost {
@@ -47,7 +53,7 @@ export class QuorumReads {
   readonly counters = { localReads: 0, versionQueries: 0, versionQueryReads: 0 }
   readonly #quorumHost: ReadingHost
   readonly #limits: ChainLimits
-  readonly #rounds = new ReadRounds()
+  readonly #rounds = new ReadIndexBatches()
 
   constructor(options: { readonly quorumHost: ReadingHost; readonly limits: ChainLimits }) {
     this.#quorumHost = options.quorumHost
@@ -74,7 +80,7 @@ export class QuorumReads {
       return failure('NOT_SERVING', 'this member takes no part in its quorum; ask another one')
     if (this.#rounds.count >= this.#limits.waitingReadsMax)
       return failure('OVERLOADED', `${this.#rounds.count} reads wait; try again later`)
-    return refuseReadFields(command, this.#limits)
+    return validateReadFields(command, this.#limits)
   }
 
   /**
@@ -150,7 +156,7 @@ export class QuorumReads {
     const at = store.meta.applied.seq
     if (command.type === 'scan') {
       const { prefix, after, limit } = command
-      const { items, more } = pageOf(store, {
+      const { items, more } = scanVisiblePage(store, {
         prefix,
         after,
         limit,
@@ -161,12 +167,12 @@ export class QuorumReads {
       return { type: 'page', keys, values: items, more, committed: true, at, ...counted }
     }
     if (command.type === 'call') {
-      const used = new UsedKeys(command, this.#quorumHost.config)
-      const answer = answerCall(command, this.#quorumHost, at, used)
+      const used = new UsedKeyCollector(command, this.#quorumHost.config)
+      const answer = runReadOnlyProgram(command, this.#quorumHost, at, used)
       const { all } = used
-      return (all && refuseUsed(all, this.#quorumHost)) ?? answer
+      return (all && validateUsedKeys(all, this.#quorumHost)) ?? answer
     }
-    const values: (Versioned | null)[] = []
+    const values: (VersionedValue | null)[] = []
     let bytes = 0
     for (const key of command.keys) {
       const value = store.get(key)

@@ -1,23 +1,23 @@
 /** Reads what a member of a quorum has on its disk. */
 import type { LogRecord } from '../../chain/events.ts'
 import { RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
-import { RaftStorage, type StoredRaft } from '../../coordinator/process/raft-storage.ts'
+import { RaftStorage, type StoredRaftState } from '../../coordinator/process/raft-storage.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import { asTerm } from '../../coordinator/raft/ids.ts'
 import type { ReplicaHost } from '../../server/hosting/replica-host.ts'
 import type { QuorumLog } from './quorum-log.ts'
-import { metaOf } from './store-snapshot.ts'
+import { storeSnapshotMeta } from './store-snapshot.ts'
 
-export interface Recovered {
+export interface RecoveredQuorumLog {
   readonly storage: RaftStorage
-  readonly stored: StoredRaft
+  readonly stored: StoredRaftState
 }
 
-export function recover(
+export function recoverQuorumLog(
   { chain, store }: Pick<ReplicaHost, 'chain' | 'store'>,
   log: QuorumLog,
   records: readonly LogRecord[],
-): Recovered {
+): RecoveredQuorumLog {
   const found = log.read(records)
   const torso = store.meta.receivingSnapshot
   if (torso) {
@@ -26,7 +26,7 @@ export function recover(
     store.clear()
     store.setMeta({ receivingSnapshot: false })
   }
-  const state = metaOf(store)
+  const state = storeSnapshotMeta(store)
   const recovered = RaftStorage.recover({
     log,
     where: `the log of ${chain}`,
@@ -42,8 +42,8 @@ export function recover(
  * happen after a crash, because the store may reach the disk before the record of the new term. The member
  * cannot have voted in that term yet, so the vote is null.
  */
-export const atLeast = (
-  hardState: StoredRaft['hardState'],
+export const withTermAtLeast = (
+  hardState: StoredRaftState['hardState'],
   { lastTerm }: SnapshotMeta,
-): StoredRaft['hardState'] =>
+): StoredRaftState['hardState'] =>
   hardState.term >= lastTerm ? hardState : { term: asTerm(lastTerm), votedFor: null }

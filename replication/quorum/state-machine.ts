@@ -3,24 +3,24 @@
  * command and on earlier ones. The rules are those of a chain's head (docs/architecture/chain.md), applied to
  * the committed state.
  */
-import { Budget } from '../../chain/background/budget.ts'
-import { deadKeys, tombstonesFor } from '../../chain/collections/tombstones.ts'
-import { type TrimView, trimStep } from '../../chain/collections/trims.ts'
+import { StepBudget } from '../../chain/background/budget.ts'
+import { findTombstonedKeys, tombstonesFor } from '../../chain/collections/tombstones.ts'
+import { nextTrimWrites, type TrimKeyReader } from '../../chain/collections/trims.ts'
 import { type EvaluationContext, evaluate } from '../../chain/commands/evaluate.ts'
-import { failure } from '../../chain/commands/refusals.ts'
+import { failure } from '../../chain/commands/validation.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ProgramOutcome, ProgramRunner, ProgramState } from '../../chain/programs/programs.ts'
-import { openingOf, originOf } from '../../chain/sessions/exactly-once.ts'
-import { shareOf } from '../../chain/sessions/quotas.ts'
-import { refuseUnlessLogged } from '../../chain/sessions/write-order.ts'
+import { newEntryOrigin, openSessionChange } from '../../chain/sessions/exactly-once.ts'
+import { ownerQuota } from '../../chain/sessions/quotas.ts'
+import { validateEarlierWritesLogged } from '../../chain/sessions/write-order.ts'
 import type { CleanStore, StoredItem } from '../../chain/store/clean-store.ts'
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
-import { isReserved, TRIMS } from '../../protocol/collections.ts'
+import { isReservedKey, TRIM_KEYS_START } from '../../protocol/collections.ts'
 import {
-  type Call,
   type Failure,
   isExpired,
-  type Versioned,
+  type ProgramCall,
+  type VersionedValue,
   type WriteResult,
 } from '../../protocol/commands.ts'
 import type { Entry, Write } from '../../protocol/entry.ts'
@@ -51,7 +51,7 @@ interface Applied {
  * index.
  * @param rules - they must be the same at every replica, or the states diverge.
  */
-export function applied(
+export function commandToEntry(
   store: CleanStore,
   at: Position,
   command: QuorumCommand | null,
@@ -67,9 +67,10 @@ export function applied(
       return { entry: { ...emptyEntry(at), writes }, answer: null }
     }
     case 'empty-tombstones': {
-      const writes = deadKeys(store, new Budget(rules.limits), { from: null, isOwn: null }).keys.map(
-        tombstone,
-      )
+      const writes = findTombstonedKeys(store, new StepBudget(rules.limits), {
+        from: null,
+        isOwn: null,
+      }).keys.map(tombstone)
       return { entry: { ...emptyEntry(at), writes }, answer: null }
     }
     case 'finish-trims':
@@ -96,19 +97,19 @@ function withTombstones(store: CleanStore, writes: readonly Write[]): readonly W
   return tombstones.length === 0 ? writes : [...writes, ...tombstones]
 }
 
-const isInternal = ({ key }: Write): boolean => isReserved(key)
+const isInternal = ({ key }: Write): boolean => isReservedKey(key)
 
 const tombstone = (key: Key): Write => ({ key, value: null, expiresAtWallMs: asMillis(0) })
 
 function trimWrites(store: CleanStore, { seq }: Position, { limits, programRunner }: Rules): Write[] {
-  const [record] = store.scan({ prefix: TRIMS, after: null, limit: 1 })
+  const [record] = store.scan({ prefix: TRIM_KEYS_START, after: null, limit: 1 })
   if (record === undefined) return []
-  const keys: TrimView = {
+  const keys: TrimKeyReader = {
     newest: (key) => store.get(key),
     newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
     seq,
   }
-  return trimStep(record.key, keys, programRunner, new Budget(limits))
+  return nextTrimWrites(record.key, keys, programRunner, new StepBudget(limits))
 }
 
 function appliedWrite(
@@ -129,10 +130,10 @@ function appliedWrite(
   const entry: Entry = {
     epoch: at.epoch,
     seq: at.seq,
-    origin: identity === null ? null : originOf(identity, result),
+    origin: identity === null ? null : newEntryOrigin(identity, result),
     // A command that finds an expired key deletes it, so that no replica returns it later.
     writes: withTombstones(store, expired === null ? writes : [...writes, ...[...expired].map(tombstone)]),
-    sessions: opens ? openingOf(owner) : null,
+    sessions: opens ? openSessionChange(owner) : null,
   }
   return { entry, answer: result }
 }
@@ -158,7 +159,7 @@ class CommittedContext implements EvaluationContext, ProgramState {
     this.keepsResult = write.keepsResult
   }
 
-  newest(key: Key): Versioned | null {
+  newest(key: Key): VersionedValue | null {
     const newest = this.#store.get(key)
     if (!isExpired(newest, this.wallMs)) return newest
     this.expired ??= new Set()
@@ -170,14 +171,14 @@ class CommittedContext implements EvaluationContext, ProgramState {
     return this.#store.scan({ bytesMax: this.limits.pageBytesMax, ...options })
   }
 
-  call(call: Call): ProgramOutcome {
+  call(call: ProgramCall): ProgramOutcome {
     return this.#programRunner(call, this)
   }
 }
 
 function refuseSession(store: CleanStore, owner: string, limits: ChainLimits): Failure | null {
   const own = store.sessionUse(owner).count
-  const hasRoom = own < shareOf(owner, own, store.sessionCount, limits.sessionsMax)
+  const hasRoom = own < ownerQuota(owner, own, store.sessionCount, limits.sessionsMax)
   return hasRoom ? null : failure('OVERLOADED', `you have ${own} client sessions open; idle ones expire`)
 }
 
@@ -209,7 +210,7 @@ function answerWithout(
   // request. A client confirms results in order, and only confirmed results are dropped. So the session
   // cannot shrink until that request is answered.
   if (!isFull || requestNumber === answeredBelow)
-    return refuseUnlessLogged(identity, (earlier) => results.result(earlier))
+    return validateEarlierWritesLogged(identity, (earlier) => results.result(earlier))
   return failure(
     'OVERLOADED',
     `${results.count} results with ${results.bytes} bytes of values are kept for client session ${session}, which has not said that they arrived`,

@@ -9,8 +9,8 @@ import type { SnapshotPart } from '../../coordinator/raft/events.ts'
 import type { MemberId } from '../../coordinator/raft/ids.ts'
 import { decodeChainBatch, encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
+import { concatBytes } from '../../protocol/concat-bytes.ts'
 import { asChainId, asEpoch, asKey, asSeq, asSessionId, NO_SEQ } from '../../protocol/ids.ts'
-import { joined } from '../../protocol/joined.ts'
 
 const PAGE_BYTES = 256 * 1024
 const ITEMS_PER_PAGE = 1_000
@@ -21,7 +21,7 @@ const CHAIN = asChainId('store')
 const EPOCH = asEpoch(0)
 
 /** Returns the position of the store's last applied entry as a Raft log index and term. */
-export const metaOf = ({ meta }: CleanStore): SnapshotMeta =>
+export const storeSnapshotMeta = ({ meta }: CleanStore): SnapshotMeta =>
   ({ lastIndex: meta.applied.seq as number, lastTerm: meta.applied.epoch as number }) as SnapshotMeta
 
 export function storeToBytes(store: CleanStore): Uint8Array {
@@ -122,7 +122,7 @@ export class StoreSnapshots implements SnapshotStore {
   }
 
   get newest(): SnapshotMeta {
-    return metaOf(this.#store)
+    return storeSnapshotMeta(this.#store)
   }
 
   read({ meta: wanted, offset: from, bytesMax }: Parameters<SnapshotStore['read']>[0]): SnapshotPart {
@@ -146,6 +146,6 @@ export class StoreSnapshots implements SnapshotStore {
   }
 
   finishStaged(): Uint8Array {
-    return joined(this.#incoming.splice(0))
+    return concatBytes(this.#incoming.splice(0))
   }
 }

@@ -3,10 +3,10 @@
  * follow the cluster's time of silence, which an operator may change at any moment. Safety depends on none.
  */
 import type { Raft } from '../../coordinator/raft/state.ts'
-import { TIMING_LIMITS as LIMITS, PROMISE_MS_MAX, RAFT_TICK_MS } from './limits.ts'
+import { TIMING_LIMITS as LIMITS, NO_VOTE_PROMISE_MS_MAX, RAFT_TICK_MS } from './limits.ts'
 
 /** What a member knows that changes its timeout. */
-export interface Situation {
+export interface TimeoutConditions {
   /** The member has neither heard a leader nor seen an election since its start. */
   readonly isNew: boolean
   /** The leader's process has ended, and the first elections after that have no winner yet. */
@@ -17,7 +17,7 @@ export interface Situation {
   readonly isSaturated: boolean
 }
 
-export class Timing {
+export class RaftTimeouts {
   /** The cluster's time of silence, as far as Raft's ticks can measure it. */
   readonly silenceMs: number
   readonly heartbeatTicks: number
@@ -33,7 +33,7 @@ export class Timing {
   }
 
   /** Returns the shortest election timeout, in ticks. A leader resigns after this long without a majority. */
-  electionTicks({ isNew, isLeaderDead, isLeaderIdle, isSaturated }: Situation): number {
+  electionTicks({ isNew, isLeaderDead, isLeaderIdle, isSaturated }: TimeoutConditions): number {
     let ms = this.silenceMs
     // Pre-votes protect a leader that is alive, so neither the first election nor a split vote after a death
     // needs a long timeout.
@@ -47,7 +47,7 @@ export class Timing {
    * Returns how many ticks may pass at once. A pause of the process counts for no more, so that the messages
    * which arrived meanwhile are handled before a timeout fires.
    */
-  ticksAtOnceMax({ role }: Raft, { isLeaderIdle }: Situation): number {
+  ticksAtOnceMax({ role }: Raft, { isLeaderIdle }: TimeoutConditions): number {
     if (role.type === 'leader') return this.heartbeatTicks
     return isLeaderIdle ? 5 * this.heartbeatTicks : this.heartbeatTicks + 1
   }
@@ -59,6 +59,6 @@ export class Timing {
   promiseMs(roundTripMs: number): number {
     const usualMs = Math.min(LIMITS.promiseMs, this.silenceMs / 2)
     const wantedMs = Math.max(usualMs, LIMITS.promiseRoundTrips * roundTripMs)
-    return Math.ceil(Math.min(wantedMs, this.silenceMs, PROMISE_MS_MAX))
+    return Math.ceil(Math.min(wantedMs, this.silenceMs, NO_VOTE_PROMISE_MS_MAX))
   }
 }

@@ -7,14 +7,14 @@ import { asLogIndex, asTerm } from '../../coordinator/raft/ids.ts'
 import {
   type AppendEntries,
   type AppendReply,
-  continuesLog,
   fromWire,
+  hasConsecutiveEntries,
   type RaftMessage,
   toWire,
 } from '../../coordinator/raft/messages.ts'
 import { beginPayload, type FieldWriter } from '../../protocol/codec/field-writer.ts'
-import { CodecError, FieldReader, unknownKind } from '../../protocol/codec/fields.ts'
-import { encodedMessages } from '../base-host.ts'
+import { CodecError, FieldReader, throwUnknownKind } from '../../protocol/codec/fields.ts'
+import { createMessageCodec } from '../base-host.ts'
 import { decodeEntryBlock, encodeEntryBlock } from './entry-block.ts'
 
 /** A message of Raft, with what a leader adds to its entries, heartbeats and snapshots. */
@@ -29,7 +29,7 @@ export interface QuorumMessage {
 const KIND = { other: 0, append: 1, matched: 2 } as const
 const TAG = { null: 0, false: 1, true: 2, count: 3, bytes: 4, list: 5 } as const
 
-export const QUORUM_MESSAGES = encodedMessages(encodeQuorumMessage, decodeQuorumMessage)
+export const QUORUM_CODEC = createMessageCodec(encodeQuorumMessage, decodeQuorumMessage)
 
 export function encodeQuorumMessage({ message, promiseMs, isIdle }: QuorumMessage): Uint8Array {
   const to = beginPayload()
@@ -76,7 +76,7 @@ function readMessage(reader: FieldReader): RaftMessage | null {
     case KIND.other:
       return fromWire(readValue(reader))
     default:
-      return unknownKind('message', kind)
+      return throwUnknownKind('message', kind)
   }
 }
 
@@ -90,7 +90,7 @@ function readAppend(reader: FieldReader): AppendEntries | null {
     commit: asLogIndex(reader.count()),
     entries: decodeEntryBlock(sharedBytes(reader)),
   }
-  return continuesLog(message) ? message : null
+  return hasConsecutiveEntries(message) ? message : null
 }
 
 /** Reads bytes without copying them. The payload was copied out of the socket's buffer before. */
@@ -139,6 +139,6 @@ function readValue(reader: FieldReader): unknown {
     case TAG.list:
       return reader.list(readValue)
     default:
-      return unknownKind('value', tag)
+      return throwUnknownKind('value', tag)
   }
 }

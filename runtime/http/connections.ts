@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
-import { remoteText } from '../../protocol/address.ts'
-import { networkOf } from '../../transport/address-counts.ts'
+import { formatRemoteAddress } from '../../protocol/address.ts'
+import { addressCountKey } from '../../transport/address-counts.ts'
 
 interface Connection {
   readonly socket: Socket
@@ -32,8 +32,13 @@ export class HttpConnections {
   }
 
   opened(socket: Socket): void {
-    const remote = remoteText(socket)
-    const connection = { socket, network: networkOf(socket.remoteAddress ?? ''), asks: 0, hasAsked: false }
+    const remote = formatRemoteAddress(socket)
+    const connection = {
+      socket,
+      network: addressCountKey(socket.remoteAddress ?? ''),
+      asks: 0,
+      hasAsked: false,
+    }
     if (!this.#makeRoom(connection)) return void socket.destroy()
     this.#open.set(remote, connection)
     socket.once('close', () => {
@@ -64,7 +69,7 @@ export class HttpConnections {
    * when it is answered.
    */
   asked(socket: Socket): { readonly waiting: number; readonly answered: () => void } {
-    const remote = remoteText(socket)
+    const remote = formatRemoteAddress(socket)
     const connection = this.#open.get(remote)
     if (connection === undefined) return { waiting: 1, answered: () => {} } // the connection is being closed
     connection.asks += 1

@@ -5,7 +5,7 @@ import { isAdmin, type Principal } from '../../protocol/access.ts'
 import type { Certificates } from '../../transport/certificates.ts'
 import { listen } from '../../transport/listen.ts'
 import { packageVersion } from '../package-version.ts'
-import type { Logins } from '../security/logins.ts'
+import type { LoginChecker } from '../security/logins.ts'
 import type { NodeTls } from '../security/tls.ts'
 import { HttpConnections } from './connections.ts'
 
@@ -44,11 +44,11 @@ interface HttpListenerOptions {
    */
   readonly metrics: () => Promise<MetricsPage>
   /** Handlers of further paths, for GET only. If the cluster requires logins, only admins may read them. */
-  readonly routes?: Readonly<Record<string, Route>>
+  readonly routes?: Readonly<Record<string, RouteHandler>>
   /** Handlers of paths for POST. They need no login, and must authenticate their callers themselves. */
-  readonly posts?: Readonly<Record<string, Route>> | undefined
+  readonly posts?: Readonly<Record<string, RouteHandler>> | undefined
   /** Checks logins (HTTP Basic) for all paths except /healthz and /readyz. Default: no login is needed. */
-  readonly logins?: Pick<Logins, 'check'> | null
+  readonly logins?: Pick<LoginChecker, 'check'> | null
   /** Authenticates clients by their certificates. Default: certificates are ignored. */
   readonly certificates?: Certificates | null
   /** Default: null, no TLS. */
@@ -61,7 +61,11 @@ interface MetricsPage {
 }
 
 /** Handles a request. `query` is the part after the question mark. */
-export type Route = (request: IncomingMessage, response: ServerResponse, query: URLSearchParams) => void
+export type RouteHandler = (
+  request: IncomingMessage,
+  response: ServerResponse,
+  query: URLSearchParams,
+) => void
 
 const REALM = { 'www-authenticate': 'Basic realm="catenary", charset="UTF-8"' }
 const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
@@ -143,7 +147,7 @@ function createHttpServer(tls: NodeTls | null, onRequest: RequestListener) {
 async function admit(
   request: IncomingMessage,
   response: ServerResponse,
-  logins: Pick<Logins, 'check'>,
+  logins: Pick<LoginChecker, 'check'>,
 ): Promise<Principal | null> {
   const said = credentialsIn(request.headers.authorization ?? '')
   const remote = request.socket.remoteAddress ?? ''

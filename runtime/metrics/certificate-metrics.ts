@@ -1,11 +1,11 @@
-import { type Family, gauge } from './metric-page.ts'
+import { gauge, type MetricFamily } from './metric-page.ts'
 
-export interface CertificateView {
+export interface CertificateMetricsSource {
   /** Time until the certificate of this process expires; null: it uses no TLS. */
   readonly certificateSeconds: number | null
 }
 
-export const CERTIFICATE_FAMILIES: readonly Family<CertificateView>[] = [
+export const CERTIFICATE_METRICS: readonly MetricFamily<CertificateMetricsSource>[] = [
   gauge(
     'catenary_certificate_seconds',
     'Time until the certificate of this process expires; absent without TLS',

@@ -1,8 +1,10 @@
 import type { DiskSpace } from '../storage/disk-space.ts'
-import { type Family, gauge } from './metric-page.ts'
+import { gauge, type MetricFamily } from './metric-page.ts'
 
 /** @param diskOf - returns null if the process does not know its disk. */
-export const diskFamilies = <View>(diskOf: (view: View) => DiskSpace | null): readonly Family<View>[] => [
+export const diskMetrics = <View>(
+  diskOf: (view: View) => DiskSpace | null,
+): readonly MetricFamily<View>[] => [
   gauge(
     'catenary_disk_free_bytes',
     'Free space for this process on the disk of the data directory',

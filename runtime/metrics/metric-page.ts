@@ -3,19 +3,19 @@ import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom
 import { LATENCY_BOUNDS_MS, type Latencies } from '../../protocol/status.ts'
 import { packageVersion } from '../package-version.ts'
 
-/** All labels of counters and gauges. The library rejects others, and so does the type `Row`. */
+/** All labels of counters and gauges. The library rejects others, and so does the type `MetricSample`. */
 const LABELS = ['chain', 'listener', 'code', 'role', 'successor', 'member', 'operation', 'peer'] as const
 
 type Labels = Readonly<Record<string, string>>
 
 /** One value of a Prometheus metric, with its labels, such as `[{ chain: 'c0' }, 42]`. */
-export type Row = readonly [{ readonly [Name in (typeof LABELS)[number]]?: string }, number]
+export type MetricSample = readonly [{ readonly [Name in (typeof LABELS)[number]]?: string }, number]
 
 /** Reads a metric's values: rows with labels, a single number, or null if it has no value. */
-type Rows<View> = (view: View) => number | null | readonly Row[]
+type Rows<View> = (view: View) => number | null | readonly MetricSample[]
 
 /** The definition of one metric, and how to read it from a `View`. */
-export type Family<View> =
+export type MetricFamily<View> =
   | {
       readonly type: 'counter' | 'gauge'
       readonly name: string
@@ -30,14 +30,14 @@ export type Family<View> =
       readonly times: (view: View) => readonly (readonly [Labels, Latencies])[]
     }
 
-export const gauge = <View>(name: string, help: string, rows: Rows<View>): Family<View> => ({
+export const gauge = <View>(name: string, help: string, rows: Rows<View>): MetricFamily<View> => ({
   type: 'gauge',
   name,
   help,
   rows,
 })
 
-export const counter = <View>(name: string, help: string, rows: Rows<View>): Family<View> => ({
+export const counter = <View>(name: string, help: string, rows: Rows<View>): MetricFamily<View> => ({
   type: 'counter',
   name,
   help,
@@ -53,7 +53,7 @@ const LOOP_SAMPLE_MS = 50
 /** The answer to `GET /metrics`. */
 export class MetricPage<View> {
   readonly #registry = new Registry()
-  readonly #families: readonly Family<View>[]
+  readonly #families: readonly MetricFamily<View>[]
   readonly #look: () => View
   readonly #numbers = new Map<string, Counter | Gauge>()
   readonly #times = new Map<string, CollectedHistogram>()
@@ -61,7 +61,7 @@ export class MetricPage<View> {
   #asked = false
 
   /** @param look - returns the data for all families; called once for each page. */
-  constructor(families: readonly Family<View>[], look: () => View) {
+  constructor(families: readonly MetricFamily<View>[], look: () => View) {
     this.#families = families
     this.#look = look
     const registers = [this.#registry]

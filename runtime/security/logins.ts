@@ -7,12 +7,12 @@
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MEMBER, type Principal } from '../../protocol/access.ts'
+import { CLUSTER_PRINCIPAL, type Principal } from '../../protocol/access.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
-import { networkOf } from '../../transport/address-counts.ts'
+import { addressCountKey } from '../../transport/address-counts.ts'
 import type { Logger } from '../logger.ts'
-import { isPasswordOf, NOBODYS_RECORD } from './passwords.ts'
-import type { Tickets } from './tickets.ts'
+import { DUMMY_PASSWORD_RECORD, verifyPassword } from './passwords.ts'
+import type { AdminTickets } from './tickets.ts'
 
 /**
  * A failed login is answered only after this time. The delay is the same for a wrong password and for an
@@ -38,7 +38,7 @@ const WRONG_NETWORKS_MAX = 10_000
 const NAME_SHOWN = 64
 const PASSWORD_LENGTH_MAX = 1024
 
-export interface Claim {
+export interface LoginAttempt {
   readonly name: string
   readonly password: string
   /** The address without the port. */
@@ -58,7 +58,7 @@ interface LoginsOptions {
   /** The password of the user `member`, which the cluster's processes use to log in. */
   readonly memberPassword: string
   /** Checks the tickets that the http listener accepts instead of passwords. Default: none are accepted. */
-  readonly tickets?: Tickets
+  readonly tickets?: AdminTickets
   readonly logger: Logger
   /** Delay before a login is refused. Default: 1000. */
   readonly refusalMs?: number
@@ -74,7 +74,7 @@ interface WaitingLogin {
   readonly begin: () => void
 }
 
-export class Logins {
+export class LoginChecker {
   readonly #options: LoginsOptions
   /**
    * Random key for the fast hashes (fingerprints) by which we recognise a password that was already checked.
@@ -101,11 +101,11 @@ export class Logins {
 
   constructor(options: LoginsOptions) {
     this.#options = options
-    this.#member = this.#fingerprint(MEMBER.name, options.memberPassword)
+    this.#member = this.#fingerprint(CLUSTER_PRINCIPAL.name, options.memberPassword)
   }
 
   /** Checks a login. It never rejects. A refusal takes a second. */
-  async check(claim: Claim): Promise<LoginResult> {
+  async check(claim: LoginAttempt): Promise<LoginResult> {
     const { name, password, remote } = claim
     const { users, tickets } = this.#options
     const holder = claim.listener === 'http' ? tickets?.holderOf({ user: name, password }) : null
@@ -113,7 +113,7 @@ export class Logins {
     const fingerprint = this.#fingerprint(name, password)
     const known = this.#known(name, fingerprint)
     if (known !== null) return known
-    const network = networkOf(remote)
+    const network = addressCountKey(remote)
     const key = `${network} ${fingerprint.toString('base64')}`
     const same = this.#underWay.get(key)
     if (same !== undefined) return same
@@ -134,15 +134,16 @@ export class Logins {
   }
 
   #known(name: string, fingerprint: Buffer): Principal | null {
-    if (name === MEMBER.name) return timingSafeEqual(fingerprint, this.#member) ? MEMBER : null
+    if (name === CLUSTER_PRINCIPAL.name)
+      return timingSafeEqual(fingerprint, this.#member) ? CLUSTER_PRINCIPAL : null
     const principal = this.#options.users.find(name)?.principal
     const verified = principal === undefined ? undefined : this.#verified.get(principal)
     return verified !== undefined && timingSafeEqual(fingerprint, verified) ? (principal ?? null) : null
   }
 
-  async #verify(claim: Claim, fingerprint: Buffer, rank: number): Promise<LoginResult> {
+  async #verify(claim: LoginAttempt, fingerprint: Buffer, rank: number): Promise<LoginResult> {
     const begunMs = performance.now()
-    const network = networkOf(claim.remote)
+    const network = addressCountKey(claim.remote)
     const found = this.#options.users.find(claim.name)
     await this.#waitForCheck(rank)
     const principal = await this.#derive(claim, found).finally(() => this.#endCheck())
@@ -197,12 +198,15 @@ export class Logins {
   }
 
   async #derive(
-    { name, password }: Claim,
+    { name, password }: LoginAttempt,
     found: ReturnType<UserDirectory['find']>,
   ): Promise<Principal | null> {
     // Hash the password even if the user does not exist. Otherwise the response time would reveal which names
     // exist.
-    const isRight = await isPasswordOf(found ?? NOBODYS_RECORD, password.slice(0, PASSWORD_LENGTH_MAX))
+    const isRight = await verifyPassword(
+      found ?? DUMMY_PASSWORD_RECORD,
+      password.slice(0, PASSWORD_LENGTH_MAX),
+    )
     if (found === null || password.length > PASSWORD_LENGTH_MAX || !isRight) return null
     // The user may have been removed meanwhile.
     return this.#options.users.find(name)?.principal === found.principal ? found.principal : null

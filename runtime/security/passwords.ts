@@ -1,8 +1,8 @@
 /** Stores passwords as SCRAM records (protocol/scram.ts), which can also check a password in plain text. */
 import { pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
-import { ITERATIONS, recordOf, type ScramRecord } from '../../protocol/scram.ts'
-import { NODE_SCRAM } from '../../transport/node-scram.ts'
+import { createScramRecord, DEFAULT_ITERATIONS, type ScramRecord } from '../../protocol/scram.ts'
+import { NODE_SCRAM_CRYPTO } from '../../transport/node-scram.ts'
 
 /** Runs PBKDF2 in a pool thread, so that it does not block the event loop. */
 const derive = promisify(pbkdf2)
@@ -11,18 +11,18 @@ const SALT_BYTES = 16
 const KEY_BYTES = 32
 
 /** Returns what is stored for a new password: a SCRAM record with a new random salt. */
-export const newRecord = (password: string, iterations = ITERATIONS): Promise<ScramRecord> =>
+export const newPasswordRecord = (password: string, iterations = DEFAULT_ITERATIONS): Promise<ScramRecord> =>
   recordWith(password, { salt: randomBytes(SALT_BYTES), iterations })
 
 /** A dummy password record, which is checked when the user name is unknown. No password matches it. */
-export const NOBODYS_RECORD: ScramRecord = {
+export const DUMMY_PASSWORD_RECORD: ScramRecord = {
   salt: randomBytes(SALT_BYTES),
-  iterations: ITERATIONS,
+  iterations: DEFAULT_ITERATIONS,
   storedKey: randomBytes(KEY_BYTES),
   serverKey: randomBytes(KEY_BYTES),
 }
 
-export async function isPasswordOf(record: ScramRecord, password: string): Promise<boolean> {
+export async function verifyPassword(record: ScramRecord, password: string): Promise<boolean> {
   const { storedKey } = await recordWith(password, record)
   return timingSafeEqual(storedKey, record.storedKey)
 }
@@ -32,5 +32,5 @@ async function recordWith(
   { salt, iterations }: Pick<ScramRecord, 'salt' | 'iterations'>,
 ): Promise<ScramRecord> {
   const salted = await derive(password, salt, iterations, KEY_BYTES, 'sha256')
-  return recordOf(NODE_SCRAM, { salted, salt, iterations })
+  return createScramRecord(NODE_SCRAM_CRYPTO, { salted, salt, iterations })
 }

@@ -9,14 +9,14 @@
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { isAdmin, type Principal } from '../../protocol/access.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
-import type { Ticket, TicketVerdict } from '../../protocol/ticket.ts'
-import { type TreeSecret, treeIdOf } from './tree-access.ts'
+import type { AdminTicket, TicketVerdict } from '../../protocol/ticket.ts'
+import { clusterDigestId, type ZnodeSecret } from './znode-access.ts'
 
-export interface TicketSecret extends TreeSecret {
+export interface TicketSecret extends ZnodeSecret {
   readonly ticketKey: Uint8Array
 }
 
-export class Tickets {
+export class AdminTickets {
   readonly #secret: TicketSecret
   readonly #users: UserDirectory
 
@@ -29,17 +29,17 @@ export class Tickets {
    * Returns the ticket of a user. A client that counts as a process of the cluster gets none, because over
    * nats it has proved nothing.
    */
-  issue(principal: Principal): Ticket | null {
+  issue(principal: Principal): AdminTicket | null {
     if (principal.member) return null
     return {
       user: principal.name,
       password: this.#passwordOf(principal),
-      treeId: isAdmin(principal) ? treeIdOf(this.#secret) : null,
+      treeId: isAdmin(principal) ? clusterDigestId(this.#secret) : null,
     }
   }
 
   /** Returns the user whose ticket this is, or null if it is not valid. */
-  holderOf({ user, password }: Pick<Ticket, 'user' | 'password'>): Principal | null {
+  holderOf({ user, password }: Pick<AdminTicket, 'user' | 'password'>): Principal | null {
     const principal = this.#users.find(user)?.principal ?? null
     // Compute the hash for an unknown name, too, so that the timing does not reveal which names exist.
     const expected = Buffer.from(this.#passwordOf(principal ?? { name: user }))

@@ -6,12 +6,12 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import type { TLSSocket, Server as TlsServer, TlsOptions as TlsServerOptions } from 'node:tls'
-import { remoteText } from '../../protocol/address.ts'
-import { isMembersCertificate, MEMBER_UNIT } from '../../transport/certificates.ts'
-import { contextOf } from '../../transport/dial-socket.ts'
-import { handshakeText } from '../../transport/tls-mistakes.ts'
+import { formatRemoteAddress } from '../../protocol/address.ts'
+import { isClusterMemberCertificate, MEMBER_CERTIFICATE_OU } from '../../transport/certificates.ts'
+import { cachedTlsContext } from '../../transport/dial-socket.ts'
+import { handshakeFailureText } from '../../transport/tls-mistakes.ts'
 import type { ListenerTls, TlsOptions } from '../../transport/tls-options.ts'
-import { closedLines } from '../closed-lines.ts'
+import { closedConnectionLogger } from '../closed-connection-logger.ts'
 import type { Logger } from '../logger.ts'
 
 /** Paths of the files. */
@@ -82,9 +82,9 @@ export class NodeTls implements ListenerTls {
   #load(): TlsOptions {
     const pem = load(this.#files)
     if (!this.#reliesOnUnit) return pem
-    if (isMembersCertificate(pem.cert ?? '')) return { ...pem, unit: MEMBER_UNIT }
+    if (isClusterMemberCertificate(pem.cert ?? '')) return { ...pem, unit: MEMBER_CERTIFICATE_OU }
     throw new Error(
-      `--tls-cert ${this.#files.cert}: without --secret-file its subject must have OU=${MEMBER_UNIT}, by which processes of the cluster know each other`,
+      `--tls-cert ${this.#files.cert}: without --secret-file its subject must have OU=${MEMBER_CERTIFICATE_OU}, by which processes of the cluster know each other`,
     )
   }
 
@@ -107,9 +107,9 @@ export class NodeTls implements ListenerTls {
   /** Registers a TLS server, so that it gets reloaded certificates and its failed handshakes are logged. */
   tend(server: TlsServer): void {
     this.#servers.add(server)
-    const refused = closedLines(this.#logger, 'connection closed: no TLS')
+    const refused = closedConnectionLogger(this.#logger, 'connection closed: no TLS')
     server.on('tlsClientError', (error: Error & { code?: string }, socket: TLSSocket) => {
-      refused(remoteText(socket), handshakeText(error, socket.authorizationError))
+      refused(formatRemoteAddress(socket), handshakeFailureText(error, socket.authorizationError))
       socket.destroy()
     })
   }
@@ -193,7 +193,7 @@ function load({ cert, key, ca, mutual }: TlsFiles): TlsOptions {
     )
   if (Date.parse(certificate.validTo) < Date.now())
     throw new Error(`--tls-cert ${cert} has expired on ${certificate.validTo}: get a new one`)
-  parsed('--tls-cert', cert, () => contextOf(pem))
+  parsed('--tls-cert', cert, () => cachedTlsContext(pem))
   return pem
 }
 

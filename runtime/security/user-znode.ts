@@ -3,7 +3,7 @@
  * carefully, because an operator may have written it by hand.
  */
 import * as v from 'valibot'
-import { type Grant, grantFromText, MEMBER, textOfGrant } from '../../protocol/access.ts'
+import { CLUSTER_PRINCIPAL, type Grant, grantFromText, grantToText } from '../../protocol/access.ts'
 import { count, parseJson } from '../../protocol/json.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import { ITERATIONS_MAX, ITERATIONS_MIN, type ScramRecord } from '../../protocol/scram.ts'
@@ -23,8 +23,8 @@ const BASE64_LENGTH_MAX = 199
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/
 
 /** Returns the reason why a user name is not allowed, or null if it is allowed. */
-export function problemOfName(name: string): string | null {
-  if (name === MEMBER.name) return `${name} is what the servers of the cluster are called`
+export function whyInvalidUserName(name: string): string | null {
+  if (name === CLUSTER_PRINCIPAL.name) return `${name} is what the servers of the cluster are called`
   return NAME.test(name)
     ? null
     : 'a name has 1 to 64 letters, digits, dots, dashes, underscores or @, and begins with a letter or a digit'
@@ -65,7 +65,7 @@ export function userFromJson(json: string): UserZnode | null {
 export function userToJson({ grants, record }: UserZnode): string {
   const base64 = (bytes: Uint8Array) => Buffer.from(bytes).toString('base64')
   return JSON.stringify({
-    grants: grants.map(textOfGrant),
+    grants: grants.map(grantToText),
     salt: base64(record.salt),
     iterations: record.iterations,
     storedKey: base64(record.storedKey),

@@ -7,7 +7,7 @@ import type { Grant, Principal } from '../../protocol/access.ts'
 import type { ScramRecord, UserDirectory } from '../../protocol/scram.ts'
 import { PATHS } from '../cluster-znodes.ts'
 import type { Logger } from '../logger.ts'
-import { problemOfName, type UserZnode, userFromJson } from './user-znode.ts'
+import { type UserZnode, userFromJson, whyInvalidUserName } from './user-znode.ts'
 
 /** Maximum number of users. There is a limit because each user's znode needs its own watch. */
 const USERS_MAX = 10_000
@@ -124,7 +124,7 @@ export class Users implements UserDirectory {
    * choice, because the operator may have meant to remove access.
    */
   learn(name: string, json: string): void {
-    const znode = problemOfName(name) === null ? userFromJson(json) : null
+    const znode = whyInvalidUserName(name) === null ? userFromJson(json) : null
     if (znode === null) {
       this.#logger.error(
         { znode: `${PATHS.users}/${name}` },

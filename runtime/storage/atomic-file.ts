@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
-import { syncDirectory, syncDirectoryAside } from './wal/segments.ts'
+import { syncDirectory, syncDirectoryAsync } from './wal/segments.ts'
 
 /**
  * Replaces a file atomically, and makes it durable before returning. After a power cut, the file has either
@@ -15,11 +15,11 @@ export function writeFileAtomically(path: string, content: string): void {
 }
 
 /** Replaces a file like `writeFileAtomically`, but does not block the event loop. */
-export async function writeFileAside(path: string, content: string): Promise<void> {
+export async function writeFileAtomicallyAsync(path: string, content: string): Promise<void> {
   const temporary = temporaryFor(path)
   await writeAndSyncAside(temporary, 'wx', content)
   await fs.promises.rename(temporary, path)
-  await syncDirectoryAside(dirname(path))
+  await syncDirectoryAsync(dirname(path))
 }
 
 /** A disk writes a sector whole or not at all. PostgreSQL's control file relies on that, too. */
@@ -30,17 +30,17 @@ const SECTOR_BYTES = 512
  * disk sector, because a disk writes a sector atomically. Later writes can then overwrite the file in place.
  * That takes one fast sync, whereas writing a new file and renaming it takes two slow ones.
  */
-export async function writeJsonAside(path: string, content: unknown): Promise<void> {
+export async function writeJsonAtomicallyAsync(path: string, content: unknown): Promise<void> {
   const json = JSON.stringify(content)
   const room = SECTOR_BYTES - 1 - Buffer.byteLength(json)
   const text = `${json}${' '.repeat(Math.max(0, room))}\n`
   if (room < 0 || fs.statSync(path, { throwIfNoEntry: false })?.size !== SECTOR_BYTES)
-    return writeFileAside(path, text)
+    return writeFileAtomicallyAsync(path, text)
   await writeAndSyncAside(path, 'r+', text)
 }
 
 /** Overwrites the start of a file, or creates it, and syncs it in the background. This is not atomic. */
-export const overwriteAside = (path: string, content: string): Promise<void> =>
+export const overwriteFileAsync = (path: string, content: string): Promise<void> =>
   writeAndSyncAside(path, fs.constants.O_WRONLY | fs.constants.O_CREAT, content)
 
 /**

@@ -7,10 +7,10 @@ import { asIncarnation } from '../../protocol/ids.ts'
 import { lenientObject, type Parsed, parseJsonOrThrow } from '../../protocol/json.ts'
 import type { Logger } from '../logger.ts'
 import { packageVersion } from '../package-version.ts'
-import { writeFileAside, writeFileAtomically } from './atomic-file.ts'
+import { writeFileAtomically, writeFileAtomicallyAsync } from './atomic-file.ts'
 import { checkDirectoryFormat, DIRECTORY_FORMAT } from './directory-format.ts'
 import { type DirectoryLock, lockDirectory } from './directory-lock.ts'
-import { closeToOthers } from './private-files.ts'
+import { restrictToOwner } from './private-files.ts'
 
 /** The content of `identity.json`. */
 type Identity = Parsed<typeof identitySchema>
@@ -101,7 +101,7 @@ export function openDataDirectory(options: {
           'Start it with that identity, or use another directory.',
       )
     }
-    const exposure = closeToOthers(path)
+    const exposure = restrictToOwner(path)
     if (exposure !== null) logger?.warn(exposure)
     return new LockedDataDirectory({ path, file, identity, release: () => lock.release() })
   } catch (error) {
@@ -170,7 +170,7 @@ class LockedDataDirectory implements DataDirectory {
 
   async nextIncarnationAside(): Promise<Incarnation> {
     const identity = this.#nextIdentity()
-    await writeFileAside(this.#file, identityText(identity))
+    await writeFileAtomicallyAsync(this.#file, identityText(identity))
     this.#identity = identity
     return asIncarnation(identity.incarnation)
   }

@@ -41,7 +41,7 @@ const PROBE_BYTES = 256 * 1024
  *
  * @throws `ENOSPC`, `EDQUOT` and other errors of the disk.
  */
-export function checkRoom(directory: string): void {
+export function checkDiskHasRoom(directory: string): void {
   const probe = join(directory, 'probe.tmp')
   try {
     fs.writeFileSync(probe, Buffer.alloc(PROBE_BYTES), { mode: 0o600 })

@@ -5,19 +5,19 @@ import { join } from 'node:path'
 /** All rights of the group and of the other accounts. */
 const OTHERS = 0o077
 
-/** The umask with which this process was started, once `writePrivately` has replaced it. */
+/** The umask with which this process was started, once `setPrivateUmask` has replaced it. */
 let inheritedUmask: number | null = null
 
 /**
  * Sets the umask, so that only this account can access the files that this process and its children create.
  */
-export function writePrivately(): void {
+export function setPrivateUmask(): void {
   const replaced = process.umask(OTHERS)
   inheritedUmask ??= replaced
 }
 
 /**
- * Undoes `writePrivately`, for a command whose files are meant to be published.
+ * Undoes `setPrivateUmask`, for a command whose files are meant to be published.
  *
  * @returns the umask with which this process was started.
  */
@@ -33,7 +33,7 @@ export function restoreUmask(): number {
  *
  * @returns null on success, or a warning if the file system or the file's owner does not allow the change.
  */
-export function closeToOthers(path: string): string | null {
+export function restrictToOwner(path: string): string | null {
   try {
     const { mode } = fs.statSync(path)
     if ((mode & OTHERS) !== 0) fs.chmodSync(path, mode & 0o700)

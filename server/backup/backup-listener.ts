@@ -9,15 +9,21 @@ import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { StoredItem } from '../../chain/store/clean-store.ts'
 import { asChainId, asKey, type ChainId } from '../../protocol/ids.ts'
-import { supports, unsupported } from '../../protocol/replication.ts'
-import { sumOver } from '../../protocol/slots.ts'
-import type { Route } from '../../runtime/http/listener.ts'
+import { supportsFeature, unsupportedMessage } from '../../protocol/replication.ts'
+import { sumOverSlots } from '../../protocol/slots.ts'
+import type { RouteHandler } from '../../runtime/http/listener.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { DataServer } from '../data-server.ts'
-import { keepWaiting, sizesOf } from '../status/slot-usage.ts'
+import { createHttpKeepAlive, measureSlotSizes } from '../status/slot-usage.ts'
 import type { StoreSnapshot } from '../storage/durable-store.ts'
-import { type ChainHead, encodeItems, encodeJson, FORMAT, ITEMS_BYTES } from './format.ts'
-import { savedItems } from './saved-items.ts'
+import {
+  BACKUP_FORMAT_VERSION,
+  type ChainHeader,
+  encodeItemBlock,
+  encodeJsonBlock,
+  ITEM_BLOCK_BYTES,
+} from './format.ts'
+import { itemsToBackUp } from './saved-items.ts'
 
 /**
  * Most backups that may run at the same time. They are limited because the store's file cannot reuse freed
@@ -39,19 +45,19 @@ export function backupRoute(options: {
   readonly server: DataServer
   readonly clusterId: string
   readonly logger: Logger
-}): Route {
+}): RouteHandler {
   const { server, logger } = options
   let running = 0
   return async (request, response, query) => {
     const refuse = (status: number, why: string) => void response.writeHead(status, TEXT).end(`${why}\n`)
     if (request.method !== 'GET') return refuse(405, 'only GET')
     // An earlier `catenary backup` would write these items into a file that claims to have an older format.
-    if (query.get('format') !== String(FORMAT))
+    if (query.get('format') !== String(BACKUP_FORMAT_VERSION))
       return refuse(
         400,
-        `this server writes backups of format ${FORMAT}: use \`catenary backup\` of its version`,
+        `this server writes backups of format ${BACKUP_FORMAT_VERSION}: use \`catenary backup\` of its version`,
       )
-    if (!supports(server.view.protocol, 'backup')) return refuse(501, unsupported('backup'))
+    if (!supportsFeature(server.view.protocol, 'backup')) return refuse(501, unsupportedMessage('backup'))
     const name = query.get('chain') ?? ''
     if (running >= BACKUPS_MAX) return refuse(503, `${running} backups are being taken here; try again later`)
     const unsure = await catchUp(server, asChainId(name))
@@ -63,7 +69,7 @@ export function backupRoute(options: {
     running++
     try {
       const keys = holdsForeign
-        ? sumOver(head.slots, (await sizesOf(snapshot, keepWaiting(response))).keys)
+        ? sumOverSlots(head.slots, (await measureSlotSizes(snapshot, createHttpKeepAlive(response))).keys)
         : head.keys
       response.writeHead(200, { 'content-type': 'application/octet-stream' })
       const items = await stream(response, { ...head, keys }, snapshot)
@@ -113,7 +119,7 @@ function begin(
   server: DataServer,
   clusterId: string,
   name: string,
-): { head: Required<ChainHead>; snapshot: StoreSnapshot; holdsForeign: boolean } | string {
+): { head: Required<ChainHeader>; snapshot: StoreSnapshot; holdsForeign: boolean } | string {
   const hosted = server.hosted(asChainId(name))
   if (hosted === null) return `${server.id} has no replica of the chain "${name}"`
   const { serving, leaving, receivingSnapshot, holdsForeign = false } = hosted.status
@@ -135,7 +141,7 @@ function begin(
       seq,
       keys: snapshot.keyCount,
       slots,
-      format: FORMAT,
+      format: BACKUP_FORMAT_VERSION,
     },
     snapshot,
     holdsForeign,
@@ -148,20 +154,20 @@ function begin(
  */
 async function stream(
   response: ServerResponse,
-  head: Required<ChainHead>,
+  head: Required<ChainHeader>,
   snapshot: StoreSnapshot,
 ): Promise<number> {
   const gone = new AbortController()
   response.once('close', () => gone.abort(new Error('the reader has gone')))
-  response.write(encodeJson('chain', head))
+  response.write(encodeJsonBlock('chain', head))
   let items = 0
-  const source = savedItems(snapshot, head.slots)
+  const source = itemsToBackUp(snapshot, head.slots)
   for (;;) {
     const begunMs = performance.now()
     const page = nextPage(source)
     if (page === null) break
     items += page.length
-    const block = encodeItems(page)
+    const block = encodeItemBlock(page)
     const tookMs = performance.now() - begunMs
     if (!response.write(block)) {
       const signal = AbortSignal.any([gone.signal, AbortSignal.timeout(STALLED_MS)])
@@ -170,14 +176,14 @@ async function stream(
     await sleep(tookMs)
     gone.signal.throwIfAborted()
   }
-  response.end(encodeJson('chain-end', { chain: head.chain, items }))
+  response.end(encodeJsonBlock('chain-end', { chain: head.chain, items }))
   return items
 }
 
 /** Takes the items of one block. @returns null at the end. */
 function nextPage(source: Iterator<StoredItem | null, void>): StoredItem[] | null {
   const page: StoredItem[] = []
-  for (let count = 0, bytes = 0; count < PAGE_ITEMS_MAX && bytes < ITEMS_BYTES; count++) {
+  for (let count = 0, bytes = 0; count < PAGE_ITEMS_MAX && bytes < ITEM_BLOCK_BYTES; count++) {
     const next = source.next()
     if (next.done === true) return count === 0 ? null : page
     if (next.value === null) continue

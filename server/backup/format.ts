@@ -17,27 +17,27 @@ import { crc32 } from 'node:zlib'
 import * as v from 'valibot'
 import type { StoredItem } from '../../chain/store/clean-store.ts'
 import {
+  type CollectionRoot,
   type CollectionType,
-  isReserved,
-  RESERVED,
-  type Root,
-  rootOf,
-  rootToBytes,
+  decodeCollectionRoot,
+  encodeCollectionRoot,
+  isReservedKey,
+  RESERVED_KEYS_START,
 } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq, NO_SEQ } from '../../protocol/ids.ts'
 import { count, type Parsed, parseJsonOrThrow, type Schema, slotRanges } from '../../protocol/json.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 
 export const MAGIC = Buffer.from('CTNRYBK1', 'latin1')
-export const FORMAT = 3
+export const BACKUP_FORMAT_VERSION = 3
 
 const BLOCK_TYPES = ['head', 'chain', 'items', 'chain-end', 'end', 'znodes'] as const
 type BlockType = (typeof BLOCK_TYPES)[number]
 
-export type BackupHead = Parsed<typeof backupHeadSchema>
-export const backupHeadSchema = v.object({
+export type BackupHeader = Parsed<typeof backupHeaderSchema>
+export const backupHeaderSchema = v.object({
   /** The version of the file format. From version 2 on, a file may also contain the coordinators' znodes. */
-  format: v.picklist([1, 2, FORMAT]),
+  format: v.picklist([1, 2, BACKUP_FORMAT_VERSION]),
   clusterId: v.string(),
   /** An ISO 8601 time. */
   begunAt: v.string(),
@@ -61,8 +61,8 @@ export const savedZnodesSchema = v.array(
 )
 
 /** The header of one chain in a backup. It says at which point of its log the chain was copied. */
-export type ChainHead = Parsed<typeof chainHeadSchema>
-export const chainHeadSchema = v.object({
+export type ChainHeader = Parsed<typeof chainHeaderSchema>
+export const chainHeaderSchema = v.object({
   chain: v.string(),
   clusterId: v.string(),
   server: v.string(),
@@ -76,14 +76,14 @@ export const chainHeadSchema = v.object({
   /** The slots that the chain owned at that time. Absent in backups of older releases. */
   slots: v.exactOptional(slotRanges),
   /** The format of the chain's items. Absent if the server had an earlier build, which sends parts. */
-  format: v.exactOptional(v.literal(FORMAT)),
+  format: v.exactOptional(v.literal(BACKUP_FORMAT_VERSION)),
 })
 
-export type ChainEnd = Parsed<typeof chainEndSchema>
-export const chainEndSchema = v.object({ chain: v.string(), items: count })
+export type ChainTrailer = Parsed<typeof chainTrailerSchema>
+export const chainTrailerSchema = v.object({ chain: v.string(), items: count })
 
-export type BackupEnd = Parsed<typeof backupEndSchema>
-export const backupEndSchema = v.object({
+export type BackupTrailer = Parsed<typeof backupTrailerSchema>
+export const backupTrailerSchema = v.object({
   items: count,
   /** SHA-256 of every byte before this block, in hexadecimal digits. */
   sha256: v.string(),
@@ -100,12 +100,13 @@ const HEAD_BYTES = 5
 const CHECKSUM_BYTES = 4
 const ITEM_BYTES = 22
 /** The approximate size of the keys and values in one block of the backup file. */
-export const ITEMS_BYTES = 64 * 1024
+export const ITEM_BLOCK_BYTES = 64 * 1024
 /**
- * The largest payload of a block. It is above `ITEMS_BYTES`, because the item that crosses that size is still
- * included.
+ * The largest payload of a block. It is above `ITEM_BLOCK_BYTES`, because the item that crosses that size is
+ * still included.
  */
-const PAYLOAD_BYTES_MAX = 2 * ITEMS_BYTES + ITEM_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX + 65_536 * ITEM_BYTES
+const PAYLOAD_BYTES_MAX =
+  2 * ITEM_BLOCK_BYTES + ITEM_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX + 65_536 * ITEM_BYTES
 
 /** The file is not a backup, or it is damaged. */
 export class BackupDamagedError extends Error {
@@ -125,12 +126,12 @@ function encodeBlock(type: BlockType, payload: Uint8Array): Buffer {
   return bytes
 }
 
-export const encodeJson = (
+export const encodeJsonBlock = (
   type: BlockType,
-  data: BackupHead | readonly SavedZnode[] | ChainHead | ChainEnd | BackupEnd,
+  data: BackupHeader | readonly SavedZnode[] | ChainHeader | ChainTrailer | BackupTrailer,
 ): Buffer => encodeBlock(type, Buffer.from(JSON.stringify(data)))
 
-export function encodeItems(items: readonly StoredItem[]): Buffer {
+export function encodeItemBlock(items: readonly StoredItem[]): Buffer {
   let length = 0
   for (const { key, value } of items) length += ITEM_BYTES + key.length + value.length
   const payload = Buffer.allocUnsafe(length)
@@ -149,7 +150,7 @@ export function encodeItems(items: readonly StoredItem[]): Buffer {
 }
 
 /** @throws {BackupDamagedError} the lengths do not fit. */
-export function* decodeItems(payload: Buffer): Generator<StoredItem, void> {
+export function* decodeItemBlock(payload: Buffer): Generator<StoredItem, void> {
   for (let at = 0; at < payload.length; ) {
     if (at + ITEM_BYTES > payload.length) throw new BackupDamagedError('an item is cut off')
     const keyFrom = at + ITEM_BYTES
@@ -167,41 +168,42 @@ export function* decodeItems(payload: Buffer): Generator<StoredItem, void> {
 }
 
 /** Returns the item that begins a collection. Its value is a root that has only the type and the size. */
-export const savedCollection = (item: StoredItem, { type, counts }: Root): StoredItem => ({
+export const collectionStartItem = (item: StoredItem, { type, counts }: CollectionRoot): StoredItem => ({
   ...item,
-  value: rootToBytes({ type, born: NO_SEQ, counts: counts.slice(0, 1) }),
+  value: encodeCollectionRoot({ type, born: NO_SEQ, counts: counts.slice(0, 1) }),
 })
 
 /** Returns the type of the collection that an item begins, or null for a plain value. */
-export const collectionIn = ({ value }: StoredItem): CollectionType | null => rootOf(value)?.type ?? null
+export const collectionTypeOfItem = ({ value }: StoredItem): CollectionType | null =>
+  decodeCollectionRoot(value)?.type ?? null
 
 /**
  * Returns the item for one member. Its key is one that no client can write. The items of a list have no name,
  * and a member of a sorted set has its score as text.
  */
-export const savedMember = (name: string, value: Uint8Array): StoredItem => ({
-  key: asKey(RESERVED + name),
+export const collectionMemberItem = (name: string, value: Uint8Array): StoredItem => ({
+  key: asKey(RESERVED_KEYS_START + name),
   value,
   version: NO_SEQ,
   expiresAtWallMs: asMillis(0),
 })
 
 /** Returns the name of the member that an item holds, or null if the item is a key. */
-export const memberNameIn = ({ key }: StoredItem): string | null =>
-  key.startsWith(RESERVED) ? key.slice(RESERVED.length) : null
+export const memberNameOfItem = ({ key }: StoredItem): string | null =>
+  key.startsWith(RESERVED_KEYS_START) ? key.slice(RESERVED_KEYS_START.length) : null
 
 /** Counts the items of a block, and the keys that clients see among them. */
 export function countItems(payload: Buffer): { readonly items: number; readonly keys: number } {
   let [items, keys] = [0, 0]
-  for (const { key } of decodeItems(payload)) {
+  for (const { key } of decodeItemBlock(payload)) {
     items++
-    if (!isReserved(key)) keys++
+    if (!isReservedKey(key)) keys++
   }
   return { items, keys }
 }
 
 /** Reads a block of JSON. @throws {BackupDamagedError} it does not fit the schema. */
-export function jsonOf<Data>(schema: Schema<Data>, block: Block): Data {
+export function parseJsonBlock<Data>(schema: Schema<Data>, block: Block): Data {
   const refuse = (problem: string) => new BackupDamagedError(`a block "${block.type}" is damaged: ${problem}`)
   return parseJsonOrThrow(schema, block.payload.toString('utf8'), refuse)
 }

@@ -5,21 +5,21 @@
 
 import type { StoredItem } from '../../chain/store/clean-store.ts'
 import {
-  AREA_END,
-  isReserved,
-  MEMBERS,
-  POSITION_BYTES,
-  partsOf,
-  type Root,
-  rootOf,
+  type CollectionRoot,
+  decodeCollectionRoot,
+  isReservedKey,
+  MEMBER_KEY_LETTERS,
+  MEMBER_POSITION_BYTES,
+  partKeyPrefix,
+  RESERVED_KEYS_END,
 } from '../../protocol/collections.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
 import { listItems } from '../../protocol/list-layout.ts'
 import { PackedMembers } from '../../protocol/packed-members.ts'
-import { rangesHave, type SlotRange, slotOf } from '../../protocol/slots.ts'
+import { rangesContain, type SlotRange, slotOfKey } from '../../protocol/slots.ts'
 import { storedMembers } from '../../protocol/sorted-set-layout.ts'
 import type { StoreSnapshot } from '../storage/durable-store.ts'
-import { ITEMS_BYTES, savedCollection, savedMember } from './format.ts'
+import { collectionMemberItem, collectionStartItem, ITEM_BLOCK_BYTES } from './format.ts'
 
 type Member = readonly [name: string, value: Uint8Array]
 
@@ -29,31 +29,31 @@ type Member = readonly [name: string, value: Uint8Array]
  *
  * @param slots - the chain's own. A move may have copied keys of other slots here, or left them behind.
  */
-export function* savedItems(
+export function* itemsToBackUp(
   snapshot: StoreSnapshot,
   slots: readonly SlotRange[],
 ): Generator<StoredItem | null, void> {
   for (const item of itemsOfClients(snapshot)) {
-    const root = rootOf(item.value)
-    if (!rangesHave(slots, slotOf(item.key))) yield null
+    const root = decodeCollectionRoot(item.value)
+    if (!rangesContain(slots, slotOfKey(item.key))) yield null
     else if (root === null) yield item
     else {
-      yield savedCollection(item, root)
-      for (const [name, value] of membersOf(snapshot, item.key, root)) yield savedMember(name, value)
+      yield collectionStartItem(item, root)
+      for (const [name, value] of membersOf(snapshot, item.key, root)) yield collectionMemberItem(name, value)
     }
   }
 }
 
 function* itemsOfClients(snapshot: StoreSnapshot): Generator<StoredItem, void> {
   for (const item of itemsIn(snapshot, asKey(''), null)) {
-    if (isReserved(item.key)) return yield* itemsIn(snapshot, asKey(''), AREA_END)
+    if (isReservedKey(item.key)) return yield* itemsIn(snapshot, asKey(''), RESERVED_KEYS_END)
     yield item
   }
 }
 
 function* itemsIn(snapshot: StoreSnapshot, prefix: Key, from: Key | null): Generator<StoredItem, void> {
   for (let after = from; ; ) {
-    const page = snapshot.page(after, ITEMS_BYTES, prefix)
+    const page = snapshot.page(after, ITEM_BLOCK_BYTES, prefix)
     const last = page.at(-1)
     if (last === undefined) return
     after = last.key
@@ -61,9 +61,9 @@ function* itemsIn(snapshot: StoreSnapshot, prefix: Key, from: Key | null): Gener
   }
 }
 
-function* membersOf(snapshot: StoreSnapshot, key: Key, root: Root): Generator<Member, void> {
+function* membersOf(snapshot: StoreSnapshot, key: Key, root: CollectionRoot): Generator<Member, void> {
   const { type, body, counts } = root
-  const parts = partsOf(key, root.born)
+  const parts = partKeyPrefix(key, root.born)
   const part = (suffix: string) => {
     const wanted = asKey(parts + suffix)
     const [first] = snapshot.page(null, 1, wanted)
@@ -79,8 +79,8 @@ function* membersOf(snapshot: StoreSnapshot, key: Key, root: Root): Generator<Me
       yield [name, value]
     }
   } else {
-    const prefix = asKey(parts + MEMBERS[type])
+    const prefix = asKey(parts + MEMBER_KEY_LETTERS[type])
     for (const item of itemsIn(snapshot, prefix, null))
-      yield [item.key.slice(prefix.length + POSITION_BYTES), item.value]
+      yield [item.key.slice(prefix.length + MEMBER_POSITION_BYTES), item.value]
   }
 }

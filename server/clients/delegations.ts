@@ -2,14 +2,14 @@
  * The server's part in client caches. A delegation lets a client answer reads of one key from its cache. Only
  * the replicas know which keys are delegated to which clients.
  */
-import type { Holder } from '../../chain/events.ts'
+import type { DelegationHolder } from '../../chain/events.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { mayOver, ownerOf, type Principal } from '../../protocol/access.ts'
+import { hasRoleOnPrefix, type Principal, sessionOwnerName } from '../../protocol/access.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { ReadCommand } from '../../protocol/commands.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
-import { supports } from '../../protocol/replication.ts'
+import { supportsFeature } from '../../protocol/replication.ts'
 import type { ServerContext } from '../context.ts'
 
 /**
@@ -27,7 +27,7 @@ const PAUSE_FACTOR = 10
  * Identifies one delegation: a client's right to cache one key. The chain and the key are needed too, because
  * the client chooses the request number `call` and may use the same one many times.
  */
-interface Held extends Holder {
+interface Held extends DelegationHolder {
   readonly chain: ChainId
   readonly key: Key
 }
@@ -38,7 +38,7 @@ interface User {
   pausedUntilMs: number
 }
 
-export class Delegations {
+export class DelegationRelay {
   readonly #server: ServerContext
   readonly #slowHolders: SlowHolders
   /** The longest time for which a client may answer reads of a key from its cache. */
@@ -64,16 +64,16 @@ export class Delegations {
    * because that user could delay the writers.
    */
   mayGive(client: string, principal: Principal, command: ReadCommand): boolean {
-    if (!supports(this.#server.options.protocol, 'delegations')) return false
-    if (!keysOfCommand(command).every((key) => mayOver(principal, 'write', key))) return false
-    return principal.member || this.#slowHolders.admits(ownerOf(principal), client)
+    if (!supportsFeature(this.#server.options.protocol, 'delegations')) return false
+    if (!keysOfCommand(command).every((key) => hasRoleOnPrefix(principal, 'write', key))) return false
+    return principal.member || this.#slowHolders.admits(sessionOwnerName(principal), client)
   }
 
   /**
    * Asks a client to return a delegation. If the client has disconnected, the write waits until the
    * delegation expires.
    */
-  recall({ client, call }: Holder, chain: ChainId, key: Key): void {
+  recall({ client, call }: DelegationHolder, chain: ChainId, key: Key): void {
     this.#slowHolders.recalled({ client, call, chain, key })
     this.#server.outgoing.toClient(client, { type: 'recall', call, chain, key })
   }
@@ -83,7 +83,7 @@ export class Delegations {
     { call, chain, key }: ClientMessage & { type: 'returned' },
     principal: Principal,
   ): void {
-    if (!principal.member && this.#slowHolders.isOfOtherUser(ownerOf(principal), client)) return
+    if (!principal.member && this.#slowHolders.isOfOtherUser(sessionOwnerName(principal), client)) return
     this.#slowHolders.returned({ client, call, chain, key })
     this.#server.replicas.get(chain)?.step({ type: 'returned', key, holder: { client, call } })
   }

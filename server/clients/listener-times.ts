@@ -52,18 +52,18 @@ const KIND_OF_CONSISTENCY = Object.fromEntries(CONSISTENCIES.map((type, i) => [t
 export const kindOfRead = (command: ReadCommand, consistency: Consistency): RequestKind =>
   READS.indexOf(command.type) * CONSISTENCIES.length + KIND_OF_CONSISTENCY[consistency.type]
 
-export const isRead = (kind: RequestKind): boolean => kind >= 0 && kind < WRITES_FROM
+export const isReadKind = (kind: RequestKind): boolean => kind >= 0 && kind < WRITES_FROM
 
 export const kindOfWrite = (command: WriteCommand): RequestKind => KIND_OF_WRITE[command.type]
 
-export interface RequestTimes {
+export interface RequestLatencies {
   readonly operation: string
   /** The consistency of reads; empty for writes. */
   readonly consistency: string
   readonly times: LatencyHistogram
 }
 
-export class ListenerTimes {
+export class ListenerLatencies {
   readonly #byKind: (LatencyHistogram | null)[] = new Array<LatencyHistogram | null>(
     WRITES_FROM + WRITES.length,
   ).fill(null)
@@ -133,14 +133,14 @@ export class ListenerTimes {
   }
 
   /** The histogram of each kind of request that has occurred. */
-  get byKind(): readonly RequestTimes[] {
+  get byKind(): readonly RequestLatencies[] {
     return this.#byKind.flatMap((times, kind) => (times === null ? [] : [{ ...nameOf(kind), times }]))
   }
 }
 
 /** Returns the latencies and failures of these listeners, for the server's status. */
-export function requestStatusOf(
-  listeners: Readonly<Record<string, ListenerTimes>>,
+export function requestStatistics(
+  listeners: Readonly<Record<string, ListenerLatencies>>,
 ): Pick<DataServerStatus, 'requests' | 'failures'> {
   const named = Object.entries(listeners)
   return {
@@ -158,7 +158,7 @@ export function requestStatusOf(
   }
 }
 
-function nameOf(kind: RequestKind): Omit<RequestTimes, 'times'> {
+function nameOf(kind: RequestKind): Omit<RequestLatencies, 'times'> {
   if (kind >= WRITES_FROM) return { operation: WRITES[kind - WRITES_FROM] ?? '', consistency: '' }
   return {
     operation: READS[Math.floor(kind / CONSISTENCIES.length)] ?? '',

@@ -3,7 +3,7 @@
  * native clients, but are answered by a callback.
  */
 
-import { OPERATORS } from '../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import {
   type ChangesCommand,
   type ChangesResult,
@@ -17,10 +17,10 @@ import {
 import { asRequestId, type ChainId, type RequestId } from '../../protocol/ids.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { ServerContext } from '../context.ts'
-import { noReplicaOf } from '../hosting/hosted-replicas.ts'
+import { noReplicaFailure } from '../hosting/hosted-replicas.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
 import type { WorkQueue } from '../scheduler.ts'
-import { isRead, kindOfRead, kindOfWrite, ListenerTimes, type RequestKind } from './listener-times.ts'
+import { isReadKind, kindOfRead, kindOfWrite, ListenerLatencies, type RequestKind } from './listener-times.ts'
 
 type Result = WriteResult | ReadResult | ChangesResult | Failure
 type Done = (result: Result) => void
@@ -47,7 +47,7 @@ export class LocalCalls {
    * tasks, such as the Redis command KEYS.
    */
   readonly #tasks: WorkQueue
-  readonly times = new ListenerTimes()
+  readonly times = new ListenerLatencies()
   readonly #waiting = new ShortLivedMap<RequestId, Waiting>()
   /** The last request id. Local ids count down from zero, and those of native clients count up. */
   #last = 0
@@ -85,7 +85,7 @@ export class LocalCalls {
     if (hosted === null) return false
     const before = hosted.writesOrdered
     const request = this.#begin(done as Done, kindOfWrite(command))
-    hosted.step({ type: 'write', request, owner: OPERATORS, identity: null, command })
+    hosted.step({ type: 'write', request, owner: OPERATOR_SESSION_OWNER, identity: null, command })
     return hosted.writesOrdered !== before
   }
 
@@ -113,7 +113,7 @@ export class LocalCalls {
   ): ReplicaHost | null {
     const { replicas, view } = this.#server
     const hosted = replicas.get(chain) ?? null
-    const refusal = hosted === null ? noReplicaOf(chain) : view.refusalOf(chain, command)
+    const refusal = hosted === null ? noReplicaFailure(chain) : view.refusalOf(chain, command)
     if (refusal === null) return hosted
     this.times.failed(refusal.code)
     this.#end(done, refusal)
@@ -139,7 +139,7 @@ export class LocalCalls {
   later(request: RequestId, piece: () => void): void {
     const waiting = this.#waiting.get(request)
     waiting?.queue.add(() => {
-      if (waiting.queue.isAbandoned && isRead(waiting.kind)) this.reply(request, ABANDONED)
+      if (waiting.queue.isAbandoned && isReadKind(waiting.kind)) this.reply(request, ABANDONED)
       else piece()
     })
   }

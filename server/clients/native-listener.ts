@@ -4,7 +4,7 @@
  */
 
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { ownerOf, type Principal, refusalOf } from '../../protocol/access.ts'
+import { type Principal, sessionOwnerName, whyAccessDenied } from '../../protocol/access.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'
 import type {
   ChangesCommand,
@@ -20,10 +20,10 @@ import type { ChainId, RequestId } from '../../protocol/ids.ts'
 import { bytesOfCommand } from '../../protocol/message-bytes.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { ServerContext } from '../context.ts'
-import { noReplicaOf } from '../hosting/hosted-replicas.ts'
+import { noReplicaFailure } from '../hosting/hosted-replicas.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
-import type { Outgoing } from '../network/outgoing.ts'
-import { kindOfRead, kindOfWrite, ListenerTimes } from './listener-times.ts'
+import type { OutgoingMessages } from '../network/outgoing.ts'
+import { kindOfRead, kindOfWrite, ListenerLatencies } from './listener-times.ts'
 import { PendingCalls, type WaitingUser } from './pending-calls.ts'
 
 /** Most waiting requests of one user. It is a quarter of a replica's limit, so that other users have room. */
@@ -55,7 +55,7 @@ function waitingUser(principal: Principal, message: ClientMessage): WaitingUser 
   return {
     principal,
     weight: 1 + Math.floor(bytes / BYTES_WEIGHT),
-    refusal: () => refusalOf(principal, message),
+    refusal: () => whyAccessDenied(principal, message),
   }
 }
 
@@ -75,8 +75,8 @@ const sentBy = <Command extends ReadCommand | WriteCommand>(
 const MAY_HEAR = () => null
 
 export class NativeListener {
-  readonly times = new ListenerTimes()
-  readonly mapHolders: MapHolders
+  readonly times = new ListenerLatencies()
+  readonly mapHolders: ClusterMapSubscribers
   readonly #pending = new PendingCalls()
   /**
    * The clients that have already received the cluster map as part of an error reply in this event loop
@@ -88,7 +88,9 @@ export class NativeListener {
 
   constructor(server: ServerContext) {
     this.#server = server
-    this.mapHolders = new MapHolders(server.view, server.outgoing, () => server.ports.clock.nowMs())
+    this.mapHolders = new ClusterMapSubscribers(server.view, server.outgoing, () =>
+      server.ports.clock.nowMs(),
+    )
   }
 
   get pendingCount(): number {
@@ -97,7 +99,7 @@ export class NativeListener {
 
   /** Handles one request. @param principal - the authenticated sender. */
   onMessage(client: string, message: ClientMessage, principal: Principal): void {
-    const refusal = principal.member ? null : refusalOf(principal, message)
+    const refusal = principal.member ? null : whyAccessDenied(principal, message)
     if (refusal !== null) return this.#forbid(client, message.call, refusal)
     if (message.type === 'returned') return this.#server.delegations.onReturned(client, message, principal)
     // This client does not read its replies, and its connection is being closed. Drop the rest of its batch.
@@ -132,7 +134,7 @@ export class NativeListener {
         if (hosted === null) return
         const [{ identity }, command] = [message, sentBy(principal, message.command)]
         const request = this.#pending.add(client, call, kindOfWrite(command), this.times.stamp, user)
-        hosted.step({ type: 'write', request, owner: ownerOf(principal), identity, command })
+        hosted.step({ type: 'write', request, owner: sessionOwnerName(principal), identity, command })
         return
       }
       case 'changes': {
@@ -194,7 +196,7 @@ export class NativeListener {
   ): ReplicaHost | null {
     const { replicas, view } = this.#server
     const hosted = replicas.get(chain) ?? null
-    const refusal = hosted === null ? noReplicaOf(chain) : view.refusalOf(chain, command)
+    const refusal = hosted === null ? noReplicaFailure(chain) : view.refusalOf(chain, command)
     if (refusal === null) return hosted
     this.#fail(client, call, refusal)
     return null
@@ -284,9 +286,9 @@ const WAITING_MS = 2_000
  * A client that has asked lately may be waiting for a failover. It gets the map again as soon as a chain has
  * another head or tail.
  */
-export class MapHolders {
+export class ClusterMapSubscribers {
   readonly #view: ClusterView
-  readonly #outgoing: Pick<Outgoing, 'toClient'>
+  readonly #outgoing: Pick<OutgoingMessages, 'toClient'>
   readonly #nowMs: () => number
   /** When each client last asked, oldest first. */
   readonly #clients = new Map<string, number>()
@@ -294,7 +296,7 @@ export class MapHolders {
   /** Clients that have not been sent the newest map yet. */
   #outdated = new Set<string>()
 
-  constructor(view: ClusterView, outgoing: Pick<Outgoing, 'toClient'>, nowMs: () => number) {
+  constructor(view: ClusterView, outgoing: Pick<OutgoingMessages, 'toClient'>, nowMs: () => number) {
     this.#nowMs = nowMs
     this.#view = view
     this.#outgoing = outgoing

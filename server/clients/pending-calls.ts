@@ -9,7 +9,7 @@ interface PendingCall {
   readonly client: string
   /** The number that the client gave the request. */
   readonly call: number
-  /** The kind of the request, as `ListenerTimes` counts it. */
+  /** The kind of the request, as `ListenerLatencies` counts it. */
   readonly kind: RequestKind
   readonly stamp: number
   readonly user: WaitingUser | null

@@ -5,7 +5,7 @@
 import { HEALTH_LIMITS as LIMITS } from './limits.ts'
 import { RecentSamples } from './recent-samples.ts'
 
-export interface DiskTick {
+export interface DiskSensorInput {
   /** The time since the last tick, without a long pause of the process. */
   readonly stepMs: number
   /** Whether the server is in no chain. */
@@ -46,7 +46,7 @@ export class DiskSensor {
   }
 
   /** @returns whether the caller must begin a probe sync now. */
-  onTick({ stepMs, isSpare, isWriting }: DiskTick): boolean {
+  onTick({ stepMs, isSpare, isWriting }: DiskSensorInput): boolean {
     for (const sync of this.#running) sync.ageMs = sync.ageMs === null ? 0 : sync.ageMs + stepMs
     this.#unusedMs = this.#endedCount + this.#running.size > 0 ? 0 : this.#unusedMs + stepMs
     if (this.#endedCount > 0) this.#samples.add(this.#endedMs / this.#endedCount)

@@ -3,16 +3,16 @@
  * (docs/architecture/health.md). The server only measures. The manager decides who is to blame.
  */
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { type ClusterMap, silenceOf } from '../../protocol/cluster.ts'
+import { type ClusterMap, silenceTimeoutMs } from '../../protocol/cluster.ts'
 import type { HealthReport, LinkHealth } from '../../protocol/health.ts'
 import { asMillis, type Incarnation, type ServerId } from '../../protocol/ids.ts'
 import { NO_CHAIN, type Probe, type ProbeReply } from '../../protocol/peer-messages.ts'
 import type { ServerContext } from '../context.ts'
 import { DiskSensor } from './disk-sensor.ts'
+import { classifyHealthChange } from './health-change.ts'
 import { HEALTH_LIMITS as LIMITS } from './limits.ts'
 import { LinkSensor } from './link-sensor.ts'
-import { LoopSensor, type LoopTime } from './loop-sensor.ts'
-import { newsIn } from './news.ts'
+import { type ClockAndCpuTime, EventLoopSensor } from './loop-sensor.ts'
 
 interface Link {
   readonly sensor: LinkSensor
@@ -24,7 +24,7 @@ interface Link {
 export class HealthMonitor {
   readonly #server: ServerContext
   readonly #disk = new DiskSensor()
-  readonly #loop = new LoopSensor()
+  readonly #loop = new EventLoopSensor()
   /** The links that are probed. */
   readonly #links = new Map<ServerId, Link>()
   /** The newest known incarnation of each other server. */
@@ -96,7 +96,7 @@ export class HealthMonitor {
   #publish(): void {
     const { report } = this
     const nowMs = this.#nowMs
-    const news = newsIn(report, this.#published)
+    const news = classifyHealthChange(report, this.#published)
     if (news === 'nothing' || (news === 'numbers' && nowMs - this.#publishedAtMs < LIMITS.reportEveryMs))
       return
     if (this.#server.options.onHealth?.(report) !== true) return
@@ -134,7 +134,7 @@ export class HealthMonitor {
     this.#server.ports.timers.after(delayMs, () => this.#loop.onTimer(delayMs, began, this.#loopTime()))
   }
 
-  #loopTime(): LoopTime {
+  #loopTime(): ClockAndCpuTime {
     return { nowMs: this.#nowMs, cpuMs: this.#server.ports.cpuMs?.() ?? 0 }
   }
 
@@ -239,7 +239,7 @@ export class HealthMonitor {
   }
 
   get #silenceMs(): number {
-    return silenceOf(this.#server.ports.memory?.options ?? {})
+    return silenceTimeoutMs(this.#server.ports.memory?.options ?? {})
   }
 
   get #nowMs(): number {

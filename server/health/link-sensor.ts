@@ -9,7 +9,7 @@ import type { Incarnation } from '../../protocol/ids.ts'
 import { HEALTH_LIMITS as LIMITS } from './limits.ts'
 import { RecentSamples } from './recent-samples.ts'
 
-export interface LinkTick {
+export interface LinkSensorInput {
   /** The interval of the ticks. */
   readonly stepMs: number
   /** The cluster's time of silence. */
@@ -75,7 +75,7 @@ export class LinkSensor {
   }
 
   /** @returns whether the caller must send a probe now. */
-  onTick(tick: LinkTick): boolean {
+  onTick(tick: LinkSensorInput): boolean {
     const before = this.#state
     this.#countSilence(tick)
     this.#sinceProbeMs += tick.stepMs
@@ -85,7 +85,7 @@ export class LinkSensor {
     return true
   }
 
-  #countSilence({ stepMs, silenceMs }: LinkTick): void {
+  #countSilence({ stepMs, silenceMs }: LinkSensorInput): void {
     if (this.#wasHeard) {
       this.#wasHeard = false
       this.#quietMs = 0
@@ -105,7 +105,7 @@ export class LinkSensor {
     }
   }
 
-  #probeEveryMs({ sharesChain }: LinkTick): number {
+  #probeEveryMs({ sharesChain }: LinkSensorInput): number {
     if (this.#state !== 'answers') return sharesChain ? LIMITS.probeRetryMs : LIMITS.spareProbeEveryMs
     const isInDoubt = this.#quietMs >= LIMITS.quietMs && (sharesChain || this.#unansweredTicks !== null)
     if (isInDoubt || this.#sampleCount < FIRST_SAMPLES) return LIMITS.quietMs

@@ -7,7 +7,7 @@ import { HEALTH_LIMITS as LIMITS } from './limits.ts'
 import { RecentSamples } from './recent-samples.ts'
 
 /** The monotonic clock, and the CPU time that the process has used so far. */
-export interface LoopTime {
+export interface ClockAndCpuTime {
   readonly nowMs: number
   readonly cpuMs: number
 }
@@ -21,12 +21,12 @@ const SAMPLE_EVERY_MS = 200
 const DELAYS_MS = [15, 35, 55]
 const CPU_WINDOW_MS = 1000
 
-export class LoopSensor {
+export class EventLoopSensor {
   readonly #lags = new RecentSamples(SAMPLES)
   readonly #loads = new RecentSamples(SAMPLES)
   #sampleCount = 0
   #sampledAtMs = Number.NEGATIVE_INFINITY
-  #window: LoopTime | null = null
+  #window: ClockAndCpuTime | null = null
   #isBusy = false
 
   /** @returns the delay of a timer that the caller must start now, or null if no sample is due. */
@@ -37,7 +37,7 @@ export class LoopSensor {
   }
 
   /** Handles a timer that was started at `began`, and has run at `ended`. */
-  onTimer(delayMs: number, began: LoopTime, ended: LoopTime): void {
+  onTimer(delayMs: number, began: ClockAndCpuTime, ended: ClockAndCpuTime): void {
     const isIdle = cpuShare(began, ended) < LIMITS.idleCpuShare
     const lateMs = Math.max(0, ended.nowMs - began.nowMs - delayMs)
     this.#lags.add(isIdle ? lateMs : 0)
@@ -61,4 +61,5 @@ export class LoopSensor {
   }
 }
 
-const cpuShare = (from: LoopTime, to: LoopTime): number => (to.cpuMs - from.cpuMs) / (to.nowMs - from.nowMs)
+const cpuShare = (from: ClockAndCpuTime, to: ClockAndCpuTime): number =>
+  (to.cpuMs - from.cpuMs) / (to.nowMs - from.nowMs)

@@ -1,6 +1,6 @@
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { noPrograms } from '../../chain/programs/programs.ts'
-import { type ChainConfig, memberOf } from '../../protocol/chain-config.ts'
+import { noOpProgramRunner } from '../../chain/programs/programs.ts'
+import { type ChainConfig, findMember } from '../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { Failure } from '../../protocol/commands.ts'
 import {
@@ -11,16 +11,16 @@ import {
   type Millis,
   type Position,
 } from '../../protocol/ids.ts'
-import { UNNOTICED_SLEEP_MS } from '../../protocol/sleep-watch.ts'
 import type { HostedReplicaStatus, StoreFileStatus } from '../../protocol/status.ts'
+import { UNDETECTED_SUSPEND_MS } from '../../protocol/suspend-detector.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { ServerContext } from '../context.ts'
-import type { Standing } from '../membership/membership-ports.ts'
-import type { DataServerPorts, StoredRecord } from '../ports.ts'
+import type { DataServerEnvironment, StoredRecord } from '../environment.ts'
+import type { RegistrationState } from '../membership/membership-ports.ts'
 import { DeferredStore } from '../storage/deferred-store.ts'
 import type { CompactableFile } from '../storage/durable-store.ts'
-import { LogWindow } from './log-window.ts'
+import { LogMemoryBudget } from './log-memory-budget.ts'
 import type { HostEvent, ReplicaHost } from './replica-host.ts'
 
 /** Most bytes of changes that may wait in memory to be written to the stores, for all chains together. */
@@ -34,11 +34,11 @@ const NAME_SHOWN = 64
  */
 export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   readonly #server: ServerContext
-  readonly #clock: DataServerPorts['clock']
-  readonly #window: LogWindow
+  readonly #clock: DataServerEnvironment['clock']
+  readonly #window: LogMemoryBudget
   #incarnation: Incarnation
   #lease = asMillis(0)
-  standing: Standing = 'unregistered'
+  standing: RegistrationState = 'unregistered'
   /** The time that was left on the lease at its last renewal. It is negative if the lease had expired. */
   #leaseMarginMs = 0
   #leaseExpiries = 0
@@ -51,7 +51,9 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     super()
     this.#server = server
     this.#clock = server.ports.clock
-    this.#window = new LogWindow(server.options.limits?.retainedBytesMax ?? CHAIN_LIMITS.retainedBytesMax)
+    this.#window = new LogMemoryBudget(
+      server.options.limits?.retainedBytesMax ?? CHAIN_LIMITS.retainedBytesMax,
+    )
     this.#incarnation = server.options.incarnation
   }
 
@@ -68,7 +70,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       }
       const hosted = this.#open(chain)
       hosted.restore(byChain.get(chain) ?? [])
-      noteUnreadable(hosted, ports.logger)
+      logDecodeFailure(hosted, ports.logger)
     }
   }
 
@@ -82,7 +84,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     const { id, view } = this.#server
     const { chain } = config
     if (view.isRemoved(chain) && !this.has(chain)) return
-    const hasPart = memberOf(config, id) !== null || config.joining?.server === id
+    const hasPart = findMember(config, id) !== null || config.joining?.server === id
     if (hasPart && !this.has(chain)) {
       if (this.isDiskFull) return this.#refuseForRoom(config)
       this.#tryOpen(chain)
@@ -92,7 +94,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
 
   /**
    * Notes a configuration that a replica has adopted. One that needed to be on the disk first already is (see
-   * `ConfigIntake`). Any other is written in the background.
+   * `ConfigReceiver`). Any other is written in the background.
    */
   remember(config: ChainConfig): void {
     const { view, configs } = this.#server
@@ -147,7 +149,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   /** Creates a replica, and tells it the current state of the lease and the session. */
   #open(chain: ChainId): ReplicaHost {
     const server = this.#server
-    const { protocol, limits = {}, programRunner = noPrograms } = server.options
+    const { protocol, limits = {}, programRunner = noOpProgramRunner } = server.options
     const store = server.ports.openStore(chain, {
       onFlushed: (applied, memberEpoch) => this.#onStoreFlushed(chain, applied, memberEpoch),
       onFailure: (error) => server.failStorage(error),
@@ -249,7 +251,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     const nowMs = this.#readClock()
     // Mutant: renewal-survives-suspension
     const isVoid = sentAtMs <= this.#wokeAtMs
-    const untilMs = asMillis(isVoid ? 0 : Math.max(0, grantedUntilMs - UNNOTICED_SLEEP_MS))
+    const untilMs = asMillis(isVoid ? 0 : Math.max(0, grantedUntilMs - UNDETECTED_SUSPEND_MS))
     if (this.#lease > 0) {
       this.#leaseMarginMs = this.#lease - nowMs
       if (this.#leaseMarginMs < 0) this.#leaseExpiries++
@@ -332,14 +334,14 @@ function fileStatusOf({ size: { fileBytes, usedBytes }, compactions }: Compactab
   }
 }
 
-export const noReplicaOf = (chain: ChainId): Failure => ({
+export const noReplicaFailure = (chain: ChainId): Failure => ({
   type: 'failure',
   code: 'WRONG_CHAIN',
   message: `no replica of ${chain.slice(0, NAME_SHOWN)} is here`,
 })
 
 /** Logs an error if the replica has received, or found in its log, an entry that it cannot decode. */
-export function noteUnreadable({ chain, status: { unreadable } }: ReplicaHost, logger: Logger): void {
+export function logDecodeFailure({ chain, status: { unreadable } }: ReplicaHost, logger: Logger): void {
   if (!unreadable) return
   logger.error(
     { event: 'unreadable', chain, seq: unreadable.seq },

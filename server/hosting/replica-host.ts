@@ -5,7 +5,7 @@
  *
  * A group of replicas is called a chain here, whichever protocol replicates it.
  */
-import type { Holder, LogRecord } from '../../chain/events.ts'
+import type { DelegationHolder, LogRecord } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ProgramRunner } from '../../chain/programs/programs.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -30,14 +30,14 @@ import type { ServerContext } from '../context.ts'
 import type { DeferredStore } from '../storage/deferred-store.ts'
 
 export interface ReplicationProtocol extends ProtocolTraits {
-  readonly makeHost: MakeHost
+  readonly makeHost: HostFactory
 }
 
 /**
  * Creates a host: the object that runs one replica inside the server. It is called once for each chain that
  * has a replica on this server.
  */
-export type MakeHost = (options: HostOptions) => ReplicaHost
+export type HostFactory = (options: HostOptions) => ReplicaHost
 
 export interface HostOptions {
   readonly chain: ChainId
@@ -125,8 +125,8 @@ export interface ReplicaHost {
   /** A count that grows by the size of each entry that the replica keeps for `retain` to drop. */
   readonly loggedBytes?: number
   /**
-   * Drops old committed entries from memory, so that about `bytesMax` bytes of them remain (see `LogWindow`).
-   * The replica may keep entries that it knows to be needed.
+   * Drops old committed entries from memory, so that about `bytesMax` bytes of them remain (see
+   * `LogMemoryBudget`). The replica may keep entries that it knows to be needed.
    */
   retain?(bytesMax: number): void
   /** The longest interval of `tick` events that the replica can work with now, unless it is idle. */
@@ -157,12 +157,12 @@ export type HostEvent =
        * Set if the client asks for a delegation: the right to answer reads of the key from its cache. Only
        * for protocols that support `delegations`.
        */
-      readonly holder?: Holder
+      readonly holder?: DelegationHolder
     }
   | {
       readonly type: 'write'
       readonly request: RequestId
-      /** The user who sent the write, as `ownerOf` returns it. */
+      /** The user who sent the write, as `sessionOwnerName` returns it. */
       readonly owner: string
       /** A write that is retried with the same identity must be applied only once. */
       readonly identity: RequestIdentity | null
@@ -171,7 +171,7 @@ export type HostEvent =
   /** A client requests a page of the changefeed. Sent only if the protocol supports `changes`. */
   | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangesCommand }
   /** A client has stopped answering reads of this key from its cache. */
-  | { readonly type: 'returned'; readonly key: Key; readonly holder: Holder }
+  | { readonly type: 'returned'; readonly key: Key; readonly holder: DelegationHolder }
   /** The timer event, about every `tickMs`. */
   | { readonly type: 'tick' }
   /**

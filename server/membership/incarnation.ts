@@ -4,7 +4,7 @@ import { CoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ChainId, Incarnation } from '../../protocol/ids.ts'
 import type { Timer } from '../../protocol/timers.ts'
 import type { Lease } from './lease.ts'
-import type { Reports } from './reports.ts'
+import type { ReportPublisher } from './reports.ts'
 
 /**
  * The state of one incarnation, which is one run of the server as the coordinators see it. An incarnation
@@ -30,18 +30,18 @@ export interface IncarnationState {
   readonly watched: Set<string>
   /** The chains whose newest readable configuration names this server, as a member or as the joiner. */
   readonly ownChains: Set<ChainId>
-  readonly reports: Reports
+  readonly reports: ReportPublisher
 }
 
-export const codeOf = (error: unknown): string | null =>
+export const coordinatorErrorCode = (error: unknown): string | null =>
   error instanceof CoordinatorError ? error.code : null
 
 /**
  * Whether an error means that the connection or the session is lost. The request is then repeated on the next
  * connection or session.
  */
-export const isGone = (error: unknown): boolean => {
-  const code = codeOf(error)
+export const isConnectionOrSessionLost = (error: unknown): boolean => {
+  const code = coordinatorErrorCode(error)
   return (
     code === 'CONNECTION_LOSS' || code === 'SESSION_EXPIRED' || code === 'SESSION_MOVED' || code === 'CLOSED'
   )

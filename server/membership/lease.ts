@@ -8,21 +8,21 @@ import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Incarnation } from '../../protocol/ids.ts'
 import {
   FAR_LEASE_MS_MAX,
-  type Fence,
   LEASE_MS,
   LEASE_MS_MAX,
-  type StatedLease,
+  type LeaseFence,
+  type PublishedLease,
 } from '../../protocol/leases.ts'
 import { DRIFT_BOUND } from '../../protocol/timers.ts'
 import {
   fenceFromJson,
   fencePath,
   incarnationPath,
+  leaseMsFromJson,
   leasePath,
-  statedMsFromJson,
 } from '../../runtime/cluster-znodes.ts'
-import type { ControlPorts } from '../../runtime/control-ports.ts'
-import { isGone } from './incarnation.ts'
+import type { ControlEnvironment } from '../../runtime/control-environment.ts'
+import { isConnectionOrSessionLost } from './incarnation.ts'
 import type { MembershipServer } from './membership-ports.ts'
 
 interface LeaseOptions {
@@ -31,7 +31,7 @@ interface LeaseOptions {
   readonly incarnation: Incarnation
   /** See `MembershipOptions.steadyLeaseMs`. */
   readonly steadyMs: number | undefined
-  readonly timers: ControlPorts['timers']
+  readonly timers: ControlEnvironment['timers']
   /** Reads the configurations of all chains. Resolves when the server's replicas have taken them. */
   readonly takeConfigurations: () => Promise<void>
   /** Called when the coordinators have refused a request. The lease tries again after a pause. */
@@ -58,7 +58,7 @@ export class Lease {
   readonly #options: LeaseOptions
   readonly #server: MembershipServer
   /** The fence as last read, or null if it may have changed since. */
-  #fence: (Fence & { readonly version: number }) | null = null
+  #fence: (LeaseFence & { readonly version: number }) | null = null
   #fenceChanges = 0
   /** The latest end of a lease that was asked for, whether or not the answer came. */
   #askedUntilMs = NEVER
@@ -112,9 +112,10 @@ export class Lease {
         if (error.code === 'BAD_VERSION') continue // the fence has changed
         if (error.code === 'NO_NODE')
           this.#inheritedUntilMs = null // an operator has deleted a znode
-        else if (!isGone(error)) this.#options.onRefused(error)
+        else if (!isConnectionOrSessionLost(error)) this.#options.onRefused(error)
         // A new connection ends this pause, and it may have come already.
-        if (!isGone(error) || this.#options.client.state !== 'connected') await this.#sleep(LEASE_MS)
+        if (!isConnectionOrSessionLost(error) || this.#options.client.state !== 'connected')
+          await this.#sleep(LEASE_MS)
       }
     }
   }
@@ -154,9 +155,9 @@ export class Lease {
   async #inherit(): Promise<void> {
     const { id, clock, delegationMs, seen = {} } = this.#server
     // If the znode is missing although this server has been in a cluster, the coordinators have lost it.
-    const lost: StatedLease = { ms: Object.keys(seen).length > 0 ? this.#lengthMs + delegationMs : 0 }
+    const lost: PublishedLease = { ms: Object.keys(seen).length > 0 ? this.#lengthMs + delegationMs : 0 }
     const { data } = await this.#readOrCreate(leasePath(id), lost)
-    const statedMs = statedMsFromJson(decoder.decode(data))
+    const statedMs = leaseMsFromJson(decoder.decode(data))
     // Mutant: restart-forgets-lease
     const untilMs = clock.nowMs() + statedMs
     this.#inheritedUntilMs = untilMs
@@ -170,7 +171,7 @@ export class Lease {
    */
   async #readFence(): Promise<void> {
     const changes = this.#fenceChanges
-    const lifted: Fence = { isRaised: false }
+    const lifted: LeaseFence = { isRaised: false }
     const { data, stat } = await this.#readOrCreate(fencePath(this.#server.id), lifted, this.lookAgain)
     const { isRaised } = fenceFromJson(decoder.decode(data))
     if (this.#isOver) return
@@ -179,7 +180,7 @@ export class Lease {
     if (changes === this.#fenceChanges) this.#fence = { isRaised, version: stat.version }
   }
 
-  async #readOrCreate(path: string, content: Fence | StatedLease, watch?: () => void) {
+  async #readOrCreate(path: string, content: LeaseFence | PublishedLease, watch?: () => void) {
     const { client } = this.#options
     const read = () => client.getData(path, watch && { watch })
     try {
@@ -253,7 +254,7 @@ export class Lease {
   async #state(ms: number, checks: readonly MultiStep[]): Promise<void> {
     const { client, incarnation } = this.#options
     const { id } = this.#server
-    const stated: StatedLease = { ms }
+    const stated: PublishedLease = { ms }
     // Mutant: statement-outlives-incarnation
     const ofIncarnation: MultiStep[] = [
       { type: 'check', path: incarnationPath(id, incarnation), version: -1 },

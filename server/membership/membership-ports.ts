@@ -2,11 +2,11 @@ import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { Incarnation, ServerId } from '../../protocol/ids.ts'
-import type { ControlPorts } from '../../runtime/control-ports.ts'
-import type { ClusterMemory } from './cluster-memory.ts'
+import type { ControlEnvironment } from '../../runtime/control-environment.ts'
+import type { SavedClusterState } from './saved-cluster-state.ts'
 
 /** Whether a server is registered with the coordinators, and if so, whether it is connected to them. */
-export type Standing = 'unregistered' | 'disconnected' | 'connected'
+export type RegistrationState = 'unregistered' | 'disconnected' | 'connected'
 
 /**
  * The interface through which `Membership`, the code that talks to the coordinators, uses the data server.
@@ -39,7 +39,7 @@ export interface MembershipServer {
    * because other members reject its messages if its epoch is outdated (docs/architecture/leases.md).
    */
   dropLease(): void
-  setStanding(standing: Standing): void
+  setStanding(standing: RegistrationState): void
   /**
    * Tells the server which cluster the coordinators at its configured address belong to. `other` is the id of
    * a foreign cluster, or null if it is the server's own.
@@ -61,7 +61,7 @@ export interface MembershipOptions {
   /** The cluster whose data this server holds. It joins no other one. */
   readonly clusterId: string
   /** Stores the cluster's options. Default: they are not stored. */
-  readonly memory?: Pick<ClusterMemory, 'options' | 'learnOptions'>
+  readonly memory?: Pick<SavedClusterState, 'options' | 'learnOptions'>
   readonly coordinators: readonly string[]
   /**
    * The timeout of the coordinator session. If null, each new session has the timeout in the cluster's
@@ -82,5 +82,5 @@ export interface MembershipOptions {
   readonly nextIncarnation: () => Incarnation | Promise<Incarnation>
   /** Called with each new session, so that other components can set their watches. */
   readonly onSession?: (client: CoordinatorClient) => void
-  readonly ports: ControlPorts
+  readonly ports: ControlEnvironment
 }

@@ -6,28 +6,28 @@
 
 import type { Znode } from '../../client/coordinator/api.ts'
 import { CoordinatorError } from '../../client/coordinator/errors.ts'
-import { memberOf } from '../../protocol/chain-config.ts'
+import { findMember } from '../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
 import { asChainId, type ChainId, type Incarnation, type ServerId } from '../../protocol/ids.ts'
-import { VERSIONS } from '../../protocol/versions.ts'
+import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import {
   chainFromJson,
   chainPath,
+  clusterIdFromConfigJson,
   clusterOptionsFromJson,
   incarnationPath,
-  ownerFromJson,
   PATHS,
-  reasonFromJson,
+  reasonFromConfigJson,
   registrationFromJson,
   serverPath,
 } from '../../runtime/cluster-znodes.ts'
-import type { ControlPorts } from '../../runtime/control-ports.ts'
-import { codeOf, type IncarnationState, isGone } from './incarnation.ts'
+import type { ControlEnvironment } from '../../runtime/control-environment.ts'
+import { ACCESS_DENIED_MESSAGE, ClusterVerifier, type VerifiedSession } from './cluster-verifier.ts'
+import { coordinatorErrorCode, type IncarnationState, isConnectionOrSessionLost } from './incarnation.ts'
 import { Lease } from './lease.ts'
 import type { MembershipOptions, MembershipServer } from './membership-ports.ts'
-import { type FoundTree, OwnTree, SHUT_OUT } from './own-tree.ts'
-import { Reports } from './reports.ts'
+import { ReportPublisher } from './reports.ts'
 
 const decoder = new TextDecoder()
 const DELEGATIONS_END_PAUSE_MS = 10
@@ -37,9 +37,9 @@ const REFRESH_MS = 500
 export class Membership {
   readonly #options: MembershipOptions
   readonly #server: MembershipServer
-  readonly #ports: ControlPorts
-  readonly #logger: ControlPorts['logger']
-  readonly #ownTree: OwnTree
+  readonly #ports: ControlEnvironment
+  readonly #logger: ControlEnvironment['logger']
+  readonly #ownTree: ClusterVerifier
   #incarnation: IncarnationState | null = null
   #closed = false
 
@@ -48,7 +48,7 @@ export class Membership {
     this.#server = options.server
     this.#ports = options.ports
     this.#logger = options.ports.logger
-    this.#ownTree = new OwnTree(options)
+    this.#ownTree = new ClusterVerifier(options)
   }
 
   /**
@@ -72,7 +72,7 @@ export class Membership {
     this.#beginIncarnation(found, incarnation)
   }
 
-  #beginIncarnation({ client, askedMs, clusterVersion }: FoundTree, number: Incarnation): void {
+  #beginIncarnation({ client, askedMs, clusterVersion }: VerifiedSession, number: Incarnation): void {
     const incarnation: IncarnationState = {
       client,
       number,
@@ -85,12 +85,12 @@ export class Membership {
       refusal: null,
       watched: new Set(),
       ownChains: new Set(),
-      reports: new Reports({
+      reports: new ReportPublisher({
         client,
         server: this.#server.id,
         ports: this.#ports,
         isCurrent: () => this.#isCurrent(incarnation),
-        onError: (error) => isGone(error) || this.#onRefused(incarnation, error),
+        onError: (error) => isConnectionOrSessionLost(error) || this.#onRefused(incarnation, error),
       }),
     }
     this.#incarnation = incarnation
@@ -187,7 +187,7 @@ export class Membership {
       ...(this.#options.sessionTimeoutMs === null && { followedTimeoutMs: incarnation.askedMs }),
       draining: false,
       ...(this.#server.isFull && { full: true }),
-      protocolVersion: VERSIONS.newest,
+      protocolVersion: PROTOCOL_VERSIONS.newest,
     }
     return JSON.stringify(registration)
   }
@@ -204,11 +204,11 @@ export class Membership {
         incarnation.published = json
         this.#onRegistered(incarnation)
       } catch (error) {
-        if (isGone(error)) return // the next connection, or the next incarnation, tries again
-        if (codeOf(error) === 'NODE_EXISTS') await this.#makeRoom(incarnation)
+        if (isConnectionOrSessionLost(error)) return // the next connection, or the next incarnation, tries again
+        if (coordinatorErrorCode(error) === 'NODE_EXISTS') await this.#makeRoom(incarnation)
         // BAD_VERSION means that the znode with the cluster's id has changed. It needs no handling here,
         // because the watch on that znode checks whether the coordinators still belong to our cluster.
-        else if (codeOf(error) !== 'NO_NODE' && codeOf(error) !== 'BAD_VERSION')
+        else if (coordinatorErrorCode(error) !== 'NO_NODE' && coordinatorErrorCode(error) !== 'BAD_VERSION')
           this.#onRefused(incarnation, error)
         await this.#pause(Math.min(100 * (tries + 1), 1000))
       }
@@ -260,8 +260,9 @@ export class Membership {
       ])
     } catch (error) {
       if (!this.#isCurrent(incarnation)) return
-      if (codeOf(error) === 'NO_NODE') await this.#forgetIncarnationWithoutName(incarnation)
-      else if (!isGone(error) && codeOf(error) !== 'BAD_VERSION') this.#onRefused(incarnation, error)
+      if (coordinatorErrorCode(error) === 'NO_NODE') await this.#forgetIncarnationWithoutName(incarnation)
+      else if (!isConnectionOrSessionLost(error) && coordinatorErrorCode(error) !== 'BAD_VERSION')
+        this.#onRefused(incarnation, error)
     }
   }
 
@@ -273,7 +274,8 @@ export class Membership {
     try {
       await incarnation.client.delete(this.#incarnationPath(incarnation.number))
     } catch (error) {
-      if (!isGone(error) && codeOf(error) !== 'NO_NODE') this.#onRefused(incarnation, error)
+      if (!isConnectionOrSessionLost(error) && coordinatorErrorCode(error) !== 'NO_NODE')
+        this.#onRefused(incarnation, error)
     }
   }
 
@@ -308,8 +310,8 @@ export class Membership {
       ])
     } catch (error) {
       incarnation.published = null
-      if (isGone(error)) return
-      if (codeOf(error) !== 'NO_NODE') return this.#onRefused(incarnation, error)
+      if (isConnectionOrSessionLost(error)) return
+      if (coordinatorErrorCode(error) !== 'NO_NODE') return this.#onRefused(incarnation, error)
       if (!incarnation.registered) return
       incarnation.registered = false // an operator has deleted the registration
       await this.#register(incarnation)
@@ -332,7 +334,9 @@ export class Membership {
     if (incarnation.refusal === error.code) return
     incarnation.refusal = error.code
     this.#logger.error(
-      error.code === 'NO_AUTH' ? SHUT_OUT : `the coordinators refuse this server: ${error.message}`,
+      error.code === 'NO_AUTH'
+        ? ACCESS_DENIED_MESSAGE
+        : `the coordinators refuse this server: ${error.message}`,
     )
   }
 
@@ -407,7 +411,11 @@ export class Membership {
       } catch (error) {
         // Retry the read after a lost connection. The coordinators announce a new server only once, so
         // without a retry we would never learn its address, and could never reply to it.
-        if (codeOf(error) !== 'CONNECTION_LOSS' && codeOf(error) !== 'SESSION_MOVED') break
+        if (
+          coordinatorErrorCode(error) !== 'CONNECTION_LOSS' &&
+          coordinatorErrorCode(error) !== 'SESSION_MOVED'
+        )
+          break
       }
     }
     incarnation.watched.delete(path)
@@ -440,13 +448,13 @@ export class Membership {
     const json = decoder.decode(data)
     const config = chainFromJson(chain, json)
     if (config === null) return 'holds no configuration of that chain'
-    if ((ownerFromJson(json) ?? this.#options.clusterId) !== this.#options.clusterId)
+    if ((clusterIdFromConfigJson(json) ?? this.#options.clusterId) !== this.#options.clusterId)
       return 'holds a configuration of another cluster'
     const { id } = this.#server
-    if (memberOf(config, id) !== null || config.joining?.server === id) incarnation.ownChains.add(chain)
+    if (findMember(config, id) !== null || config.joining?.server === id) incarnation.ownChains.add(chain)
     else incarnation.ownChains.delete(chain)
     await this.#server
-      .learnConfig(config, reasonFromJson(json))
+      .learnConfig(config, reasonFromConfigJson(json))
       .catch((error: Error) => this.#server.failStorage(error))
     return null
   }

@@ -10,12 +10,12 @@ import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import { healthPath, reportPath } from '../../runtime/cluster-znodes.ts'
-import type { ControlPorts } from '../../runtime/control-ports.ts'
+import type { ControlEnvironment } from '../../runtime/control-environment.ts'
 
 interface ReportsOptions {
   readonly client: CoordinatorClient
   readonly server: ServerId
-  readonly ports: Pick<ControlPorts, 'timers' | 'onBug'>
+  readonly ports: Pick<ControlEnvironment, 'timers' | 'onBug'>
   /**
    * Whether these reports still belong to the server's current run (incarnation), and not to one that has
    * ended.
@@ -35,7 +35,7 @@ interface OwnReport {
 
 const PARENT_PAUSE_MS = 100
 
-export class Reports {
+export class ReportPublisher {
   readonly #options: ReportsOptions
   /** The reports, by the path of their znode. */
   readonly #reports = new Map<string, OwnReport>()

@@ -3,17 +3,17 @@
  * passes them to a replica or listener.
  */
 
-import { ANYBODY, type Principal } from '../../protocol/access.ts'
+import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'
-import { type Batch, decodeRequests, type RequestBatch } from '../../protocol/codec/batch.ts'
+import { decodeRequests, type MessageBatch, type RequestBatch } from '../../protocol/codec/batch.ts'
 import { CodecError, FieldReader, UnreadableError } from '../../protocol/codec/fields.ts'
-import { FAMILY, familyIn } from '../../protocol/codec/payloads.ts'
+import { PAYLOAD_KIND, readPayloadKind } from '../../protocol/codec/payloads.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import { asServerId, type ServerId } from '../../protocol/ids.ts'
-import type { Holder } from '../../transport/held-bytes.ts'
-import { HeldBytes } from '../../transport/held-bytes.ts'
+import type { BufferingConnection } from '../../transport/buffer-memory-limit.ts'
+import { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
 import type { ServerContext } from '../context.ts'
-import { noteUnreadable } from '../hosting/hosted-replicas.ts'
+import { logDecodeFailure } from '../hosting/hosted-replicas.ts'
 import type { WorkQueue } from '../scheduler.ts'
 
 /** An unauthenticated client may send a cluster id of any length. This much of it is repeated in errors. */
@@ -24,9 +24,9 @@ const NAME_SHOWN = 64
  */
 const WAITING_BYTES_MAX = 256 * 1024 * 1024
 
-export class Incoming {
+export class IncomingMessages {
   /** Counts the waiting requests of all clients. */
-  readonly held = new HeldBytes(WAITING_BYTES_MAX)
+  readonly held = new BufferMemoryLimit(WAITING_BYTES_MAX)
   readonly #server: ServerContext
   readonly #inputs = new Map<string, ClientInput>()
 
@@ -58,7 +58,7 @@ export class Incoming {
    * @param principal - the authenticated sender. A member of the cluster may send any message.
    * @throws {FrameError} the sender claims to be a server, but is not in this cluster.
    */
-  onBatch(from: string, batch: Batch, principal: Principal = ANYBODY): void {
+  onBatch(from: string, batch: MessageBatch, principal: Principal = UNRESTRICTED_PRINCIPAL): void {
     if (batch.type === 'client') return this.#inputOf(from).push(batch, principal)
     if (batch.type === 'server') return
     const { view, replicas, iteration, peers, health, options } = this.#server
@@ -142,7 +142,7 @@ export class Incoming {
     const hosted = replicas.get(chain)
     if (hosted === undefined || !view.knows(server)) return
     replicas.stepChain(chain, { type: 'peer-down', server, unreadable: { seq, reason: message } })
-    noteUnreadable(hosted, ports.logger)
+    logDecodeFailure(hosted, ports.logger)
   }
 }
 
@@ -154,10 +154,10 @@ function isOfServer(payload: Uint8Array): boolean {
   // This runs for every payload, so it avoids creating a `FieldReader` in the usual case. In that case the
   // payload has the cluster id near its start, and the length of the id fits into one byte.
   const length = payload[1] ?? 0
-  if (payload[0] === FAMILY.cluster && length < 0x80) return payload[2 + length] === FAMILY.chain
-  if (payload[0] !== FAMILY.cluster) return payload[0] === FAMILY.chain
+  if (payload[0] === PAYLOAD_KIND.cluster && length < 0x80) return payload[2 + length] === PAYLOAD_KIND.chain
+  if (payload[0] !== PAYLOAD_KIND.cluster) return payload[0] === PAYLOAD_KIND.chain
   try {
-    return familyIn(new FieldReader(payload)) === FAMILY.chain
+    return readPayloadKind(new FieldReader(payload)) === PAYLOAD_KIND.chain
   } catch (error) {
     if (error instanceof CodecError) return false
     throw error
@@ -192,7 +192,7 @@ const PAYLOAD_OVERHEAD_BYTES = 256
 const SHORT_READS_MAX = 16
 
 /** A payload as it has arrived, or its messages if it is decoded already. */
-type Payload = Uint8Array | Batch
+type Payload = Uint8Array | MessageBatch
 
 interface Waiting {
   readonly payload: Payload
@@ -204,7 +204,7 @@ interface Waiting {
 }
 
 /** The requests of one native client, queued in order until the scheduler runs them. */
-class ClientInput implements Holder {
+class ClientInput implements BufferingConnection {
   readonly queue: WorkQueue
   heldBytes = 0
   readonly #client: string

@@ -4,13 +4,13 @@
  */
 
 import type { ServerMessage } from '../../protocol/client-messages.ts'
-import { type ChainItem, encodeChainPayloads } from '../../protocol/codec/chain-codec.ts'
+import { encodeChainPayloads, type MessageWithChain } from '../../protocol/codec/chain-codec.ts'
 import { encodeServerPayloads } from '../../protocol/codec/client-codec.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import { chainMessageBytes, serverMessageBytes } from '../../protocol/message-bytes.ts'
 import type { PeerMessage } from '../../protocol/peer-messages.ts'
 import { TRANSPORT_LIMITS, type Transport } from '../../protocol/transport.ts'
-import type { Carrier, Traffic } from '../ports.ts'
+import type { MessageSender, TrafficCounters } from '../environment.ts'
 
 /**
  * A batch is sent early when it reaches this size. Even with one more value of the largest size, it is far
@@ -26,7 +26,7 @@ const PAYLOAD_BYTES = 4 * 1024 * 1024
 const UNREAD_BYTES_MAX = 24 * 1024 * 1024
 
 /** The counters of what this server has sent to other servers. */
-export type Sent = Record<Exclude<keyof Traffic, 'syncs'>, number>
+export type SentCounters = Record<Exclude<keyof TrafficCounters, 'syncs'>, number>
 
 interface Batch<Name, Item> {
   readonly to: Name
@@ -38,7 +38,7 @@ interface Batch<Name, Item> {
  * A stand-in for the network that is used until the server listens. It drops all messages, like a broken
  * link.
  */
-const NO_LINKS: Carrier = {
+const NO_LINKS: MessageSender = {
   toServer: () => {},
   toClient: () => true,
   flush: () => {},
@@ -46,10 +46,10 @@ const NO_LINKS: Carrier = {
   close: () => Promise.resolve(),
 }
 
-export class Outgoing {
+export class OutgoingMessages {
   /** Sends the batches. It is replaced once, when the server starts to listen. */
   carrier = NO_LINKS
-  readonly #toServers = new Batches<ServerId, ChainItem>()
+  readonly #toServers = new Batches<ServerId, MessageWithChain>()
   readonly #toClients = new Batches<string, ServerMessage>()
   /**
    * Clients to which a send has failed in this event loop iteration. They have disconnected, or are too slow
@@ -103,7 +103,7 @@ export class Outgoing {
     this.#toClients.forget(client)
   }
 
-  #sendServer(batch: Batch<ServerId, ChainItem>): void {
+  #sendServer(batch: Batch<ServerId, MessageWithChain>): void {
     if (batch.items.length > 0) this.carrier.toServer(batch.to, batch.items)
     batch.items = []
     batch.bytes = 0
@@ -163,12 +163,12 @@ class Batches<Name, Item> {
  * @param notSent - called with the reason when the transport refuses a payload for another server.
  * @param clusterId - the cluster that receiving servers must belong to. Default: payloads name no cluster.
  */
-export const carrierOver = (
+export const createMessageSender = (
   transport: Transport,
-  sent: Sent,
+  sent: SentCounters,
   notSent: (to: string, reason: string) => void = () => {},
   clusterId = '',
-): Carrier => ({
+): MessageSender => ({
   toServer: (to, items) => {
     sent.messages += items.length
     for (const payload of encodeChainPayloads(items, clusterId)) {

@@ -3,16 +3,16 @@
 import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
-import { endWithBug } from '../../client/node-bug.ts'
+import { crashOnBug } from '../../client/crash-on-bug.ts'
 import { nodeTimers } from '../../client/node-timers.ts'
 import { asChainId, asServerId } from '../../protocol/ids.ts'
-import { SleepWatch } from '../../protocol/sleep-watch.ts'
+import { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import type { Address } from '../../protocol/transport.ts'
-import { closedLines } from '../../runtime/closed-lines.ts'
+import { closedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
-import type { LinkProof } from '../../runtime/security/link-proof.ts'
+import type { LinkAuthentication } from '../../runtime/security/link-authentication.ts'
 import type { NodeTls } from '../../runtime/security/tls.ts'
-import { overwriteAside } from '../../runtime/storage/atomic-file.ts'
+import { overwriteFileAsync } from '../../runtime/storage/atomic-file.ts'
 import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 import { type DiskSpace, diskSpaceAt } from '../../runtime/storage/disk-space.ts'
 import { openWal, type Wal } from '../../runtime/storage/wal/wal.ts'
@@ -20,17 +20,17 @@ import type { Certificates } from '../../transport/certificates.ts'
 import { openServerTransport } from '../../transport/open-server.ts'
 import type { DataServerOptions } from '../context.ts'
 import { DataServer } from '../data-server.ts'
-import type { ClusterMemory } from '../membership/cluster-memory.ts'
-import { carrierOver, type Sent } from '../network/outgoing.ts'
-import type { DataServerPorts, StoredRecord, WalEvents } from '../ports.ts'
-import { recordWriter, storedRecords } from '../storage/chain-records.ts'
+import type { DataServerEnvironment, StoredRecord, WalEvents } from '../environment.ts'
+import type { SavedClusterState } from '../membership/saved-cluster-state.ts'
+import { createMessageSender, type SentCounters } from '../network/outgoing.ts'
+import { decodeWalRecord, recordWriter } from '../storage/chain-records.ts'
 import { isStoreWriting } from '../storage/lmdb/writer-thread.ts'
 import { openLmdbStore } from '../storage/lmdb-store.ts'
 
 interface OpenDataServerOptions extends DataServerOptions {
   readonly data: DataDirectory
   /** Stores what the server knows about its cluster. Default: none. */
-  readonly memory?: ClusterMemory
+  readonly memory?: SavedClusterState
   /** Returns the free disk space. Default: asks the system about the disk of the data directory. */
   readonly disk?: () => DiskSpace
   readonly store?: { readonly batchDelayMs: number }
@@ -38,7 +38,7 @@ interface OpenDataServerOptions extends DataServerOptions {
   readonly transport: string
   readonly listen: Address
   /** The authentication for both sides of a native connection. Default: none. */
-  readonly proof?: LinkProof
+  readonly proof?: LinkAuthentication
   /** TLS of native connections over tcp. Default: null, none. */
   readonly tls?: NodeTls | null
   /**
@@ -63,8 +63,16 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
   const sent = { messages: 0, payloads: 0, bytes: 0 }
   const server = options.data.read(() => new DataServer(options, nodePorts(options, sent)))
   if (options.memory !== undefined) options.memory.onFailure = (error) => server.failStorage(error)
-  const linkBroke = closedLines(logger, 'the link with another server broke', LINK_LINES_PER_SECOND)
-  const notSent = closedLines(logger, 'another server was not sent what it needs', LINK_LINES_PER_SECOND)
+  const linkBroke = closedConnectionLogger(
+    logger,
+    'the link with another server broke',
+    LINK_LINES_PER_SECOND,
+  )
+  const notSent = closedConnectionLogger(
+    logger,
+    'another server was not sent what it needs',
+    LINK_LINES_PER_SECOND,
+  )
   const opened = await openServerTransport({
     transport,
     self: id,
@@ -79,24 +87,27 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
         if (server.view.knows(asServerId(peer))) linkBroke(peer, reason)
         server.onDown(peer, isRefused)
       },
-      onProtocolError: closedLines(logger, 'connection closed: not our protocol, or nobody of ours'),
+      onProtocolError: closedConnectionLogger(
+        logger,
+        'connection closed: not our protocol, or nobody of ours',
+      ),
     },
   })
-  server.listen(carrierOver(opened.transport, sent, notSent, options.clusterId), opened.address)
+  server.listen(createMessageSender(opened.transport, sent, notSent, options.clusterId), opened.address)
   return server
 }
 
-function nodePorts(options: OpenDataServerOptions, sent: Sent): DataServerPorts {
+function nodePorts(options: OpenDataServerOptions, sent: SentCounters): DataServerEnvironment {
   const version = packageVersion()
   let wal: Wal | null = null
   const chainsPath = join(options.data.path, 'chains')
   return {
-    clock: new SleepWatch({ monotonicMs: () => performance.now(), wallMs: () => Date.now() }),
+    clock: new SuspendDetector({ monotonicMs: () => performance.now(), wallMs: () => Date.now() }),
     stopwatchMs: () => performance.now(),
     timers: nodeTimers,
     logger: options.logger,
     atIterationEnd: setImmediate,
-    onBug: endWithBug,
+    onBug: crashOnBug,
     openWal: (events) => {
       const opened = openServerWal(options, events)
       wal = opened.wal
@@ -109,7 +120,7 @@ function nodePorts(options: OpenDataServerOptions, sent: Sent): DataServerPorts 
     disk: options.disk ?? (() => diskSpaceAt(options.data.path)),
     probeDisk: (onEnded) => {
       // A failure is left to the next real write, which reports it.
-      overwriteAside(join(options.data.path, PROBE_FILE), `${Date.now()}\n`).then(onEnded, onEnded)
+      overwriteFileAsync(join(options.data.path, PROBE_FILE), `${Date.now()}\n`).then(onEnded, onEnded)
     },
     isStoreWriting,
     cpuMs: () => {
@@ -134,7 +145,7 @@ function openServerWal({ data, fsync, logger, syncTimes }: OpenDataServerOptions
     ...events,
   })
   function* records(): Generator<StoredRecord> {
-    for (const record of replay()) yield* storedRecords(record)
+    for (const record of replay()) yield* decodeWalRecord(record)
     if (wal.tornTail !== null)
       logger.warn(wal.tornTail, 'the log ended in an incomplete record, which was cut')
   }

@@ -2,13 +2,13 @@
 import type { Logger } from 'pino'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { Address } from '../../protocol/transport.ts'
-import { type HttpListener, openHttpListener, type Route } from '../../runtime/http/listener.ts'
+import { type HttpListener, openHttpListener, type RouteHandler } from '../../runtime/http/listener.ts'
 import type { LatencyHistogram } from '../../runtime/latency.ts'
-import type { Guard } from '../../runtime/security/guard.ts'
+import type { AccessControl } from '../../runtime/security/access-control.ts'
 import type { NodeTls } from '../../runtime/security/tls.ts'
 import { backupRoute } from '../backup/backup-listener.ts'
 import type { DataServer } from '../data-server.ts'
-import { unreadyReason } from '../status/readiness.ts'
+import { whyServerNotReady } from '../status/readiness.ts'
 import { slotUsageRoutes } from '../status/slot-usage.ts'
 
 /** @throws if the port is taken. */
@@ -16,8 +16,8 @@ export async function openServerHttp(options: {
   readonly server: DataServer
   readonly cluster: ClusterOptions
   readonly listen: Address
-  readonly posts?: Readonly<Record<string, Route>> | undefined
-  readonly guard: Pick<Guard, 'logins' | 'certificates'>
+  readonly posts?: Readonly<Record<string, RouteHandler>> | undefined
+  readonly guard: Pick<AccessControl, 'logins' | 'certificates'>
   readonly tls: NodeTls | null
   readonly syncTimes: LatencyHistogram
   readonly logger: Logger
@@ -30,7 +30,7 @@ export async function openServerHttp(options: {
     tls,
     status: () => server.status(),
     unhealthy: () => server.storageError?.message ?? null,
-    unready: () => unreadyReason(server.status()),
+    unready: () => whyServerNotReady(server.status()),
     metrics: async () => {
       const { serverMetrics } = await import('../status/metrics.ts')
       return serverMetrics(() => ({

@@ -1,23 +1,32 @@
 /** The metrics of a data server. For each metric, docs/METRICS.md says what to do about a bad value. */
 
-import { membersWanted } from '../../protocol/cluster.ts'
+import { wantedMemberCount } from '../../protocol/cluster.ts'
 import type { LinkHealth } from '../../protocol/health.ts'
 import type { DataServerStatus, HostedReplicaStatus } from '../../protocol/status.ts'
 import type { LatencyHistogram } from '../../runtime/latency.ts'
-import { CERTIFICATE_FAMILIES, type CertificateView } from '../../runtime/metrics/certificate-metrics.ts'
-import { diskFamilies } from '../../runtime/metrics/disk-metrics.ts'
-import { counter, type Family, gauge, MetricPage, type Row } from '../../runtime/metrics/metric-page.ts'
-import { unreadyReason } from './readiness.ts'
+import {
+  CERTIFICATE_METRICS,
+  type CertificateMetricsSource,
+} from '../../runtime/metrics/certificate-metrics.ts'
+import { diskMetrics } from '../../runtime/metrics/disk-metrics.ts'
+import {
+  counter,
+  gauge,
+  type MetricFamily,
+  MetricPage,
+  type MetricSample,
+} from '../../runtime/metrics/metric-page.ts'
+import { whyServerNotReady } from './readiness.ts'
 
-export interface ServerView extends CertificateView {
+export interface ServerMetricsSource extends CertificateMetricsSource {
   readonly status: DataServerStatus
   readonly syncTimes: LatencyHistogram
 }
 
-export const serverMetrics = (look: () => ServerView): MetricPage<ServerView> =>
-  new MetricPage([...REQUESTS, ...SERVER, ...HEALTH, ...CERTIFICATE_FAMILIES, ...REPLICAS], look)
+export const serverMetrics = (look: () => ServerMetricsSource): MetricPage<ServerMetricsSource> =>
+  new MetricPage([...REQUESTS, ...SERVER, ...HEALTH, ...CERTIFICATE_METRICS, ...REPLICAS], look)
 
-const REQUESTS: readonly Family<ServerView>[] = [
+const REQUESTS: readonly MetricFamily<ServerMetricsSource>[] = [
   {
     type: 'histogram',
     name: 'catenary_request_seconds',
@@ -29,16 +38,16 @@ const REQUESTS: readonly Family<ServerView>[] = [
       ]),
   },
   counter('catenary_requests_failed_total', 'Refused requests by error code, with redirects', ({ status }) =>
-    status.failures.map(({ listener, code, count }): Row => [{ listener, code }, count]),
+    status.failures.map(({ listener, code, count }): MetricSample => [{ listener, code }, count]),
   ),
   gauge('catenary_requests_pending', 'Requests without an answer', ({ status }) => status.pendingRequests),
 ]
 
-const SERVER: readonly Family<ServerView>[] = [
+const SERVER: readonly MetricFamily<ServerMetricsSource>[] = [
   gauge('catenary_ready', '1 if /readyz answers 200', ({ status }) =>
-    unreadyReason(status) === null ? 1 : 0,
+    whyServerNotReady(status) === null ? 1 : 0,
   ),
-  ...diskFamilies<ServerView>(({ status }) => status.disk),
+  ...diskMetrics<ServerMetricsSource>(({ status }) => status.disk),
   gauge('catenary_storage_ok', '0 after the disk has failed', ({ status }) => +(status.storage === 'ok')),
   gauge('catenary_other_cluster', '1 while the reached coordinators serve another cluster', ({ status }) =>
     status.otherCluster === null ? 0 : 1,
@@ -71,7 +80,7 @@ const SERVER: readonly Family<ServerView>[] = [
     ({ status }) => status.unsyncedRecords,
   ),
   ...(['messages', 'payloads', 'bytes'] as const).map((what) =>
-    counter<ServerView>(
+    counter<ServerMetricsSource>(
       `catenary_link_${what}_total`,
       `Sent to other servers: ${what}. Several messages share a payload`,
       ({ status }) => status.traffic?.[what] ?? 0,
@@ -82,10 +91,10 @@ const SERVER: readonly Family<ServerView>[] = [
 /** Builds one row for each other server whose link has been measured. */
 const eachPeer =
   (value: (link: LinkHealth) => number) =>
-  ({ status }: ServerView): Row[] =>
-    Object.entries(status.health?.links ?? {}).map(([peer, link]): Row => [{ peer }, value(link)])
+  ({ status }: ServerMetricsSource): MetricSample[] =>
+    Object.entries(status.health?.links ?? {}).map(([peer, link]): MetricSample => [{ peer }, value(link)])
 
-const HEALTH: readonly Family<ServerView>[] = [
+const HEALTH: readonly MetricFamily<ServerMetricsSource>[] = [
   gauge(
     'catenary_typical_sync_seconds',
     'Median of recent syncs, or the age of a running one; 0 unless the durability is sync',
@@ -119,8 +128,8 @@ type OfReplica = (replica: HostedReplicaStatus) => number | boolean | undefined
 /** Builds one row for each replica that reports the value. */
 const each =
   (value: OfReplica) =>
-  ({ status }: ServerView): Row[] =>
-    status.replicas.flatMap((replica): Row[] => {
+  ({ status }: ServerMetricsSource): MetricSample[] =>
+    status.replicas.flatMap((replica): MetricSample[] => {
       const number = value(replica)
       return number === undefined ? [] : [[{ chain: replica.chain }, Number(number)]]
     })
@@ -134,17 +143,17 @@ const gaugeOfLinks = (
   help: string,
   value: (successor: NonNullable<HostedReplicaStatus['successor']>) => number,
 ) =>
-  gauge(name, help, ({ status }: ServerView) =>
-    status.replicas.flatMap(({ chain, successor }): Row[] =>
+  gauge(name, help, ({ status }: ServerMetricsSource) =>
+    status.replicas.flatMap(({ chain, successor }): MetricSample[] =>
       successor ? [[{ chain, successor: successor.server }, value(successor)]] : [],
     ),
   )
 
-const REPLICAS: readonly Family<ServerView>[] = [
+const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
   gauge(
     'catenary_replica_role',
     '1 for the role of the replica: head, middle, tail, head and tail, joining, none',
-    ({ status }) => status.replicas.map(({ chain, role }): Row => [{ chain, role }, 1]),
+    ({ status }) => status.replicas.map(({ chain, role }): MetricSample => [{ chain, role }, 1]),
   ),
   gaugeOfEach('catenary_replica_serving', '1 if it serves', (of) => of.serving),
   gaugeOfEach('catenary_chain_epoch', 'Number of the configuration', (of) => of.epoch),
@@ -155,7 +164,9 @@ const REPLICAS: readonly Family<ServerView>[] = [
   ),
   gauge('catenary_chain_wanted_members', 'Members that the chain should have', ({ status }) => {
     const { cluster, replicas } = status
-    return cluster ? replicas.map(({ chain }): Row => [{ chain }, membersWanted(cluster, chain)]) : []
+    return cluster
+      ? replicas.map(({ chain }): MetricSample => [{ chain }, wantedMemberCount(cluster, chain)])
+      : []
   }),
   counterOfEach(
     'catenary_configurations_total',

@@ -1,4 +1,4 @@
-import { membersWanted } from '../../protocol/cluster.ts'
+import { wantedMemberCount } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 
@@ -10,13 +10,13 @@ import type { DataServerStatus } from '../../protocol/status.ts'
  *
  * @returns null if the server is ready, otherwise the reason.
  */
-export function unreadyReason(status: DataServerStatus): string | null {
+export function whyServerNotReady(status: DataServerStatus): string | null {
   if (status.storage !== 'ok') return `the disk failed: ${status.storage}`
   if (status.health?.isDiskHung) return 'the disk hangs: a sync has not ended for seconds'
   if (status.otherCluster !== null)
     return `the coordinators serve another cluster (${status.otherCluster}), not that of this server's data (${status.clusterId})`
   if (!status.admitted) return 'this server is not registered at the coordinators yet'
-  const wanted = (chain: ChainId) => (status.cluster === null ? 0 : membersWanted(status.cluster, chain))
+  const wanted = (chain: ChainId) => (status.cluster === null ? 0 : wantedMemberCount(status.cluster, chain))
   for (const { chain, members, serving, leaving, role, epoch, holdsData, unreadable } of status.replicas) {
     if (unreadable) return `${chain}: ${unreadable.text}`
     if (role === 'joining') return `${chain}: joining, it is being copied`

@@ -5,7 +5,7 @@ import type { DataServerStatus } from '../../protocol/status.ts'
 /**
  * Extracts the parts of a server's status that are needed to recover coordinators that have lost their data.
  */
-export const serverReportOf = ({ server, configurations, replicas }: DataServerStatus): ServerReport => ({
+export const toRecoveryReport = ({ server, configurations, replicas }: DataServerStatus): ServerReport => ({
   server: asServerId(server),
   configurations,
   held: new Map(

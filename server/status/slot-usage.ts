@@ -3,12 +3,12 @@
 import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
-import { slotOfStored } from '../../chain/slots/slot-records.ts'
-import { isReserved } from '../../protocol/collections.ts'
+import { slotOfStoredKey } from '../../chain/slots/slot-records.ts'
+import { isReservedKey } from '../../protocol/collections.ts'
 import { asChainId, type Key } from '../../protocol/ids.ts'
 import { count } from '../../protocol/json.ts'
-import { SLOT_COUNT, slotOf } from '../../protocol/slots.ts'
-import type { Route } from '../../runtime/http/listener.ts'
+import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
+import type { RouteHandler } from '../../runtime/http/listener.ts'
 import type { DataServer } from '../data-server.ts'
 import type { StoreSnapshot } from '../storage/durable-store.ts'
 
@@ -20,7 +20,7 @@ export type SlotSizes = v.InferOutput<typeof slotSizesSchema>
 export const slotSizesSchema = v.object({ keys: perSlotSchema, bytes: perSlotSchema })
 
 /** Requests are counted for this long. */
-export const LOAD_SECONDS = 3
+export const LOAD_SAMPLE_SECONDS = 3
 const PAGE_BYTES = 128 * 1024
 const COUNTS_AT_ONCE_MAX = 4
 
@@ -31,7 +31,7 @@ export const zeroForEachSlot = (): number[] => new Array<number>(SLOT_COUNT).fil
  *
  * @param onPage - called after each page. It may throw to abort the count.
  */
-export async function sizesOf(snapshot: StoreSnapshot, onPage: () => void): Promise<SlotSizes> {
+export async function measureSlotSizes(snapshot: StoreSnapshot, onPage: () => void): Promise<SlotSizes> {
   const [keys, bytes] = [zeroForEachSlot(), zeroForEachSlot()]
   for (let after: Key | null = null; ; ) {
     const begunMs = performance.now()
@@ -39,9 +39,9 @@ export async function sizesOf(snapshot: StoreSnapshot, onPage: () => void): Prom
     if (page.length === 0) return { keys, bytes }
     for (const { key, value } of page) {
       after = key
-      const slot = slotOfStored(key)
+      const slot = slotOfStoredKey(key)
       if (slot === null) continue
-      if (!isReserved(key)) keys[slot] = (keys[slot] ?? 0) + 1
+      if (!isReservedKey(key)) keys[slot] = (keys[slot] ?? 0) + 1
       bytes[slot] = (bytes[slot] ?? 0) + key.length + value.length
     }
     await sleep(performance.now() - begunMs)
@@ -53,7 +53,7 @@ export async function sizesOf(snapshot: StoreSnapshot, onPage: () => void): Prom
  * Returns a function that sends `102 Processing` at most once a second, and throws if the client has
  * disconnected.
  */
-export function keepWaiting(response: ServerResponse): () => void {
+export function createHttpKeepAlive(response: ServerResponse): () => void {
   let toldMs = performance.now()
   return () => {
     if (response.destroyed) throw new Error('the reader has gone')
@@ -64,10 +64,10 @@ export function keepWaiting(response: ServerResponse): () => void {
 }
 
 /** `/slot-sizes?chain=c0` answers with `SlotSizes`, and `/slot-load` with the requests for each slot. */
-export function slotUsageRoutes(server: DataServer): Record<string, Route> {
+export function slotUsageRoutes(server: DataServer): Record<string, RouteHandler> {
   let running = 0
   const route =
-    (count: (response: ServerResponse, query: URLSearchParams) => Promise<unknown>): Route =>
+    (count: (response: ServerResponse, query: URLSearchParams) => Promise<unknown>): RouteHandler =>
     async (_, response, query) => {
       try {
         if (++running > COUNTS_AT_ONCE_MAX) throw new Error('slots are being counted here; try again later')
@@ -84,15 +84,15 @@ export function slotUsageRoutes(server: DataServer): Record<string, Route> {
       const hosted = server.hosted(asChainId(query.get('chain') ?? ''))
       const snapshot = hosted?.status.serving ? hosted.store.openSnapshot() : null
       if (snapshot === null) throw new Error(`${server.id} does not serve that chain`)
-      return sizesOf(snapshot, keepWaiting(response)).finally(() => snapshot.close())
+      return measureSlotSizes(snapshot, createHttpKeepAlive(response)).finally(() => snapshot.close())
     }),
     '/slot-load': route(async () => {
       const requests = zeroForEachSlot()
       const count = (keys: readonly Key[]) => {
-        for (const slot of keys.map(slotOf)) requests[slot] = (requests[slot] ?? 0) + 1
+        for (const slot of keys.map(slotOfKey)) requests[slot] = (requests[slot] ?? 0) + 1
       }
       server.view.keyCounters.add(count)
-      await sleep(LOAD_SECONDS * 1000, undefined, { ref: false })
+      await sleep(LOAD_SAMPLE_SECONDS * 1000, undefined, { ref: false })
       server.view.keyCounters.delete(count)
       return requests
     }),

@@ -4,8 +4,8 @@ import { type ClusterOptions, DURABILITIES, type Durability } from '../../protoc
 import type { ChainId, Position } from '../../protocol/ids.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
-import type { CopyMark, RecordWriter, ServerWal, StoredRecord } from '../ports.ts'
-import { type LogPlace, NeededRecords, recordBytes } from './needed-records.ts'
+import type { LogCopyMarker, RecordWriter, ServerWal, StoredRecord } from '../environment.ts'
+import { recordBytes, UnflushedRecords, type WalRecordPosition } from './unflushed-records.ts'
 
 /** A chain holds the log back if the other chains have appended this much after a record that it needs. */
 const LAG_BYTES = 64 * 1024 * 1024
@@ -13,13 +13,13 @@ const LAG_BYTES = 64 * 1024 * 1024
 const SPANS_PER_LAG = 64
 
 /** The newest position of a chain that has become durable. */
-export interface Durable {
+export interface DurablePosition {
   readonly walPosition: number
   readonly position: Position
   readonly rewrites: number
 }
 
-interface Pending extends Durable {
+interface Pending extends DurablePosition {
   walPosition: number
   position: Position
   rewrites: number
@@ -41,7 +41,7 @@ interface ChainTrack {
    * to ignore a sync from before the last such change.
    */
   rewrites: number
-  needed: NeededRecords
+  needed: UnflushedRecords
 }
 
 type Wanted = Exclude<LogRecord, { type: 'commit' }>
@@ -168,7 +168,7 @@ export class ChainLog {
         pending: [],
         open: null,
         rewrites: 0,
-        needed: new NeededRecords(this.#lagBytes / SPANS_PER_LAG),
+        needed: new UnflushedRecords(this.#lagBytes / SPANS_PER_LAG),
       }
       this.#tracks.set(chain, track)
     }
@@ -179,10 +179,10 @@ export class ChainLog {
    * Returns, for each chain, the newest position that has become durable since the last call. It skips a
    * chain for which `mayConfirm` returns false.
    */
-  takeDurable(mayConfirm: (chain: ChainId) => boolean): [ChainId, Durable][] {
+  takeDurable(mayConfirm: (chain: ChainId) => boolean): [ChainId, DurablePosition][] {
     // Mutant: ack-before-durable
     const walPosition = this.#wal.durablePosition
-    const durable: [ChainId, Durable][] = []
+    const durable: [ChainId, DurablePosition][] = []
     for (const [chain, track] of this.#tracks) {
       if (track.pending.length === 0 || !mayConfirm(chain)) continue
       let count = 0
@@ -212,7 +212,7 @@ export class ChainLog {
   }
 
   /** The chain's own bytes count twice, so that a copy is never larger than what the others have appended. */
-  #holdsBack({ oldest, bytes }: NeededRecords): boolean {
+  #holdsBack({ oldest, bytes }: UnflushedRecords): boolean {
     return oldest !== null && this.#bytes - oldest.atBytes >= this.#lagBytes + 2 * bytes
   }
 
@@ -228,7 +228,7 @@ export class ChainLog {
     if (this.#runs.some((run) => run.chain === chain)) return // they would follow the copy, which has them
     const records = restate()
     if (records === null) return
-    track.needed = new NeededRecords(this.#lagBytes / SPANS_PER_LAG)
+    track.needed = new UnflushedRecords(this.#lagBytes / SPANS_PER_LAG)
     this.#mark(chain, 'begin')
     for (const record of records) {
       this.#writer.appendHint(chain, record)
@@ -238,7 +238,7 @@ export class ChainLog {
     this.#mark(chain, 'end')
   }
 
-  #mark(chain: ChainId, step: CopyMark['step']): void {
+  #mark(chain: ChainId, step: LogCopyMarker['step']): void {
     this.#writer.appendHint(chain, { type: 'copy', step })
     this.#cancelledAt = this.#wal.lastPosition
   }
@@ -249,7 +249,7 @@ export class ChainLog {
    * `abort`, so that later starts can tell it from the records that follow it.
    */
   collect(records: Iterable<StoredRecord>): Map<ChainId, LogRecord[]> {
-    const found = new Map<ChainId, (LogPlace & { readonly record: LogRecord })[]>()
+    const found = new Map<ChainId, (WalRecordPosition & { readonly record: LogRecord })[]>()
     /** The index at which a chain's open copy begins. If the mark `begin` was trimmed, that is 0. */
     const copies = new Map<ChainId, number>()
     for (const { chain, record, walPosition } of records) {
@@ -301,7 +301,7 @@ function awaitDurable(
 }
 
 /** The log's fsync policy for each durability setting of the cluster. */
-export const FSYNC: Readonly<Record<Durability, FsyncPolicy>> = {
+export const FSYNC_BY_DURABILITY: Readonly<Record<Durability, FsyncPolicy>> = {
   sync: 'sync',
   interval: 'interval',
   memory: 'never',
@@ -323,11 +323,11 @@ export class LogDurability {
 
   /** The durability that applies to new writes now. */
   get present(): Durability {
-    return DURABILITIES.find((durability) => FSYNC[durability] === this.policy) ?? 'memory'
+    return DURABILITIES.find((durability) => FSYNC_BY_DURABILITY[durability] === this.policy) ?? 'memory'
   }
 
   /** Switches to the cluster's durability setting, as soon as all earlier records are synced. */
   follow({ durability }: ClusterOptions): void {
-    this.#wal.usePolicy?.(FSYNC[durability])
+    this.#wal.usePolicy?.(FSYNC_BY_DURABILITY[durability])
   }
 }

@@ -3,14 +3,14 @@
  * its content.
  */
 import type { LogRecord } from '../../chain/events.ts'
-import { decodeReadable, encodeEntries } from '../../protocol/codec/entry-codec.ts'
+import { decodeEntriesUntilError, encodeEntries } from '../../protocol/codec/entry-codec.ts'
 import { type Entry, emptyEntry } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asSeq, type ChainId, NO_SEQ, type Position } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { WalCorruptError } from '../../runtime/storage/wal/errors.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
 import type { Wal } from '../../runtime/storage/wal/wal.ts'
-import type { CopyMark, RecordWriter, StoredRecord } from '../ports.ts'
+import type { LogCopyMarker, RecordWriter, StoredRecord } from '../environment.ts'
 
 /** A record of type `entry` holds one or more entries that a chain has appended in one iteration. */
 export const RECORD_TYPE = {
@@ -44,13 +44,13 @@ export function recordWriter(wal: Wal): RecordWriter {
       const entries: Entry[] = []
       for (const record of records) {
         if (record.type !== 'entry')
-          return wal.append(RECORD_TYPE[record.type], recordPayload(record), headerOf(chain))
+          return wal.append(RECORD_TYPE[record.type], encodeChainRecord(record), headerOf(chain))
         entries.push(record.entry)
       }
       return wal.append(RECORD_TYPE.entry, encodeEntries(entries), headerOf(chain))
     },
     appendHint: (chain, record) =>
-      wal.appendHint(RECORD_TYPE[record.type], recordPayload(record), headerOf(chain)),
+      wal.appendHint(RECORD_TYPE[record.type], encodeChainRecord(record), headerOf(chain)),
   }
 }
 
@@ -65,7 +65,7 @@ export function recordHeader(chain: ChainId): Uint8Array {
 /**
  * Encodes a record's content. The log must copy the result at once, because the next call may overwrite it.
  */
-export function recordPayload(record: LogRecord | CopyMark): Uint8Array {
+export function encodeChainRecord(record: LogRecord | LogCopyMarker): Uint8Array {
   switch (record.type) {
     case 'entry':
       return encodeEntries([record.entry])
@@ -90,12 +90,16 @@ export function recordPayload(record: LogRecord | CopyMark): Uint8Array {
 }
 
 /** Decodes one record of the write-ahead log. @throws {WalCorruptError} its type is unknown. */
-export function* storedRecords({ type, payload: bytes, position }: WalRecord): Generator<StoredRecord, void> {
+export function* decodeWalRecord({
+  type,
+  payload: bytes,
+  position,
+}: WalRecord): Generator<StoredRecord, void> {
   const nameEnd = 1 + (bytes[0] ?? 0)
   const chain = asChainId(String.fromCharCode(...bytes.subarray(1, nameEnd)))
   const payload = bytes.subarray(nameEnd)
   if (type === RECORD_TYPE.entry) {
-    const { entries, unreadable } = decodeReadable(payload)
+    const { entries, unreadable } = decodeEntriesUntilError(payload)
     for (const entry of entries) yield { chain, record: { type: 'entry', entry }, walPosition: position }
     if (unreadable === null) return
     const { epoch, reason } = unreadable
@@ -113,7 +117,7 @@ export function* storedRecords({ type, payload: bytes, position }: WalRecord): G
   yield { chain, record, walPosition: position }
 }
 
-function decodeRecord(type: number, payload: Uint8Array): LogRecord | CopyMark | null {
+function decodeRecord(type: number, payload: Uint8Array): LogRecord | LogCopyMarker | null {
   switch (type) {
     case RECORD_TYPE.truncate:
       return { type: 'truncate', to: decodePosition(payload) }

@@ -1,13 +1,13 @@
 import type {
-  Due,
+  ExpiringKey,
   ScanOptions,
   SessionRecord,
   SessionResults,
-  SessionUse,
+  SessionUsage,
   StoredItem,
   StoreMeta,
 } from '../../chain/store/clean-store.ts'
-import type { Versioned } from '../../protocol/commands.ts'
+import type { VersionedValue } from '../../protocol/commands.ts'
 import { type Entry, entryBytes } from '../../protocol/entry.ts'
 import { type Key, type Millis, type Position, type SessionId, samePosition } from '../../protocol/ids.ts'
 import type { CompactableFile, DurableStore, StoreSnapshot } from './durable-store.ts'
@@ -61,7 +61,7 @@ export class DeferredStore implements DurableStore {
     return this.#store
   }
 
-  get(key: Key): Versioned | null {
+  get(key: Key): VersionedValue | null {
     return this.#current().get(key)
   }
 
@@ -99,7 +99,7 @@ export class DeferredStore implements DurableStore {
     return this.#store.meta.applied.seq < position.seq
   }
 
-  expired(wallMs: Millis, limit: number, from?: Due): Due[] {
+  expired(wallMs: Millis, limit: number, from?: ExpiringKey): ExpiringKey[] {
     return this.#current().expired(wallMs, limit, from)
   }
 
@@ -131,7 +131,7 @@ export class DeferredStore implements DurableStore {
   get sessionCount(): number {
     return this.#current().sessionCount
   }
-  sessionUse(owner?: string): SessionUse {
+  sessionUse(owner?: string): SessionUsage {
     return this.#current().sessionUse(owner)
   }
 

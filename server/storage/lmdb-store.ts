@@ -9,25 +9,25 @@
  * position.
  */
 import type {
-  Due,
+  ExpiringKey,
   ScanOptions,
   SessionRecord,
   SessionResults,
-  SessionUse,
+  SessionUsage,
   StoredItem,
   StoreMeta,
 } from '../../chain/store/clean-store.ts'
 import {
   EMPTY_META,
   EMPTY_POSITION,
-  firstOf,
-  isSooner,
+  EXPIRY_INDEX_START,
+  expiresBefore,
   SessionTable,
-  SOONEST,
   scanStart,
+  takeFirstMatching,
 } from '../../chain/store/memory-store.ts'
-import { isNote, isReserved, RESERVED } from '../../protocol/collections.ts'
-import type { Versioned } from '../../protocol/commands.ts'
+import { isChangeNoteKey, isReservedKey, RESERVED_KEYS_START } from '../../protocol/collections.ts'
+import type { VersionedValue } from '../../protocol/commands.ts'
 import { type Entry, versionOfWrite, type Write } from '../../protocol/entry.ts'
 import {
   asKey,
@@ -43,16 +43,16 @@ import {
 import { asError } from '../../runtime/as-error.ts'
 import { isDiskFull } from '../../runtime/storage/disk-space.ts'
 import type { CompactableFile, DurableStore, StoreSnapshot } from './durable-store.ts'
-import { BatchShare } from './lmdb/batch-share.ts'
+import { BatchMemoryQuota } from './lmdb/batch-memory-quota.ts'
 import { PAGE_BYTES } from './lmdb/file-options.ts'
+import { ItemReadCache } from './lmdb/item-read-cache.ts'
 import { scanLayers, visibleLayers } from './lmdb/merged-items.ts'
 import { type OverlaidItem, Overlay, type SealedOverlay } from './lmdb/overlay.ts'
-import { RecentItems } from './lmdb/recent-items.ts'
 import { StoreFile } from './lmdb/store-file.ts'
 
 const NEVER = asMillis(0)
 
-type Stamp = Pick<Versioned, 'version' | 'expiresAtWallMs'>
+type Stamp = Pick<VersionedValue, 'version' | 'expiresAtWallMs'>
 
 export interface LmdbStoreOptions {
   /** A directory for this store alone, used by one process. It is created if absent. */
@@ -66,7 +66,7 @@ export interface LmdbStoreOptions {
   readonly onFailure?: (error: Error) => void
   /**
    * Changes are written to LMDB in a batch when they reach this size, number of keys or age. Defaults: 32
-   * MiB, 16,384 keys, 5 s. Beside other busy stores, batches are smaller (see `BatchShare`).
+   * MiB, 16,384 keys, 5 s. Beside other busy stores, batches are smaller (see `BatchMemoryQuota`).
    *
    * Batches are rare on purpose. Each batch costs an fsync, which delays the write-ahead log's own sync, and
    * rewrites a page for nearly every key. In a large batch, a key that changes often is also written only
@@ -78,7 +78,7 @@ export interface LmdbStoreOptions {
 }
 
 const BATCH = { bytes: 32 * 1024 * 1024, keys: 16_384, delayMs: 5000 }
-const batchShares = new Set<BatchShare>()
+const batchShares = new Set<BatchMemoryQuota>()
 /**
  * Keys that are copied from another chain in a slot move are written in smaller batches of this many keys,
  * which delay clients less. Small batches cost little here: the keys arrive in order, so few LMDB pages are
@@ -96,9 +96,9 @@ export class LmdbStore implements DurableStore {
    * A cache of items that were read from LMDB. A write removes its key from the cache, so the cache never
    * hides a newer value that is still only in memory.
    */
-  readonly #recent = new RecentItems()
+  readonly #recent = new ItemReadCache()
   readonly #batch: typeof BATCH
-  readonly #share: BatchShare
+  readonly #share: BatchMemoryQuota
   /** The metadata except `applied`, which is kept apart because it changes with every entry. */
   #meta: Omit<StoreMeta, 'applied'> = EMPTY_META
   #applied: Position = EMPTY_POSITION
@@ -131,17 +131,17 @@ export class LmdbStore implements DurableStore {
     // cleared. Reads then skip LMDB. The file is created when changes are first written to the disk.
     if (this.#file.exists) this.#load()
     else this.#active.clear()
-    this.#share = new BatchShare(batchShares)
+    this.#share = new BatchMemoryQuota(batchShares)
   }
 
-  get(key: Key): Versioned | null {
+  get(key: Key): VersionedValue | null {
     const overlaid = this.#overlaid(key)
     if (overlaid === undefined) return this.#recent.get(key) ?? this.#readItem(key)
     if (overlaid === null || overlaid.value === null) return null
     return { value: overlaid.value, version: overlaid.version, expiresAtWallMs: overlaid.expiresAtWallMs }
   }
 
-  #readItem(key: Key): Versioned | null {
+  #readItem(key: Key): VersionedValue | null {
     const item = this.#file.items.get(key)
     if (item !== null) this.#recent.add(key, item)
     return item
@@ -157,7 +157,7 @@ export class LmdbStore implements DurableStore {
     let i = 0
     for (const write of entry.writes) {
       const version = versionOfWrite(entry, i++)
-      if (!isNote(write.key)) this.#write(write.key, write, version)
+      if (!isChangeNoteKey(write.key)) this.#write(write.key, write, version)
     }
     this.#sessions.apply(entry, this.#onSessionTouched)
     this.#applied = { epoch: entry.epoch, seq: entry.seq }
@@ -199,17 +199,17 @@ export class LmdbStore implements DurableStore {
     return { applied: this.#applied, memberEpoch, receivingSnapshot }
   }
 
-  expired(wallMs: Millis, limit: number, from = SOONEST): Due[] {
+  expired(wallMs: Millis, limit: number, from = EXPIRY_INDEX_START): ExpiringKey[] {
     const above: Overlay[] = []
-    const isNewest = ({ key }: Due) => !above.some((overlay) => overlay.items.has(key))
-    const found: Due[][] = []
+    const isNewest = ({ key }: ExpiringKey) => !above.some((overlay) => overlay.items.has(key))
+    const found: ExpiringKey[][] = []
     for (const overlay of this.#layers()) {
-      found.push(firstOf(overlay.due(wallMs, from), limit, isNewest))
+      found.push(takeFirstMatching(overlay.due(wallMs, from), limit, isNewest))
       above.push(overlay)
     }
     if (above.at(-1)?.cleared !== true)
-      found.push(firstOf(this.#file.expiries.until(wallMs, from), limit, isNewest))
-    const due = found.flat().sort((a, b) => (isSooner(a, b) ? -1 : 1))
+      found.push(takeFirstMatching(this.#file.expiries.until(wallMs, from), limit, isNewest))
+    const due = found.flat().sort((a, b) => (expiresBefore(a, b) ? -1 : 1))
     return due.slice(0, limit)
   }
 
@@ -233,7 +233,7 @@ export class LmdbStore implements DurableStore {
     return this.#sessions.count
   }
 
-  sessionUse(owner?: string): SessionUse {
+  sessionUse(owner?: string): SessionUsage {
     return this.#sessions.use(owner)
   }
 
@@ -337,7 +337,7 @@ export class LmdbStore implements DurableStore {
   }
 
   #count(key: Key, by: 1 | -1): void {
-    if (isReserved(key)) this.hasParts = true
+    if (isReservedKey(key)) this.hasParts = true
     else this.#keyCount += by
   }
 
@@ -478,7 +478,7 @@ export class LmdbStore implements DurableStore {
     const { keyCount, applied, memberEpoch, receivingSnapshot } = meta
     this.#keyCount = keyCount
     this.storedBytes = this.#file.items.bytes
-    this.hasParts = this.scan({ prefix: RESERVED, after: null, limit: 1 }).length > 0
+    this.hasParts = this.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 1 }).length > 0
     this.#applied = { epoch: applied.epoch, seq: asSeq(applied.seq) }
     this.#meta = { memberEpoch, receivingSnapshot }
     for (const session of this.#file.readSessions()) this.#sessions.put(session)

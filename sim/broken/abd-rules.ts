@@ -1,6 +1,6 @@
 /** The rules of ABD, and how to disable each. The scenarios are in test/replication/abd/abd-stories.ts. */
 import type { Key } from '../../protocol/ids.ts'
-import type { Abd } from '../../replication/abd/core/state.ts'
+import type { AbdState } from '../../replication/abd/core/state.ts'
 import type { Registers } from '../../replication/leaderless/registers.ts'
 import type { BrokenRule } from './rule.ts'
 
@@ -23,7 +23,7 @@ export const ABD_RULES = {
   'abd-gives-counter-twice': {
     rule: 'an ABD member never gives a counter twice',
     mutant: {
-      change: (_: never, abd: Abd, key: Key) => abd.registers.synced(key).tag,
+      change: (_: never, abd: AbdState, key: Key) => abd.registers.synced(key).tag,
       noticed: { story: 'ABD: a member never gives a counter twice' },
     },
   },

@@ -3,8 +3,8 @@
  * events or its state.
  */
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
-import { answerClean, refuseRead } from '../../chain/read-path.ts'
-import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
+import { answerFromCleanStore, validateRead } from '../../chain/read-path.ts'
+import { HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
 import { isLeaseValid, type Replica, selfMember } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
@@ -17,7 +17,12 @@ type Step = (event: ReplicaEvent) => void
 type Read = Extract<ReplicaEvent, { type: 'read' }>
 
 /** Lets the replica handle one event, with the rule that `broken` describes disabled. */
-export function stepWithout(broken: BrokenReplica, replica: Replica, event: ReplicaEvent, out: Outbox): void {
+export function stepWithBrokenRule(
+  broken: BrokenReplica,
+  replica: Replica,
+  event: ReplicaEvent,
+  out: Outbox,
+): void {
   const real: Step = (given) => step(replica, given, out)
   if (broken.ignoresLease === 'always' || (broken.ignoresLease !== undefined && isVersionQuery(event)))
     asIfLeased(replica, event, real)
@@ -41,12 +46,12 @@ function asIfLeased(replica: Replica, event: ReplicaEvent, step: Step): void {
  * Lets the replica handle one event as if every entry that is on its own disk were also on the disks of its
  * predecessors.
  */
-export function withNothingAbove(replica: Replica, event: ReplicaEvent, step: Step): void {
+export function stepAssumingUpstreamDurable(replica: Replica, event: ReplicaEvent, step: Step): void {
   replica.upstreamDurable = replica.log.last
   step(event)
 }
 
-export function forgettingUpstream(replica: Replica, event: ReplicaEvent, step: Step): void {
+export function stepForgettingUpstreamDurable(replica: Replica, event: ReplicaEvent, step: Step): void {
   if (event.type === 'config') replica.upstreamDurable = NO_SEQ
   step(event)
 }
@@ -55,7 +60,7 @@ export function forgettingUpstream(replica: Replica, event: ReplicaEvent, step: 
  * Lets the replica handle one event as if its whole log were already on its own disk and on those of its
  * predecessors.
  */
-export function withAllDurable(replica: Replica, event: ReplicaEvent, step: Step): void {
+export function stepAssumingAllDurable(replica: Replica, event: ReplicaEvent, step: Step): void {
   if (event.type === 'durable') return step(event)
   const { walDurable } = replica
   const { last } = replica.log
@@ -66,16 +71,16 @@ export function withAllDurable(replica: Replica, event: ReplicaEvent, step: Step
 }
 
 /** Runs one step in which a message of an older epoch is treated as one of the current epoch. */
-export function withoutFence({ config }: Replica, event: ReplicaEvent, step: Step): void {
+export function stepWithoutEpochFence({ config }: Replica, event: ReplicaEvent, step: Step): void {
   const isOld = event.type === 'message' && config !== null && event.message.epoch < config.epoch
   if (!isOld || event.message.type === 'config' || event.message.type === 'config-request') step(event)
   else step({ ...event, message: { ...event.message, epoch: config.epoch } })
 }
 
-export const handingOffToCommit = ({ log }: Replica, message: ChainMessage): ChainMessage =>
+export const acceptLinkAtCommitSeq = ({ log }: Replica, message: ChainMessage): ChainMessage =>
   message.type === 'link-accept' ? { ...message, last: log.commit.seq } : message
 
-export function servingAtOnce(replica: Replica, event: ReplicaEvent, step: Step): void {
+export function stepServingBeforeCatchUp(replica: Replica, event: ReplicaEvent, step: Step): void {
   step(event)
   if (selfMember(replica) !== null && replica.incoming === null) replica.serving = true
 }
@@ -84,24 +89,29 @@ export function servingAtOnce(replica: Replica, event: ReplicaEvent, step: Step)
  * Lets the head handle one event as if no slots were moving to another chain. So it wrongly accepts writes to
  * the moving slots, until the log entry that gives them away has committed.
  */
-export function writingAfterGivingUp(replica: Replica, event: ReplicaEvent, step: Step): void {
+export function stepIgnoringSlotMove(replica: Replica, event: ReplicaEvent, step: Step): void {
   const { config, log } = replica
-  if (event.type !== 'write' || config === null || !log.isDirty(GIVEN_KEY)) return step(event)
+  if (event.type !== 'write' || config === null || !log.isDirty(HANDOVER_KEY)) return step(event)
   const { moving: _, ...resting } = config
   replica.config = resting
   step(event)
   replica.config = config
 }
 
-export function showingDirty(replica: Replica, event: ReplicaEvent, step: Step): void {
+export function stepReadingDirtyVersion(replica: Replica, event: ReplicaEvent, step: Step): void {
   if (isDirtyRead(replica, event))
     step({ ...event, options: { ...event.options, consistency: { type: 'eventual' } } })
   else step(event)
 }
 
-export function showingOldClean(replica: Replica, event: ReplicaEvent, step: Step, out: Outbox): void {
-  if (isDirtyRead(replica, event) && refuseRead(replica, event.command) === null)
-    answerClean(replica, event, out)
+export function stepReadingStaleCleanVersion(
+  replica: Replica,
+  event: ReplicaEvent,
+  step: Step,
+  out: Outbox,
+): void {
+  if (isDirtyRead(replica, event) && validateRead(replica, event.command) === null)
+    answerFromCleanStore(replica, event, out)
   else step(event)
 }
 

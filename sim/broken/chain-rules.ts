@@ -2,21 +2,21 @@
 
 import type { ClientWrite, WaitingRead } from '../../chain/events.ts'
 import type { ProgramState } from '../../chain/programs/programs.ts'
-import { durableOf, type Replica } from '../../chain/state.ts'
-import type { ChainCase, Change } from '../../coordinator/manager/chain-case.ts'
+import { localDurableSeq, type Replica } from '../../chain/state.ts'
+import type { ChainContext, ConfigChange } from '../../coordinator/manager/chain-context.ts'
 import type { moveHead } from '../../coordinator/manager/shape-rules.ts'
-import { type ChainConfig, type Member, memberOf, rotated } from '../../protocol/chain-config.ts'
+import { type ChainConfig, findMember, type Member, rotateHeadToTail } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asEpoch, type Key, NO_SEQ } from '../../protocol/ids.ts'
 import {
-  forgettingUpstream,
-  handingOffToCommit,
-  servingAtOnce,
-  showingDirty,
-  showingOldClean,
-  withAllDurable,
-  withNothingAbove,
-  withoutFence,
+  acceptLinkAtCommitSeq,
+  stepAssumingAllDurable,
+  stepAssumingUpstreamDurable,
+  stepForgettingUpstreamDurable,
+  stepReadingDirtyVersion,
+  stepReadingStaleCleanVersion,
+  stepServingBeforeCatchUp,
+  stepWithoutEpochFence,
 } from './broken-replica.ts'
 import type { BrokenRule } from './rule.ts'
 
@@ -47,8 +47,8 @@ export const CHAIN_RULES = {
   // Commit and durability (docs/architecture/chain.md).
   'own-durable-only': {
     rule: 'a tail commits what is durable at every member, not only at itself',
-    replica: { step: withNothingAbove },
-    mutant: { change: (_real: unknown, replica: Replica) => durableOf(replica), noticed: { seed: 2 } },
+    replica: { step: stepAssumingUpstreamDurable },
+    mutant: { change: (_real: unknown, replica: Replica) => localDurableSeq(replica), noticed: { seed: 2 } },
   },
   'log-stays-held': {
     rule: 'a head that has collected writes lets them go to its disk when their batch starts',
@@ -56,12 +56,12 @@ export const CHAIN_RULES = {
   },
   'forget-upstream': {
     rule: 'a replica remembers across a reconfiguration what is durable above it',
-    replica: { step: forgettingUpstream },
+    replica: { step: stepForgettingUpstreamDurable },
     mutant: { change: resettingUpstreamDurable, noticed: { seed: 1 } },
   },
   'ack-before-durable': {
     rule: 'an entry is durable once it was synced, not once it was written',
-    replica: { step: withAllDurable },
+    replica: { step: stepAssumingAllDurable },
     mutant: { change: () => Number.MAX_SAFE_INTEGER, noticed: { seed: 1 } },
   },
   'new-tail-shows-first': {
@@ -75,7 +75,7 @@ export const CHAIN_RULES = {
   },
   'no-fence': {
     rule: 'a message of an older epoch changes nothing',
-    replica: { step: withoutFence },
+    replica: { step: stepWithoutEpochFence },
     mutant: { change: exceptAcks, noticed: { seed: 5 } },
   },
   'heir-not-told': {
@@ -89,12 +89,12 @@ export const CHAIN_RULES = {
   // Members that join and leave (docs/architecture/failover.md).
   'handoff-to-commit': {
     rule: 'a handoff names all that the predecessor holds, not only what it calls committed',
-    replica: { sends: handingOffToCommit },
+    replica: { sends: acceptLinkAtCommitSeq },
     mutant: { change: (_real: unknown, { log }: Replica) => log.commit.seq, noticed: { seed: 3 } },
   },
   'no-handoff': {
     rule: 'a new member serves only once it durably holds what its predecessor held',
-    replica: { step: servingAtOnce },
+    replica: { step: stepServingBeforeCatchUp },
     mutant: { change: () => true, noticed: { seed: 3 } },
   },
   'joiner-serves-at-once': {
@@ -143,12 +143,12 @@ export const CHAIN_RULES = {
   },
   'dirty-reads': {
     rule: 'a replica asks the tail before it answers a strong read of a dirty key',
-    replica: { step: showingDirty },
+    replica: { step: stepReadingDirtyVersion },
     mutant: { change: 'remove', noticed: { seed: 24 } },
   },
   'old-clean-value': {
     rule: 'a replica does not answer a strong read of a dirty key with the newest clean version',
-    replica: { step: showingOldClean },
+    replica: { step: stepReadingStaleCleanVersion },
   },
   // Rules that make a retried write take effect exactly once (docs/architecture/chain.md).
   'forget-dirty-requests': {
@@ -192,7 +192,7 @@ export const CHAIN_RULES = {
   'earlier-incarnation-counts': {
     rule: 'a configuration that names an earlier incarnation of a server does not count for this incarnation',
     mutant: {
-      change: (_real: unknown, { config, self }: Replica) => config && memberOf(config, self),
+      change: (_real: unknown, { config, self }: Replica) => config && findMember(config, self),
       noticed: { seed: 5 },
     },
   },
@@ -220,9 +220,9 @@ function withoutTheDead(config: ChainConfig, isAlive: (server: string) => boolea
   return nextEpoch(withAllServing(config, alive))
 }
 
-function rotatingAtOnce(real: typeof moveHead, chain: ChainCase): Change | null {
+function rotatingAtOnce(real: typeof moveHead, chain: ChainContext): ConfigChange | null {
   const change = real(chain)
-  return change && { ...change, step: 'rotate', members: rotated(chain.config.members) }
+  return change && { ...change, step: 'rotate', members: rotateHeadToTail(chain.config.members) }
 }
 
 function resettingUpstreamDurable(real: () => unknown, replica: Replica): unknown {

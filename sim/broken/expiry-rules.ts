@@ -1,7 +1,7 @@
 /** The rules of expiry (docs/architecture/chain.md), and how to disable each. */
 
 import type { Replica } from '../../chain/state.ts'
-import { isExpired, type Versioned } from '../../protocol/commands.ts'
+import { isExpired, type VersionedValue } from '../../protocol/commands.ts'
 import type { BrokenRule } from './rule.ts'
 
 export const EXPIRY_RULES = {
@@ -15,6 +15,6 @@ export const EXPIRY_RULES = {
   },
 } as const satisfies Readonly<Record<string, BrokenRule>>
 
-function hidingExpired(read: () => (Versioned | null)[] | null, { wallMs }: Replica): unknown {
+function hidingExpired(read: () => (VersionedValue | null)[] | null, { wallMs }: Replica): unknown {
   return read()?.map((value) => (isExpired(value, wallMs) ? null : value)) ?? null
 }

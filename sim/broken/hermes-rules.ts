@@ -1,12 +1,12 @@
 /** The rules of Hermes (replication/hermes), and how to disable each. */
 
-import { failure } from '../../chain/commands/refusals.ts'
+import { failure } from '../../chain/commands/validation.ts'
 import { answerUpdate, closeRound } from '../../replication/hermes/core/coordinator.ts'
-import type { BusyKey, Hermes, Outbox, Round } from '../../replication/hermes/core/state.ts'
-import type { BrokenRule, Mutation } from './rule.ts'
+import type { BusyKey, HermesState, InvalidationRound, Outbox } from '../../replication/hermes/core/state.ts'
+import type { BrokenRule, SourceMutation } from './rule.ts'
 
 /** Returns a rule whose scenario in test/replication/hermes/hermes-stories.ts has the rule as its title. */
-const told = (rule: string, change: Mutation['change']): BrokenRule => ({
+const told = (rule: string, change: SourceMutation['change']): BrokenRule => ({
   rule,
   mutant: { change, noticed: { story: rule } },
 })
@@ -33,7 +33,13 @@ export const HERMES_RULES = {
   'hermes-tag-without-epoch': told('the tag of a Hermes write names the epoch', () => 0),
 } as const satisfies Readonly<Record<string, BrokenRule>>
 
-function tellingAbort(_real: unknown, state: Hermes, _busy: BusyKey, round: Round, out: Outbox): void {
+function tellingAbort(
+  _real: unknown,
+  state: HermesState,
+  _busy: BusyKey,
+  round: InvalidationRound,
+  out: Outbox,
+): void {
   closeRound(state, round)
   for (const { update } of round.answers) answerUpdate(state, update, failure('OVERLOADED', 'aborted'), out)
 }

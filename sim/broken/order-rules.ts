@@ -1,7 +1,7 @@
 /** The rules of the order of writes (PROTOCOL, "The order of writes"), and how to disable each. */
 
-import type { ClientState, Request } from '../../client/core/state.ts'
-import { releaseNext } from '../../client/core/write-order.ts'
+import type { ClientState, PendingRequest } from '../../client/core/state.ts'
+import { unblockNextWrites } from '../../client/core/write-order.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import type { BrokenRule } from './rule.ts'
 
@@ -17,13 +17,13 @@ export const ORDER_RULES = {
 } as const satisfies Readonly<Record<string, BrokenRule>>
 
 function leavingItsLanes(
-  real: (state: ClientState, request: Request, chain: ChainId) => void,
+  real: (state: ClientState, request: PendingRequest, chain: ChainId) => void,
   state: ClientState,
-  request: Request,
+  request: PendingRequest,
   chain: ChainId,
 ): void {
   if (request.chain !== null) {
-    releaseNext(state, request)
+    unblockNextWrites(state, request)
     for (const position of request.positions) state.lanes.leave(position)
     request.positions = []
   }

@@ -27,14 +27,14 @@ export const REDIS_RULES = {
   },
 } as const satisfies Readonly<Record<string, BrokenRule>>
 
-export interface Batch {
+export interface RedisBatchFields {
   readonly isTracked: boolean
   readonly transaction: object | null
 }
 
 function untrackedInTransaction(
-  show: (batch: Batch, ...rest: unknown[]) => void,
-  batch: Batch,
+  show: (batch: RedisBatchFields, ...rest: unknown[]) => void,
+  batch: RedisBatchFields,
   ...rest: unknown[]
 ): void {
   show(batch.transaction === null ? batch : { ...batch, isTracked: false }, ...rest)

@@ -1,6 +1,6 @@
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import type { Replica } from '../../chain/state.ts'
-import type { Proposal } from '../../coordinator/manager/view.ts'
+import type { ConfigProposal } from '../../coordinator/manager/view.ts'
 import type { RaftMessage } from '../../coordinator/raft/messages.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -19,7 +19,7 @@ export interface BrokenRule {
   readonly manager?: BrokenManager
   /** If set, a server whose session has ended is wrongly dropped while its lease is still valid. */
   readonly endsSessionsEarly?: true
-  readonly mutant?: Mutation
+  readonly mutant?: SourceMutation
 }
 
 /** How a replica behaves without the rule. */
@@ -55,7 +55,7 @@ export interface BrokenRaft {
 /** How the chain manager behaves without the rule. */
 export interface BrokenManager {
   /** Returns the chain configuration that the manager writes, instead of the correct one in `proposal`. */
-  readonly writes?: (proposal: Proposal) => ChainConfig
+  readonly writes?: (proposal: ConfigProposal) => ChainConfig
   /**
    * Returns a chain configuration to write without asking the manager's planner, whose assertions are then
    * skipped. Returns null to let the planner decide.
@@ -67,7 +67,7 @@ export interface BrokenManager {
  * Removes a rule from a build of the whole program. It changes the statement or function below the marker
  * `// Mutant: name`, so that code may be edited, renamed and moved freely.
  */
-export interface Mutation {
+export interface SourceMutation {
   /**
    * How to change the code below the marker `// Mutant: name`. The value `remove` deletes the marked
    * statement, or empties the marked function.
@@ -78,10 +78,10 @@ export interface Mutation {
    * marked statement. For example, `() => false` makes a condition always false.
    */
   readonly change: 'remove' | ((real: never, ...given: never[]) => unknown)
-  readonly noticed: BySimulation | ByExploration | ByStory
+  readonly noticed: MutantSimulationOptions | ByExploration | ByStory
 }
 
-export interface BySimulation {
+export interface MutantSimulationOptions {
   /**
    * The simulation seed to try first, because its run once exposed this mutant (a build without the rule).
    * After any change of the code, another seed may be needed.

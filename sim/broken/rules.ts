@@ -31,4 +31,4 @@ export const BROKEN_RULES = {
   ...ZNODE_RULES,
 }
 
-export type RuleName = keyof typeof BROKEN_RULES
+export type BrokenRuleName = keyof typeof BROKEN_RULES

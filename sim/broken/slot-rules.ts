@@ -1,14 +1,14 @@
 /** The rules for moving slots between chains (docs/architecture/shards.md), and how to disable each. */
 
 import type { ClientRequest, ClientWrite, Outbox } from '../../chain/events.ts'
-import { areToCome } from '../../chain/slots/slot-owner.ts'
-import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
-import { newestShift } from '../../chain/slots/version-clock.ts'
+import { willOwnKeysSoon } from '../../chain/slots/slot-owner.ts'
+import { HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
+import { newestVersionShift } from '../../chain/slots/version-clock.ts'
 import type { Replica } from '../../chain/state.ts'
 import { appendAtHead } from '../../chain/write-path.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
-import { writingAfterGivingUp } from './broken-replica.ts'
+import { stepIgnoringSlotMove } from './broken-replica.ts'
 import type { BrokenRule } from './rule.ts'
 
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
@@ -32,7 +32,7 @@ export const SLOT_RULES = {
   },
   'writes-after-giving-up': {
     rule: 'a chain takes no writes in slots that it has given up',
-    replica: { step: writingAfterGivingUp },
+    replica: { step: stepIgnoringSlotMove },
     mutant: { change: orGivingUp, noticed: { seed: 54, faults: FAULTS } },
   },
   'deleted-before-moved': {
@@ -45,7 +45,7 @@ export const SLOT_RULES = {
   'versions-go-back': {
     rule: 'versions in slots that a chain takes over are greater than all that the old chain gave',
     mutant: {
-      change: (_real: unknown, replica: Replica) => newestShift(replica),
+      change: (_real: unknown, replica: Replica) => newestVersionShift(replica),
       noticed: { seed: 5, faults: FAULTS },
     },
   },
@@ -133,7 +133,7 @@ export const SLOT_RULES = {
  * owned them.
  */
 function orGivingUp(isUntouched: () => boolean, { log }: Replica): boolean {
-  return isUntouched() || log.isDirty(GIVEN_KEY)
+  return isUntouched() || log.isDirty(HANDOVER_KEY)
 }
 
 function whenCaughtUp(isOrdered: () => boolean, { slots, config }: Replica): boolean {
@@ -141,7 +141,7 @@ function whenCaughtUp(isOrdered: () => boolean, { slots, config }: Replica): boo
 }
 
 function orToCome(ownsKeys: () => boolean, replica: Replica, { command }: ClientRequest): boolean {
-  return ownsKeys() || areToCome(replica, keysOfCommand(command))
+  return ownsKeys() || willOwnKeysSoon(replica, keysOfCommand(command))
 }
 
 function orStored(ownsKeys: () => boolean, { config, store }: Replica, { command }: ClientRequest): boolean {

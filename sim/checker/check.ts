@@ -1,14 +1,14 @@
-import { type Plan, planOf } from './event-list.ts'
-import { reasonOf } from './explain/reason.ts'
-import { shrink } from './explain/shrink.ts'
-import { Budget, type CheckLimits } from './limits.ts'
-import type { Machine } from './machine.ts'
+import { type IndexedHistory, indexHistory } from './event-list.ts'
+import { explainViolation } from './explain/reason.ts'
+import { shrinkHistory } from './explain/shrink.ts'
+import { type CheckLimits, SearchBudget } from './limits.ts'
+import type { ModelStateMachine } from './machine.ts'
 import { keyValueModel, registerModel } from './models/key-value.ts'
-import type { Model, Part } from './models/model.ts'
+import type { HistoryPartition, SequentialModel } from './models/model.ts'
 import type { ModelName, Operation } from './operations.ts'
-import { Search, type SearchResult, search } from './search.ts'
-import { NOT_CHECKED, type PartVerdict, type Verdict, worstOf } from './verdict.ts'
-import { checkZnodes } from './znodes/check-znodes.ts'
+import { LinearizationSearch, type SearchResult, searchLinearization } from './search.ts'
+import { NOT_CHECKED_REASON, type PartitionVerdict, type Verdict, worstConclusion } from './verdict.ts'
+import { checkZnodeHistory } from './znodes/check-znodes.ts'
 
 interface CheckOptions {
   readonly model: ModelName
@@ -19,7 +19,7 @@ interface CheckOptions {
   readonly limits?: CheckLimits
 }
 
-const MODELS: Readonly<Record<Exclude<ModelName, 'znodes'>, Model>> = {
+const MODELS: Readonly<Record<Exclude<ModelName, 'znodes'>, SequentialModel>> = {
   register: registerModel,
   'key-value': keyValueModel,
   transactions: keyValueModel,
@@ -36,21 +36,26 @@ const MODELS: Readonly<Record<Exclude<ModelName, 'znodes'>, Model>> = {
  * @example
  * const { conclusion } = check(operations, { model: 'key-value', limits: { configurationsMax: 1_000_000 } })
  */
-export function check(operations: readonly Operation[], options: CheckOptions): Verdict {
+export function checkLinearizability(operations: readonly Operation[], options: CheckOptions): Verdict {
   const { model: name, partition = true, initial = null, limits = {} } = options
-  const budget = new Budget(limits)
+  const budget = new SearchBudget(limits)
   const verdicts =
     name === 'znodes'
-      ? checkZnodes(operations, partition, budget)
+      ? checkZnodeHistory(operations, partition, budget)
       : checkParts(MODELS[name], operations, { partition, initial, budget })
-  return { conclusion: worstOf(verdicts), model: name, operations: operations.length, parts: verdicts }
+  return {
+    conclusion: worstConclusion(verdicts),
+    model: name,
+    operations: operations.length,
+    parts: verdicts,
+  }
 }
 
 function checkParts(
-  model: Model,
+  model: SequentialModel,
   operations: readonly Operation[],
-  how: { readonly partition: boolean; readonly initial: string | null; readonly budget: Budget },
-): readonly PartVerdict[] {
+  how: { readonly partition: boolean; readonly initial: string | null; readonly budget: SearchBudget },
+): readonly PartitionVerdict[] {
   const parts = how.partition ? model.partition(operations) : [{ name: 'all', operations }]
   const trials = parts.map((part) => new Trial(model, part, how.initial, how.budget))
   const smallestFirst = [...trials].sort((a, b) => a.part.operations.length - b.part.operations.length)
@@ -78,24 +83,24 @@ const FIRST_BUDGET = 4096
  * the searches for the other parts.
  */
 class Trial {
-  readonly part: Part
+  readonly part: HistoryPartition
   /** The result, or null while the search is unfinished. */
   found: SearchResult | null = null
-  readonly #model: Model
+  readonly #model: SequentialModel
   readonly #initial: string | null
-  readonly #budget: Budget
-  readonly #plan: Plan
-  readonly #machine: Machine
-  readonly #search: Search
+  readonly #budget: SearchBudget
+  readonly #plan: IndexedHistory
+  readonly #machine: ModelStateMachine
+  readonly #search: LinearizationSearch
 
-  constructor(model: Model, part: Part, initial: string | null, budget: Budget) {
+  constructor(model: SequentialModel, part: HistoryPartition, initial: string | null, budget: SearchBudget) {
     this.part = part
     this.#model = model
     this.#initial = initial
     this.#budget = budget
-    this.#plan = planOf(part.operations)
+    this.#plan = indexHistory(part.operations)
     this.#machine = model.machine(this.#plan.operations, initial)
-    this.#search = new Search(this.#plan, this.#machine, budget, part.name)
+    this.#search = new LinearizationSearch(this.#plan, this.#machine, budget, part.name)
   }
 
   advance(configurationsMax: number): SearchResult | null {
@@ -103,9 +108,9 @@ class Trial {
     return this.found
   }
 
-  verdict(): PartVerdict {
+  verdict(): PartitionVerdict {
     const { part } = this
-    const found = this.found ?? this.#search.giveUp(NOT_CHECKED)
+    const found = this.found ?? this.#search.giveUp(NOT_CHECKED_REASON)
     const isWrong = found.outcome === 'not-linearizable'
     const explained = isWrong ? explain(this.#model, part, this.#initial, this.#budget) : null
     return {
@@ -131,24 +136,29 @@ const TRY_CACHE_BYTES_MAX = 64 * 1024 ** 2
 const SHRINK_CONFIGURATIONS_MAX = 2_000_000
 
 function explain(
-  model: Model,
-  part: Part,
+  model: SequentialModel,
+  part: HistoryPartition,
   initial: string | null,
-  budget: Budget,
+  budget: SearchBudget,
 ): { reason: string; smallest: readonly Operation[] } {
   let spent = 0
   const fails = (operations: readonly Operation[]): boolean => {
     if (spent > SHRINK_CONFIGURATIONS_MAX || budget.isOver) return false
-    const plan = planOf(operations)
+    const plan = indexHistory(operations)
     const configurationsMax = Math.max(TRY_CONFIGURATIONS_MAX, 4 * operations.length)
     const limits = { configurationsMax, cacheBytesMax: TRY_CACHE_BYTES_MAX }
-    const found = search(plan, model.machine(plan.operations, initial), new Budget(limits), part.name)
+    const found = searchLinearization(
+      plan,
+      model.machine(plan.operations, initial),
+      new SearchBudget(limits),
+      part.name,
+    )
     spent += found.configurations
     return found.outcome === 'not-linearizable'
   }
   // With `partition: false`, this part of the history may hold several independent keys. One failing key is
   // enough to explain the failure, so find one.
   const culprit = model.partition(part.operations).find(({ operations }) => fails(operations))
-  const smallest = shrink(culprit?.operations ?? part.operations, fails)
-  return { reason: reasonOf(part.operations, smallest, initial), smallest }
+  const smallest = shrinkHistory(culprit?.operations ?? part.operations, fails)
+  return { reason: explainViolation(part.operations, smallest, initial), smallest }
 }

@@ -5,7 +5,7 @@ import type { Operation } from './operations.ts'
  * of their calls. Operations with an unknown outcome follow. Each call and each return is an event, and
  * events are numbered from 1 in the order of time.
  */
-export interface Plan {
+export interface IndexedHistory {
   readonly operations: readonly Operation[]
   readonly completedCount: number
   /** The event numbers of each operation's call and return. 0 means that there is no such event. */
@@ -36,7 +36,7 @@ interface TimedEvent {
  * Events with the same time count as concurrent, so calls are sorted before returns. The exception:
  * operations of one process keep their order.
  */
-export function planOf(history: readonly Operation[]): Plan {
+export function indexHistory(history: readonly Operation[]): IndexedHistory {
   const byCall = [...history].sort((a, b) => a.call - b.call || a.id - b.id)
   const completed = byCall.filter(isCompleted)
   const operations = [...completed, ...byCall.filter((operation) => !isCompleted(operation))]
@@ -95,15 +95,15 @@ function twinsOf(operations: readonly Operation[]): Int32Array {
  * calls and returns of completed operations. The other holds the calls of open operations (those with an
  * unknown outcome).
  */
-export class EventList {
+export class PendingEventList {
   /** Positions of the sentinel nodes of the two lists. */
   readonly completed = 0
   readonly open: number
   readonly #next: Int32Array
   readonly #previous: Int32Array
-  readonly #plan: Plan
+  readonly #plan: IndexedHistory
 
-  constructor(plan: Plan) {
+  constructor(plan: IndexedHistory) {
     const size = plan.events.length + 1
     this.#plan = plan
     this.open = plan.events.length

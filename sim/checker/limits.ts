@@ -36,7 +36,7 @@ const CONFIGURATIONS_PER_LOOK = 4096
 /**
  * Tracks how much of the work and memory limits is left. The searches for all parts of a history share it.
  */
-export class Budget {
+export class SearchBudget {
   configurations = 0
   /** Memory that all active searches use. */
   heldBytes = 0

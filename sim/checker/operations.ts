@@ -4,18 +4,25 @@
  * one byte.
  */
 
-import type { KvInput, KvOutput, RegisterInput, RegisterOutput, ZnodeInput, ZnodeOutput } from './calls.ts'
-
-export type {
-  KvExpect,
+import type {
   KvInput,
   KvOutput,
-  KvVersioned,
   RegisterInput,
   RegisterOutput,
   ZnodeInput,
   ZnodeOutput,
-} from './calls.ts'
+} from './operation-schemas.ts'
+
+export type {
+  KvInput,
+  KvOutput,
+  KvVersionedValue,
+  KvWriteCondition,
+  RegisterInput,
+  RegisterOutput,
+  ZnodeInput,
+  ZnodeOutput,
+} from './operation-schemas.ts'
 
 /**
  * One operation. If its outcome is unknown, it is called open: it may take effect at any time after its call,

@@ -10,11 +10,12 @@
  * - Among open operations with the same input, the earliest is taken first.
  * - An open operation is taken only just before the operation that observes it.
  */
-import { ConfigurationCache } from './configuration-cache.ts'
-import { EventList, type Plan } from './event-list.ts'
-import type { Budget } from './limits.ts'
-import { IMPOSSIBLE, type Machine } from './machine.ts'
-import { TakenSet } from './taken-set.ts'
+
+import { type IndexedHistory, PendingEventList } from './event-list.ts'
+import type { SearchBudget } from './limits.ts'
+import { LinearizedOperationSet } from './linearized-set.ts'
+import { IMPOSSIBLE_STEP, type ModelStateMachine } from './machine.ts'
+import { VisitedStateCache } from './visited-state-cache.ts'
 
 export interface SearchResult {
   readonly outcome: 'linearizable' | 'not-linearizable' | 'unknown'
@@ -29,22 +30,27 @@ export interface SearchResult {
   readonly configurations: number
 }
 
-export function search(plan: Plan, machine: Machine, budget: Budget, name: string): SearchResult {
-  for (const search = new Search(plan, machine, budget, name); ; ) {
+export function searchLinearization(
+  plan: IndexedHistory,
+  machine: ModelStateMachine,
+  budget: SearchBudget,
+  name: string,
+): SearchResult {
+  for (const search = new LinearizationSearch(plan, machine, budget, name); ; ) {
     const found = search.advance(Number.POSITIVE_INFINITY)
     if (found !== null) return found
   }
 }
 
 /** A search that can be paused and resumed, so that several searches can be interleaved. */
-export class Search {
-  readonly #plan: Plan
-  readonly #machine: Machine
-  readonly #budget: Budget
+export class LinearizationSearch {
+  readonly #plan: IndexedHistory
+  readonly #machine: ModelStateMachine
+  readonly #budget: SearchBudget
   readonly #name: string
-  readonly #list: EventList
-  readonly #cache = new ConfigurationCache()
-  readonly #taken: TakenSet
+  readonly #list: PendingEventList
+  readonly #cache = new VisitedStateCache()
+  readonly #taken: LinearizedOperationSet
 
   // The search stack, with one entry for each taken operation. It is explicit, because a history of 100,000
   // operations would overflow the call stack.
@@ -74,14 +80,14 @@ export class Search {
   #bestCompleted = -1
   #bestState: number
 
-  constructor(plan: Plan, machine: Machine, budget: Budget, name: string) {
+  constructor(plan: IndexedHistory, machine: ModelStateMachine, budget: SearchBudget, name: string) {
     const count = plan.operations.length
     this.#plan = plan
     this.#machine = machine
     this.#budget = budget
     this.#name = name
-    this.#list = new EventList(plan)
-    this.#taken = new TakenSet(plan)
+    this.#list = new PendingEventList(plan)
+    this.#taken = new LinearizedOperationSet(plan)
     this.#path = new Int32Array(count)
     this.#states = new Int32Array(count + 1)
     this.#states[0] = machine.start
@@ -149,7 +155,7 @@ export class Search {
     const state = this.#states[this.#depth] ?? 0
     const next = this.#machine.step(state, operation)
     const isOpen = operation >= completedCount
-    if (next === IMPOSSIBLE || (isOpen && next === state)) return false
+    if (next === IMPOSSIBLE_STEP || (isOpen && next === state)) return false
     this.#list.lift(operation)
     this.#taken.add(operation)
     const isForced = next === state && this.#machine.isRead(operation)

@@ -5,7 +5,7 @@ export type Conclusion = 'linearizable' | 'not-linearizable' | 'unknown'
 /**
  * Combines the conclusions of several parts. `not-linearizable` outranks `unknown`, which outranks success.
  */
-export function worstOf(parts: readonly { readonly conclusion: Conclusion }[]): Conclusion {
+export function worstConclusion(parts: readonly { readonly conclusion: Conclusion }[]): Conclusion {
   const has = (wanted: Conclusion) => parts.some(({ conclusion }) => conclusion === wanted)
   return has('not-linearizable') ? 'not-linearizable' : has('unknown') ? 'unknown' : 'linearizable'
 }
@@ -18,21 +18,21 @@ export interface Verdict {
   readonly model: ModelName
   readonly operations: number
   /** The parts that were checked separately (each a key, or the whole history), in order. */
-  readonly parts: readonly PartVerdict[]
+  readonly parts: readonly PartitionVerdict[]
 }
 
 /** Combines the verdicts of several independent histories. */
-export const allOf = (model: ModelName, verdicts: readonly Verdict[]): Verdict => ({
-  conclusion: worstOf(verdicts),
+export const combineVerdicts = (model: ModelName, verdicts: readonly Verdict[]): Verdict => ({
+  conclusion: worstConclusion(verdicts),
   model,
   operations: verdicts.reduce((sum, { operations }) => sum + operations, 0),
   parts: verdicts.flatMap(({ parts }) => parts),
 })
 
 /** The `reason` of a part of the history whose check was stopped, because another part had already failed. */
-export const NOT_CHECKED = 'not checked, because another part is not linearizable'
+export const NOT_CHECKED_REASON = 'not checked, because another part is not linearizable'
 
-export interface PartVerdict {
+export interface PartitionVerdict {
   /** The key whose operations form this part of the history, or `all` for the whole history. */
   readonly name: string
   readonly conclusion: Conclusion

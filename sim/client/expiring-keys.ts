@@ -2,14 +2,14 @@
  * A client that writes keys with a short time to live, and reads them in every read mode around their expiry.
  */
 import { type OperationResult, READ_POLICIES } from '../../client/core/events.ts'
-import type { ReadCommand, Versioned, WriteCommand } from '../../protocol/commands.ts'
+import type { ReadCommand, VersionedValue, WriteCommand } from '../../protocol/commands.ts'
 import { asKey, asMillis, type Key } from '../../protocol/ids.ts'
-import { slotOf } from '../../protocol/slots.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
-import { must } from '../rules/violation.ts'
-import { type Drawn, getOf } from './kv-operations.ts'
-import { answerOf, asProgram } from './programs.ts'
+import { assertInvariant } from '../rules/violation.ts'
+import { buildGetOperation, type GeneratedOperation } from './kv-operations.ts'
+import { fromProgramResult, operationToProgram } from './programs.ts'
 import type { SimClient } from './sim-client.ts'
 
 interface ExpiringKeysOptions {
@@ -43,7 +43,7 @@ const READS_MAX = 5
 const REST_MS = 300
 const TIMEOUT_MS = 5_000
 
-export class ExpiringKeys {
+export class ExpiryWorkload {
   readonly #options: ExpiringKeysOptions
   readonly #rng: Rng
   #keys = 0
@@ -75,8 +75,8 @@ export class ExpiringKeys {
     const [key, inHash] = [asKey(`expiring ${++this.#keys}.`), rng.chance(0.3)]
     const expiry = { type: 'span', ms: asMillis(Math.round(rng.scale(...LIVES_MS))) } as const
     const plain: WriteCommand = { type: 'put', key, value: Uint8Array.of(49), expiry, condition: null }
-    const drawn: Drawn = { type: 'write', input: { f: 'put', key, value: '1' }, command: plain }
-    const { command } = inHash ? asProgram(drawn, true) : drawn
+    const drawn: GeneratedOperation = { type: 'write', input: { f: 'put', key, value: '1' }, command: plain }
+    const { command } = inHash ? operationToProgram(drawn, true) : drawn
     const followed = {
       key,
       inHash,
@@ -105,15 +105,15 @@ export class ExpiringKeys {
   #read(followed: Followed): void {
     const { key, inHash } = followed
     const way = this.#rng.pick(['get', 'get', 'several', 'scan', 'program'] as const)
-    const plain = getOf(way === 'several' ? [key, asKey(`{${key}}`)] : [key])
-    const drawn = way === 'program' ? asProgram(plain, inHash) : plain
+    const plain = buildGetOperation(way === 'several' ? [key, asKey(`{${key}}`)] : [key])
+    const drawn = way === 'program' ? operationToProgram(plain, inHash) : plain
     const command: ReadCommand =
       way === 'scan' ? { type: 'scan', prefix: key, after: null, limit: 2 } : drawn.command
     const began = this.#slowestClock()
     const next = { ...followed, readsLeft: followed.readsLeft - 1 }
     const policy = this.#rng.pick(READ_POLICIES)
     const done = (result: OperationResult) => {
-      const answer = answerOf(drawn, result)
+      const answer = fromProgramResult(drawn, result)
       const found = answer.type === 'values' || answer.type === 'page' ? (answer.values[0] ?? null) : null
       // A scan that misses the key does not prove that the key has expired. It may have moved out of the
       // scanned chain.
@@ -136,11 +136,11 @@ export class ExpiringKeys {
     return () => Math.min(...clocks.map(({ process, ms }) => ms + process.leastWallSkewMs))
   }
 
-  #check({ key, wasAbsent }: Followed, found: Versioned | null, beganWallMs: number): void {
+  #check({ key, wasAbsent }: Followed, found: VersionedValue | null, beganWallMs: number): void {
     if (found === null) return
     const { name } = this.#options.client.process
-    must('ExpiryByHead', !wasAbsent, name, () => `"${key}" was absent, and is shown again`)
-    must(
+    assertInvariant('ExpiryByHead', !wasAbsent, name, () => `"${key}" was absent, and is shown again`)
+    assertInvariant(
       'ExpiryByHead',
       // Allow 1 ms of error, because clocks and the time limits of client caches are rounded to whole
       // milliseconds.
@@ -152,7 +152,7 @@ export class ExpiringKeys {
 }
 
 const sending = (key: Key) => ({
-  destination: { type: 'slot', slot: slotOf(key) } as const,
+  destination: { type: 'slot', slot: slotOfKey(key) } as const,
   timeoutMs: TIMEOUT_MS,
   bytes: 64,
 })

@@ -69,7 +69,7 @@ export class HistoryRecorder {
  * Pairs calls and answers for the checker. Operations that failed are left out; those without an answer stay
  * open.
  */
-export function operationsOf(events: readonly HistoryEvent[]): Operation[] {
+export function eventsToOperations(events: readonly HistoryEvent[]): Operation[] {
   const operations = new Map<number, Operation>()
   for (const event of events) {
     if (event.type === 'invoke') {

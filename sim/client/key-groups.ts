@@ -1,6 +1,6 @@
 import { asKey, type ChainId, type Key } from '../../protocol/ids.ts'
-import { SLOT_COUNT, slotOf } from '../../protocol/slots.ts'
-import { EDGES } from '../edges.ts'
+import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
+import { FIELD_BOUNDARIES } from '../boundary-values.ts'
 
 /**
  * A few keys of one chain that an operation may use together. The linearizability checker examines their
@@ -91,7 +91,8 @@ export class KeyGroups {
       tag = `{${this.#tags++}}`
       if (chainOf(this.chains, asKey(`${tag}a`)) === chain) break
     }
-    const longest = this.#all.length % LONG_KEY_EVERY === LONG_KEY_EVERY - 1 ? EDGES.keyBytes.greatest : 0
+    const longest =
+      this.#all.length % LONG_KEY_EVERY === LONG_KEY_EVERY - 1 ? FIELD_BOUNDARIES.keyBytes.greatest : 0
     return {
       chain,
       registers: Array.from({ length: REGISTERS }, (_, i) =>
@@ -109,6 +110,6 @@ export class KeyGroups {
 
 /** Finds the chain of a key. The chains share the slots evenly, as the manager assigns them. */
 function chainOf(chains: readonly ChainId[], key: Key): ChainId | null {
-  const slot = slotOf(key)
+  const slot = slotOfKey(key)
   return chains.find((_, i) => slot < Math.floor(((i + 1) * SLOT_COUNT) / chains.length)) ?? null
 }

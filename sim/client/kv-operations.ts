@@ -7,12 +7,12 @@ import type {
   Consistency,
   Expiry,
   ReadCommand,
-  Versioned,
+  VersionedValue,
   WriteCommand,
 } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
-import { type ProtocolTraits, supports } from '../../protocol/replication.ts'
-import type { KvExpect, KvInput, KvOutput, KvVersioned } from '../checker/operations.ts'
+import { type ProtocolTraits, supportsFeature } from '../../protocol/replication.ts'
+import type { KvInput, KvOutput, KvVersionedValue, KvWriteCondition } from '../checker/operations.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { KeyGroup } from './key-groups.ts'
 
@@ -28,7 +28,7 @@ interface DrawnRead {
   readonly command: ReadCommand
 }
 
-export type Drawn = DrawnWrite | DrawnRead
+export type GeneratedOperation = DrawnWrite | DrawnRead
 
 /** How often each kind of operation is drawn, relative to the others. */
 const WEIGHTS = {
@@ -43,15 +43,17 @@ const WEIGHTS = {
   txn: 1,
 } as const
 
-export type Kind = keyof typeof WEIGHTS
-const KINDS = (Object.keys(WEIGHTS) as Kind[]).flatMap((kind) => new Array<Kind>(WEIGHTS[kind]).fill(kind))
+export type KvOperationKind = keyof typeof WEIGHTS
+const KINDS = (Object.keys(WEIGHTS) as KvOperationKind[]).flatMap((kind) =>
+  new Array<KvOperationKind>(WEIGHTS[kind]).fill(kind),
+)
 
 /** What a protocol must support for those kinds that do not have the name of their operation. */
 const NEEDS = { cas: 'conditions', txn: 'transaction' } as const
 
 /** Returns the kinds of operations that a protocol supports, each as often as its weight says. */
-export const kindsOf = (protocol: ProtocolTraits): readonly Kind[] =>
-  KINDS.filter((kind) => supports(protocol, kind === 'cas' || kind === 'txn' ? NEEDS[kind] : kind))
+export const weightedOperationKinds = (protocol: ProtocolTraits): readonly KvOperationKind[] =>
+  KINDS.filter((kind) => supportsFeature(protocol, kind === 'cas' || kind === 'txn' ? NEEDS[kind] : kind))
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
@@ -63,13 +65,18 @@ const NEVER: Expiry = { type: 'set', atWallMs: asMillis(0) }
  *
  * @param value - a unique value, which no earlier write has used.
  */
-export function draw(rng: Rng, group: KeyGroup, value: string, kinds: readonly Kind[] = KINDS): Drawn {
+export function generateKvOperation(
+  rng: Rng,
+  group: KeyGroup,
+  value: string,
+  kinds: readonly KvOperationKind[] = KINDS,
+): GeneratedOperation {
   const key = rng.pick(group.registers)
   switch (rng.pick(kinds)) {
     case 'get':
-      return drawGet(rng, group)
+      return generateGet(rng, group)
     case 'multi-get':
-      return getOf(rng.shuffled(group.registers).slice(0, 2))
+      return buildGetOperation(rng.shuffled(group.registers).slice(0, 2))
     case 'put':
       return write(
         { f: 'put', key, value },
@@ -107,10 +114,10 @@ export function draw(rng: Rng, group: KeyGroup, value: string, kinds: readonly K
 }
 
 /** Draws a read of one key of the group, which may be its counter key. */
-export const drawGet = (rng: Rng, group: KeyGroup): DrawnRead =>
-  getOf([rng.chance(0.2) ? group.counter : rng.pick(group.registers)])
+export const generateGet = (rng: Rng, group: KeyGroup): DrawnRead =>
+  buildGetOperation([rng.chance(0.2) ? group.counter : rng.pick(group.registers)])
 
-export function getOf(keys: readonly Key[]): DrawnRead {
+export function buildGetOperation(keys: readonly Key[]): DrawnRead {
   const [only] = keys
   const input: DrawnRead['input'] =
     only !== undefined && keys.length === 1 ? { f: 'get', key: only } : { f: 'multi-get', keys }
@@ -122,13 +129,13 @@ const write = (input: KvInput, command: WriteCommand): DrawnWrite => ({ type: 'w
 /**
  * Draws a write's condition. It usually expects the last seen state, so some conditions hold and some fail.
  */
-function expectation(rng: Rng, group: KeyGroup, key: Key): KvExpect {
+function expectation(rng: Rng, group: KeyGroup, key: Key): KvWriteCondition {
   const shown = group.shown.get(key)
   if (shown === undefined || rng.chance(0.1)) return { value: null }
   return rng.chance(0.5) ? { version: shown.version } : { value: shown.value }
 }
 
-function conditionOf(expect: KvExpect): Condition {
+function conditionOf(expect: KvWriteCondition): Condition {
   if ('version' in expect) return { type: 'version', version: asSeq(expect.version) }
   return expect.value === null ? { type: 'absent' } : { type: 'value', value: encoder.encode(expect.value) }
 }
@@ -156,10 +163,10 @@ function drawTransaction(rng: Rng, group: KeyGroup, value: string): DrawnWrite {
 }
 
 /** Converts a result for the checker. Returns null if the operation changed nothing and reveals nothing. */
-export function outputOf(input: KvInput, result: OperationResult): KvOutput | null {
+export function toCheckerOutput(input: KvInput, result: OperationResult): KvOutput | null {
   switch (result.type) {
     case 'values': {
-      const values = result.values.map(shownOf)
+      const values = result.values.map(toCheckerValue)
       return input.f === 'get' ? { found: values[0] ?? null } : { values }
     }
     case 'written':
@@ -170,9 +177,9 @@ export function outputOf(input: KvInput, result: OperationResult): KvOutput | nu
         ? { version: result.version, number: result.number }
         : { version: result.version }
     case 'unmatched':
-      return { matched: false, current: shownOf(result.current) }
+      return { matched: false, current: toCheckerValue(result.current) }
     case 'read-back': {
-      const reads = result.reads.map(shownOf)
+      const reads = result.reads.map(toCheckerValue)
       return result.applied ? { applied: true, version: result.version, reads } : { applied: false, reads }
     }
     default:
@@ -180,11 +187,11 @@ export function outputOf(input: KvInput, result: OperationResult): KvOutput | nu
   }
 }
 
-export const shownOf = (found: Versioned | null): KvVersioned | null =>
+export const toCheckerValue = (found: VersionedValue | null): KvVersionedValue | null =>
   found === null ? null : { value: decoder.decode(found.value), version: found.version }
 
 /** Draws the consistency level of a weak read. The linearizability checker ignores such reads. */
-export function drawConsistency(rng: Rng): Consistency {
+export function generateWeakConsistency(rng: Rng): Consistency {
   switch (rng.below(3)) {
     case 0:
       return { type: 'eventual' }

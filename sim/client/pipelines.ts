@@ -4,7 +4,7 @@ import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Mutation, WriteCommand } from '../../protocol/commands.ts'
 import { asKey, asMillis, type Key } from '../../protocol/ids.ts'
 import { invariant } from '../../protocol/invariants.ts'
-import { slotOf } from '../../protocol/slots.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { SimClient } from './sim-client.ts'
 
@@ -30,7 +30,7 @@ interface Written {
   readonly version: number
 }
 
-export class Pipelines {
+export class PipelinedWriteWorkload {
   readonly #client: SimClient
   readonly #rng: Rng
   readonly #keys: readonly Key[]
@@ -84,7 +84,7 @@ export class Pipelines {
   #write(key: Key, command: WriteCommand): void {
     const call = ++this.#calls
     const { process } = this.#client
-    const destination = { type: 'slot', slot: slotOf(key) } as const
+    const destination = { type: 'slot', slot: slotOfKey(key) } as const
     process.note('invoke', () => `pipelined ${call}: ${keysOfCommand(command).join(', ')}`)
     this.open++
     this.#client.submit(

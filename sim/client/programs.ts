@@ -4,7 +4,7 @@
  */
 import { evaluate } from '../../chain/commands/evaluate.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { noPrograms, type ProgramOutcome, type ProgramState } from '../../chain/programs/programs.ts'
+import { noOpProgramRunner, type ProgramOutcome, type ProgramState } from '../../chain/programs/programs.ts'
 import type { OperationResult } from '../../client/core/events.ts'
 import {
   readWriteCommand,
@@ -15,25 +15,31 @@ import {
 import { beginPayload } from '../../protocol/codec/field-writer.ts'
 import { FieldReader } from '../../protocol/codec/fields.ts'
 import {
-  MEMBERS,
-  noteOf,
-  partsOf,
-  type Root,
-  rootOf,
-  rootToBytes,
-  trimOf,
+  type CollectionRoot,
+  changeNoteKey,
+  decodeCollectionRoot,
+  encodeCollectionRoot,
+  MEMBER_KEY_LETTERS,
+  partKeyPrefix,
+  trimRecordKey,
 } from '../../protocol/collections.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
-import type { Call, Mutation, ReadCommand, Versioned, WriteCommand } from '../../protocol/commands.ts'
+import type {
+  Mutation,
+  ProgramCall,
+  ReadCommand,
+  VersionedValue,
+  WriteCommand,
+} from '../../protocol/commands.ts'
 import type { Write } from '../../protocol/entry.ts'
 import { asKey, asMillis, type Key, type Seq } from '../../protocol/ids.ts'
-import type { Drawn } from './kv-operations.ts'
+import type { GeneratedOperation } from './kv-operations.ts'
 
 /**
  * Converts a random operation into a program (a batch that a replica runs atomically) with the same effect
  * and answer. With `inHashes`, the program stores each value inside a hash.
  */
-export function asProgram<D extends Drawn>(drawn: D, inHashes: boolean): D {
+export function operationToProgram<D extends GeneratedOperation>(drawn: D, inHashes: boolean): D {
   const keys = keysOfCommand(drawn.command)
   const command: WriteCommand | ReadCommand =
     drawn.type === 'write' ? drawn.command : { type: 'transaction', compares: [], reads: keys, writes: [] }
@@ -43,11 +49,11 @@ export function asProgram<D extends Drawn>(drawn: D, inHashes: boolean): D {
   // A program normally declares all its keys. A read declares only the first, to imitate a Redis script that
   // uses undeclared keys.
   const declared = drawn.type === 'write' ? keys : keys.slice(0, 1)
-  return { ...drawn, command: { type: 'call', keys: declared, payload: to.end() } satisfies Call }
+  return { ...drawn, command: { type: 'call', keys: declared, payload: to.end() } satisfies ProgramCall }
 }
 
-/** Runs a program from `asProgram` on a replica. */
-export function runSimProgram({ keys, payload }: Call, state: ProgramState): ProgramOutcome {
+/** Runs a program from `operationToProgram` on a replica. */
+export function runSimProgram({ keys, payload }: ProgramCall, state: ProgramState): ProgramOutcome {
   if (state.trimBudget !== undefined)
     return { writes: keys.flatMap((key) => new RegistersInHashes(state).cleanupOf(key)), reply: payload }
   const reader = new FieldReader(payload)
@@ -56,7 +62,7 @@ export function runSimProgram({ keys, payload }: Call, state: ProgramState): Pro
   for (const key of keysOfCommand(command)) if (!keys.includes(key)) state.undeclared?.use(key)
   const { seq, wallMs } = state
   const newest: ProgramState['newest'] = (key) => (hashes ?? state).newest(key)
-  const context = { newest, seq, wallMs, limits: CHAIN_LIMITS, keepsResult: true, call: noPrograms }
+  const context = { newest, seq, wallMs, limits: CHAIN_LIMITS, keepsResult: true, call: noOpProgramRunner }
   const { writes, result } = evaluate(command, context)
   const to = beginPayload()
   writeWriteResult(to, result)
@@ -80,7 +86,7 @@ class RegistersInHashes {
     this.#state = state
   }
 
-  newest(key: Key): Versioned | null {
+  newest(key: Key): VersionedValue | null {
     const found = this.#state.newest(key)
     const root = this.#rootOf(key)
     if (found !== null && root?.body !== undefined) return { ...found, value: root.body }
@@ -97,14 +103,20 @@ class RegistersInHashes {
     if (value === null) return this.#deletionOf(key)
     const { seq } = this.#state
     if (seq % 4 === 0) {
-      const packed = rootToBytes({ type: 'hash', born: seq, counts: [1, 0], body: value, isPacked: true })
-      const note = mutationOf({ key: noteOf(fieldOf(key, seq, 0)), value, expiresAtWallMs: NEVER })
+      const packed = encodeCollectionRoot({
+        type: 'hash',
+        born: seq,
+        counts: [1, 0],
+        body: value,
+        isPacked: true,
+      })
+      const note = mutationOf({ key: changeNoteKey(fieldOf(key, seq, 0)), value, expiresAtWallMs: NEVER })
       return [note, mutationOf({ key, value: packed, expiresAtWallMs })]
     }
     const old = seq % 2 === 0 ? null : this.#rootOf(key)
     const [born, side] = old === null ? [seq, 0] : [old.born, 1 - sideOf(old)]
-    const root = rootToBytes({ type: 'hash', born, counts: [1, side] })
-    const record = { key: trimOf(key, born), value: new Uint8Array(0), expiresAtWallMs: NEVER }
+    const root = encodeCollectionRoot({ type: 'hash', born, counts: [1, side] })
+    const record = { key: trimRecordKey(key, born), value: new Uint8Array(0), expiresAtWallMs: NEVER }
     return [
       mutationOf({ key: fieldOf(key, born, side), value, expiresAtWallMs: NEVER }),
       mutationOf({ key, value: root, expiresAtWallMs }),
@@ -127,25 +139,25 @@ class RegistersInHashes {
   cleanupOf(key: Key): readonly Mutation[] {
     const root = this.#rootOf(key)
     if (root === null) return []
-    const keys = [fieldOf(key, root.born, 1 - sideOf(root)), trimOf(key, root.born)]
+    const keys = [fieldOf(key, root.born, 1 - sideOf(root)), trimRecordKey(key, root.born)]
     return keys.map((each) => ({ type: 'delete', key: each }))
   }
 
-  #rootOf(key: Key): Root | null {
+  #rootOf(key: Key): CollectionRoot | null {
     const found = this.#state.newest(key)
-    return found === null ? null : rootOf(found.value)
+    return found === null ? null : decodeCollectionRoot(found.value)
   }
 }
 
 const NEVER = asMillis(0)
 
-const sideOf = (root: Root): number => root.counts[1] ?? 0
+const sideOf = (root: CollectionRoot): number => root.counts[1] ?? 0
 
 const fieldOf = (key: Key, born: Seq, side: number): Key =>
-  asKey(`${partsOf(key, born)}${MEMBERS.hash}1234value${side}`)
+  asKey(`${partKeyPrefix(key, born)}${MEMBER_KEY_LETTERS.hash}1234value${side}`)
 
 /** Converts a program's result into the result that the plain command would have returned. */
-export function answerOf(drawn: Drawn, result: OperationResult): OperationResult {
+export function fromProgramResult(drawn: GeneratedOperation, result: OperationResult): OperationResult {
   if (drawn.command.type !== 'call') return result
   const values = result.type === 'values' ? result.values : result.type === 'read-back' ? result.reads : []
   const [reply] = values

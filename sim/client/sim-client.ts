@@ -3,12 +3,12 @@ import { CLIENT_LIMITS, type ClientLimits } from '../../client/core/limits.ts'
 import { type ClientState, createClientState } from '../../client/core/state.ts'
 import { readClock, step } from '../../client/core/step.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'
-import { type Batch, decodeBatch } from '../../protocol/codec/batch.ts'
+import { decodeBatch, type MessageBatch } from '../../protocol/codec/batch.ts'
 import { encodeClientPayloads } from '../../protocol/codec/client-codec.ts'
 import type { StoreError } from '../../protocol/errors.ts'
 import { asMillis, asRequestId, type ChainId, type Key, type RequestId } from '../../protocol/ids.ts'
-import type { SleepWatch } from '../../protocol/sleep-watch.ts'
-import { slotOf } from '../../protocol/slots.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
+import type { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import type { Timer } from '../../protocol/timers.ts'
 import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
@@ -50,23 +50,23 @@ interface SimClientOptions {
 const SMALL_CACHE = { keysMax: 4, bytesMax: 1024 * 1024 }
 
 /** Receives the result of an operation. It is called once, unless the process crashes first. */
-export interface Waiter {
+export interface OperationCallbacks {
   done(result: OperationResult): void
   failed(error: StoreError): void
 }
 
 /**
  * Runs the real state machine of our own (non-Redis) client in a simulated process. In a real process, the
- * class `Engine` does this job.
+ * class `ClientEngine` does this job.
  */
 export class SimClient implements ClientOutbox {
   readonly process: SimProcess
   readonly #options: SimClientOptions
   readonly #losses: Rng
   #state: ClientState | null = null
-  #clock: SleepWatch | null = null
+  #clock: SuspendDetector | null = null
   #transport: SimTransport | null = null
-  #waiters = new Map<RequestId, Waiter>()
+  #waiters = new Map<RequestId, OperationCallbacks>()
   #batches = new Map<string, ClientMessage[]>()
   /**
    * Answers that the client's state machine has produced while handling the current event. They are delivered
@@ -126,14 +126,14 @@ export class SimClient implements ClientOutbox {
    * such chain.
    */
   chainOf(key: Key): ChainId | null {
-    return this.#state?.routing.chainOfSlot(slotOf(key)) ?? null
+    return this.#state?.routing.chainOfSlot(slotOfKey(key)) ?? null
   }
 
   /**
    * Starts an operation. @returns false if the client's process is down, so that the operation was not
    * started.
    */
-  submit(operation: DistributiveOmit<Operation, 'id'>, waiter: Waiter): boolean {
+  submit(operation: DistributiveOmit<Operation, 'id'>, waiter: OperationCallbacks): boolean {
     if (this.#state === null) return false
     const id = asRequestId(this.#nextId++)
     this.#waiters.set(id, waiter)
@@ -177,7 +177,7 @@ export class SimClient implements ClientOutbox {
   }
 
   #onPayload(from: string, payload: unknown): void {
-    const batch = payload instanceof Uint8Array ? decodeBatch(payload) : (payload as Batch)
+    const batch = payload instanceof Uint8Array ? decodeBatch(payload) : (payload as MessageBatch)
     if (batch.type !== 'server') throw new Error(`${from} sends a ${batch.type} batch to a client`)
     this.process.note('server', () => `${from}: ${batch.messages.map(({ type }) => type).join(', ')}`)
     const nowMs = this.#now()

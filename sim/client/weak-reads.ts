@@ -1,5 +1,5 @@
 import type { OperationResult } from '../../client/core/events.ts'
-import type { Versioned } from '../../protocol/commands.ts'
+import type { VersionedValue } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
 
@@ -70,14 +70,14 @@ export class WeakReadChecker {
    * Checks that a value is not older than the key's newest write up to the seq `floor`. An absent key passes:
    * it has no version to compare, and its deletion may be uncommitted.
    */
-  #checkNotOlder(chain: ChainId, key: Key, value: Versioned | null, floor: number): void {
+  #checkNotOlder(chain: ChainId, key: Key, value: VersionedValue | null, floor: number): void {
     const seen = this.#committed.newest(chain, key, floor)
     if (value === null || seen === null || value.version >= seen.seq) return
     throw this.#violation(chain, `${key} is said to be ${value.version} after ${seen.seq}`)
   }
 
   /** A value that is returned as committed must come from the key's newest committed write up to `at`. */
-  #checkCommitted(chain: ChainId, key: Key, value: Versioned | null, at: number): void {
+  #checkCommitted(chain: ChainId, key: Key, value: VersionedValue | null, at: number): void {
     const newest = this.#committed.newest(chain, key, at)
     const same =
       value === null

@@ -2,24 +2,29 @@ import { READ_POLICIES } from '../../client/core/events.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Consistency } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { missingOperation, PROTOCOLS, type ProtocolTraits, supports } from '../../protocol/replication.ts'
-import { slotOf } from '../../protocol/slots.ts'
+import {
+  missingFeature,
+  PROTOCOLS,
+  type ProtocolTraits,
+  supportsFeature,
+} from '../../protocol/replication.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
-import { atEdges, toEdge } from './edges.ts'
+import { padToBoundaryLength, withBoundaryValues } from './boundary-values.ts'
 import type { HistoryRecorder } from './history.ts'
 import type { KeyGroup, KeyGroups } from './key-groups.ts'
 import {
-  type Drawn,
-  draw,
-  drawConsistency,
-  drawGet,
-  getOf,
-  type Kind,
-  kindsOf,
-  outputOf,
+  buildGetOperation,
+  type GeneratedOperation,
+  generateGet,
+  generateKvOperation,
+  generateWeakConsistency,
+  type KvOperationKind,
+  toCheckerOutput,
+  weightedOperationKinds,
 } from './kv-operations.ts'
-import { answerOf, asProgram } from './programs.ts'
+import { fromProgramResult, operationToProgram } from './programs.ts'
 import type { SimClient } from './sim-client.ts'
 import { type CommittedHistory, WeakReadChecker } from './weak-reads.ts'
 
@@ -105,7 +110,7 @@ export class Workload {
   /** Logical clients that do nothing but use keys while another client is writing them. */
   readonly #echoes: LogicalProcess[] = []
   readonly #protocol: ProtocolTraits
-  readonly #kinds: readonly Kind[]
+  readonly #kinds: readonly KvOperationKind[]
   readonly #echoRng: Rng
   readonly #edgeRng: Rng
   readonly #programRng: Rng
@@ -121,7 +126,7 @@ export class Workload {
     this.#client = options.client
     this.#rng = options.rng
     this.#protocol = options.protocol ?? PROTOCOLS.craq
-    this.#kinds = kindsOf(this.#protocol)
+    this.#kinds = weightedOperationKinds(this.#protocol)
     this.#echoRng = options.rng.fork('echoes')
     this.#edgeRng = options.rng.fork('edges')
     this.#programRng = options.rng.fork('procedures') // keep this label: it is part of the rng's seed
@@ -186,14 +191,14 @@ export class Workload {
     if (one === undefined) return
     const reads = groups.flatMap((group) => {
       const keys = [...group.registers, group.counter]
-      return supports(this.#protocol, 'multi-get')
+      return supportsFeature(this.#protocol, 'multi-get')
         ? [{ group, keys }]
         : keys.map((key) => ({ group, keys: [key] }))
     })
     const next = (at: number): void => {
       const read = reads[at]
       if (read === undefined) return done()
-      this.#run(one, read.group, getOf(read.keys), (answered) => next(answered ? at + 1 : at))
+      this.#run(one, read.group, buildGetOperation(read.keys), (answered) => next(answered ? at + 1 : at))
     }
     next(0)
   }
@@ -228,14 +233,19 @@ export class Workload {
     this.#run(one, group, drawn, () => this.#think(one))
   }
 
-  #draw(group: KeyGroup, value: string): Drawn {
+  #draw(group: KeyGroup, value: string): GeneratedOperation {
     const [edges, share] = [this.#edgeRng, this.#options.edgeShare]
-    const drawn = draw(this.#rng, group, edges.chance(share / 2) ? toEdge(edges, value) : value, this.#kinds)
-    const extreme = edges.chance(share) ? atEdges(edges, drawn) : drawn
-    const shown = missingOperation(this.#protocol, extreme.command) === null ? extreme : drawn
-    const hasPrograms = this.#options.programs && supports(this.#protocol, 'call')
+    const drawn = generateKvOperation(
+      this.#rng,
+      group,
+      edges.chance(share / 2) ? padToBoundaryLength(edges, value) : value,
+      this.#kinds,
+    )
+    const extreme = edges.chance(share) ? withBoundaryValues(edges, drawn) : drawn
+    const shown = missingFeature(this.#protocol, extreme.command) === null ? extreme : drawn
+    const hasPrograms = this.#options.programs && supportsFeature(this.#protocol, 'call')
     const isProgram = hasPrograms && this.#programRng.chance(PROGRAM_SHARE)
-    return isProgram && !group.inHashes ? asProgram(shown, false) : shown
+    return isProgram && !group.inHashes ? operationToProgram(shown, false) : shown
   }
 
   /** Schedules an operation, by another process, on the key that is about to be written. */
@@ -248,7 +258,9 @@ export class Workload {
       const one = this.#idleEcho()
       const isRival = this.#protocol.writers === 'any' && this.#echoRng.chance(RIVAL_SHARE)
       const registers = key === group.counter ? group.registers : [key]
-      const drawn = isRival ? this.#draw({ ...group, registers }, this.#newValue(one)) : getOf([key])
+      const drawn = isRival
+        ? this.#draw({ ...group, registers }, this.#newValue(one))
+        : buildGetOperation([key])
       this.#run(one, group, drawn, () => {})
     })
   }
@@ -260,7 +272,9 @@ export class Workload {
   #readAgain(group: KeyGroup, key: Key, times: number): void {
     this.#client.process.timers.after(this.#againRng.fraction() * AGAIN.withinMs, () => {
       if (this.#finishing || times === 0) return
-      this.#run(this.#idleEcho(), group, getOf([key]), () => this.#readAgain(group, key, times - 1))
+      this.#run(this.#idleEcho(), group, buildGetOperation([key]), () =>
+        this.#readAgain(group, key, times - 1),
+      )
     })
   }
 
@@ -283,8 +297,13 @@ export class Workload {
     return this.#rng.scale(...TIMEOUT_MS)
   }
 
-  #run(one: LogicalProcess, group: KeyGroup, wanted: Drawn, then: (answered: boolean) => void): void {
-    const drawn = group.inHashes ? asProgram(wanted, true) : wanted
+  #run(
+    one: LogicalProcess,
+    group: KeyGroup,
+    wanted: GeneratedOperation,
+    then: (answered: boolean) => void,
+  ): void {
+    const drawn = group.inHashes ? operationToProgram(wanted, true) : wanted
     const { process } = this.#client
     if (!process.alive) return
     const op = this.#history.invoke(one.name, drawn.input)
@@ -295,18 +314,20 @@ export class Workload {
     process.note('invoke', () => `${op} ${one.name} ${JSON.stringify(drawn.input)}`)
     const key = keyOf(drawn)
     const common = {
-      destination: { type: 'slot', slot: slotOf(key) } as const,
+      destination: { type: 'slot', slot: slotOfKey(key) } as const,
       timeoutMs: this.#timeoutMs(),
       bytes: 64,
     }
     const waiter = {
-      done: (result: Parameters<typeof outputOf>[1]) => {
+      done: (result: Parameters<typeof toCheckerOutput>[1]) => {
         close(one)
         // Without a leader, a delete may store a tombstone even if the key is absent. The checker's model
         // gives such a delete no version.
         const isBlind = this.#protocol.writers === 'any' && drawn.input.f === 'delete'
         const output =
-          isBlind && result.type === 'written' ? {} : outputOf(drawn.input, answerOf(drawn, result))
+          isBlind && result.type === 'written'
+            ? {}
+            : toCheckerOutput(drawn.input, fromProgramResult(drawn, result))
         process.note('ok', () => `${op} ${JSON.stringify(output)}`)
         this.#checker?.saw(group.chain, result)
         if (output === null) this.#history.fail(op, result.type)
@@ -350,16 +371,16 @@ export class Workload {
   #readWeakly(one: LogicalProcess, group: KeyGroup): void {
     const { chain } = group
     const checker = this.#checker
-    const read = drawGet(this.#rng, group)
+    const read = generateGet(this.#rng, group)
     const floor = checker?.floor(chain) ?? 0
     this.#client.submit(
       {
         type: 'read',
-        destination: { type: 'slot', slot: slotOf(keyOf(read)) },
+        destination: { type: 'slot', slot: slotOfKey(keyOf(read)) },
         timeoutMs: this.#timeoutMs(),
         bytes: 64,
         command: read.command,
-        consistency: drawConsistency(this.#rng),
+        consistency: generateWeakConsistency(this.#rng),
         policy: this.#rng.pick(READ_POLICIES),
       },
       {
@@ -380,13 +401,17 @@ function close(one: LogicalProcess): void {
   one.open = null
 }
 
-function keyOf({ command }: Drawn): Key {
+function keyOf({ command }: GeneratedOperation): Key {
   if (command.type === 'transaction') return (command.writes[0]?.key ?? command.reads[0]) as Key
   return keysOfCommand(command)[0] as Key
 }
 
 /** Remembers the returned values and versions, for the conditions of later writes. */
-function remember(group: KeyGroup, drawn: Drawn, output: ReturnType<typeof outputOf>): void {
+function remember(
+  group: KeyGroup,
+  drawn: GeneratedOperation,
+  output: ReturnType<typeof toCheckerOutput>,
+): void {
   const { input } = drawn
   if (output === null) return
   const note = (key: string, value: string | null, version: number | undefined) => {

@@ -1,17 +1,20 @@
-import { coordinatorOver } from '../../client/coordinator/session-client.ts'
-import type { ControlPorts } from '../../runtime/control-ports.ts'
+import { openCoordinatorClient } from '../../client/coordinator/session-client.ts'
+import type { ControlEnvironment } from '../../runtime/control-environment.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { SimProcess } from '../kernel/process.ts'
-import { SimIncarnation, type SimSite, sessionPlatform } from './session-platform.ts'
+import { SimIncarnation, type SimProcessContext, simSessionPlatform } from './session-platform.ts'
 
 /**
  * Creates the simulated interfaces to the outside ("ports") that the chain manager and a server's membership
  * code use. They work until the process crashes.
  */
-export function simControlPorts(site: SimSite, incarnation = new SimIncarnation(site)): ControlPorts {
-  const platform = sessionPlatform(site, incarnation)
+export function simControlPorts(
+  site: SimProcessContext,
+  incarnation = new SimIncarnation(site),
+): ControlEnvironment {
+  const platform = simSessionPlatform(site, incarnation)
   return {
-    openSession: (options) => coordinatorOver(options, platform),
+    openSession: (options) => openCoordinatorClient(options, platform),
     timers: incarnation.timers,
     logger: traceLogger(site.process),
     onBug: incarnation.onBug,

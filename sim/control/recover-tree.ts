@@ -1,9 +1,9 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { chainIds } from '../../coordinator/manager/placement.ts'
-import { recoverChains, withKnownChains } from '../../coordinator/manager/recovery.ts'
-import { readOldTree, writeTree } from '../../coordinator/manager-process/write-tree.ts'
+import { recoverChains, withRaisedChainCount } from '../../coordinator/manager/recovery.ts'
+import { readOldTree, writeRecoveredTree } from '../../coordinator/manager-process/write-tree.ts'
 import { newestOptions } from '../../protocol/cluster.ts'
-import { serverReportOf } from '../../server/status/report.ts'
+import { toRecoveryReport } from '../../server/status/report.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
 /**
@@ -22,8 +22,8 @@ export async function recoverTree(
   const there = old.cluster?.options ?? null
   const newest = newestOptions(heard.flatMap(({ cluster }) => cluster ?? []))
   if (newest === null) return false
-  const reports = heard.map(serverReportOf)
-  const options = withKnownChains(newest, reports)
+  const reports = heard.map(toRecoveryReport)
+  const options = withRaisedChainCount(newest, reports)
   const kept = there?.clusterId === options.clusterId ? old.chains.flatMap(({ config }) => config ?? []) : []
   const found = recoverChains(chainIds(options.chainCount), reports, kept)
   // A server may have been assigned to a new chain without knowing it yet. Recovery then suspects that the
@@ -33,7 +33,7 @@ export async function recoverTree(
   const { doubts } = heard.length < servers.length ? found : recoverChains(used, reports, kept)
   if (doubts.length > 0) return false
   const generation = (options.generation ?? 0) + 1
-  await writeTree(client, old, {
+  await writeRecoveredTree(client, old, {
     options: { ...options, generation },
     configurations: found.configurations,
   })

@@ -1,4 +1,8 @@
-import type { Link, LinkEvents, SessionPlatform } from '../../client/coordinator/platform.ts'
+import type {
+  CoordinatorSocket,
+  CoordinatorSocketEvents,
+  SessionPlatform,
+} from '../../client/coordinator/platform.ts'
 import type { Timer, Timers } from '../../protocol/timers.ts'
 import type { Link as SimLink } from '../kernel/connection.ts'
 import type { Network } from '../kernel/network.ts'
@@ -11,13 +15,13 @@ import type { SimProcess } from '../kernel/process.ts'
 export const CLIENT_LISTENER = 'client'
 
 /** The environment of simulated code: its process and the network. */
-export interface SimSite {
+export interface SimProcessContext {
   readonly process: SimProcess
   readonly network: Network
 }
 
 const NO_TIMER: Timer = { cancel: () => {} }
-const NO_LINK: Link = { write: () => {}, destroy: () => {} }
+const NO_LINK: CoordinatorSocket = { write: () => {}, destroy: () => {} }
 
 /**
  * Timers and network links for promise-based code in one incarnation of a process (its run from a start to a
@@ -25,10 +29,10 @@ const NO_LINK: Link = { write: () => {}, destroy: () => {} }
  * this class ignores all calls once its incarnation has ended.
  */
 export class SimIncarnation {
-  readonly #site: SimSite
+  readonly #site: SimProcessContext
   readonly #incarnation: number
 
-  constructor(site: SimSite) {
+  constructor(site: SimProcessContext) {
     this.#site = site
     this.#incarnation = site.process.incarnation
   }
@@ -56,7 +60,7 @@ export class SimIncarnation {
     this.#site.process.kernel.scheduler.promised()
   }
 
-  dial(host: string, events: LinkEvents): Link {
+  dial(host: string, events: CoordinatorSocketEvents): CoordinatorSocket {
     if (this.isOver) return NO_LINK
     const { network, process } = this.#site
     const link: SimLink = network.dial(process, network.standIn(process.name, host), CLIENT_LISTENER, {
@@ -86,7 +90,10 @@ export class SimIncarnation {
  * Builds the simulated timers, random numbers and links that the coordinators' client library needs for a
  * session.
  */
-export function sessionPlatform(site: SimSite, incarnation = new SimIncarnation(site)): SessionPlatform {
+export function simSessionPlatform(
+  site: SimProcessContext,
+  incarnation = new SimIncarnation(site),
+): SessionPlatform {
   return {
     timers: {
       ...incarnation.timers,

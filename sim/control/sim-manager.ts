@@ -6,7 +6,7 @@ import {
 import type { ManagerStatus } from '../../coordinator/manager-process/status.ts'
 import { CLUSTER_ID } from '../server/sim-data-server.ts'
 import { simControlPorts } from './control-ports.ts'
-import { SimIncarnation, type SimSite } from './session-platform.ts'
+import { SimIncarnation, type SimProcessContext } from './session-platform.ts'
 
 type SimManagerOptions = Omit<ManagerOptions, 'coordinator'> & {
   /** Names of the coordinators' processes. */
@@ -23,7 +23,10 @@ export class SimManager {
   readonly #incarnation: SimIncarnation
   readonly #manager: Manager
 
-  constructor(site: SimSite, { coordinators, clusterId = CLUSTER_ID, ...options }: SimManagerOptions) {
+  constructor(
+    site: SimProcessContext,
+    { coordinators, clusterId = CLUSTER_ID, ...options }: SimManagerOptions,
+  ) {
     this.#incarnation = new SimIncarnation(site)
     this.#manager = new ManagerLoop(
       { ...options, coordinator: coordinators },

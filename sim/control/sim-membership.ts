@@ -4,7 +4,7 @@ import type { ChainId, Incarnation, ServerId } from '../../protocol/ids.ts'
 import { Membership } from '../../server/membership/membership.ts'
 import type { MembershipOptions } from '../../server/membership/membership-ports.ts'
 import { simControlPorts } from './control-ports.ts'
-import { SimIncarnation, type SimSite } from './session-platform.ts'
+import { SimIncarnation, type SimProcessContext } from './session-platform.ts'
 
 /**
  * Runs the real membership code of a data server (its session with the coordinators, and its lease) in a
@@ -15,7 +15,7 @@ export class SimMembership {
   readonly #membership: Membership
 
   /** @param options.coordinators - names of the coordinators' processes. */
-  constructor(site: SimSite, options: Omit<MembershipOptions, 'ports'>) {
+  constructor(site: SimProcessContext, options: Omit<MembershipOptions, 'ports'>) {
     this.#incarnation = new SimIncarnation(site)
     this.#membership = new Membership({ ...options, ports: simControlPorts(site, this.#incarnation) })
   }

@@ -3,8 +3,8 @@
  * coordinator/process/peer-links.ts does.
  */
 
-import type { PeerPort } from '../../coordinator/process/member-ports.ts'
-import type { PeerMessage, PeerPayload } from '../../coordinator/process/peer-messages.ts'
+import type { PeerSender } from '../../coordinator/process/member-environment.ts'
+import type { CoordinatorMessage, CoordinatorPayload } from '../../coordinator/process/peer-messages.ts'
 import type { MemberId } from '../../coordinator/raft/ids.ts'
 import type { SimTransport } from '../kernel/transport.ts'
 
@@ -13,16 +13,16 @@ import type { SimTransport } from '../kernel/transport.ts'
  * links.
  */
 export interface PeerCodec {
-  encode(payload: PeerPayload): Uint8Array
-  decode(bytes: Uint8Array): PeerPayload
+  encode(payload: CoordinatorPayload): Uint8Array
+  decode(bytes: Uint8Array): CoordinatorPayload
 }
 
 /** Sends messages by reference, which is cheap, or as bytes. */
-export class SimPeers implements PeerPort {
+export class SimPeers implements PeerSender {
   readonly #transport: SimTransport
   readonly #ensembleId: () => string
   readonly #codec: PeerCodec | null
-  readonly #batches = new Map<MemberId, PeerMessage[]>()
+  readonly #batches = new Map<MemberId, CoordinatorMessage[]>()
 
   constructor(transport: SimTransport, ensembleId: () => string, codec: PeerCodec | null) {
     this.#transport = transport
@@ -30,7 +30,7 @@ export class SimPeers implements PeerPort {
     this.#codec = codec
   }
 
-  send(to: MemberId, message: PeerMessage): void {
+  send(to: MemberId, message: CoordinatorMessage): void {
     const batch = this.#batches.get(to)
     if (batch === undefined) this.#batches.set(to, [message])
     else batch.push(message)
@@ -38,7 +38,7 @@ export class SimPeers implements PeerPort {
 
   flush(): readonly MemberId[] {
     for (const [to, messages] of this.#batches) {
-      const payload: PeerPayload = { ensembleId: this.#ensembleId(), messages }
+      const payload: CoordinatorPayload = { ensembleId: this.#ensembleId(), messages }
       this.#transport.send(to, this.#codec === null ? payload : this.#codec.encode(payload))
     }
     this.#batches.clear()
@@ -52,9 +52,9 @@ const NOBODY: readonly MemberId[] = []
  * Returns the messages in a received payload. The receiver gets its own copy of the commands, because a Raft
  * leader writes a timestamp into them, which must not change the sender's objects.
  */
-export function receivedPayload(payload: unknown, codec: PeerCodec | null): PeerPayload {
+export function unpackPeerPayload(payload: unknown, codec: PeerCodec | null): CoordinatorPayload {
   if (codec !== null) return codec.decode(payload as Uint8Array)
-  const { ensembleId, messages } = payload as PeerPayload
+  const { ensembleId, messages } = payload as CoordinatorPayload
   return {
     ensembleId,
     messages: messages.map((message) =>

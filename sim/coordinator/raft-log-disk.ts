@@ -1,6 +1,6 @@
 /** A coordinator's write-ahead log on a simulated disk. The real `RaftStorage` runs on top of it. */
 
-import { RaftStorage, type RecordLog, type StoredRaft } from '../../coordinator/process/raft-storage.ts'
+import { RaftStorage, type RecordLog, type StoredRaftState } from '../../coordinator/process/raft-storage.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { WriteId } from '../../coordinator/raft/ids.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
@@ -33,10 +33,10 @@ export class RaftLogDisk {
   /**
    * Opens the log for a new incarnation, with the same recovery as in production.
    *
-   * @throws {RottenLogError} the log is corrupt, and the operator must `wipe` it.
+   * @throws {CorruptSimLogError} the log is corrupt, and the operator must `wipe` it.
    * @throws {WalCorruptError} the log does not continue where the snapshot ends, which is a bug.
    */
-  open(snapshot: SnapshotMeta, events: RaftLogEvents): { storage: RaftStorage; stored: StoredRaft } {
+  open(snapshot: SnapshotMeta, events: RaftLogEvents): { storage: RaftStorage; stored: StoredRaftState } {
     const log = this.#log
     const { process } = this.#disk
     let failed = false

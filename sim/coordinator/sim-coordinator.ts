@@ -1,28 +1,28 @@
 import { CoordinatorMember } from '../../coordinator/process/member.ts'
-import type { MemberPorts } from '../../coordinator/process/member-ports.ts'
-import { type MemberSettings, ownMember } from '../../coordinator/process/options.ts'
-import type { PeerMessage, PeerPayload } from '../../coordinator/process/peer-messages.ts'
+import type { MemberEnvironment } from '../../coordinator/process/member-environment.ts'
+import { findOwnMember, type MemberSettings } from '../../coordinator/process/options.ts'
+import type { CoordinatorMessage, CoordinatorPayload } from '../../coordinator/process/peer-messages.ts'
 import { asMemberId } from '../../coordinator/raft/ids.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import { traceLogger } from '../control/control-ports.ts'
-import { CLIENT_LISTENER, type SimSite } from '../control/session-platform.ts'
-import { type DiskModel, RottenLogError, SimDisk } from '../kernel/disk.ts'
-import { type HarshModel, SimTransport } from '../kernel/transport.ts'
+import { CLIENT_LISTENER, type SimProcessContext } from '../control/session-platform.ts'
+import { CorruptSimLogError, type DiskModel, SimDisk } from '../kernel/disk.ts'
+import { type MessageFaultRates, SimTransport } from '../kernel/transport.ts'
 import type { CoordinatorView } from '../observer/view.ts'
 import { acceptClient } from './client-socket.ts'
 import { IdentityDisk } from './identity-disk.ts'
-import { type PeerCodec, receivedPayload, SimPeers } from './peers.ts'
+import { type PeerCodec, SimPeers, unpackPeerPayload } from './peers.ts'
 import { RaftLogDisk } from './raft-log-disk.ts'
 import { simSecrets } from './sim-secrets.ts'
-import { RottenSnapshotError, SnapshotDisk } from './snapshot-disk.ts'
+import { CorruptSimSnapshotError, SnapshotDisk } from './snapshot-disk.ts'
 
 /** Name of the listener at which a coordinator accepts connections from the other coordinators. */
 export const PEER_LISTENER = 'peer'
 const STOP_LOOK_MS = 1
 
-export interface SimCoordinatorOptions extends SimSite {
+export interface SimCoordinatorOptions extends SimProcessContext {
   /**
    * The process names of all coordinators, including this one. Each name ends in a number, as in
    * `coordinator-1`.
@@ -31,7 +31,7 @@ export interface SimCoordinatorOptions extends SimSite {
   readonly settings?: Omit<Partial<MemberSettings>, 'id' | 'members'>
   readonly diskModel?: DiskModel
   /** Makes messages between members get lost, duplicated or delayed. Default: links as reliable as TCP. */
-  readonly harsh?: HarshModel | null
+  readonly harsh?: MessageFaultRates | null
   /** If set, members exchange encoded bytes. Default: null, which passes messages by reference. */
   readonly codec?: PeerCodec | null
   /**
@@ -68,7 +68,7 @@ export class SimCoordinator implements CoordinatorView {
     const { process, members, settings, diskModel } = options
     this.#options = options
     this.#settings = { ...settings, id: process.name, members: members.map((id) => ({ id })) }
-    ownMember(this.#settings)
+    findOwnMember(this.#settings)
     this.disk = new SimDisk(process, diskModel)
     this.#log = new RaftLogDisk(this.disk)
     this.#snapshots = new SnapshotDisk(this.disk)
@@ -129,7 +129,7 @@ export class SimCoordinator implements CoordinatorView {
     try {
       this.#member = this.#recover()
     } catch (error) {
-      if (!(error instanceof RottenLogError || error instanceof RottenSnapshotError)) throw error
+      if (!(error instanceof CorruptSimLogError || error instanceof CorruptSimSnapshotError)) throw error
       this.#refusal = error
       process.crash('refuses to start')
       return false
@@ -169,7 +169,7 @@ export class SimCoordinator implements CoordinatorView {
     return new CoordinatorMember(this.#settings, this.#ports(peers), { storage, stored, snapshot })
   }
 
-  #ports(peers: SimPeers): MemberPorts {
+  #ports(peers: SimPeers): MemberEnvironment {
     const { process } = this.#options
     const rng = process.rng.fork(`member ${process.incarnation}`)
     return {
@@ -199,7 +199,7 @@ export class SimCoordinator implements CoordinatorView {
     if (this.#failure !== null) return
     process.note('hears', () => `${from}: ${wordsOf(payload)}`)
     try {
-      this.#member?.onPayload(asMemberId(from), receivedPayload(payload, codec))
+      this.#member?.onPayload(asMemberId(from), unpackPeerPayload(payload, codec))
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
       process.note('not our protocol', () => `${from}: ${error.message}`)
@@ -268,9 +268,9 @@ export class SimCoordinator implements CoordinatorView {
 const wordsOf = (payload: unknown): string =>
   payload instanceof Uint8Array
     ? `${payload.length} bytes`
-    : (payload as PeerPayload).messages.map(describeMessage).join(', ')
+    : (payload as CoordinatorPayload).messages.map(describeMessage).join(', ')
 
-function describeMessage(message: PeerMessage): string {
+function describeMessage(message: CoordinatorMessage): string {
   if (message.type !== 'raft') return message.type
   const { type, term } = message.message
   const entries = message.message.type === 'append-entries' ? ` +${message.message.entries.length}` : ''

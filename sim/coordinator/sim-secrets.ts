@@ -1,4 +1,4 @@
-import type { Ensemble, Secrets } from '../../coordinator/process/ensemble.ts'
+import type { EnsembleCrypto, EnsembleIdentity } from '../../coordinator/process/ensemble.ts'
 import type { Rng } from '../kernel/rng.ts'
 
 const PASSWORD_BYTES = 16
@@ -7,7 +7,7 @@ const PASSWORD_BYTES = 16
  * Insecure replacements for the cryptography: seeded random numbers and a trivial hash. They are good enough
  * for a simulation.
  */
-export function simSecrets(rng: Rng): Secrets {
+export function simSecrets(rng: Rng): EnsembleCrypto {
   return {
     newEnsemble: () => ({
       id: `ensemble-${rng.below(2 ** 32).toString(16)}`,
@@ -20,7 +20,7 @@ export function simSecrets(rng: Rng): Secrets {
   }
 }
 
-function passwordOf({ secret }: Ensemble, session: bigint): Uint8Array {
+function passwordOf({ secret }: EnsembleIdentity, session: bigint): Uint8Array {
   const low = Number(BigInt.asUintN(32, session))
   const high = Number(BigInt.asUintN(32, session >> 32n))
   let hash = low ^ Math.imul(high, 0x9e3779b1)

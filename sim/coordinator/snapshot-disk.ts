@@ -3,12 +3,12 @@
  * files.
  */
 
-import type { Recovered } from '../../coordinator/process/member-ports.ts'
+import type { RecoveredRaftState } from '../../coordinator/process/member-environment.ts'
 import type { SnapshotStore } from '../../coordinator/process/raft-host.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { SnapshotPart } from '../../coordinator/raft/events.ts'
 import { EMPTY_SNAPSHOT } from '../../coordinator/raft/state.ts'
-import { joined } from '../../protocol/joined.ts'
+import { concatBytes } from '../../protocol/concat-bytes.ts'
 import type { SimDisk } from '../kernel/disk.ts'
 
 /**
@@ -21,7 +21,7 @@ const SUM_BYTES = 4
 const BYTES_PER_US = 200
 
 /** A snapshot is corrupt. */
-export class RottenSnapshotError extends Error {}
+export class CorruptSimSnapshotError extends Error {}
 
 interface StoredSnapshot {
   readonly meta: SnapshotMeta
@@ -47,8 +47,8 @@ export class SnapshotDisk implements SnapshotStore {
     return this.#stored[0]?.meta ?? EMPTY_SNAPSHOT
   }
 
-  /** Loads the newest snapshot for a new incarnation. @throws {RottenSnapshotError} */
-  load(): Recovered['snapshot'] {
+  /** Loads the newest snapshot for a new incarnation. @throws {CorruptSimSnapshotError} */
+  load(): RecoveredRaftState['snapshot'] {
     this.#staged = null
     const [newest] = this.#stored
     return newest === undefined ? null : { meta: newest.meta, payload: verified(newest.bytes) }
@@ -101,7 +101,7 @@ export class SnapshotDisk implements SnapshotStore {
   }
 
   finishStaged(meta: SnapshotMeta): Uint8Array {
-    const bytes = joined(this.#staged ?? [])
+    const bytes = concatBytes(this.#staged ?? [])
     this.#staged = null
     const payload = verified(bytes)
     this.#publish({ meta, bytes })
@@ -143,7 +143,7 @@ class DiskFullError extends Error {}
 const isSame = (a: SnapshotMeta, b: SnapshotMeta) => a.lastIndex === b.lastIndex && a.lastTerm === b.lastTerm
 
 function withSum(parts: readonly Uint8Array[]): Uint8Array {
-  const bytes = joined([new Uint8Array(SUM_BYTES), ...parts])
+  const bytes = concatBytes([new Uint8Array(SUM_BYTES), ...parts])
   new DataView(bytes.buffer).setUint32(0, sumOf(bytes.subarray(SUM_BYTES)))
   return bytes
 }
@@ -152,7 +152,7 @@ function verified(bytes: Uint8Array): Uint8Array {
   const payload = bytes.slice(SUM_BYTES)
   const holds =
     bytes.length >= SUM_BYTES && new DataView(bytes.buffer, bytes.byteOffset).getUint32(0) === sumOf(payload)
-  if (!holds) throw new RottenSnapshotError('a snapshot does not match its checksum')
+  if (!holds) throw new CorruptSimSnapshotError('a snapshot does not match its checksum')
   return payload
 }
 

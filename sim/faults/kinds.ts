@@ -59,16 +59,20 @@ export type FaultKind = keyof typeof FAULT_KINDS
  * Faults that the store does not promise to survive. They are used only if named, in runs that expect a
  * violation.
  */
-export const BEYOND_PROMISES: readonly FaultKind[] = ['drift-beyond', 'override']
+export const UNTOLERATED_FAULT_KINDS: readonly FaultKind[] = ['drift-beyond', 'override']
 
 /** Kinds that matter only to clients that cache reads. They are drawn only in runs with such clients. */
-export const FAULTS_OF_CACHES: readonly FaultKind[] = ['client-pause', 'client-suspend', 'client-clock']
+export const CLIENT_CACHE_FAULT_KINDS: readonly FaultKind[] = [
+  'client-pause',
+  'client-suspend',
+  'client-clock',
+]
 
 /**
  * Kinds of faults that change the members of a chain, or lose a member's disk. The quorum protocol has fixed
  * members, so it cannot survive them.
  */
-export const CHANGES_OF_MEMBERS: readonly FaultKind[] = [
+export const MEMBERSHIP_FAULT_KINDS: readonly FaultKind[] = [
   'operator',
   'reshape',
   'override',
@@ -84,7 +88,7 @@ export const CHANGES_OF_MEMBERS: readonly FaultKind[] = [
 ]
 
 /** Kinds of faults that may last for ever, and that a chain must get over by itself. */
-export const LASTING_KINDS: readonly FaultKind[] = [
+export const PERMANENT_FAULT_KINDS: readonly FaultKind[] = [
   'vanish',
   'long-pause',
   'partition',
@@ -96,19 +100,22 @@ export const LASTING_KINDS: readonly FaultKind[] = [
   'hung-disk',
 ]
 
-export const MOVES_OF_SLOTS: readonly FaultKind[] = ['slot-moves', 'scale-chains']
+export const SLOT_MOVE_FAULT_KINDS: readonly FaultKind[] = ['slot-moves', 'scale-chains']
 
 /**
  * Kinds of faults that destroy data of the coordinators. In a run with one of them, only the key-value
  * store's guarantees can be checked, not the coordinators'.
  */
-export const LOSSES_OF_THE_TREE: readonly FaultKind[] = ['coordinators-emptied', 'coordinators-restored']
+export const COORDINATOR_DATA_LOSS_KINDS: readonly FaultKind[] = [
+  'coordinators-emptied',
+  'coordinators-restored',
+]
 
 /**
  * Kinds of faults that may still be injected after the coordinators were restored from an old backup (see
- * `allServersAreThere`).
+ * `mayRestoreStaleBackup`).
  */
-export const AFTER_AN_OLD_COPY: readonly FaultKind[] = [
+export const KINDS_ALLOWED_AFTER_STALE_RESTORE: readonly FaultKind[] = [
   'pause',
   'link-break',
   'clock-rate',
@@ -117,8 +124,10 @@ export const AFTER_AN_OLD_COPY: readonly FaultKind[] = [
   'client-burst',
 ]
 
-export const ALL_KINDS = Object.keys(FAULT_KINDS) as readonly FaultKind[]
-export const DEFAULT_KINDS: readonly FaultKind[] = ALL_KINDS.filter((kind) => !BEYOND_PROMISES.includes(kind))
+export const ALL_FAULT_KINDS = Object.keys(FAULT_KINDS) as readonly FaultKind[]
+export const DEFAULT_FAULT_KINDS: readonly FaultKind[] = ALL_FAULT_KINDS.filter(
+  (kind) => !UNTOLERATED_FAULT_KINDS.includes(kind),
+)
 
 const isKind = (name: string): name is FaultKind => Object.hasOwn(FAULT_KINDS, name)
 
@@ -137,17 +146,17 @@ export function parseFaults(list: string): readonly FaultKind[] {
     .split(',')
     .map((word) => word.trim())
     .filter((word) => word !== '')
-  const chosen = new Set<FaultKind>(words.every((word) => word.startsWith('-')) ? DEFAULT_KINDS : [])
+  const chosen = new Set<FaultKind>(words.every((word) => word.startsWith('-')) ? DEFAULT_FAULT_KINDS : [])
   for (const word of words) {
     const takesAway = word.startsWith('-')
     const name = takesAway ? word.slice(1) : word
     if (name === 'none' && !takesAway) chosen.clear()
-    else if (name === 'all' && !takesAway) for (const kind of DEFAULT_KINDS) chosen.add(kind)
+    else if (name === 'all' && !takesAway) for (const kind of DEFAULT_FAULT_KINDS) chosen.add(kind)
     else if (!isKind(name)) throw new RangeError(`faults: "${word}" is no kind of fault; ${knownKinds()}`)
     else if (takesAway) chosen.delete(name)
     else chosen.add(name)
   }
-  return ALL_KINDS.filter((kind) => chosen.has(kind))
+  return ALL_FAULT_KINDS.filter((kind) => chosen.has(kind))
 }
 
-const knownKinds = () => `known are: ${ALL_KINDS.join(', ')}, or all, or none`
+const knownKinds = () => `known are: ${ALL_FAULT_KINDS.join(', ')}, or all, or none`

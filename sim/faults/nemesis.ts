@@ -1,19 +1,25 @@
 import { LEASE_MS_MAX } from '../../protocol/leases.ts'
 import type { Timer } from '../../protocol/timers.ts'
-import type { FaultTarget } from '../cluster-faults.ts'
+import type { ClusterFaultControls } from '../cluster-faults.ts'
 import { Rng } from '../kernel/rng.ts'
-import { AFTER_AN_OLD_COPY } from './kinds.ts'
+import { KINDS_ALLOWED_AFTER_STALE_RESTORE } from './kinds.ts'
 import { LinkFaults } from './link-faults.ts'
-import { OldLeader, type OldLeaderFault } from './old-leader.ts'
+import { type OldLeaderFault, OldLeaderScenario } from './old-leader.ts'
 import {
-  describeAction,
+  describeScheduledFault,
   type Fault,
-  type FaultAction,
   type FaultPlan,
+  type FaultTargetSelector,
   type PartitionShape,
-  type Target,
+  type ScheduledFault,
 } from './plan.ts'
-import { allServersAreThere, headsInMove, leaderOf, mayLose, resolve } from './targets.ts'
+import {
+  findRaftLeader,
+  findSlotMoveHeads,
+  mayLoseDisk,
+  mayRestoreStaleBackup,
+  resolveFaultTarget,
+} from './targets.ts'
 
 /** Interval at which the simulated operator checks whether a disk may be wiped. */
 const OPERATOR_MS = 200
@@ -42,7 +48,7 @@ const AMBUSH_MS = 10
  * nemesis.heal()
  */
 export class Nemesis {
-  readonly #cluster: FaultTarget
+  readonly #cluster: ClusterFaultControls
   readonly #plan: FaultPlan
   readonly #links: LinkFaults
   readonly #timers = new Set<Timer>()
@@ -60,7 +66,7 @@ export class Nemesis {
   readonly #scaled = new Map<string, number>()
   readonly #away = new Map<string, number>()
   readonly #rotten = new Set<string>()
-  #play: OldLeader | null = null
+  #play: OldLeaderScenario | null = null
   #hasLostCoordinators = false
   #hasOldCopy = false
   /** The time until which coordinators stay down after they have got an old copy of their disks. */
@@ -68,7 +74,7 @@ export class Nemesis {
   #harsh = 0
   #healing = false
 
-  constructor(cluster: FaultTarget, plan: FaultPlan) {
+  constructor(cluster: ClusterFaultControls, plan: FaultPlan) {
     this.#cluster = cluster
     this.#plan = plan
     this.#links = new LinkFaults(cluster.network)
@@ -86,9 +92,10 @@ export class Nemesis {
    * Performs one action now, ignoring its planned time. For a user who clicks on a fault in the teaching
    * page.
    */
-  do(action: FaultAction): void {
-    if (this.#healing || (this.#hasOldCopy && !AFTER_AN_OLD_COPY.includes(action.kind))) return
-    this.#cluster.note(describeAction(action))
+  do(action: ScheduledFault): void {
+    if (this.#healing || (this.#hasOldCopy && !KINDS_ALLOWED_AFTER_STALE_RESTORE.includes(action.kind)))
+      return
+    this.#cluster.note(describeScheduledFault(action))
     const { fault } = action
     if (fault.type === 'ambush' || ('target' in fault && fault.target.role === 'asker'))
       this.#whenAsked(fault, fault.target, ASKER_WITHIN_MS)
@@ -166,14 +173,14 @@ export class Nemesis {
     this.#timers.add(timer)
   }
 
-  #whenAsked(fault: Fault, asker: Target, leftMs: number): void {
+  #whenAsked(fault: Fault, asker: FaultTargetSelector, leftMs: number): void {
     const everyMs = asker.role === 'mover' ? AMBUSH_MS : ASKER_MS
     if (this.#who(asker) !== null) this.#act(fault)
     else if (leftMs > 0) this.#after(everyMs, () => this.#whenAsked(fault, asker, leftMs - everyMs))
   }
 
-  #who(target: Target): string | null {
-    return resolve(this.#cluster, target)
+  #who(target: FaultTargetSelector): string | null {
+    return resolveFaultTarget(this.#cluster, target)
   }
 
   #act(fault: Fault): void {
@@ -243,10 +250,10 @@ export class Nemesis {
 
   #inMove(fault: Extract<Fault, { type: 'in-move' }>, leftMs: number): void {
     const { what, stage, forMs } = fault
-    const heads = headsInMove(this.#cluster, stage)
+    const heads = findSlotMoveHeads(this.#cluster, stage)
     if (heads === null) {
       // A handover may last only a few milliseconds, so look for it more often while slots move.
-      const everyMs = headsInMove(this.#cluster, 'copy') === null ? AMBUSH_MS : 2 * ASKER_MS
+      const everyMs = findSlotMoveHeads(this.#cluster, 'copy') === null ? AMBUSH_MS : 2 * ASKER_MS
       if (leftMs > 0) this.#after(everyMs, () => this.#inMove(fault, leftMs - everyMs))
     } else if (what === 'outage') this.#coordinatorOutage(forMs)
     else if (heads[0] !== heads[1]) {
@@ -256,10 +263,10 @@ export class Nemesis {
     }
   }
 
-  /** Runs the `OldLeader` scenario. Only one runs at a time, because it has several steps. */
+  /** Runs the `OldLeaderScenario` scenario. Only one runs at a time, because it has several steps. */
   #oldLeader(fault: OldLeaderFault): void {
     if (this.#play?.over === false) return
-    this.#play = new OldLeader(
+    this.#play = new OldLeaderScenario(
       {
         cluster: this.#cluster,
         after: (ms, run) => this.#after(ms, run),
@@ -278,7 +285,7 @@ export class Nemesis {
   }
 
   /** Applies a fault to one process. */
-  #toOne(fault: Extract<Fault, { readonly target: Target }>): void {
+  #toOne(fault: Extract<Fault, { readonly target: FaultTargetSelector }>): void {
     const name = this.#who(fault.target)
     const process = name === null ? null : this.#cluster.process(name)
     if (name === null || process === null) return
@@ -374,7 +381,7 @@ export class Nemesis {
     if (copied === 'disks' && chain !== undefined)
       this.#toOne({ type: 'drain', target: { role: 'tail', chain }, forMs: copyAgeMs / 2 })
     const lose = () => {
-      if (copied === 'disks' && !allServersAreThere(this.#cluster)) return this.#after(OPERATOR_MS, lose)
+      if (copied === 'disks' && !mayRestoreStaleBackup(this.#cluster)) return this.#after(OPERATOR_MS, lose)
       this.#hasOldCopy = copied === 'disks'
       // An old copy has forgotten the leases, so the operator lets them run out first
       // (docs/architecture/leases.md).
@@ -552,14 +559,14 @@ export class Nemesis {
   #bitRot(name: string, downMs: number): void {
     if (this.#cluster.disk(name) === null) return
     if (!this.#isServer(name)) {
-      if (!mayLose(this.#cluster, name, this.#rotten)) return this.#spare(name)
+      if (!mayLoseDisk(this.#cluster, name, this.#rotten)) return this.#spare(name)
       this.#crash(name, downMs)
       this.#rotten.add(name)
       return this.#cluster.rot(name)
     }
     this.#crash(name, downMs + 1)
     this.#after(downMs, () => {
-      if (!mayLose(this.#cluster, name, this.#rotten)) return this.#spare(name)
+      if (!mayLoseDisk(this.#cluster, name, this.#rotten)) return this.#spare(name)
       this.#rotten.add(name)
       this.#cluster.rot(name)
       this.#after(downMs, () => this.#empty(name))
@@ -581,12 +588,12 @@ export class Nemesis {
 
   /**
    * Wipes corrupt disks after the faults have ended. A data server's disk is wiped immediately. A
-   * coordinator's disk is wiped when all other coordinators are up and have a leader (see `mayLose`).
+   * coordinator's disk is wiped when all other coordinators are up and have a leader (see `mayLoseDisk`).
    */
   #emptyRottenDisks(): void {
     for (const name of [...this.#rotten]) {
       const others = this.#cluster.view.coordinators.filter((one) => one.name !== name)
-      const safe = others.every(({ raft }) => raft !== null) && leaderOf(this.#cluster.view) !== null
+      const safe = others.every(({ raft }) => raft !== null) && findRaftLeader(this.#cluster.view) !== null
       if (this.#isServer(name) || safe) this.#empty(name)
     }
     if (this.#rotten.size > 0)

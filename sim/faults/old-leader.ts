@@ -1,7 +1,7 @@
 import type { Raft } from '../../coordinator/raft/state.ts'
-import type { FaultTarget } from '../cluster-faults.ts'
+import type { ClusterFaultControls } from '../cluster-faults.ts'
 import type { Fault } from './plan.ts'
-import { leaderOf } from './targets.ts'
+import { findRaftLeader } from './targets.ts'
 
 export type OldLeaderFault = Extract<Fault, { readonly type: 'old-leader' }>
 
@@ -10,7 +10,7 @@ export type OldLeaderFault = Extract<Fault, { readonly type: 'old-leader' }>
  * these faults when it heals the cluster.
  */
 interface OldLeaderTools {
-  readonly cluster: FaultTarget
+  readonly cluster: ClusterFaultControls
   after(ms: number, run: () => void): void
   cut(pairs: readonly (readonly [string, string])[]): void
   restore(pairs: readonly (readonly [string, string])[]): void
@@ -38,7 +38,7 @@ const STALLED = 10_000
  * 4. In Figure 8, A's disk stalls: a majority holds A's old entries before A's own disk holds what A appended
  *    in its new term. At that moment A crashes, and restarts on C's side of the partition.
  */
-export class OldLeader {
+export class OldLeaderScenario {
   readonly #tools: OldLeaderTools
   readonly #fault: OldLeaderFault
   readonly #names: readonly string[]
@@ -53,7 +53,7 @@ export class OldLeader {
 
   begin(): void {
     const { cluster } = this.#tools
-    const a = leaderOf(cluster.view)
+    const a = findRaftLeader(cluster.view)
     const raft = a === null ? null : this.#raft(a)
     if (a === null || raft === null || this.#names.length < 3) return this.#end()
     const { term } = raft
@@ -182,7 +182,7 @@ export class OldLeader {
   }
 
   #leaderAbove(term: number): string | null {
-    const name = leaderOf(this.#tools.cluster.view)
+    const name = findRaftLeader(this.#tools.cluster.view)
     return name !== null && (this.#raft(name)?.term ?? 0) > term ? name : null
   }
 

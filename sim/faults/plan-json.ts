@@ -1,4 +1,4 @@
-import { checkedPlan, type FaultPlan } from './plan.ts'
+import { type FaultPlan, validateFaultPlan } from './plan.ts'
 
 /**
  * Serializes a plan as JSON. The replay command, the teaching page and the regression tests use this form.
@@ -22,6 +22,6 @@ export function planFromJson(text: string): FaultPlan {
   } catch (error) {
     throw new RangeError(`plan: not JSON: ${error instanceof Error ? error.message : String(error)}`)
   }
-  const plan = checkedPlan(data, 'plan')
+  const plan = validateFaultPlan(data, 'plan')
   return { ...plan, actions: plan.actions.toSorted((a, b) => a.atMs - b.atMs) }
 }

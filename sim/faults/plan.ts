@@ -3,24 +3,34 @@
  * define the types, and validate hand-written plans.
  */
 import * as v from 'valibot'
-import { byName, count, type Parsed } from '../../protocol/json.ts'
-import { amount, checked, FieldError, flag, number, positive, range, share, text } from '../fields.ts'
-import { ALL_KINDS, LOSSES_OF_THE_TREE } from './kinds.ts'
+import { count, type Parsed, recordSchema } from '../../protocol/json.ts'
+import {
+  booleanSchema,
+  FieldError,
+  finiteNumberSchema,
+  fractionSchema,
+  nonNegativeSchema,
+  numberRangeSchema,
+  positiveNumberSchema,
+  stringSchema,
+  validateFields,
+} from '../field-schemas.ts'
+import { ALL_FAULT_KINDS, COORDINATOR_DATA_LOSS_KINDS } from './kinds.ts'
 
 /** A process, named directly or by its role at the moment when the fault strikes. */
 const target = v.variant('role', [
-  v.object({ role: v.literal('process'), name: text }),
+  v.object({ role: v.literal('process'), name: stringSchema }),
   // The server at this position in the chain's newest configuration. If there is none, the fault is skipped.
-  v.object({ role: v.literal('head'), chain: text }),
-  v.object({ role: v.literal('middle'), chain: text }),
-  v.object({ role: v.literal('tail'), chain: text }),
-  v.object({ role: v.literal('joiner'), chain: text }),
+  v.object({ role: v.literal('head'), chain: stringSchema }),
+  v.object({ role: v.literal('middle'), chain: stringSchema }),
+  v.object({ role: v.literal('tail'), chain: stringSchema }),
+  v.object({ role: v.literal('joiner'), chain: stringSchema }),
   // A replica of this chain that waits for the reply to a version query. If there is none, the fault is
   // skipped.
-  v.object({ role: v.literal('asker'), chain: text }),
+  v.object({ role: v.literal('asker'), chain: stringSchema }),
   // The head of this chain while it hands its position to another member: it has stopped acting as the head,
   // but has not yet received the new configuration.
-  v.object({ role: v.literal('yielder'), chain: text }),
+  v.object({ role: v.literal('yielder'), chain: stringSchema }),
   // The coordinators' leader, a follower, or the coordinator that runs the manager.
   v.object({ role: v.literal('leader') }),
   v.object({ role: v.literal('follower') }),
@@ -30,25 +40,32 @@ const target = v.variant('role', [
   // The client with this number, modulo the number of clients.
   v.object({ role: v.literal('client'), index: count }),
 ])
-export type Target = Parsed<typeof target>
+export type FaultTargetSelector = Parsed<typeof target>
 
 /**
  * How a network partition splits the processes. `order` is a seed for shuffling them, and `share` is the
  * fraction that goes to one side. So the same shape fits a cluster of any size.
  */
 const shape = v.variant('type', [
-  v.object({ type: v.literal('halves'), share, order: count }),
-  v.object({ type: v.literal('alone'), target, clientsToo: flag }),
+  v.object({ type: v.literal('halves'), share: fractionSchema, order: count }),
+  v.object({ type: v.literal('alone'), target, clientsToo: booleanSchema }),
   // One process is cut off from all coordinators, but still reaches everything else. It may then be removed
   // from its chain without knowing it, which is why leases exist.
   v.object({ type: v.literal('control'), target }),
   // The processes are split into two sides, and only the process `over` can reach both.
-  v.object({ type: v.literal('bridge'), over: target, share, order: count }),
+  v.object({ type: v.literal('bridge'), over: target, share: fractionSchema, order: count }),
 ])
 export type PartitionShape = Parsed<typeof shape>
 
-/** The shares of messages between coordinators that are duplicated, delayed or lost. See `HarshModel`. */
-const harsh = v.object({ duplicate: share, late: share, lateUs: amount, lose: share })
+/**
+ * The shares of messages between coordinators that are duplicated, delayed or lost. See `MessageFaultRates`.
+ */
+const harsh = v.object({
+  duplicate: fractionSchema,
+  late: fractionSchema,
+  lateUs: nonNegativeSchema,
+  lose: fractionSchema,
+})
 
 /**
  * One fault. A fault that lasts includes its duration, instead of being ended by a second action. So any
@@ -56,14 +73,20 @@ const harsh = v.object({ duplicate: share, late: share, lateUs: amount, lose: sh
  */
 const fault = v.variant('type', [
   // All targets crash at the same moment. Each restarts after its own delay in `downMs`.
-  v.object({ type: v.literal('crash'), targets: v.array(target), downMs: v.array(amount) }),
-  v.object({ type: v.literal('power-cut'), downMs: amount, spreadMs: amount }),
-  v.object({ type: v.literal('pause'), target, forMs: amount }),
-  v.object({ type: v.literal('suspend'), target, forMs: amount }),
+  v.object({ type: v.literal('crash'), targets: v.array(target), downMs: v.array(nonNegativeSchema) }),
+  v.object({ type: v.literal('power-cut'), downMs: nonNegativeSchema, spreadMs: nonNegativeSchema }),
+  v.object({ type: v.literal('pause'), target, forMs: nonNegativeSchema }),
+  v.object({ type: v.literal('suspend'), target, forMs: nonNegativeSchema }),
   // The process dies, and its machine answers nothing until the process restarts.
-  v.object({ type: v.literal('vanish'), target, forMs: amount }),
-  v.object({ type: v.literal('partition'), shape, forMs: amount }),
-  v.object({ type: v.literal('one-way'), target, mute: v.picklist(['out', 'in']), share, forMs: amount }),
+  v.object({ type: v.literal('vanish'), target, forMs: nonNegativeSchema }),
+  v.object({ type: v.literal('partition'), shape, forMs: nonNegativeSchema }),
+  v.object({
+    type: v.literal('one-way'),
+    target,
+    mute: v.picklist(['out', 'in']),
+    share: fractionSchema,
+    forMs: nonNegativeSchema,
+  }),
   // The target is cut off from the data server `peer`, or from all other data servers. `mute` names the
   // direction, as the target sees it. Coordinators and clients still reach everybody.
   v.object({
@@ -71,86 +94,108 @@ const fault = v.variant('type', [
     target,
     peer: v.exactOptional(target),
     mute: v.picklist(['out', 'in', 'both']),
-    forMs: amount,
+    forMs: nonNegativeSchema,
   }),
   // The round trips between the target and the other data servers take `extraMs` longer.
-  v.object({ type: v.literal('distance'), target, extraMs: amount, forMs: amount }),
+  v.object({ type: v.literal('distance'), target, extraMs: nonNegativeSchema, forMs: nonNegativeSchema }),
   v.object({ type: v.literal('link-break'), a: target, b: target }),
-  v.object({ type: v.literal('slow-link'), from: target, to: target, factor: positive, forMs: amount }),
-  v.object({ type: v.literal('slow-process'), target, costUs: amount, forMs: amount }),
-  v.object({ type: v.literal('slow-disk'), target, factor: positive, forMs: amount }),
-  v.object({ type: v.literal('throttle'), target, runMs: positive, everyMs: positive, forMs: amount }),
-  v.object({ type: v.literal('slow-sync'), target, extraMs: amount, forMs: amount }),
-  v.object({ type: v.literal('hung-disk'), target, forMs: amount }),
-  v.object({ type: v.literal('full-disk'), target, forMs: amount, downMs: amount }),
-  v.object({ type: v.literal('bit-rot'), target, downMs: amount }),
-  v.object({ type: v.literal('clock-rate'), target, rate: positive }),
-  v.object({ type: v.literal('wall-jump'), target, ms: number }),
-  v.object({ type: v.literal('coordinator-outage'), downMs: amount }),
-  v.object({ type: v.literal('other-coordinators'), forMs: amount }),
-  v.object({ type: v.literal('coordinators-emptied'), downMs: amount }),
+  v.object({
+    type: v.literal('slow-link'),
+    from: target,
+    to: target,
+    factor: positiveNumberSchema,
+    forMs: nonNegativeSchema,
+  }),
+  v.object({ type: v.literal('slow-process'), target, costUs: nonNegativeSchema, forMs: nonNegativeSchema }),
+  v.object({ type: v.literal('slow-disk'), target, factor: positiveNumberSchema, forMs: nonNegativeSchema }),
+  v.object({
+    type: v.literal('throttle'),
+    target,
+    runMs: positiveNumberSchema,
+    everyMs: positiveNumberSchema,
+    forMs: nonNegativeSchema,
+  }),
+  v.object({ type: v.literal('slow-sync'), target, extraMs: nonNegativeSchema, forMs: nonNegativeSchema }),
+  v.object({ type: v.literal('hung-disk'), target, forMs: nonNegativeSchema }),
+  v.object({ type: v.literal('full-disk'), target, forMs: nonNegativeSchema, downMs: nonNegativeSchema }),
+  v.object({ type: v.literal('bit-rot'), target, downMs: nonNegativeSchema }),
+  v.object({ type: v.literal('clock-rate'), target, rate: positiveNumberSchema }),
+  v.object({ type: v.literal('wall-jump'), target, ms: finiteNumberSchema }),
+  v.object({ type: v.literal('coordinator-outage'), downMs: nonNegativeSchema }),
+  v.object({ type: v.literal('other-coordinators'), forMs: nonNegativeSchema }),
+  v.object({ type: v.literal('coordinators-emptied'), downMs: nonNegativeSchema }),
   // The coordinators' disks are backed up now, and the backup is restored after `copyAgeMs`.
-  v.object({ type: v.literal('coordinators-restored'), copyAgeMs: amount, downMs: amount }),
-  v.object({ type: v.literal('harsh-raft'), model: harsh, forMs: amount }),
-  // A scripted scenario in which a Raft leader is cut off and later returns (see `OldLeader`). `tail`: the
-  // number of requests that fill its log meanwhile. `meanwhile`: what the next leader does before it is cut
-  // off too.
+  v.object({
+    type: v.literal('coordinators-restored'),
+    copyAgeMs: nonNegativeSchema,
+    downMs: nonNegativeSchema,
+  }),
+  v.object({ type: v.literal('harsh-raft'), model: harsh, forMs: nonNegativeSchema }),
+  // A scripted scenario in which a Raft leader is cut off and later returns (see `OldLeaderScenario`).
+  // `tail`: the number of requests that fill its log meanwhile. `meanwhile`: what the next leader does before
+  // it is cut off too.
   v.object({
     type: v.literal('old-leader'),
     meanwhile: v.picklist(['commits', 'nothing']),
-    tail: amount,
-    downMs: amount,
+    tail: nonNegativeSchema,
+    downMs: nonNegativeSchema,
   }),
   v.object({ type: v.literal('add-server') }),
-  v.object({ type: v.literal('drain'), target, forMs: amount }),
+  v.object({ type: v.literal('drain'), target, forMs: nonNegativeSchema }),
   // Changes the replication factor of all chains for a while.
-  v.object({ type: v.literal('scale'), replicas: positive, forMs: amount }),
+  v.object({ type: v.literal('scale'), replicas: positiveNumberSchema, forMs: nonNegativeSchema }),
   // Moves a range of hash slots to the chain `to`. `share` is the size of the range, as a fraction of all
   // slots. `from` selects a slot whose keys are in use, and the range surrounds it. The move is cancelled if
   // it is not done after `forMs`.
-  v.object({ type: v.literal('move-slots'), to: text, from: share, share, forMs: amount }),
-  v.object({ type: v.literal('scale-chains'), chains: positive }),
+  v.object({
+    type: v.literal('move-slots'),
+    to: stringSchema,
+    from: fractionSchema,
+    share: fractionSchema,
+    forMs: nonNegativeSchema,
+  }),
+  v.object({ type: v.literal('scale-chains'), chains: positiveNumberSchema }),
   // Waits until some process has the target's role, and crashes it `afterMs` later.
-  v.object({ type: v.literal('ambush'), target, afterMs: amount, downMs: amount }),
+  v.object({ type: v.literal('ambush'), target, afterMs: nonNegativeSchema, downMs: nonNegativeSchema }),
   // Waits until a slot move is in this stage. Then all coordinators die, or the link between the heads of the
   // two chains is cut.
   v.object({
     type: v.literal('in-move'),
     what: v.picklist(['outage', 'cut']),
     stage: v.picklist(['copy', 'handover']),
-    forMs: amount,
+    forMs: nonNegativeSchema,
   }),
   // Makes the target the head of the chain, if it is a member. During that change, the old head may be cut
   // off from everything except clients, and a process may crash.
   v.object({
     type: v.literal('move-head'),
     target,
-    chain: text,
-    cutMs: v.exactOptional(amount),
+    chain: stringSchema,
+    cutMs: v.exactOptional(nonNegativeSchema),
     crashes: v.exactOptional(target),
   }),
   v.object({ type: v.literal('balance') }),
-  v.object({ type: v.literal('override'), chain: text }),
-  v.object({ type: v.literal('client-crash'), client: count, downMs: amount }),
+  v.object({ type: v.literal('override'), chain: stringSchema }),
+  v.object({ type: v.literal('client-crash'), client: count, downMs: nonNegativeSchema }),
   v.object({ type: v.literal('client-burst'), client: count, requests: count }),
 ])
 export type Fault = Parsed<typeof fault>
 
-const kind = v.picklist(ALL_KINDS)
-const action = v.object({ kind, atMs: amount, fault })
-export type FaultAction = Parsed<typeof action>
+const kind = v.picklist(ALL_FAULT_KINDS)
+const action = v.object({ kind, atMs: nonNegativeSchema, fault })
+export type ScheduledFault = Parsed<typeof action>
 
 /** Conditions that stay the same for a whole run. */
 const environment = v.object({
-  latencyUs: range,
-  slowMessageShare: share,
-  breakAfterUs: range,
-  fsyncUs: range,
-  slowSyncShare: share,
+  latencyUs: numberRangeSchema,
+  slowMessageShare: fractionSchema,
+  breakAfterUs: numberRangeSchema,
+  fsyncUs: numberRangeSchema,
+  slowSyncShare: fractionSchema,
   // Rate of each process's clock, by name. Default: 1.
-  clockRates: byName(positive),
+  clockRates: recordSchema(positiveNumberSchema),
 })
-export type Environment = Parsed<typeof environment>
+export type SimEnvironment = Parsed<typeof environment>
 
 const plan = v.object({
   seed: count,
@@ -164,14 +209,15 @@ const plan = v.object({
 })
 export type FaultPlan = Parsed<typeof plan> & {
   /**
-   * True for an election storm: a run with only coordinators and frequent Raft elections (see `drawStorm`).
+   * True for an election storm: a run with only coordinators and frequent Raft elections (see
+   * `generateElectionStorm`).
    */
   readonly storm?: true
 }
 
 /** Validates a plan that was parsed from JSON. @throws {RangeError} with the field and its allowed values. */
-export function checkedPlan(data: unknown, where: string): FaultPlan {
-  const read = checked(plan, data, where)
+export function validateFaultPlan(data: unknown, where: string): FaultPlan {
+  const read = validateFields(plan, data, where)
   for (const [i, { fault: done }] of read.actions.entries())
     if (done.type === 'crash' && done.targets.length !== done.downMs.length)
       throw new FieldError(`${where}.actions.${i}.fault.downMs`, 'has not one time for each target')
@@ -179,7 +225,7 @@ export function checkedPlan(data: unknown, where: string): FaultPlan {
 }
 
 /** Describes an action in one line of a trace. */
-export function describeAction({ fault }: FaultAction): string {
+export function describeScheduledFault({ fault }: ScheduledFault): string {
   const details = Object.entries(fault)
     .filter(([name]) => name !== 'type')
     .map(([name, value]) => `${name}=${describeValue(value)}`)
@@ -189,11 +235,11 @@ export function describeAction({ fault }: FaultAction): string {
 function describeValue(value: unknown): string {
   if (Array.isArray(value)) return value.map(describeValue).join('+')
   if (typeof value !== 'object' || value === null) return String(value)
-  if ('role' in value) return describeTarget(value as Target)
+  if ('role' in value) return describeTarget(value as FaultTargetSelector)
   return JSON.stringify(value)
 }
 
-function describeTarget(target: Target): string {
+function describeTarget(target: FaultTargetSelector): string {
   if (target.role === 'process') return target.name
   if (target.role === 'client') return `client ${target.index}`
   if (target.role === 'mover') return `mover (${target.part})`
@@ -201,7 +247,7 @@ function describeTarget(target: Target): string {
 }
 
 /** Returns which guarantees hold in a run with this plan. */
-export const promisesOf = ({ kinds }: Pick<FaultPlan, 'kinds'>) => ({
+export const guaranteesUnderPlan = ({ kinds }: Pick<FaultPlan, 'kinds'>) => ({
   /** Strong reads are linearizable, and the observer may check leases. */
   leasesHold: !kinds.includes('drift-beyond'),
   /** No acknowledged write is ever lost. */
@@ -210,5 +256,5 @@ export const promisesOf = ({ kinds }: Pick<FaultPlan, 'kinds'>) => ({
    * The coordinators never lose committed data. If false, their data may be lost, and only the part that data
    * servers know is restored.
    */
-  treeStays: !kinds.some((kind) => LOSSES_OF_THE_TREE.includes(kind)),
+  treeStays: !kinds.some((kind) => COORDINATOR_DATA_LOSS_KINDS.includes(kind)),
 })

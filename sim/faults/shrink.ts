@@ -1,4 +1,4 @@
-import type { FaultAction, FaultPlan } from './plan.ts'
+import type { FaultPlan, ScheduledFault } from './plan.ts'
 
 interface ShrinkOptions {
   /** Greatest number of runs. Default: 400. */
@@ -26,7 +26,7 @@ interface Shrunk {
  * @example
  * const { plan } = await shrink(failing, async (plan) => (await run(plan)).failure?.kind === 'invariant')
  */
-export async function shrink(
+export async function shrinkFaultPlan(
   plan: FaultPlan,
   stillFails: (plan: FaultPlan) => Promise<boolean>,
   options: ShrinkOptions = {},
@@ -82,7 +82,7 @@ async function dropActions(trial: Trial): Promise<void> {
     const size = Math.ceil(trial.best.actions.length / parts)
     let dropped = false
     for (let start = 0; start < trial.best.actions.length; ) {
-      const without: FaultAction[] = [...trial.best.actions]
+      const without: ScheduledFault[] = [...trial.best.actions]
       without.splice(start, size)
       if (await trial.with({ actions: without })) dropped = true
       else start += size

@@ -1,21 +1,24 @@
 import type { Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { PATHS } from '../../runtime/cluster-znodes.ts'
-import { type FaultTarget, presentChain } from '../cluster-faults.ts'
+import { type ClusterFaultControls, resolveChainForFault } from '../cluster-faults.ts'
 import type { ClusterView } from '../observer/view.ts'
-import { sameIncarnation } from '../rules/configurations.ts'
-import type { Target } from './plan.ts'
+import { findMemberByIncarnation } from '../rules/configurations.ts'
+import type { FaultTargetSelector } from './plan.ts'
 
 /**
  * Finds the process that a symbolic target refers to now. Returns null if there is none: the fault is
  * skipped.
  */
-export function resolve(cluster: FaultTarget, target: Target): string | null {
+export function resolveFaultTarget(
+  cluster: ClusterFaultControls,
+  target: FaultTargetSelector,
+): string | null {
   switch (target.role) {
     case 'process':
       return cluster.process(target.name) === null ? null : target.name
     case 'leader':
-      return leaderOf(cluster.view)
+      return findRaftLeader(cluster.view)
     case 'follower':
       return cluster.view.coordinators.find(({ raft }) => raft?.role.type === 'follower')?.name ?? null
     case 'manager':
@@ -30,20 +33,25 @@ export function resolve(cluster: FaultTarget, target: Target): string | null {
       if (cluster.config(target.chain)?.yielding) return null
       return replicaThat(cluster.view, target.chain, ({ reportState }) => reportState === 'yielded')
     default: {
-      const config = cluster.config(presentChain(cluster, target.chain))
+      const config = cluster.config(resolveChainForFault(cluster, target.chain))
       return config === null ? null : memberAt(config, target.role)
     }
   }
 }
 
-function moverOf(cluster: FaultTarget, part: 'manager' | 'from' | 'to'): string | null {
+function moverOf(cluster: ClusterFaultControls, part: 'manager' | 'from' | 'to'): string | null {
   const [move] = cluster.chains.flatMap((chain) => cluster.config(chain)?.moving ?? [])
   if (move === undefined) return null
-  return part === 'manager' ? cluster.manager() : resolve(cluster, { role: 'head', chain: move[part] })
+  return part === 'manager'
+    ? cluster.manager()
+    : resolveFaultTarget(cluster, { role: 'head', chain: move[part] })
 }
 
 /** Returns the heads of the old and the new chain, if a slot move is in this stage. */
-export function headsInMove(cluster: FaultTarget, stage: 'copy' | 'handover'): [string, string] | null {
+export function findSlotMoveHeads(
+  cluster: ClusterFaultControls,
+  stage: 'copy' | 'handover',
+): [string, string] | null {
   const moves = cluster.chains.flatMap((chain) => cluster.config(chain)?.moving ?? [])
   if (moves.some(({ handover }) => handover) !== (stage === 'handover')) return null
   const [from, to] = [moverOf(cluster, 'from'), moverOf(cluster, 'to')]
@@ -51,7 +59,7 @@ export function headsInMove(cluster: FaultTarget, stage: 'copy' | 'handover'): [
 }
 
 /** The leader of the highest term. An older leader that was cut off may still believe that it leads. */
-export function leaderOf({ coordinators }: ClusterView): string | null {
+export function findRaftLeader({ coordinators }: ClusterView): string | null {
   let best: { readonly name: string; readonly term: number } | null = null
   for (const { name, raft } of coordinators) {
     if (raft?.role.type === 'leader' && raft.term > (best?.term ?? -1)) best = { name, term: raft.term }
@@ -89,7 +97,7 @@ function memberAt(
  * A server counts as present if it is connected with a live session, and has heard of its drops. A session
  * alone is not enough, because a frozen member is dropped before its session ends.
  */
-export function allServersAreThere(cluster: FaultTarget): boolean {
+export function mayRestoreStaleBackup(cluster: ClusterFaultControls): boolean {
   const { view } = cluster
   const trees = view.coordinators.flatMap(({ tree }) => tree ?? [])
   const [newest] = trees.sort((a, b) => b.zxid - a.zxid)
@@ -102,9 +110,12 @@ export function allServersAreThere(cluster: FaultTarget): boolean {
   )
 }
 
-function hasMissedItsDrop(cluster: FaultTarget, { chain, serving, self, incarnation }: Replica): boolean {
+function hasMissedItsDrop(
+  cluster: ClusterFaultControls,
+  { chain, serving, self, incarnation }: Replica,
+): boolean {
   const config = cluster.config(chain)
-  return serving && config !== null && sameIncarnation(config, { server: self, incarnation }) === null
+  return serving && config !== null && findMemberByIncarnation(config, { server: self, incarnation }) === null
 }
 
 /**
@@ -119,7 +130,11 @@ function hasMissedItsDrop(cluster: FaultTarget, { chain, serving, self, incarnat
  *   reason: with an empty disk it has forgotten the entries that it acknowledged, and might elect a leader
  *   that lacks them (docs/OPERATIONS.md, Losing coordinators).
  */
-export function mayLose(cluster: FaultTarget, name: string, rotten: ReadonlySet<string>): boolean {
+export function mayLoseDisk(
+  cluster: ClusterFaultControls,
+  name: string,
+  rotten: ReadonlySet<string>,
+): boolean {
   const { coordinators, servers } = cluster.view
   if (coordinators.some((one) => one.name === name))
     return coordinators.length > 2 && !coordinators.some((one) => rotten.has(one.name))

@@ -1,5 +1,10 @@
-import type { NetworkModel, Transit } from './network-model.ts'
-import type { NetworkWatcher, Parcel, ParcelFault, ParcelView } from './parcel.ts'
+import type {
+  InFlightMessage,
+  InFlightMessageView,
+  MessageFault,
+  NetworkWatcher,
+} from './in-flight-message.ts'
+import type { NetworkModel, TransmissionCostModel } from './network-model.ts'
 import type { SimProcess } from './process.ts'
 import type { Scheduler } from './scheduler.ts'
 
@@ -25,20 +30,20 @@ export interface Link {
 }
 
 /** Decides on an incoming connection. It returns the receiver of the link's events, or null to refuse. */
-export type Acceptor = (link: Link, from: string) => LinkEvents | null
+export type ConnectionAcceptor = (link: Link, from: string) => LinkEvents | null
 
 /** The part of the network that a connection uses. */
 interface Medium {
   readonly model: NetworkModel
   readonly watcher: NetworkWatcher | null
-  readonly transit: Transit | null
+  readonly transit: TransmissionCostModel | null
   delivered: number
   isCut(a: string, b: string): boolean
   latencyUs(a: string, b: string): number
   patienceUs(): number
   chance(probability: number): boolean
   nextParcelId(): number
-  forget(connection: Connection): void
+  forget(connection: SimConnection): void
 }
 
 interface End {
@@ -48,16 +53,16 @@ interface End {
   /** Arrival time of the newest message. A message that is sent later never arrives earlier. */
   lastArrivalUs: number
   /** Messages that wait because the network between the two ends is cut, in the order of sending. */
-  readonly held: Parcel[]
+  readonly held: InFlightMessage[]
   /** Messages in flight to this end, in the order of arrival. */
-  readonly coming: Parcel[]
+  readonly coming: InFlightMessage[]
   /** Messages that have arrived and are not handled yet: the process may be busy or paused. */
-  readonly arrived: Parcel[]
+  readonly arrived: InFlightMessage[]
   sent: number
   /** Number of the last message that was delivered to the process. */
   received: number
   /** Messages that arrived out of order. They wait for an earlier message that is still missing. */
-  readonly early: Map<number, Parcel>
+  readonly early: Map<number, InFlightMessage>
   closed: boolean
   /**
    * Number of overdue messages at the front of `coming`. They should have arrived already, but a user of the
@@ -69,7 +74,7 @@ interface End {
 }
 
 /** Both ends of a connection, and the messages between them. */
-export class Connection {
+export class SimConnection {
   readonly dialler: Link
   readonly #network: Medium
   readonly #scheduler: Scheduler
@@ -115,7 +120,7 @@ export class Connection {
     }
   }
 
-  dial(as: string, find: () => { process: SimProcess; accept: Acceptor } | null): void {
+  dial(as: string, find: () => { process: SimProcess; accept: ConnectionAcceptor } | null): void {
     const { name } = this.#near.process
     if (this.#isCut()) {
       this.#scheduler.after(this.#network.model.dialTimeoutUs, () => this.break('no answer'))
@@ -188,7 +193,7 @@ export class Connection {
     if (this.#broken || from.closed) return
     const to = this.#otherOf(from)
     const waits = to === null || (from === this.#near && !this.#opened)
-    const parcel: Parcel = {
+    const parcel: InFlightMessage = {
       id: this.#network.nextParcelId(),
       number: ++from.sent,
       payload,
@@ -211,14 +216,14 @@ export class Connection {
     for (const parcel of from.held.splice(0)) this.#transmit(from, to, parcel)
   }
 
-  #transmit(from: End, to: End, parcel: Parcel): void {
+  #transmit(from: End, to: End, parcel: InFlightMessage): void {
     const { transit } = this.#network
     if (transit === null) this.#leave(from, to, parcel)
     else
       parcel.onHandled = transit.carry(this.#viewOf(from, parcel, null), () => this.#leave(from, to, parcel))
   }
 
-  #leave(from: End, to: End, parcel: Parcel): void {
+  #leave(from: End, to: End, parcel: InFlightMessage): void {
     const arrivalUs = this.#scheduler.nowUs + this.#network.latencyUs(from.process.name, to.process.name)
     to.lastArrivalUs = Math.max(to.lastArrivalUs + 1, arrivalUs)
     to.coming.push(parcel)
@@ -260,7 +265,7 @@ export class Connection {
     }
   }
 
-  #deliver(to: End, parcel: Parcel): void {
+  #deliver(to: End, parcel: InFlightMessage): void {
     to.received++
     if (parcel.dropped) return
     this.#network.delivered++
@@ -283,7 +288,7 @@ export class Connection {
 
   // Manual control, for the user of the teaching page.
 
-  #viewOf(from: End, parcel: Parcel, held: ParcelView['held']): ParcelView {
+  #viewOf(from: End, parcel: InFlightMessage, held: InFlightMessageView['held']): InFlightMessageView {
     const { name } = this.#near.process
     const { id, payload, sentUs, dueUs } = parcel
     const byDialler = from === this.#near
@@ -292,9 +297,9 @@ export class Connection {
     return { id, from: a, to: b, byDialler, listener: this.#listener, payload, sentUs, dueUs: due, held }
   }
 
-  parcels(): ParcelView[] {
+  parcels(): InFlightMessageView[] {
     if (this.#broken) return []
-    const views: ParcelView[] = []
+    const views: InFlightMessageView[] = []
     for (const end of [this.#near, this.#far]) {
       const from = end === null ? null : this.#otherOf(end)
       if (end === null) continue
@@ -313,7 +318,7 @@ export class Connection {
   }
 
   /** @returns undefined if the message does not belong to this connection. */
-  byHand(id: number, fault: ParcelFault): string | null | undefined {
+  byHand(id: number, fault: MessageFault): string | null | undefined {
     if (this.#broken) return undefined
     for (const end of [this.#near, this.#far]) {
       if (end === null) continue
@@ -335,12 +340,12 @@ export class Connection {
     return undefined
   }
 
-  #drop(parcel: Parcel): void {
+  #drop(parcel: InFlightMessage): void {
     parcel.dropped = true
     this.#network.watcher?.lost(parcel.id)
   }
 
-  #delay(parcel: Parcel, byUs: number): void {
+  #delay(parcel: InFlightMessage, byUs: number): void {
     const { stops } = parcel
     const { nowUs } = this.#scheduler
     this.#scheduler.at(Math.max(parcel.dueUs, nowUs) + byUs, () => {

@@ -1,4 +1,4 @@
-import { ForgetfulLog } from './forgetful-log.ts'
+import { CrashableLog } from './crashable-log.ts'
 import type { SimProcess } from './process.ts'
 
 /** How long a disk takes, in microseconds. */
@@ -15,10 +15,10 @@ export interface DiskModel {
  */
 const SYNC_US_MAX = 20_000_000
 
-export const SSD: DiskModel = { fsyncUs: [100, 2_000], slowShare: 0.01 }
+export const SSD_DISK_MODEL: DiskModel = { fsyncUs: [100, 2_000], slowShare: 0.01 }
 
 /** A log is corrupt. The process must not start with it. */
-export class RottenLogError extends Error {}
+export class CorruptSimLogError extends Error {}
 
 /**
  * The disk that all files of a machine share: its speed, and whether it is full. It survives restarts of its
@@ -40,7 +40,7 @@ export class SimDisk {
   /** What waits for the disk while it hangs, or null if it does not hang. */
   #waiting: (() => void)[] | null = null
 
-  constructor(process: SimProcess, model: DiskModel = SSD) {
+  constructor(process: SimProcess, model: DiskModel = SSD_DISK_MODEL) {
     this.process = process
     this.model = model
   }
@@ -99,7 +99,7 @@ interface LogEvents {
  * a random prefix of the unsynced ones. This models that the operating system may have written some of them
  * already, and that recovery drops a half-written record.
  */
-export class SimLog<Record> extends ForgetfulLog<Record> {
+export class SimLog<Record> extends CrashableLog<Record> {
   readonly #disk: SimDisk
   #syncing = false
   #again = false
@@ -115,10 +115,10 @@ export class SimLog<Record> extends ForgetfulLog<Record> {
    * Opens the log for a new incarnation.
    *
    * @returns the records that survived, in order.
-   * @throws {RottenLogError} a record is corrupt.
+   * @throws {CorruptSimLogError} a record is corrupt.
    */
   open(events: LogEvents): readonly Record[] {
-    if (this.#rotten) throw new RottenLogError('a record does not match its checksum')
+    if (this.#rotten) throw new CorruptSimLogError('a record does not match its checksum')
     this.#events = events
     this.#syncing = false
     this.#again = false

@@ -1,4 +1,4 @@
-import type { ParcelView } from './parcel.ts'
+import type { InFlightMessageView } from './in-flight-message.ts'
 
 /** The latencies and timeouts of a network, in microseconds. They are drawn anew for every run. */
 export interface NetworkModel {
@@ -20,7 +20,7 @@ export interface NetworkModel {
 }
 
 /** Decides what a message costs besides its latency. Only simulations of performance have one. */
-export interface Transit {
+export interface TransmissionCostModel {
   /**
    * Takes a message from its sender, and calls `leave` when its latency begins. Messages between the same two
    * processes must leave in the order in which they were sent.
@@ -28,7 +28,7 @@ export interface Transit {
    * @returns a function to call when the receiver handles the message, or null if none is needed.
    */
   carry(
-    message: Pick<ParcelView, 'from' | 'to' | 'listener' | 'payload'>,
+    message: Pick<InFlightMessageView, 'from' | 'to' | 'listener' | 'payload'>,
     leave: () => void,
   ): (() => void) | null
   /** Returns how many bytes wait for a narrow link. */
@@ -37,7 +37,7 @@ export interface Transit {
   passedBytes(from: string, to: string): number
 }
 
-export const LAN: NetworkModel = {
+export const LAN_NETWORK_MODEL: NetworkModel = {
   latencyUs: [50, 500],
   slowShare: 0.01,
   breakAfterUs: [300_000, 5_000_000],

@@ -1,6 +1,6 @@
-import { type Acceptor, Connection, type Link, type LinkEvents } from './connection.ts'
-import { LAN, type NetworkModel, type Transit } from './network-model.ts'
-import type { NetworkWatcher, ParcelFault, ParcelView } from './parcel.ts'
+import { type ConnectionAcceptor, type Link, type LinkEvents, SimConnection } from './connection.ts'
+import type { InFlightMessageView, MessageFault, NetworkWatcher } from './in-flight-message.ts'
+import { LAN_NETWORK_MODEL, type NetworkModel, type TransmissionCostModel } from './network-model.ts'
 import type { SimProcess } from './process.ts'
 import type { Rng } from './rng.ts'
 import type { Scheduler } from './scheduler.ts'
@@ -16,20 +16,20 @@ export class Network {
   readonly model: NetworkModel
   readonly #scheduler: Scheduler
   readonly #rng: Rng
-  readonly #acceptors = new Map<string, { process: SimProcess; accept: Acceptor }>()
+  readonly #acceptors = new Map<string, { process: SimProcess; accept: ConnectionAcceptor }>()
   readonly #cuts = new Set<string>()
   readonly #slow = new Map<string, number>()
   readonly #extraUs = new Map<string, number>()
-  readonly #connections = new Set<Connection>()
+  readonly #connections = new Set<SimConnection>()
   /** Number of messages that have arrived. */
   delivered = 0
   /** Observes every message, for runs that are displayed to a user. */
   watcher: NetworkWatcher | null = null
   /** If null, messages cost nothing but their latency. */
-  transit: Transit | null = null
+  transit: TransmissionCostModel | null = null
   #parcels = 0
 
-  constructor(scheduler: Scheduler, rng: Rng, model: NetworkModel = LAN) {
+  constructor(scheduler: Scheduler, rng: Rng, model: NetworkModel = LAN_NETWORK_MODEL) {
     this.#scheduler = scheduler
     this.#rng = rng
     this.model = model
@@ -39,7 +39,7 @@ export class Network {
    * Accepts connections at this listener (`peer`, `client`...) from now on, until the incarnation of the
    * process ends.
    */
-  listen(process: SimProcess, listener: string, accept: Acceptor): void {
+  listen(process: SimProcess, listener: string, accept: ConnectionAcceptor): void {
     const name = `${process.name}/${listener}`
     const entry = { process, accept }
     this.#acceptors.set(name, entry)
@@ -59,7 +59,7 @@ export class Network {
    * that are sent before the link is open wait until it is.
    */
   dial(from: SimProcess, to: string, listener: string, events: LinkEvents, as = from.name): Link {
-    const connection = new Connection(this, this.#scheduler, { from, to, listener, events })
+    const connection = new SimConnection(this, this.#scheduler, { from, to, listener, events })
     this.#connections.add(connection)
     connection.dial(as, () => {
       const entry = this.#acceptors.get(`${to}/${listener}`)
@@ -116,7 +116,7 @@ export class Network {
   // Inspection and manual control, for the teaching page.
 
   /** All messages in flight, in no particular order. */
-  parcels(): ParcelView[] {
+  parcels(): InFlightMessageView[] {
     return [...this.#connections].flatMap((connection) => connection.parcels())
   }
 
@@ -129,7 +129,7 @@ export class Network {
   }
 
   /** Applies a manual fault to a message in flight. @returns why that is impossible, or null on success. */
-  byHand(id: number, fault: ParcelFault): string | null {
+  byHand(id: number, fault: MessageFault): string | null {
     for (const connection of this.#connections) {
       const answer = connection.byHand(id, fault)
       if (answer !== undefined) return answer
@@ -172,7 +172,7 @@ export class Network {
     return ++this.#parcels
   }
 
-  forget(connection: Connection): void {
+  forget(connection: SimConnection): void {
     this.#connections.delete(connection)
   }
 }

@@ -1,4 +1,4 @@
-import { SleepWatch } from '../../protocol/sleep-watch.ts'
+import { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import type { Timer, Timers } from '../../protocol/timers.ts'
 import type { Rng } from './rng.ts'
 import type { Scheduler } from './scheduler.ts'
@@ -15,7 +15,7 @@ const ITERATIONS_MAX = 1000
 type StopReason = 'pause' | 'suspend'
 
 /** The parts that all processes of one simulation share. */
-export interface Kernel {
+export interface SimKernel {
   readonly scheduler: Scheduler
   readonly trace: Trace
   /**
@@ -36,7 +36,7 @@ export interface Kernel {
  */
 export class SimProcess {
   readonly name: string
-  readonly kernel: Kernel
+  readonly kernel: SimKernel
   readonly rng: Rng
   /** Number of this incarnation. Callbacks of earlier incarnations do nothing. */
   incarnation = 0
@@ -73,7 +73,7 @@ export class SimProcess {
    */
   #acting = false
 
-  constructor(kernel: Kernel, name: string, rng: Rng) {
+  constructor(kernel: SimKernel, name: string, rng: Rng) {
     this.kernel = kernel
     this.#iterationUs = kernel.iterationUs ?? ITERATION_US
     this.name = name
@@ -310,8 +310,8 @@ export class SimProcess {
   }
 
   /** Creates the clock that real code measures leases with, on top of this machine's two clocks. */
-  newClock(): SleepWatch {
-    return new SleepWatch({ monotonicMs: () => this.nowMs(), wallMs: () => this.wallMs() })
+  newClock(): SuspendDetector {
+    return new SuspendDetector({ monotonicMs: () => this.nowMs(), wallMs: () => this.wallMs() })
   }
 
   get clockRate(): number {

@@ -15,7 +15,7 @@ interface MessageEvents {
  * The shares of messages that are lost, duplicated or reordered. TCP never does this, but Raft must tolerate
  * it.
  */
-export interface HarshModel {
+export interface MessageFaultRates {
   readonly duplicate: number
   /**
    * Share of messages that arrive up to `lateUs` late. They may arrive after later messages, or after their
@@ -35,7 +35,7 @@ export interface HarshModel {
  * Rates of message loss, duplication and delay that can be changed while transports use them. With all rates
  * at 0, messages are not affected.
  */
-export class HarshSwitch implements HarshModel {
+export class AdjustableMessageFaults implements MessageFaultRates {
   duplicate = 0
   late = 0
   lateUs = 0
@@ -50,7 +50,7 @@ export class HarshSwitch implements HarshModel {
     this.era++
   }
 
-  set(model: HarshModel | null): void {
+  set(model: MessageFaultRates | null): void {
     this.duplicate = model?.duplicate ?? 0
     this.late = model?.late ?? 0
     this.lateUs = model?.lateUs ?? 0
@@ -75,7 +75,7 @@ export class SimTransport {
   readonly #events: MessageEvents
   readonly #dialled = new Map<string, Link>()
   readonly #accepted = new Map<string, Link>()
-  readonly #harsh: HarshModel | null
+  readonly #harsh: MessageFaultRates | null
 
   constructor(options: {
     network: Network
@@ -85,7 +85,7 @@ export class SimTransport {
     /** True for servers, false for clients. */
     listens: boolean
     events: MessageEvents
-    harsh?: HarshModel | null
+    harsh?: MessageFaultRates | null
     /** The name that peers see. Default: the process's name, plus the incarnation number for a client. */
     self?: string
   }) {
@@ -134,7 +134,7 @@ export class SimTransport {
     for (const peer of this.#dialled.keys()) this.hangUp(peer)
   }
 
-  #sendHarshly(harsh: HarshModel, to: string, payload: unknown): void {
+  #sendHarshly(harsh: MessageFaultRates, to: string, payload: unknown): void {
     const { rng } = this.#process
     if (rng.chance(harsh.lose)) return
     const late = rng.chance(harsh.late)

@@ -1,16 +1,16 @@
 import { Network } from './network.ts'
-import { LAN, type NetworkModel } from './network-model.ts'
-import { type Kernel, SimProcess } from './process.ts'
+import { LAN_NETWORK_MODEL, type NetworkModel } from './network-model.ts'
+import { type SimKernel, SimProcess } from './process.ts'
 import type { Rng } from './rng.ts'
 import { Scheduler } from './scheduler.ts'
 import { Trace } from './trace.ts'
 
-export interface WorldOptions {
+export interface SimWorldOptions {
   readonly rng: Rng
   readonly trace?: Trace
-  /** Default: `LAN`. */
+  /** Default: `LAN_NETWORK_MODEL`. */
   readonly network?: NetworkModel
-  /** See `Kernel.iterationUs`. */
+  /** See `SimKernel.iterationUs`. */
   readonly iterationUs?: number
 }
 
@@ -23,7 +23,7 @@ export interface WorldOptions {
  * world.cut('a', 'b')
  * await world.seconds(5)
  */
-export class World {
+export class SimWorld {
   readonly scheduler = new Scheduler()
   readonly rng: Rng
   readonly trace: Trace
@@ -31,9 +31,9 @@ export class World {
   /** Unexpected exceptions. Each has crashed its process. */
   readonly bugs: { readonly process: string; readonly error: unknown }[] = []
   readonly processes = new Map<string, SimProcess>()
-  readonly #kernel: Kernel
+  readonly #kernel: SimKernel
 
-  constructor({ rng, trace = new Trace(), network = LAN, iterationUs }: WorldOptions) {
+  constructor({ rng, trace = new Trace(), network = LAN_NETWORK_MODEL, iterationUs }: SimWorldOptions) {
     this.rng = rng
     this.trace = trace
     this.network = new Network(this.scheduler, rng.fork('network'), network)

@@ -5,15 +5,15 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { orderChains, slotOrderStep } from '../../coordinator/manager-process/chain-orders.ts'
+import { createSlotOrderStep, orderChainCount } from '../../coordinator/manager-process/chain-orders.ts'
 import { readChain } from '../../coordinator/manager-process/chain-znode.ts'
-import { changeCluster } from '../../coordinator/manager-process/cluster-znode.ts'
+import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
 import type { ChainId } from '../../protocol/ids.ts'
-import type { SlotOrder } from '../../protocol/orders.ts'
+import type { SlotMoveOrder } from '../../protocol/orders.ts'
 import { BALANCE_ORDER_PATH, PATHS } from '../../runtime/cluster-znodes.ts'
-import { treeAccess } from '../../runtime/security/tree-access.ts'
+import { deriveZnodeAccess } from '../../runtime/security/znode-access.ts'
 
 const AGAIN_MS = 500
 /**
@@ -26,25 +26,25 @@ export class LocalOperator {
   readonly #client: CoordinatorClient
 
   constructor({ coordinatorAddresses: servers, secret }: LocalCluster) {
-    this.#client = coordinator({ servers, renewExpired: true, ...treeAccess(secret) })
+    this.#client = coordinator({ servers, renewExpired: true, ...deriveZnodeAccess(secret) })
   }
 
   async scaleReplicas(replicationFactor: number): Promise<void> {
-    await this.#insist(() => changeCluster(this.#client, () => ({ replicationFactor })))
+    await this.#insist(() => changeClusterOptions(this.#client, () => ({ replicationFactor })))
   }
 
   /** Decides whether the manager replaces members that make their chain slow. */
   async setDemoteSlow(demoteSlow: boolean): Promise<void> {
-    await this.#insist(() => changeCluster(this.#client, () => ({ demoteSlow })))
+    await this.#insist(() => changeClusterOptions(this.#client, () => ({ demoteSlow })))
   }
 
   /** Orders a new number of chains, and returns the chains that the cluster will have. */
   scaleChains(count: number): Promise<ChainId[]> {
-    return this.#insist(() => orderChains(this.#client, count))
+    return this.#insist(() => orderChainCount(this.#client, count))
   }
 
-  async moveSlots(order: Omit<SlotOrder, 'name'>): Promise<void> {
-    await this.#insist(() => this.#client.multi([slotOrderStep(order)]))
+  async moveSlots(order: Omit<SlotMoveOrder, 'name'>): Promise<void> {
+    await this.#insist(() => this.#client.multi([createSlotOrderStep(order)]))
   }
 
   async rebalance(): Promise<void> {

@@ -1,16 +1,26 @@
 import type { LogRecord } from '../../chain/events.ts'
-import { GIVEN_KEY, STATE_KEY, slotStateOf } from '../../chain/slots/slot-records.ts'
-import { durableOf, isTail, type Query, type Replica, selfMember } from '../../chain/state.ts'
-import { type ChainConfig, type Member, memberOf } from '../../protocol/chain-config.ts'
+import { decodeSlotState, HANDOVER_KEY, SLOT_STATE_KEY } from '../../chain/slots/slot-records.ts'
+import { isTail, localDurableSeq, type QueryInFlight, type Replica, selfMember } from '../../chain/state.ts'
+import { type ChainConfig, findMember, type Member } from '../../protocol/chain-config.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asSeq, type Position, samePosition } from '../../protocol/ids.ts'
-import { rangesWithout } from '../../protocol/slots.ts'
-import { checkSurvives } from '../rules/committed-entries.ts'
-import { checkSuccession, describe, sameIncarnation } from '../rules/configurations.ts'
-import { checkLinks } from '../rules/neighbours.ts'
-import { must } from '../rules/violation.ts'
+import { subtractRanges } from '../../protocol/slots.ts'
+import { checkEntrySurvivesPowerCut } from '../rules/committed-entries.ts'
+import {
+  checkConfigTransition,
+  describeChainConfig,
+  findMemberByIncarnation,
+} from '../rules/configurations.ts'
+import { checkNeighbourInvariants } from '../rules/neighbours.ts'
+import { assertInvariant } from '../rules/violation.ts'
 import { CommittedLog } from './committed-log.ts'
-import { isUnchanged, newSeen, newWaitingRead, remember, type Seen } from './seen-replica.ts'
+import {
+  createObservedState,
+  findNewWaitingRead,
+  matchesObservedState,
+  type ObservedReplicaState,
+  updateObservedState,
+} from './observed-replica-state.ts'
 import type { ClusterView, ObserverOptions, ServerView } from './view.ts'
 
 /** One chain: its history, its configurations, and its replicas as they were seen last. */
@@ -21,7 +31,7 @@ interface Chain {
   /** The newest configuration. */
   newest: ChainConfig | null
   /** Replicas by server, also those of servers that are down now. */
-  readonly seen: Map<string, Seen>
+  readonly seen: Map<string, ObservedReplicaState>
   /**
    * True while the chain is being reset by an operator, which may lose committed entries. It becomes false
    * when a replica serves again.
@@ -54,7 +64,7 @@ export class ChainObserver {
 
   onConfig(before: ChainConfig | null, config: ChainConfig): void {
     const chain = this.#chain(config.chain)
-    checkSuccession(before, config, chain.overridden)
+    checkConfigTransition(before, config, chain.overridden)
     // Coordinators that were restored from a backup may repeat the configuration that ends a slot move. Do
     // not compare the data of the two chains again, because the source chain may have deleted its copy by
     // now.
@@ -73,10 +83,10 @@ export class ChainObserver {
    * old owner has given the slots up, so its data can no longer change.
    */
   #checkMoved(before: ChainConfig | null, { chain, slots, moved }: ChainConfig): void {
-    const gained = before === null ? [] : rangesWithout(slots, before.slots)
+    const gained = before === null ? [] : subtractRanges(slots, before.slots)
     if (gained.length === 0 || moved === undefined) return
     const [had, has] = [moved.with, chain].map((one) => this.#chain(one).log.contentOf(gained))
-    must(
+    assertInvariant(
       'OneOwner',
       had === has,
       chain,
@@ -100,15 +110,20 @@ export class ChainObserver {
    */
   #checkHandover(name: string, { epoch, writes }: Entry): void {
     const { key, value = null } = writes.at(-1) ?? {}
-    if (key === GIVEN_KEY) this.#checkOrdered(name, epoch)
-    const copy = key === STATE_KEY && value !== null ? slotStateOf({ value }).copy : null
+    if (key === HANDOVER_KEY) this.#checkOrdered(name, epoch)
+    const copy = key === SLOT_STATE_KEY && value !== null ? decodeSlotState({ value }).copy : null
     if (copy?.wholeIn != null) this.#checkOrdered(copy.from, copy.wholeIn)
   }
 
   #checkOrdered(name: string, epoch: number): void {
     const config = this.#chain(name).configs.get(epoch)
     const isOrdered = config === undefined || config.moving?.handover === true
-    must('HandoverOnOrder', isOrdered, name, () => `it hands slots over in epoch ${epoch}, without an order`)
+    assertInvariant(
+      'HandoverOnOrder',
+      isOrdered,
+      name,
+      () => `it hands slots over in epoch ${epoch}, without an order`,
+    )
   }
 
   /** An operator orders a reset of this chain. Entries that only its former members hold are lost. */
@@ -151,9 +166,9 @@ export class ChainObserver {
   #lookAt(server: ServerView, replica: Replica): void {
     const chain = this.#chain(replica.chain)
     let seen = chain.seen.get(server.name)
-    if (seen?.replica === replica && isUnchanged(seen, replica)) return
+    if (seen?.replica === replica && matchesObservedState(seen, replica)) return
     if (seen?.replica !== replica) {
-      seen = newSeen(replica)
+      seen = createObservedState(replica)
       chain.seen.set(server.name, seen)
     }
     if (replica.config !== seen.config) this.#checkConfig(chain, seen, replica)
@@ -162,29 +177,29 @@ export class ChainObserver {
     if (replica.log.commit.seq !== seen.commit) this.#checkCommit(chain, seen, replica)
     if (chain.newest !== null && replica.config?.epoch === chain.newest.epoch) checkTail(chain.log, replica)
     this.#checkReads(chain, seen, replica)
-    checkLinks(replica, (name) => chain.seen.get(name)?.replica ?? null)
-    remember(seen, replica)
+    checkNeighbourInvariants(replica, (name) => chain.seen.get(name)?.replica ?? null)
+    updateObservedState(seen, replica)
   }
 
   /**
    * EpochFence: no replica goes back to an older configuration, and each uses exactly the configuration that
    * the coordinators have committed for its epoch.
    */
-  #checkConfig(chain: Chain, seen: Seen, { config, self }: Replica): void {
+  #checkConfig(chain: Chain, seen: ObservedReplicaState, { config, self }: Replica): void {
     if (config === null) return
     const before = seen.config
-    must(
+    assertInvariant(
       'EpochFence',
       before === null || config.epoch > before.epoch,
       self,
-      () => `${describe(config)} after ${describe(before)}`,
+      () => `${describeChainConfig(config)} after ${describeChainConfig(before)}`,
     )
     const committed = chain.configs.get(config.epoch)
-    must(
+    assertInvariant(
       'EpochFence',
-      committed !== undefined && describe(committed) === describe(config),
+      committed !== undefined && describeChainConfig(committed) === describeChainConfig(config),
       self,
-      () => `obeys ${describe(config)}; committed is ${describe(committed ?? null)}`,
+      () => `obeys ${describeChainConfig(config)}; committed is ${describeChainConfig(committed ?? null)}`,
     )
   }
 
@@ -196,7 +211,11 @@ export class ChainObserver {
     // A joining replica may still receive its predecessor's data and begin to serve after the newest
     // configuration has removed it. That is harmless: it has no lease, and it commits only entries that the
     // other replicas have too.
-    if (chain.newest !== null && sameIncarnation(chain.newest, { server: self, incarnation }) === null) return
+    if (
+      chain.newest !== null &&
+      findMemberByIncarnation(chain.newest, { server: self, incarnation }) === null
+    )
+      return
     const alone = config?.members.filter(({ serving }) => serving).length === 1
     if (alone && (chain.overridden || !this.#sync)) {
       // Data loss is allowed here, after an operator's reset or a power cut without `sync`.
@@ -206,23 +225,23 @@ export class ChainObserver {
     const { last } = chain.log
     const newest = chain.log.at(last)
     const holdsIt = newest === null || holds(replica, newest)
-    must(
+    assertInvariant(
       'HandoffBeforeServing',
-      holdsIt && (!this.#sync || durableOf(replica) >= last),
+      holdsIt && (!this.#sync || localDurableSeq(replica) >= last),
       self,
       () =>
-        `serves from epoch ${config?.epoch} on with ${durableOf(replica)} durable of ${log.last}; ` +
+        `serves from epoch ${config?.epoch} on with ${localDurableSeq(replica)} durable of ${log.last}; ` +
         `committed is up to ${last} of epoch ${newest?.epoch}`,
     )
     this.#wiped.delete(self)
   }
 
-  #checkCommit(chain: Chain, seen: Seen, replica: Replica): void {
+  #checkCommit(chain: Chain, seen: ObservedReplicaState, replica: Replica): void {
     const { log, self } = replica
     const upTo = log.commit.seq
     // A replica's commit point may go back only while it is not serving. That happens when it restarts from a
     // snapshot, or when a crash has lost the unsynced log record of its commit point.
-    must(
+    assertInvariant(
       'CleanMeansCommitted',
       upTo > seen.commit || !replica.serving,
       self,
@@ -248,7 +267,7 @@ export class ChainObserver {
   }
 
   #checkSame(chain: Chain, entry: Entry, self: string): void {
-    must('CleanMeansCommitted', chain.log.isSame(entry), self, () => {
+    assertInvariant('CleanMeansCommitted', chain.log.isSame(entry), self, () => {
       const known = chain.log.at(entry.seq)
       return `calls ${entry.seq} of epoch ${entry.epoch} committed; committed before: that of epoch ${known?.epoch}`
     })
@@ -261,7 +280,7 @@ export class ChainObserver {
   #checkPosition(chain: Chain, position: Position, self: string): void {
     if (position.seq === 0) return
     const known = chain.log.at(position.seq)
-    must(
+    assertInvariant(
       'CleanMeansCommitted',
       known !== null && samePosition(known, position),
       self,
@@ -273,7 +292,7 @@ export class ChainObserver {
    * Checks the first replica that commits an entry. It must be a tail, and the whole chain must hold the
    * entry.
    */
-  #checkNews(chain: Chain, seen: Seen, replica: Replica, first: Entry): void {
+  #checkNews(chain: Chain, seen: ObservedReplicaState, replica: Replica, first: Entry): void {
     const { self } = replica
     const epochBefore = seen.config?.epoch ?? 0
     const epochNow = replica.config?.epoch ?? 0
@@ -286,11 +305,11 @@ export class ChainObserver {
     // between two of our checks, or may have been the tail until its disk failed just now.
     if (config === null && (epochNow > epochBefore + 1 || (replica.storageFailed && epochNow > epochBefore)))
       return
-    must(
+    assertInvariant(
       'CleanMeansCommitted',
       config !== null,
       self,
-      () => `commits ${first.seq} first, and is no serving tail of ${describe(replica.config)}`,
+      () => `commits ${first.seq} first, and is no serving tail of ${describeChainConfig(replica.config)}`,
     )
     const newest = chain.log.at(chain.log.last)
     if (newest === null) return
@@ -298,10 +317,10 @@ export class ChainObserver {
     const members = config.members.filter(
       (member) =>
         (member.serving || member.server === self) &&
-        (!unsure || (before !== null && sameIncarnation(before, member) !== null)),
+        (!unsure || (before !== null && findMemberByIncarnation(before, member) !== null)),
     )
     if (this.#sync && !chain.isRemoved)
-      checkSurvives(newest, self, { members }, (member) =>
+      checkEntrySurvivesPowerCut(newest, self, { members }, (member) =>
         this.#survivesAt(chain, member, newest, config.epoch),
       )
     this.#checkServing(chain, newest, self)
@@ -321,7 +340,7 @@ export class ChainObserver {
     if (movedOn) return true
     const view = this.#view.servers.find(({ name }) => name === server)
     return view?.durablyHolds === undefined
-      ? durableOf(replica) >= entry.seq && holds(replica, entry)
+      ? localDurableSeq(replica) >= entry.seq && holds(replica, entry)
       : view.durablyHolds(replica.chain, entry) !== null
   }
 
@@ -334,7 +353,7 @@ export class ChainObserver {
     for (const { server, incarnation } of chain.newest.members) {
       const replica = chain.seen.get(server)?.replica
       if (replica === undefined || !replica.serving || replica.incarnation !== incarnation) continue
-      must(
+      assertInvariant(
         'UpdatePropagation',
         holds(replica, newest),
         self,
@@ -348,20 +367,20 @@ export class ChainObserver {
    * Checks the invariant ReadUnderLease: once a committed configuration has removed a replica, that replica
    * answers no strong read locally, and lets no new read wait for acks alone.
    */
-  #checkReads(chain: Chain, seen: Seen, replica: Replica): void {
+  #checkReads(chain: Chain, seen: ObservedReplicaState, replica: Replica): void {
     const { counters, query, self, incarnation } = replica
     const asked = seen.query
     const answered =
       asked !== null && asked !== query && asked.kind === 'version' && tookAnswer(replica, asked)
-    const waitsForAcks = newWaitingRead(seen, replica)?.met !== undefined
+    const waitsForAcks = findNewWaitingRead(seen, replica)?.met !== undefined
     if (counters.localReads === seen.localReads && !answered && !waitsForAcks) return
     if (!this.#leasesHold || chain.newest === null) return
-    must(
+    assertInvariant(
       'ReadUnderLease',
-      sameIncarnation(chain.newest, { server: self, incarnation }) !== null,
+      findMemberByIncarnation(chain.newest, { server: self, incarnation }) !== null,
       self,
       () =>
-        `incarnation ${incarnation} answers strong reads under its lease; the newest is ${describe(chain.newest)}`,
+        `incarnation ${incarnation} answers strong reads under its lease; the newest is ${describeChainConfig(chain.newest)}`,
     )
   }
 
@@ -375,11 +394,12 @@ export class ChainObserver {
     checkTail(log, replica)
     if (!this.#leasesHold || newest === null) return
     const { self, incarnation } = replica
-    must(
+    assertInvariant(
       'ReadUnderLease',
-      sameIncarnation(newest, { server: self, incarnation }) !== null,
+      findMemberByIncarnation(newest, { server: self, incarnation }) !== null,
       self,
-      () => `incarnation ${incarnation} answers a version query; the newest is ${describe(newest)}`,
+      () =>
+        `incarnation ${incarnation} answers a version query; the newest is ${describeChainConfig(newest)}`,
     )
   }
 
@@ -402,9 +422,9 @@ export class ChainObserver {
     this.#checkPosition(chain, log.commit, self)
     if (log.commit.seq === chain.log.last && replica.incoming === null) chain.log.checkStore(store, self)
     const newest = chain.log.at(chain.log.last)
-    const member = chain.newest === null ? null : memberOf(chain.newest, replica.self)
+    const member = chain.newest === null ? null : findMember(chain.newest, replica.self)
     if (newest === null || !replica.serving || member?.incarnation !== replica.incarnation) return
-    must(
+    assertInvariant(
       'UpdatePropagation',
       holds(replica, newest),
       self,
@@ -420,16 +440,16 @@ export class ChainObserver {
  */
 function checkTail({ last }: CommittedLog, replica: Replica): void {
   if (!replica.serving || !isTail(replica)) return
-  must(
+  assertInvariant(
     'CleanMeansCommitted',
     replica.log.commit.seq >= last,
     replica.self,
     () =>
-      `is the tail of ${describe(replica.config)} at commit ${replica.log.commit.seq}; committed is up to ${last}`,
+      `is the tail of ${describeChainConfig(replica.config)} at commit ${replica.log.commit.seq}; committed is up to ${last}`,
   )
 }
 
-const wasTail = ({ config, incarnation }: Seen, self: string): boolean => {
+const wasTail = ({ config, incarnation }: ObservedReplicaState, self: string): boolean => {
   const tail = config?.members.at(-1)
   return tail?.server === self && tail.incarnation === incarnation
 }
@@ -442,7 +462,7 @@ const holds = ({ log }: Replica, entry: Position): boolean => entry.seq < log.ba
  * are no longer waiting and the replica still serves. If it has stopped serving, it has refused the reads
  * instead.
  */
-function tookAnswer(replica: Replica, query: Query): boolean {
+function tookAnswer(replica: Replica, query: QueryInFlight): boolean {
   // Acks may have answered the other reads, for which no lease is needed any more.
   const read = query.reads.find(({ met }) => met === undefined || met > replica.log.commit.seq)
   if (read === undefined || !replica.serving || selfMember(replica)?.leaving !== false) return false

@@ -1,10 +1,10 @@
-import { slotOfStored } from '../../chain/slots/slot-records.ts'
+import { slotOfStoredKey } from '../../chain/slots/slot-records.ts'
 import type { CleanStore } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asSeq, type Key, type Seq } from '../../protocol/ids.ts'
-import { rangesHave, type SlotRange } from '../../protocol/slots.ts'
-import { must } from '../rules/violation.ts'
+import { rangesContain, type SlotRange } from '../../protocol/slots.ts'
+import { assertInvariant } from '../rules/violation.ts'
 
 /**
  * The single true history of a chain: every entry that any replica has ever committed, and the resulting
@@ -34,7 +34,7 @@ export class CommittedLog {
    * Appends the next committed entry. Checks the invariant ExactlyOnce: no client request is committed twice.
    */
   push(entry: Entry, who: string): void {
-    must(
+    assertInvariant(
       'CleanMeansCommitted',
       entry.seq === this.last + 1,
       who,
@@ -54,7 +54,7 @@ export class CommittedLog {
       this.#requests.set(session, requests)
     }
     const first = requests.get(requestNumber)
-    must(
+    assertInvariant(
       'ExactlyOnce',
       first === undefined,
       who,
@@ -80,8 +80,8 @@ export class CommittedLog {
   contentOf(slots: readonly SlotRange[]): string {
     const all = this.#store.scan({ prefix: '' as Key, after: null, limit: Number.MAX_SAFE_INTEGER })
     const own = all.filter(({ key }) => {
-      const slot = slotOfStored(key)
-      return slot !== null && rangesHave(slots, slot)
+      const slot = slotOfStoredKey(key)
+      return slot !== null && rangesContain(slots, slot)
     })
     const quoted = (bytes: Uint8Array) =>
       JSON.stringify(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''))
@@ -105,7 +105,7 @@ export class CommittedLog {
       `${this.chain}: its clean ${JSON.stringify(key)} differs at seq ${this.last}`
     const all = { prefix: '' as Key, after: null, limit: Number.MAX_SAFE_INTEGER }
     const [mine, clean] = [this.#store.scan(all), store.scan(all)]
-    must(
+    assertInvariant(
       'CleanMeansCommitted',
       clean.length === mine.length && store.sessionCount === this.#store.sessionCount,
       who,
@@ -120,7 +120,7 @@ export class CommittedLog {
         held.version === version &&
         held.expiresAtWallMs === expiresAtWallMs &&
         sameBytes(held.value, value)
-      must('CleanMeansCommitted', same, who, words(key))
+      assertInvariant('CleanMeansCommitted', same, who, words(key))
     }
   }
 }

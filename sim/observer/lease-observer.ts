@@ -1,7 +1,7 @@
 import { type Replica, selfMember } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { describe, sameIncarnation } from '../rules/configurations.ts'
-import { must } from '../rules/violation.ts'
+import { describeChainConfig, findMemberByIncarnation } from '../rules/configurations.ts'
+import { assertInvariant } from '../rules/violation.ts'
 import type { ClusterView, ObserverOptions, ServerView } from './view.ts'
 
 /** Leases allow the rates of two clocks to differ by this share. */
@@ -41,10 +41,15 @@ export class LeaseObserver {
     const nowMs = server.nowMs()
     this.#statedUntilMs.set(name, nowMs + ms * (1 - DRIFT_BOUND))
     const passesFence = isRenewal && ms > 0 && this.#known.isFenced(name)
-    must('ReadUnderLease', !passesFence, name, () => 'renews its lease although its fence is raised')
+    assertInvariant(
+      'ReadUnderLease',
+      !passesFence,
+      name,
+      () => 'renews its lease although its fence is raised',
+    )
     for (const { chain, config, leaseUntil, delegations } of server.replicas?.values() ?? []) {
       if (config?.removed) continue // the server no longer runs this replica
-      must(
+      assertInvariant(
         'ReadUnderLease',
         leaseUntil <= nowMs + ms && (ms > 0 || delegations.count === 0),
         name,
@@ -59,15 +64,15 @@ export class LeaseObserver {
   onConfig(before: ChainConfig | null, config: ChainConfig): void {
     if (before === null || !this.#leasesHold) return
     for (const member of before.members) {
-      if (sameIncarnation(config, member) !== null) continue
+      if (findMemberByIncarnation(config, member) !== null) continue
       const server = this.#view.servers.find(({ name }) => name === member.server)
       const replica = [...(server?.replicas?.values() ?? [])].find(({ chain }) => chain === config.chain)
       if (server === undefined || replica?.incarnation !== member.incarnation) continue
-      must(
+      assertInvariant(
         'ReadUnderLease',
         replica.leaseUntil <= server.nowMs(),
         member.server,
-        () => `still has its lease on ${config.chain}, and is dropped: ${describe(config)}`,
+        () => `still has its lease on ${config.chain}, and is dropped: ${describeChainConfig(config)}`,
       )
     }
   }
@@ -87,7 +92,7 @@ export class LeaseObserver {
    */
   #checkRenewed(name: string, replica: Replica): void {
     const endMs = this.#statedUntilMs.get(name) ?? 0
-    must(
+    assertInvariant(
       'ReadUnderLease',
       replica.leaseUntil <= endMs + EPSILON_MS,
       name,
@@ -103,11 +108,12 @@ export class LeaseObserver {
       newest.epoch <= (replica.config?.epoch ?? 0)
     )
       return
-    must(
+    assertInvariant(
       'ReadUnderLease',
-      sameIncarnation(newest, member) !== null,
+      findMemberByIncarnation(newest, member) !== null,
       name,
-      () => `gets a lease on ${replica.chain}, and has not heard that it was dropped: ${describe(newest)}`,
+      () =>
+        `gets a lease on ${replica.chain}, and has not heard that it was dropped: ${describeChainConfig(newest)}`,
     )
   }
 }

@@ -5,7 +5,7 @@ import { LeaseObserver } from './lease-observer.ts'
 import { RaftObserver } from './raft-observer.ts'
 import { ReplicaObserver } from './replica-observer.ts'
 import { SessionObserver } from './session-observer.ts'
-import { type TreeListener, TreeObserver } from './tree-observer.ts'
+import { type CommittedTreeCallbacks, TreeObserver } from './tree-observer.ts'
 import type { ClusterView, ObserverOptions, ServerView } from './view.ts'
 
 /**
@@ -18,7 +18,7 @@ import type { ClusterView, ObserverOptions, ServerView } from './view.ts'
  * while (scheduler.step()) observer.lookAll()
  * observer.check()
  */
-export class Observer {
+export class InvariantObserver {
   readonly #view: ClusterView
   raft: RaftObserver
   tree: TreeObserver
@@ -42,7 +42,7 @@ export class Observer {
     this.raft = new RaftObserver(view, (entry, who) => this.tree.commit(entry, who))
   }
 
-  readonly #treeListener: TreeListener = {
+  readonly #treeListener: CommittedTreeCallbacks = {
     onConfig: (before, config) => {
       this.chains.onConfig(before, config)
       this.leases.onConfig(before, config)

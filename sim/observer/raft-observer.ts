@@ -4,14 +4,14 @@ import { asLogIndex } from '../../coordinator/raft/ids.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import {
   type CommittedEntry,
-  checkComplete,
-  checkMajority,
-  checkMatching,
-  checkOnlyLeader,
-  type HeldEntry,
+  checkDurableOnMajority,
+  checkElectionSafety,
+  checkLeaderCompleteness,
+  checkLogMatching,
+  type EntryWithPreviousTerm,
   isSameEntry,
 } from '../rules/raft.ts'
-import { must } from '../rules/violation.ts'
+import { assertInvariant } from '../rules/violation.ts'
 import type { ClusterView, CoordinatorView } from './view.ts'
 
 /** The state of one member when the observer looked at it last. */
@@ -41,7 +41,7 @@ export class RaftObserver {
   readonly #seen = new Map<string, Seen>()
   readonly #leaders = new Map<number, string>()
   /** For each index and term, the first entry with them that the observer saw in any member's log. */
-  readonly #known = new Map<number, Map<number, HeldEntry>>()
+  readonly #known = new Map<number, Map<number, EntryWithPreviousTerm>>()
   /** `#committed[i]` has index i + 1. */
   readonly #committed: CommittedEntry[]
   /** Members whose disk was lost since they were seen last. */
@@ -114,9 +114,14 @@ export class RaftObserver {
    * between two restarts, because a crash may lose a vote that was never sent.
    */
   #checkPromises(name: string, seen: Seen, raft: Raft): void {
-    must('ElectionSafety', raft.term >= seen.term, name, () => `term ${raft.term} after term ${seen.term}`)
+    assertInvariant(
+      'ElectionSafety',
+      raft.term >= seen.term,
+      name,
+      () => `term ${raft.term} after term ${seen.term}`,
+    )
     const keeps = raft.term > seen.term || seen.votedFor === null || raft.votedFor === seen.votedFor
-    must(
+    assertInvariant(
       'ElectionSafety',
       keeps,
       name,
@@ -131,16 +136,16 @@ export class RaftObserver {
     }
     const { term, log } = raft
     const known = this.#leaders.get(term)
-    checkOnlyLeader(name, term, known)
+    checkElectionSafety(name, term, known)
     if (known === undefined) {
       this.#leaders.set(term, name)
-      checkComplete(name, term, this.#committed, (entry) => holds(raft, entry))
+      checkLeaderCompleteness(name, term, this.#committed, (entry) => holds(raft, entry))
     }
     if (seen.led?.term === term) {
       const { last, lastIndex } = seen.led
       const held = log.slice(asLogIndex(lastIndex), asLogIndex(lastIndex))[0]
       const kept = lastIndex <= log.base.lastIndex || last === null || isSameEntry(last, held)
-      must(
+      assertInvariant(
         'LeaderAppendOnly',
         log.last >= lastIndex && kept,
         name,
@@ -178,7 +183,7 @@ export class RaftObserver {
     }
     const known = ofIndex.get(term)
     if (known === undefined) ofIndex.set(term, held)
-    else checkMatching(name, held, known)
+    else checkLogMatching(name, held, known)
   }
 
   #checkCommit(name: string, seen: Seen, raft: Raft): void {
@@ -186,7 +191,7 @@ export class RaftObserver {
       const term = raft.log.termAt(asLogIndex(index))
       const known = this.#committed[index - 1]?.entry
       if (known !== undefined) {
-        must(
+        assertInvariant(
           'StateMachineSafety',
           term === null || term === known.term,
           name,
@@ -198,17 +203,17 @@ export class RaftObserver {
 
   #firstCommit(name: string, raft: Raft, index: number): void {
     const entry = raft.log.slice(asLogIndex(index), asLogIndex(index))[0]
-    must(
+    assertInvariant(
       'StateMachineSafety',
       entry !== undefined,
       name,
       () => `has a snapshot of entry ${index}, which nobody committed`,
     )
-    checkMajority(name, entry, raft.voters, (voter) => this.#isDurableAt(voter, entry))
+    checkDurableOnMajority(name, entry, raft.voters, (voter) => this.#isDurableAt(voter, entry))
     const committed = { entry, inTerm: raft.term }
     for (const { name: other, raft: leader } of this.#view.coordinators)
       if (leader?.role.type === 'leader')
-        checkComplete(other, leader.term, [committed], () => holds(leader, entry))
+        checkLeaderCompleteness(other, leader.term, [committed], () => holds(leader, entry))
     this.#committed.push(committed)
     // The entry is final, so report it as committed. A lagging member may still hold an entry of another term
     // at this index, but no member can append one any more.
@@ -231,7 +236,12 @@ export class RaftObserver {
         const committed = this.#committed[index - 1]?.entry
         if (term !== null) this.#checkEntry(name, raft, index, term)
         const same = index > raft.commit || committed === undefined || committed.term === term
-        must('StateMachineSafety', same, name, () => `entry ${index} is of term ${term} in its log`)
+        assertInvariant(
+          'StateMachineSafety',
+          same,
+          name,
+          () => `entry ${index} is of term ${term} in its log`,
+        )
       }
     }
   }

@@ -1,8 +1,8 @@
-import { chainDurableOf, durableOf, isJoiner, type Replica, selfMember } from '../../chain/state.ts'
+import { chainDurableSeq, isJoiner, localDurableSeq, type Replica, selfMember } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import { describe, sameIncarnation } from '../rules/configurations.ts'
-import { must, RuleViolation } from '../rules/violation.ts'
+import { describeChainConfig, findMemberByIncarnation } from '../rules/configurations.ts'
+import { assertInvariant, RuleViolation } from '../rules/violation.ts'
 import type { ClusterView, ObserverOptions, ServerView } from './view.ts'
 
 /** The state of one incarnation of a replica when the observer looked at it last. */
@@ -96,12 +96,13 @@ export class ReplicaObserver {
     const newest = this.#known.config(chain)
     if (newest === null || newest.removed || newest.epoch <= (replica.config?.epoch ?? 0)) return
     if (!this.#leasesHold || this.#overridden.has(chain)) return
-    if (sameIncarnation(newest, { server: self, incarnation }) !== null) return
-    must(
+    if (findMemberByIncarnation(newest, { server: self, incarnation }) !== null) return
+    assertInvariant(
       'ReadUnderLease',
       leaseUntil <= server.nowMs() || selfMember(replica)?.leaving !== false,
       self,
-      () => `has a lease on ${chain} after its machine was suspended, and is dropped: ${describe(newest)}`,
+      () =>
+        `has a lease on ${chain} after its machine was suspended, and is dropped: ${describeChainConfig(newest)}`,
     )
   }
 
@@ -113,7 +114,7 @@ export class ReplicaObserver {
     if (!this.#sync || !grows || replica.incoming !== null || server.durablyHolds === undefined) return
     const position = replica.log.positionAt(replica.walDurable)
     if (position === null || position.seq === 0) return
-    must(
+    assertInvariant(
       'AckAfterDurable',
       server.durablyHolds(replica.chain, position) !== null,
       server.name,
@@ -136,12 +137,12 @@ export class ReplicaObserver {
     if (!source?.serving || source.incarnation !== upstream.incarnation || down?.server !== self) return
     if (down.incarnation !== replica.incarnation || down.attempt !== upstream.attempt) return
     const held = this.#seen.get(source)?.heldAtLink ?? 0
-    must(
+    assertInvariant(
       'HandoffBeforeServing',
-      !this.#sync || durableOf(replica) >= held,
+      !this.#sync || localDurableSeq(replica) >= held,
       self,
       () =>
-        `serves ${replica.chain} with ${durableOf(replica)} durable; ${upstream.server} held ${held} when it handed off`,
+        `serves ${replica.chain} with ${localDurableSeq(replica)} durable; ${upstream.server} held ${held} when it handed off`,
     )
   }
 
@@ -154,15 +155,15 @@ export class ReplicaObserver {
   #checkHeir(replica: Replica): void {
     const { chain, self, incarnation } = replica
     const committed = this.#known.committed(chain)
-    if (chainDurableOf(replica) >= committed || this.#overridden.has(chain)) return
+    if (chainDurableSeq(replica) >= committed || this.#overridden.has(chain)) return
     const newest = this.#known.config(chain)
-    if (newest === null || sameIncarnation(newest, { server: self, incarnation }) === null) return
-    must(
+    if (newest === null || findMemberByIncarnation(newest, { server: self, incarnation }) === null) return
+    assertInvariant(
       'CleanMeansCommitted',
       !this.#sync,
       self,
       () =>
-        `serves in ${describe(newest)} and knows only ${chainDurableOf(replica)} to be durable here and above ` +
+        `serves in ${describeChainConfig(newest)} and knows only ${chainDurableSeq(replica)} to be durable here and above ` +
         `(${replica.walDurable} here); committed is up to ${committed}: as the tail it would know less than was shown`,
     )
   }
@@ -175,17 +176,17 @@ export class ReplicaObserver {
     // Skip the check if the replica has adopted another epoch since it answered. Its current state then says
     // nothing about the answer.
     if (!this.#leasesHold || replica.config?.epoch !== epoch || !replica.alive) return
-    must(
+    assertInvariant(
       'ReadUnderLease',
       replica.nowMs < Math.max(replica.leaseUntil, this.#seen.get(replica)?.leaseUntil ?? 0),
       replica.self,
       () => `answers a version query of ${replica.chain} without a lease`,
     )
-    must(
+    assertInvariant(
       'ReadUnderLease',
       selfMember(replica)?.leaving === false,
       replica.self,
-      () => `answers a version query of ${describe(replica.config)}, which it leaves`,
+      () => `answers a version query of ${describeChainConfig(replica.config)}, which it leaves`,
     )
   }
 
@@ -202,11 +203,11 @@ export class ReplicaObserver {
     return () => {
       const after = stateOf(replica)
       const changed = before.some((value, i) => value !== after[i])
-      must(
+      assertInvariant(
         'EpochFence',
         !changed,
         replica.self,
-        () => `${message.type} of epoch ${message.epoch} changes ${describe(config)}`,
+        () => `${message.type} of epoch ${message.epoch} changes ${describeChainConfig(config)}`,
       )
     }
   }
@@ -233,12 +234,12 @@ function replicaOf(view: ServerView | undefined, chain: string): Replica | null 
  * Checks that a serving replica is in its configuration with its current incarnation, and has a live session.
  */
 function checkServes({ chain, self, incarnation, alive, config }: Replica): void {
-  must(
+  assertInvariant(
     'HandoffBeforeServing',
-    alive && config !== null && sameIncarnation(config, { server: self, incarnation }) !== null,
+    alive && config !== null && findMemberByIncarnation(config, { server: self, incarnation }) !== null,
     self,
     () =>
-      `incarnation ${incarnation} serves ${chain} ${alive ? 'by' : 'after its session, by'} ${describe(config)}`,
+      `incarnation ${incarnation} serves ${chain} ${alive ? 'by' : 'after its session, by'} ${describeChainConfig(config)}`,
   )
 }
 
@@ -270,7 +271,7 @@ function checkMet({ waitingReads, query, log, chain, self }: Replica): void {
   const { met, since } = read
   for (const key of read.command.keys) {
     const missed = log.dirtyVersions(key)?.find(({ seq, receivedAt }) => receivedAt < since && seq > met)
-    must(
+    assertInvariant(
       'ReadUnderLease',
       missed === undefined,
       self,

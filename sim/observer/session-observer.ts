@@ -1,6 +1,10 @@
-import type { Link, LinkEvents, SessionPlatform } from '../../client/coordinator/platform.ts'
-import { FrameSplitter } from '../../protocol/zookeeper/frames.ts'
-import { EVENT_TYPES, type Request, XIDS } from '../../protocol/zookeeper/ops.ts'
+import type {
+  CoordinatorSocket,
+  CoordinatorSocketEvents,
+  SessionPlatform,
+} from '../../client/coordinator/platform.ts'
+import { PacketSplitter } from '../../protocol/zookeeper/frames.ts'
+import { EVENT_TYPES, XIDS, type ZkRequest } from '../../protocol/zookeeper/ops.ts'
 import {
   decodeConnectRequest,
   decodeConnectResponse,
@@ -10,7 +14,7 @@ import {
   readReply,
 } from '../../protocol/zookeeper/packets.ts'
 import type { ReplyHeader, WatcherEvent } from '../../protocol/zookeeper/records.ts'
-import { must } from '../rules/violation.ts'
+import { assertInvariant } from '../rules/violation.ts'
 import type { WatchKind } from './tree-observer.ts'
 
 /** What a session's observer needs to know about the committed tree. */
@@ -26,7 +30,7 @@ export interface TreeHistory {
 
 interface Sent {
   readonly xid: number
-  readonly request: Request
+  readonly request: ZkRequest
   /** The newest zxid (ZooKeeper's transaction id) that was committed when the request was sent. */
   readonly committed: number
 }
@@ -121,7 +125,7 @@ export class SessionObserver {
    * Called when the client sets its watches again after a reconnect. That is needed because a coordinator
    * forgets the watches of a closed connection.
    */
-  setAgain(request: Extract<Request, { type: 'setWatches' }>): void {
+  setAgain(request: Extract<ZkRequest, { type: 'setWatches' }>): void {
     const kinds = { data: [...(request.data ?? []), ...(request.exist ?? [])], child: request.child ?? [] }
     for (const kind of ['data', 'child'] as const) {
       for (const path of kinds[kind]) {
@@ -147,7 +151,7 @@ export class SessionObserver {
    */
   offered(session: bigint, lastZxidSeen: number): void {
     if (session === 0n || session !== this.#session) return
-    must(
+    assertInvariant(
       'ZxidMonotone',
       lastZxidSeen >= this.#zxid,
       this.name,
@@ -165,7 +169,7 @@ export class SessionObserver {
     answer: { readonly zxid: number; readonly err: number; readonly stat: StatSeen | null },
   ): void {
     const { zxid, err } = answer
-    must(
+    assertInvariant(
       'ZxidMonotone',
       zxid >= this.#zxid,
       this.name,
@@ -175,7 +179,7 @@ export class SessionObserver {
     this.#zxid = zxid
     // After a sync, a client sees no state that is older than what any client had seen before the sync (Raft
     // §8).
-    must(
+    assertInvariant(
       'ZxidMonotone',
       sent.request.type !== 'sync' || err !== 0 || zxid >= sent.committed,
       this.name,
@@ -194,7 +198,7 @@ export class SessionObserver {
     for (const kind of ['data', 'child'] as const) {
       for (const [path, setAt] of this.#watches[kind]) {
         const change = this.#tree.firstChange(kind, path, setAt)
-        must(
+        assertInvariant(
           'WatchBeforeRead',
           change === null || change > zxid,
           this.name,
@@ -217,7 +221,7 @@ export class SessionObserver {
   }
 
   #checkStat({ request }: Sent, { path, mzxid }: StatSeen, zxid: number): void {
-    must(
+    assertInvariant(
       'ZxidMonotone',
       mzxid <= zxid && mzxid >= (this.#read.get(path) ?? 0),
       this.name,
@@ -226,7 +230,7 @@ export class SessionObserver {
     )
     this.#read.set(path, mzxid)
     if (request.type !== 'setData') return
-    must(
+    assertInvariant(
       'SessionFifo',
       mzxid > this.#written,
       this.name,
@@ -237,7 +241,7 @@ export class SessionObserver {
 
   /** SessionFifo: replies come in the order of the requests. */
   inOrder(next: Sent | undefined, xid: number): asserts next is Sent {
-    must(
+    assertInvariant(
       'SessionFifo',
       next?.xid === xid,
       this.name,
@@ -260,8 +264,8 @@ class ObservedConnection {
    * watching for.
    */
   readonly #absent: string[][] = []
-  readonly #out = new FrameSplitter()
-  readonly #in = new FrameSplitter(64 * 1024 * 1024)
+  readonly #out = new PacketSplitter()
+  readonly #in = new PacketSplitter(64 * 1024 * 1024)
   #asked = false
   #answered = false
 
@@ -269,7 +273,10 @@ class ObservedConnection {
     this.#observer = observer
   }
 
-  over(dial: (events: LinkEvents) => Link, events: LinkEvents): Link {
+  over(
+    dial: (events: CoordinatorSocketEvents) => CoordinatorSocket,
+    events: CoordinatorSocketEvents,
+  ): CoordinatorSocket {
     const link = dial({
       onConnect: () => events.onConnect(),
       onClose: (reason) => events.onClose(reason),

@@ -1,9 +1,9 @@
 import { StateMachine } from '../../coordinator/process/state-machine.ts'
 import type { LogEntry } from '../../coordinator/raft/entry.ts'
 import type { ApplyResult } from '../../coordinator/znodes/apply.ts'
-import type { Command } from '../../coordinator/znodes/command.ts'
+import type { ZnodeCommand } from '../../coordinator/znodes/command.ts'
 import { snapshotTree } from '../../coordinator/znodes/snapshot.ts'
-import type { Change, Owner, ZnodeTree } from '../../coordinator/znodes/tree.ts'
+import type { SessionOwner, ZnodeChange, ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import { type ChainConfig, configFromJson } from '../../protocol/chain-config.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
@@ -12,10 +12,10 @@ import {
   clusterOptionsFromJson,
   fenceFromJson,
   fencePath,
+  leaseMsFromJson,
   PATHS,
-  statedMsFromJson,
 } from '../../runtime/cluster-znodes.ts'
-import { must } from '../rules/violation.ts'
+import { assertInvariant } from '../rules/violation.ts'
 import type { ClusterView, CoordinatorView } from './view.ts'
 
 const CHAINS = `${PATHS.chains}/`
@@ -23,7 +23,7 @@ const LEASES = `${PATHS.leases}/`
 const TEXT = new TextDecoder()
 
 /** Receives the changes that the coordinators have committed. */
-export interface TreeListener {
+export interface CommittedTreeCallbacks {
   /** A configuration was written. `before` is the one that it replaces. */
   onConfig(before: ChainConfig | null, config: ChainConfig): void
   /** A server has stated the length of its lease. `isRenewal` is false if that has created the znode. */
@@ -39,7 +39,7 @@ export type WatchKind = 'data' | 'child'
  */
 export class TreeObserver {
   readonly #view: ClusterView
-  readonly #listener: TreeListener
+  readonly #listener: CommittedTreeCallbacks
   readonly #machine = new StateMachine()
   readonly #configs = new Map<string, ChainConfig>()
   /** The zxids of all changes, ascending, by kind and path. */
@@ -50,9 +50,12 @@ export class TreeObserver {
    * sequence number of that connection's last write. `newest`: for each coordinator, the newest connection
    * there that has used the session.
    */
-  readonly #owners = new Map<bigint, { owner: Owner; order: number; readonly newest: Map<number, number> }>()
+  readonly #owners = new Map<
+    bigint,
+    { owner: SessionOwner; order: number; readonly newest: Map<number, number> }
+  >()
 
-  constructor(view: ClusterView, listener: TreeListener) {
+  constructor(view: ClusterView, listener: CommittedTreeCallbacks) {
     this.#view = view
     this.#listener = listener
   }
@@ -104,7 +107,7 @@ export class TreeObserver {
     const { command, result } = this.#machine.apply(entry)
     this.#checkOrder(command, result, who)
     for (const change of result.changes) this.#onChange(change, result.zxid)
-    if (result.changes.length > 0 || result.closed.length > 0) checkOwners(this.tree, who)
+    if (result.changes.length > 0 || result.closed.length > 0) checkEphemeralOwners(this.tree, who)
   }
 
   /**
@@ -112,14 +115,14 @@ export class TreeObserver {
    * connection must take effect in the order of sending. Once the session has moved to another connection, no
    * write from the old one may take effect, because a session never returns to an earlier connection.
    */
-  #checkOrder(command: Command, result: ApplyResult, who: string): void {
+  #checkOrder(command: ZnodeCommand, result: ApplyResult, who: string): void {
     const { owner, order } = command
     for (const session of result.closed) this.#owners.delete(session)
     if (owner === null || result.status !== 'applied' || result.err === ZK_ERRORS.SessionMoved) return
     if (result.opened !== 0n) return this.#checkOwner(result.opened, owner, who)
     const now = this.#owners.get(command.session)
     if (now === undefined || result.err === ZK_ERRORS.SessionExpired) return
-    must(
+    assertInvariant(
       'SessionFifo',
       isSame(now.owner, owner) && order === now.order + 1,
       who,
@@ -129,12 +132,12 @@ export class TreeObserver {
     now.order = order
   }
 
-  #checkOwner(session: bigint, owner: Owner, who: string): void {
+  #checkOwner(session: bigint, owner: SessionOwner, who: string): void {
     const now = this.#owners.get(session)
     if (now !== undefined && isSame(now.owner, owner)) return // this connection already owns the session
     const newest = now?.newest ?? new Map<number, number>()
     const before = newest.get(owner.member) ?? -1
-    must(
+    assertInvariant(
       'SessionFifo',
       owner.connection > before,
       who,
@@ -149,7 +152,7 @@ export class TreeObserver {
     return TEXT.decode(this.tree.nodes.get(path)?.data ?? new Uint8Array(0))
   }
 
-  #onChange({ type, path }: Change, zxid: number): void {
+  #onChange({ type, path }: ZnodeChange, zxid: number): void {
     this.#note('data', path, zxid)
     if (type === 'deleted') this.#note('child', path, zxid)
     if (type !== 'data-changed') this.#note('child', path.slice(0, path.lastIndexOf('/')) || '/', zxid)
@@ -157,7 +160,7 @@ export class TreeObserver {
     if (path.startsWith(LEASES))
       this.#listener.onStated?.(
         path.slice(LEASES.length),
-        statedMsFromJson(this.#textOf(path)),
+        leaseMsFromJson(this.#textOf(path)),
         type === 'data-changed',
       )
     if (!path.startsWith(CHAINS)) return
@@ -178,7 +181,7 @@ export class TreeObserver {
   /** Called after a step of this member. Checks that it has applied only committed entries. */
   look({ name, tree }: CoordinatorView): void {
     if (tree === null) return
-    must(
+    assertInvariant(
       'StateMachineSafety',
       tree.zxid <= this.tree.zxid,
       name,
@@ -188,14 +191,14 @@ export class TreeObserver {
 
   /** Compares the trees of all members that have applied the newest zxid, byte by byte. This is slow. */
   check(): void {
-    checkOwners(this.tree, 'the committed log')
+    checkEphemeralOwners(this.tree, 'the committed log')
     let mine: string | null = null
     for (const { name, tree } of this.#view.coordinators) {
       if (tree === null) continue
-      checkOwners(tree, name)
+      checkEphemeralOwners(tree, name)
       if (tree.zxid !== this.tree.zxid) continue
       mine ??= String(snapshotTree(this.tree))
-      must(
+      assertInvariant(
         'StateMachineSafety',
         String(snapshotTree(tree)) === mine,
         name,
@@ -205,15 +208,15 @@ export class TreeObserver {
   }
 }
 
-const isSame = (a: Owner, b: Owner) => a.member === b.member && a.connection === b.connection
-const nameOf = ({ member, connection }: Owner) => `connection ${connection} of member ${member}`
+const isSame = (a: SessionOwner, b: SessionOwner) => a.member === b.member && a.connection === b.connection
+const nameOf = ({ member, connection }: SessionOwner) => `connection ${connection} of member ${member}`
 
 /** EphemeralOwner: in every committed state, the session that owns an ephemeral exists. */
-export function checkOwners(tree: ZnodeTree, who: string): void {
+export function checkEphemeralOwners(tree: ZnodeTree, who: string): void {
   for (const [path, { ephemeralOwner }] of tree.nodes) {
     if (ephemeralOwner === 0n) continue
     const owner = tree.sessions.get(ephemeralOwner)
-    must(
+    assertInvariant(
       'EphemeralOwner',
       owner?.ephemerals.has(path) === true,
       who,

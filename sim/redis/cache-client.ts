@@ -1,14 +1,14 @@
 /** A client with a client-side cache, in any mode of CLIENT TRACKING. */
 
 import type { Key } from '../../protocol/ids.ts'
-import { areaOf, inDatabase } from '../../redis/keys/databases.ts'
-import type { RedisConnection } from './connection.ts'
-import type { RedisContext } from './context.ts'
-import { type Debt, ListeningClient } from './listening-client.ts'
-import { comparable, type ModelInput } from './model.ts'
-import { type DrawnCommand, keysIn } from './operation.ts'
-import { isError, NULL, type Reply, textsIn } from './resp.ts'
-import { BY_TYPE, COMMON, GENERIC } from './templates.ts'
+import { databaseKeyPrefix, splitDatabaseKey } from '../../redis/keys/databases.ts'
+import type { SimRedisConnection } from './connection.ts'
+import type { RedisWorkloadContext } from './context.ts'
+import { type ModelInput, normalizeReplies } from './model.ts'
+import { type ExpectedNotification, NotificationClient } from './notification-client.ts'
+import { type GeneratedRedisCommand, redisOperationKeys } from './operation.ts'
+import { isErrorReply, RESP_NULL, type RespReply, replyStrings } from './resp.ts'
+import { ANY_KEY_TYPE_TEMPLATES, FREQUENT_TEMPLATES, TEMPLATES_BY_KEY_TYPE } from './templates.ts'
 
 interface Cached {
   readonly input: ModelInput
@@ -19,13 +19,13 @@ interface Cached {
    * The invalidation message that the server still has to send because these cached replies have become
    * stale, or null if none is due.
    */
-  debt: Debt | null
+  debt: ExpectedNotification | null
 }
 
 const MODES = [[], ['OPTIN'], ['OPTOUT'], ['BCAST'], ['BCAST', 'PREFIX', '{']]
 const READS_PER_ROUND = 2
 
-export class CacheClient extends ListeningClient {
+export class CachingClient extends NotificationClient {
   protected readonly rule = 'a cached key that changes is invalidated'
   /**
    * An invalidation must arrive before the server has answered this many pings. That takes longer than 3 s.
@@ -36,14 +36,14 @@ export class CacheClient extends ListeningClient {
   #database = 0
   #isOptIn = false
   /** The connection on which the server has confirmed CLIENT TRACKING, or null if there is none yet. */
-  #tracked: RedisConnection | null = null
+  #tracked: SimRedisConnection | null = null
 
-  constructor(context: RedisContext, name: string) {
+  constructor(context: RedisWorkloadContext, name: string) {
     super(context, name)
     context.changeListeners.push(({ key }) => this.#onChange(key))
   }
 
-  protected greet(connection: RedisConnection): void {
+  protected greet(connection: SimRedisConnection): void {
     const { rng, context } = this
     const mode = rng.pick(MODES)
     const databases = context.isProxy(connection.server)
@@ -62,13 +62,13 @@ export class CacheClient extends ListeningClient {
     })
   }
 
-  #invalidate(names: Reply | undefined): void {
-    const keys = new Set(textsIn(names).map((name) => areaOf(this.#database) + name))
+  #invalidate(names: RespReply | undefined): void {
+    const keys = new Set(replyStrings(names).map((name) => databaseKeyPrefix(this.#database) + name))
     this.#cache =
-      names === NULL ? [] : this.#cache.filter((cached) => !cached.keys.some((key) => keys.has(key)))
+      names === RESP_NULL ? [] : this.#cache.filter((cached) => !cached.keys.some((key) => keys.has(key)))
   }
 
-  protected async work(connection: RedisConnection): Promise<readonly Debt[]> {
+  protected async work(connection: SimRedisConnection): Promise<readonly ExpectedNotification[]> {
     if (this.#tracked === connection && this.context.phase !== 'ending')
       for (let i = 0; i < READS_PER_ROUND; i++)
         this.#read(connection, this.#drawReads(this.rng.chance(0.3) ? 2 : 1))
@@ -81,7 +81,7 @@ export class CacheClient extends ListeningClient {
     const connection = this.#tracked
     if (connection === null || !this.#cache.some(({ keys }) => keys.includes(key)) || this.rng.chance(0.5))
       return
-    const words = ['exists', inDatabase(key).name]
+    const words = ['exists', splitDatabaseKey(key).name]
     const command = { words, modelWords: words, writes: false, keys: [key], timesToLive: [] }
     this.after(0, () => this.#read(connection, [command]))
   }
@@ -90,19 +90,19 @@ export class CacheClient extends ListeningClient {
    * Reads keys and caches the replies. It sends a single command, or a MULTI transaction as the Go client
    * rueidis does.
    */
-  #read(connection: RedisConnection, commands: readonly DrawnCommand[]): void {
+  #read(connection: SimRedisConnection, commands: readonly GeneratedRedisCommand[]): void {
     const isTransaction = commands.length > 1
-    const input = { commands, area: areaOf(this.#database), protocol: 3 } as const
+    const input = { commands, area: databaseKeyPrefix(this.#database), protocol: 3 } as const
     const askedUs = this.context.nowUs
     const sent = commands.map(({ words }) => words)
     const requests = isTransaction ? [['multi'], ...sent, ['exec']] : sent
-    const keep = (reply: Reply | null) => {
-      const replies = isTransaction && Array.isArray(reply) ? reply : [reply ?? NULL]
-      if (reply === null || replies.some(isError)) return
+    const keep = (reply: RespReply | null) => {
+      const replies = isTransaction && Array.isArray(reply) ? reply : [reply ?? RESP_NULL]
+      if (reply === null || replies.some(isErrorReply)) return
       this.#cache.push({
         input,
-        keys: keysIn(input),
-        replies: comparable(commands, replies),
+        keys: redisOperationKeys(input),
+        replies: normalizeReplies(commands, replies),
         askedUs,
         debt: null,
       })
@@ -112,22 +112,26 @@ export class CacheClient extends ListeningClient {
       connection.send(words, i === requests.length - 1 ? keep : undefined)
   }
 
-  #drawReads(count: number): DrawnCommand[] {
+  #drawReads(count: number): GeneratedRedisCommand[] {
     const { rng, context } = this
     const { database, tags, type } = context.groups.of(this.#database)
     const target = { database, tags: [rng.pick(tags)] }
-    const reads: DrawnCommand[] = []
+    const reads: GeneratedRedisCommand[] = []
     while (reads.length < count) {
-      const command = context.groups.draw(rng, rng.pick(rng.pick([COMMON, BY_TYPE[type], GENERIC])), target)
+      const command = context.groups.draw(
+        rng,
+        rng.pick(rng.pick([FREQUENT_TEMPLATES, TEMPLATES_BY_KEY_TYPE[type], ANY_KEY_TYPE_TEMPLATES])),
+        target,
+      )
       if (!command.writes) reads.push(command)
     }
     return reads
   }
 
-  #debtFor({ input, keys, replies, askedUs }: Cached): Debt | null {
+  #debtFor({ input, keys, replies, askedUs }: Cached): ExpectedNotification | null {
     const { committed, model } = this.context
     if (!keys.some((key) => committed.changedSince(key, askedUs))) return null
-    if (comparable(input.commands, model.run(input, committed.now).replies) === replies) return null
+    if (normalizeReplies(input.commands, model.run(input, committed.now).replies) === replies) return null
     const asked = input.commands.map(({ words }) => words.join(' ')).join('; ')
     return {
       pings: 0,

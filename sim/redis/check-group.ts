@@ -1,11 +1,11 @@
-import { planOf } from '../checker/event-list.ts'
-import { Budget } from '../checker/limits.ts'
-import { search } from '../checker/search.ts'
-import { GroupMachine } from './group-machine.ts'
+import { indexHistory } from '../checker/event-list.ts'
+import { SearchBudget } from '../checker/limits.ts'
+import { searchLinearization } from '../checker/search.ts'
+import { KeyGroupStateMachine } from './group-machine.ts'
 import type { RedisModel } from './model.ts'
 import { describeOperation, type RedisOperation } from './operation.ts'
 
-export type GroupVerdict =
+export type KeyGroupVerdict =
   | { readonly outcome: 'linearizable' | 'unknown' }
   | { readonly outcome: 'not-linearizable'; readonly details: string }
 
@@ -19,15 +19,15 @@ const CONFIGURATIONS_MAX = 30_000
  * Looks for an order of a group's operations that agrees with real time, with the order of each connection
  * and with the model.
  */
-export function checkGroup(
+export function checkKeyGroupHistory(
   model: RedisModel,
   history: readonly RedisOperation[],
   clockErrorUs: number,
-): GroupVerdict {
+): KeyGroupVerdict {
   const counts = ({ outcome, commands }: RedisOperation) =>
     outcome === 'done' || (outcome === 'open' && commands.some(({ writes }) => writes))
   const counted = history.filter(counts)
-  const plan = planOf(
+  const plan = indexHistory(
     counted.map(({ client, callUs, returnUs }, id) => ({
       id,
       process: `${client} ${id}`,
@@ -38,8 +38,13 @@ export function checkGroup(
     })),
   )
   const operations = plan.operations.flatMap(({ id }) => counted[id] ?? [])
-  const machine = new GroupMachine(model, operations, clockErrorUs)
-  const found = search(plan, machine, new Budget({ configurationsMax: CONFIGURATIONS_MAX }), 'redis')
+  const machine = new KeyGroupStateMachine(model, operations, clockErrorUs)
+  const found = searchLinearization(
+    plan,
+    machine,
+    new SearchBudget({ configurationsMax: CONFIGURATIONS_MAX }),
+    'redis',
+  )
   if (found.outcome !== 'not-linearizable') return { outcome: found.outcome }
   const explained = found.path.flatMap((index) => operations[index] ?? [])
   const rest = counted.filter((operation) => !explained.includes(operation))

@@ -1,31 +1,37 @@
-import type { FurtherClient } from '../client/further-client.ts'
-import { SimIncarnation, type SimSite } from '../control/session-platform.ts'
+import type { ExtraClient } from '../client/extra-client.ts'
+import { SimIncarnation, type SimProcessContext } from '../control/session-platform.ts'
 import type { Rng } from '../kernel/rng.ts'
-import { RedisConnection } from './connection.ts'
-import type { RedisContext } from './context.ts'
-import { PORT, REPLICA_PORT } from './listener.ts'
-import { isRefusal, isUncertain, movedTo, type Reply, type Words } from './resp.ts'
+import { SimRedisConnection } from './connection.ts'
+import type { RedisWorkloadContext } from './context.ts'
+import { SIM_REDIS_PORT, SIM_REDIS_REPLICA_PORT } from './listener.ts'
+import {
+  type CommandWords,
+  isOutcomeUnknown,
+  isRetryableError,
+  parseMovedAddress,
+  type RespReply,
+} from './resp.ts'
 
 /** Range of the time without a reply after which a client closes its connection. */
 const PATIENCE_MS = [1_000, 15_000] as const
 /** Clients pause this many times longer while the cluster recovers, which may take minutes. */
 const SLOWER_WHEN_HEALED = 4
-export const RETRY_MS = 200
+export const REDIS_RETRY_MS = 200
 
 /** A simulated process that speaks to Redis listeners. It works in rounds until the run ends. */
-export abstract class RedisClient implements FurtherClient {
+export abstract class SimRedisClient implements ExtraClient {
   readonly name: string
   /** Describes what the client still waits for, or null once it has done its final checks. */
   waitsFor: string | null = 'a reply'
-  protected readonly context: RedisContext
+  protected readonly context: RedisWorkloadContext
   protected readonly rng: Rng
-  readonly #site: SimSite
+  readonly #site: SimProcessContext
   readonly #patienceMs: number
   #incarnation: SimIncarnation
-  #connections = new Map<string, RedisConnection>()
+  #connections = new Map<string, SimRedisConnection>()
   #wake: (() => void) | null = null
 
-  constructor(context: RedisContext, name: string) {
+  constructor(context: RedisWorkloadContext, name: string) {
     const { cluster } = context
     const process = cluster.addProcess(name)
     process.usesPromises = true
@@ -45,7 +51,7 @@ export abstract class RedisClient implements FurtherClient {
    */
   protected abstract lastRound(): Promise<void>
   /** Sends the first requests of a new connection. */
-  protected abstract greet(connection: RedisConnection): void
+  protected abstract greet(connection: SimRedisConnection): void
 
   start(): void {
     this.#site.process.start(() => {
@@ -93,14 +99,14 @@ export abstract class RedisClient implements FurtherClient {
   protected anyAddress(which: 'proxy' | 'master' | 'any port'): string {
     const { servers, isProxy } = this.context
     const server = this.rng.pick(which === 'proxy' ? servers.filter(isProxy) : servers)
-    return `${server}:${which === 'any port' && this.rng.chance(0.3) ? REPLICA_PORT : PORT}`
+    return `${server}:${which === 'any port' && this.rng.chance(0.3) ? SIM_REDIS_REPLICA_PORT : SIM_REDIS_PORT}`
   }
 
   /** Returns the connection to this address, and dials if there is none. */
-  protected connectionTo(address: string): RedisConnection {
+  protected connectionTo(address: string): SimRedisConnection {
     const known = this.#connections.get(address)
     if (known?.isOpen) return known
-    const connection = new RedisConnection(this.#site, {
+    const connection = new SimRedisConnection(this.#site, {
       address,
       patienceMs: () => (this.context.phase === 'faults' ? this.#patienceMs : null),
       onSent: ([name = '']) => this.context.sent.add(name),
@@ -114,13 +120,17 @@ export abstract class RedisClient implements FurtherClient {
    * Retries an idempotent request until it succeeds, or until `givesUp` accepts a refusal, which is then
    * returned. Follows `MOVED` redirects.
    */
-  protected async insist(first: string, words: Words, givesUp?: (reply: Reply) => boolean): Promise<Reply> {
-    for (let address = first; ; await this.sleep(RETRY_MS)) {
+  protected async insist(
+    first: string,
+    words: CommandWords,
+    givesUp?: (reply: RespReply) => boolean,
+  ): Promise<RespReply> {
+    for (let address = first; ; await this.sleep(REDIS_RETRY_MS)) {
       const reply = await this.connectionTo(address).ask(words)
-      if (reply !== null && !isRefusal(reply) && !isUncertain(reply)) return reply
+      if (reply !== null && !isRetryableError(reply) && !isOutcomeUnknown(reply)) return reply
       if (reply !== null && givesUp?.(reply)) return reply
       this.waitsFor = `${words.join(' ')} at ${address}, which answers ${reply}`
-      address = movedTo(reply) ?? first
+      address = parseMovedAddress(reply) ?? first
     }
   }
 

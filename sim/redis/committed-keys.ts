@@ -1,8 +1,8 @@
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { isReserved } from '../../protocol/collections.ts'
+import { isReservedKey } from '../../protocol/collections.ts'
 import { type Entry, emptyEntry, type Write } from '../../protocol/entry.ts'
 import { asSeq, type Key } from '../../protocol/ids.ts'
-import type { ModelKeys } from './model.ts'
+import type { ModelKeyspace } from './model.ts'
 
 /** A committed write of a key that clients can see, as opposed to one of the store's internal keys. */
 export interface KeyChange extends Write {
@@ -20,7 +20,7 @@ export class CommittedKeys {
   #entries = 0
 
   /** The keys as they are now. */
-  readonly now: ModelKeys = {
+  readonly now: ModelKeyspace = {
     newest: (key) => this.#store.get(key),
     newestFrom: (options) => this.#store.scan(options),
   }
@@ -32,7 +32,9 @@ export class CommittedKeys {
   add(chain: string, { epoch, writes, copied }: Entry, atUs: number): KeyChange[] {
     if (copied !== undefined || writes.length === 0) return []
     this.#store.apply({ ...emptyEntry(epoch, asSeq(++this.#entries)), writes })
-    const changes = writes.filter(({ key }) => !isReserved(key)).map((write) => ({ atUs, chain, ...write }))
+    const changes = writes
+      .filter(({ key }) => !isReservedKey(key))
+      .map((write) => ({ atUs, chain, ...write }))
     for (const change of changes) {
       const earlier = this.#changes.get(change.key)
       if (earlier === undefined) this.#changes.set(change.key, [change])

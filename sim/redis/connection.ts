@@ -1,14 +1,14 @@
 import type { Timer } from '../../protocol/timers.ts'
-import { SimIncarnation, type SimSite } from '../control/session-platform.ts'
+import { SimIncarnation, type SimProcessContext } from '../control/session-platform.ts'
 import type { Link } from '../kernel/connection.ts'
-import { encodeRequest, type Reply, readReply, type Words } from './resp.ts'
+import { type CommandWords, encodeRequest, type RespReply, readReply } from './resp.ts'
 
 interface ConnectionOptions {
   /** The server's address, as `server:port`. */
   readonly address: string
   /** Returns how long the client waits for a reply before it closes the connection, or null for no limit. */
   patienceMs(): number | null
-  onSent(words: Words): void
+  onSent(words: CommandWords): void
 }
 
 const PUSHES = ['$message', '$pmessage', '$smessage', '$invalidate']
@@ -16,22 +16,22 @@ const PUSHES = ['$message', '$pmessage', '$smessage', '$invalidate']
 const SPLIT_SHARE = 0.1
 
 /** A client's end of a Redis connection. */
-export class RedisConnection {
+export class SimRedisConnection {
   readonly address: string
   readonly server: string
   isOpen = true
   /** Receives the server's push messages. */
-  onPush: (message: readonly Reply[]) => void = () => {}
-  readonly #site: SimSite
+  onPush: (message: readonly RespReply[]) => void = () => {}
+  readonly #site: SimProcessContext
   readonly #incarnation: SimIncarnation
   readonly #options: ConnectionOptions
   readonly #link: Link
-  readonly #waiting: ((reply: Reply | null) => void)[] = []
+  readonly #waiting: ((reply: RespReply | null) => void)[] = []
   #input = ''
   #output = ''
   #timeout: Timer | null = null
 
-  constructor(site: SimSite, options: ConnectionOptions) {
+  constructor(site: SimProcessContext, options: ConnectionOptions) {
     const [server = '', port = ''] = options.address.split(':')
     this.address = options.address
     this.server = server
@@ -49,7 +49,7 @@ export class RedisConnection {
    * reply is read, before any push message that follows it is handled. It receives null if the connection
    * closes first.
    */
-  send(words: Words, onReply: (reply: Reply | null) => void = () => {}): void {
+  send(words: CommandWords, onReply: (reply: RespReply | null) => void = () => {}): void {
     if (!this.isOpen) return onReply(null)
     this.#site.process.note('asks', () => `${this.address}: ${words.join(' ')}`)
     this.#options.onSent(words)
@@ -58,7 +58,7 @@ export class RedisConnection {
     if (this.#waiting.push(onReply) === 1) this.#restartTimeout()
   }
 
-  ask(words: Words): Promise<Reply | null> {
+  ask(words: CommandWords): Promise<RespReply | null> {
     return new Promise((resolve) => this.send(words, resolve))
   }
 
@@ -104,7 +104,7 @@ export class RedisConnection {
     }
   }
 
-  #onReply(reply: Reply): void {
+  #onReply(reply: RespReply): void {
     const onReply = this.#waiting.shift()
     if (onReply === undefined) throw new Error(`${this.address} answers no request: ${JSON.stringify(reply)}`)
     this.#restartTimeout()

@@ -2,12 +2,12 @@ import type { Entry } from '../../protocol/entry.ts'
 import type { SimCluster } from '../cluster.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { CommittedKeys, type KeyChange } from './committed-keys.ts'
-import { RedisGroups } from './key-groups.ts'
+import { RedisKeyGroups } from './key-groups.ts'
 import { RedisModel } from './model.ts'
 import { simRedisPorts } from './ports.ts'
 
 /** The commit of an entry. */
-export interface Commit {
+export interface ObservedCommit {
   readonly atUs: number
   readonly chain: string
   readonly seq: number
@@ -17,10 +17,10 @@ export interface Commit {
  * State that the Redis clients of a run share: their keys, and the committed data that replies are checked
  * against.
  */
-export class RedisContext {
+export class RedisWorkloadContext {
   readonly cluster: SimCluster
   readonly model: RedisModel
-  readonly groups: RedisGroups
+  readonly groups: RedisKeyGroups
   readonly committed = new CommittedKeys()
   readonly isProxy: (server: string) => boolean
   /**
@@ -34,7 +34,7 @@ export class RedisContext {
    * Written values whose commit a client wants to know about. Each maps to the first commit that wrote it, or
    * to null while it is not committed.
    */
-  readonly commits = new Map<string, Commit | null>()
+  readonly commits = new Map<string, ObservedCommit | null>()
   readonly changeListeners: ((change: KeyChange) => void)[] = []
   /** Functions that are called when a chain has a new epoch or moves slots. */
   readonly reconfigurationListeners: (() => void)[] = []
@@ -46,7 +46,7 @@ export class RedisContext {
     this.model = new RedisModel(
       simRedisPorts({ network: cluster.network, process: cluster.addProcess('model') }),
     )
-    this.groups = new RedisGroups(rng, this.model.dumpOf('restored'))
+    this.groups = new RedisKeyGroups(rng, this.model.dumpOf('restored'))
     cluster.observer.chains.onCommitted = (chain, entry) => this.#onCommitted(chain, entry)
   }
 

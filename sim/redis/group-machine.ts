@@ -3,15 +3,20 @@
  * unknown, and no operation marks it. So a state of the model is the set of all contents that the keys may
  * have.
  */
-import { isNote, partIn, partsOf, rootOf } from '../../protocol/collections.ts'
-import type { Mutation, Versioned } from '../../protocol/commands.ts'
+import {
+  decodeCollectionRoot,
+  decodePartKey,
+  isChangeNoteKey,
+  partKeyPrefix,
+} from '../../protocol/collections.ts'
+import type { Mutation, VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
-import { momentOf } from '../../redis/programs/program-keyspace.ts'
-import { IMPOSSIBLE, type Machine, StepCache } from '../checker/machine.ts'
-import { comparable, MODEL_WALL_MS, type ModelKeys, type RedisModel } from './model.ts'
-import { keysIn, type RedisOperation } from './operation.ts'
+import { absoluteExpiryTime } from '../../redis/programs/program-keyspace.ts'
+import { IMPOSSIBLE_STEP, type ModelStateMachine, StepCache } from '../checker/machine.ts'
+import { MODEL_WALL_MS, type ModelKeyspace, normalizeReplies, type RedisModel } from './model.ts'
+import { type RedisOperation, redisOperationKeys } from './operation.ts'
 
-type Content = ReadonlyMap<Key, Versioned>
+type Content = ReadonlyMap<Key, VersionedValue>
 
 /**
  * The interval in which a key expires. It cannot expire before `earliestUs`, and every operation that is
@@ -22,7 +27,7 @@ interface ExpiryWindow {
   readonly latestUs: number
 }
 
-export class GroupMachine implements Machine {
+export class KeyGroupStateMachine implements ModelStateMachine {
   readonly start: number
   readonly bytes = 0
   readonly #model: RedisModel
@@ -45,7 +50,7 @@ export class GroupMachine implements Machine {
   constructor(model: RedisModel, operations: readonly RedisOperation[], clockErrorUs: number) {
     this.#model = model
     this.#operations = operations
-    this.#keys = operations.map(keysIn)
+    this.#keys = operations.map(redisOperationKeys)
     // An operation must take effect after the previous one on its connection. A write with an unknown outcome
     // is exempt from that.
     this.#after = operations.map(({ connection, outcome }, i) =>
@@ -69,17 +74,18 @@ export class GroupMachine implements Machine {
 
   #step(state: number, index: number): number {
     const operation = this.#operations[index]
-    if (operation === undefined) return IMPOSSIBLE
+    if (operation === undefined) return IMPOSSIBLE_STEP
     const { commands, outcome } = operation
-    const seen = outcome === 'open' ? null : comparable(commands, operation.replies)
+    const seen = outcome === 'open' ? null : normalizeReplies(commands, operation.replies)
     const next: Content[] = []
     for (const before of this.#states[state] ?? [])
       for (const content of this.#withExpiries(before, operation, this.#keys[index] ?? []))
         for (const variant of variantsOf(operation)) {
           const { replies, writes } = this.#model.run(variant, keysOf(content), index + 1)
-          if (seen === null || seen === comparable(commands, replies)) next.push(changed(content, writes))
+          if (seen === null || seen === normalizeReplies(commands, replies))
+            next.push(changed(content, writes))
         }
-    return next.length === 0 ? IMPOSSIBLE : this.#numberOf(next)
+    return next.length === 0 ? IMPOSSIBLE_STEP : this.#numberOf(next)
   }
 
   /**
@@ -145,7 +151,7 @@ function variantsOf(operation: RedisOperation): RedisOperation[] {
 
 const sorted = (content: Content) => [...content].sort(([a], [b]) => (a < b ? -1 : 1))
 
-const keysOf = (content: Content): ModelKeys => ({
+const keysOf = (content: Content): ModelKeyspace => ({
   newest: (key) => content.get(key) ?? null,
   newestFrom: ({ prefix, after, limit }) =>
     sorted(content)
@@ -171,21 +177,21 @@ function changed(before: Content, writes: readonly Mutation[]): Content {
   if (writes.length === 0) return before
   const content = new Map(before)
   for (const write of writes) {
-    if (isNote(write.key)) continue
+    if (isChangeNoteKey(write.key)) continue
     if (write.type === 'delete') {
       content.delete(write.key)
       continue
     }
     const { key, value, expiry } = write
     const kept = content.get(key)?.expiresAtWallMs ?? asMillis(0)
-    const expiresAtWallMs = expiry.type === 'keep' ? kept : momentOf(expiry, MODEL_WALL_MS)
+    const expiresAtWallMs = expiry.type === 'keep' ? kept : absoluteExpiryTime(expiry, MODEL_WALL_MS)
     content.set(key, { value: Uint8Array.from(value), version: asSeq(1), expiresAtWallMs })
   }
   for (const key of content.keys()) {
-    const part = partIn(key)
+    const part = decodePartKey(key)
     if (part === null) continue
-    const root = rootOf(content.get(part.key)?.value ?? new Uint8Array())
-    if (root === null || partsOf(part.key, root.born) !== part.siblings) content.delete(key)
+    const root = decodeCollectionRoot(content.get(part.key)?.value ?? new Uint8Array())
+    if (root === null || partKeyPrefix(part.key, root.born) !== part.siblings) content.delete(key)
   }
   return content
 }

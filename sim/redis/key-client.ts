@@ -1,15 +1,30 @@
 /** A client that sends pipelines of commands, transactions and scripts, and records the replies. */
-import { areaOf } from '../../redis/keys/databases.ts'
-import { RETRY_MS, RedisClient } from './client.ts'
-import type { RedisConnection } from './connection.ts'
-import type { RedisContext } from './context.ts'
-import type { RedisGroup, Target } from './key-groups.ts'
-import { PORT } from './listener.ts'
-import type { DrawnCommand, RedisOperation } from './operation.ts'
-import { isError, isRefusal, isUncertain, movedTo, NULL, type Reply } from './resp.ts'
-import { BY_TYPE, COMMON, GENERIC, KEYLESS, OF_CLUSTER, READ_ALL, REFUSED } from './templates.ts'
+import { databaseKeyPrefix } from '../../redis/keys/databases.ts'
+import { REDIS_RETRY_MS, SimRedisClient } from './client.ts'
+import type { SimRedisConnection } from './connection.ts'
+import type { RedisWorkloadContext } from './context.ts'
+import type { CommandKeyScope, RedisKeyGroup } from './key-groups.ts'
+import { SIM_REDIS_PORT } from './listener.ts'
+import type { GeneratedRedisCommand, RedisOperation } from './operation.ts'
+import {
+  isErrorReply,
+  isOutcomeUnknown,
+  isRetryableError,
+  parseMovedAddress,
+  RESP_NULL,
+  type RespReply,
+} from './resp.ts'
+import {
+  ANY_KEY_TYPE_TEMPLATES,
+  CLUSTER_ONLY_TEMPLATES,
+  FREQUENT_TEMPLATES,
+  KEYLESS_TEMPLATES,
+  READ_WHOLE_VALUE_TEMPLATES,
+  TEMPLATES_BY_KEY_TYPE,
+  UNSUPPORTED_TEMPLATES,
+} from './templates.ts'
 
-export interface KeyClientOptions {
+export interface KeyCommandClientOptions {
   /**
    * A `plain` client talks to a proxy, which serves all keys. A `cluster` client follows Redis Cluster's
    * `MOVED` redirects, and also reads at replicas.
@@ -22,8 +37,8 @@ export interface KeyClientOptions {
 const PIPELINE_MAX = 8
 const BURST_MAX = 40
 
-export class KeyClient extends RedisClient {
-  readonly #options: KeyClientOptions
+export class KeyCommandClient extends SimRedisClient {
+  readonly #options: KeyCommandClientOptions
   readonly #protocol = this.rng.pick([2, 3] as const)
   /**
    * For each hash tag (the `{...}` part of a key), the server address that the last `MOVED` redirect has
@@ -33,7 +48,7 @@ export class KeyClient extends RedisClient {
   #home: string | null = null
   #burst = 0
 
-  constructor(context: RedisContext, name: string, options: KeyClientOptions) {
+  constructor(context: RedisWorkloadContext, name: string, options: KeyCommandClientOptions) {
     super(context, name)
     this.#options = options
   }
@@ -42,7 +57,7 @@ export class KeyClient extends RedisClient {
     this.#burst = Math.min(requests, BURST_MAX)
   }
 
-  protected greet(connection: RedisConnection): void {
+  protected greet(connection: SimRedisConnection): void {
     const { mode, database } = this.#options
     connection.send(['hello', `${this.#protocol}`])
     if (database !== 0) connection.send(['select', `${database}`])
@@ -73,30 +88,30 @@ export class KeyClient extends RedisClient {
     const { servers, isProxy, groups } = this.context
     for (const server of servers)
       if (this.#options.mode === 'cluster' || isProxy(server))
-        await this.insist(`${server}:${PORT}`, ['set', `${this.name} at ${server}`, 'well'])
+        await this.insist(`${server}:${SIM_REDIS_PORT}`, ['set', `${this.name} at ${server}`, 'well'])
     for (const group of groups.all.filter(({ operations }) => operations[0]?.client === this.name))
       for (const tag of group.tags) await this.#readAll(group, tag)
   }
 
-  async #readAll(group: RedisGroup, tag: string): Promise<void> {
+  async #readAll(group: RedisKeyGroup, tag: string): Promise<void> {
     const templates = [
       'get $s',
       'get $n',
-      ...['$a', '$b'].map((key) => READ_ALL[group.type].replace('$', key)),
+      ...['$a', '$b'].map((key) => READ_WHOLE_VALUE_TEMPLATES[group.type].replace('$', key)),
     ]
     const commands = templates.map((template) => this.#draw(template, { ...group, tags: [tag] }))
-    for (; ; await this.sleep(RETRY_MS)) {
+    for (; ; await this.sleep(REDIS_RETRY_MS)) {
       this.waitsFor = `the keys of ${tag}`
       const { outcome } = await this.#perform(this.#connectionFor(tag), group, commands)
       if (outcome === 'done') return
     }
   }
 
-  get #group(): RedisGroup {
+  get #group(): RedisKeyGroup {
     return this.context.groups.of(this.#options.database)
   }
 
-  #connectionFor(tag: string): RedisConnection {
+  #connectionFor(tag: string): SimRedisConnection {
     const isPlain = this.#options.mode === 'plain'
     if (this.#home === null || this.rng.chance(isPlain ? 0.05 : 0.3))
       this.#home = this.anyAddress(isPlain ? 'proxy' : 'any port')
@@ -109,7 +124,7 @@ export class KeyClient extends RedisClient {
     for (const [tag, master] of this.#masters) if (master === address) this.#masters.delete(tag)
   }
 
-  async #leave(connection: RedisConnection): Promise<void> {
+  async #leave(connection: SimRedisConnection): Promise<void> {
     await connection.ask([this.rng.pick(['quit', 'reset'])])
     connection.close()
   }
@@ -118,21 +133,31 @@ export class KeyClient extends RedisClient {
    * Draws the hash tags for the keys of a request. A request to a proxy may mix keys of two slots, which the
    * proxy accepts if one chain owns both.
    */
-  #targetIn({ database, tags }: RedisGroup, connection: RedisConnection, side: number): Target {
+  #targetIn(
+    { database, tags }: RedisKeyGroup,
+    connection: SimRedisConnection,
+    side: number,
+  ): CommandKeyScope {
     if (!this.context.isProxy(connection.server)) return { database, tags: [tags[side] ?? ''] }
     return { database, tags: this.rng.chance(0.1) ? tags : [this.rng.pick(tags)] }
   }
 
-  #draw(template: string, target: Target): DrawnCommand {
+  #draw(template: string, target: CommandKeyScope): GeneratedRedisCommand {
     return this.context.groups.draw(this.rng, template, target)
   }
 
-  #drawCommands(group: RedisGroup, target: Target, count: number): DrawnCommand[] {
-    const tables = [COMMON, COMMON, BY_TYPE[group.type], BY_TYPE[group.type], GENERIC]
+  #drawCommands(group: RedisKeyGroup, target: CommandKeyScope, count: number): GeneratedRedisCommand[] {
+    const tables = [
+      FREQUENT_TEMPLATES,
+      FREQUENT_TEMPLATES,
+      TEMPLATES_BY_KEY_TYPE[group.type],
+      TEMPLATES_BY_KEY_TYPE[group.type],
+      ANY_KEY_TYPE_TEMPLATES,
+    ]
     return Array.from({ length: count }, () => this.#draw(this.rng.pick(this.rng.pick(tables)), target))
   }
 
-  #sendAny(connection: RedisConnection, side: number): Promise<unknown> {
+  #sendAny(connection: SimRedisConnection, side: number): Promise<unknown> {
     if (this.rng.chance(0.1)) return this.#sendKeyless(connection)
     const group = this.#group
     const count = this.rng.chance(0.12) ? this.rng.between(2, 4) : 1
@@ -144,12 +169,21 @@ export class KeyClient extends RedisClient {
     return connection.ask(['discard'])
   }
 
-  async #sendKeyless(connection: RedisConnection): Promise<void> {
+  async #sendKeyless(connection: SimRedisConnection): Promise<void> {
     const isOfCluster = !this.context.isProxy(connection.server) && this.rng.chance(0.2)
-    const table = this.rng.chance(0.1) ? REFUSED : isOfCluster ? OF_CLUSTER : KEYLESS
+    const table = this.rng.chance(0.1)
+      ? UNSUPPORTED_TEMPLATES
+      : isOfCluster
+        ? CLUSTER_ONLY_TEMPLATES
+        : KEYLESS_TEMPLATES
     const { words } = this.#draw(this.rng.pick(table), { database: 0, tags: [] })
     const reply = await connection.ask(words)
-    if (isUncertain(reply) || isRefusal(reply) || isError(reply) === (table === REFUSED)) return
+    if (
+      isOutcomeUnknown(reply) ||
+      isRetryableError(reply) ||
+      isErrorReply(reply) === (table === UNSUPPORTED_TEMPLATES)
+    )
+      return
     this.fail('a command without keys has its usual reply', `${words.join(' ')}: ${JSON.stringify(reply)}`)
   }
 
@@ -157,10 +191,14 @@ export class KeyClient extends RedisClient {
    * Reads a key under WATCH, and later sends a transaction. Redis may run that transaction only if the key
    * has not changed since the WATCH.
    */
-  async #checkAndSet(connection: RedisConnection, side: number): Promise<void> {
+  async #checkAndSet(connection: SimRedisConnection, side: number): Promise<void> {
     const group = this.#group
     const target = this.#targetIn(group, connection, side)
-    const template = this.rng.pick(['get $s', 'get $n', READ_ALL[group.type].replace('$', '$a')])
+    const template = this.rng.pick([
+      'get $s',
+      'get $n',
+      READ_WHOLE_VALUE_TEMPLATES[group.type].replace('$', '$a'),
+    ])
     const read = this.#draw(template, target)
     const watching = connection.ask(['watch', read.words[1] ?? ''])
     const reading = await this.#perform(connection, group, [read])
@@ -178,14 +216,14 @@ export class KeyClient extends RedisClient {
 
   /** Sends one command, or several as a transaction, and records the operation. */
   #perform(
-    connection: RedisConnection,
-    group: RedisGroup,
-    commands: readonly DrawnCommand[],
+    connection: SimRedisConnection,
+    group: RedisKeyGroup,
+    commands: readonly GeneratedRedisCommand[],
   ): Promise<RedisOperation> {
     const operation: RedisOperation = {
       client: this.name,
       commands,
-      area: areaOf(group.database),
+      area: databaseKeyPrefix(group.database),
       protocol: this.#protocol,
       connection,
       callUs: this.context.nowUs,
@@ -199,7 +237,7 @@ export class KeyClient extends RedisClient {
     return new Promise((resolve) => {
       for (const [i, words] of requests.entries())
         connection.send(words, (reply) => {
-          const master = movedTo(reply)
+          const master = parseMovedAddress(reply)
           const tag = /\{.*\}/.exec(commands[0]?.keys[0] ?? '')?.[0]
           if (master !== null && tag !== undefined) this.#masters.set(tag, master)
           if (i < requests.length - 1) return
@@ -209,15 +247,15 @@ export class KeyClient extends RedisClient {
     })
   }
 
-  #onReply(operation: RedisOperation, reply: Reply | null): void {
-    if (reply === null || isUncertain(reply)) return
+  #onReply(operation: RedisOperation, reply: RespReply | null): void {
+    if (reply === null || isOutcomeUnknown(reply)) return
     const isTransaction = operation.commands.length > 1
     operation.returnUs = this.context.nowUs
-    operation.outcome = isRefusal(reply) || (isTransaction && reply === NULL) ? 'refused' : 'done'
+    operation.outcome = isRetryableError(reply) || (isTransaction && reply === RESP_NULL) ? 'refused' : 'done'
     operation.replies = isTransaction && typeof reply !== 'string' ? reply : [reply]
     // Inside a transaction, a script that the server does not know is refused, while the other commands still
     // run. Keep only the commands that ran.
-    const ran = operation.replies.map((each) => !isRefusal(each))
+    const ran = operation.replies.map((each) => !isRetryableError(each))
     if (operation.outcome === 'done' && ran.includes(false)) {
       operation.commands = operation.commands.filter((_, i) => ran[i])
       operation.replies = operation.replies.filter((_, i) => ran[i])

@@ -1,16 +1,16 @@
 import { PACKED_MEMBERS_MAX } from '../../protocol/collections.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
-import { areaOf } from '../../redis/keys/databases.ts'
+import { databaseKeyPrefix } from '../../redis/keys/databases.ts'
 import { sha1 } from '../../redis/programs/sha1.ts'
 import { COMMANDS } from '../../redis/registry.ts'
 import type { Rng } from '../kernel/rng.ts'
-import type { DrawnCommand, RedisOperation, TimeToLive } from './operation.ts'
-import { BY_TYPE, SCRIPTS } from './templates.ts'
+import type { GeneratedRedisCommand, RedisOperation, TimeToLive } from './operation.ts'
+import { LUA_SCRIPT_TEMPLATES, TEMPLATES_BY_KEY_TYPE } from './templates.ts'
 
 /** Keys whose history is checked together. They have two hash tags, so they may be in two chains. */
-export interface RedisGroup {
+export interface RedisKeyGroup {
   readonly database: number
-  readonly type: keyof typeof BY_TYPE
+  readonly type: keyof typeof TEMPLATES_BY_KEY_TYPE
   readonly tags: readonly [string, string]
   readonly operations: RedisOperation[]
 }
@@ -19,7 +19,7 @@ export interface RedisGroup {
  * Selects the keys for a random command: their database and their hash tags. If there are several hash tags,
  * each key gets a random one.
  */
-export interface Target {
+export interface CommandKeyScope {
   readonly database: number
   readonly tags: readonly string[]
 }
@@ -35,7 +35,7 @@ const OPERATIONS_MAX = 80
  */
 const OPEN_MAX = 7
 const NAMES = ['a', 'b', 's', 'n']
-const TYPES = Object.keys(BY_TYPE) as (keyof typeof BY_TYPE)[]
+const TYPES = Object.keys(TEMPLATES_BY_KEY_TYPE) as (keyof typeof TEMPLATES_BY_KEY_TYPE)[]
 /**
  * The clock of the reference model stands still, so the model replaces each short time to live with a unique
  * number of seconds, its code (see `TimeToLive`). This is the first code. It is far above the run's real
@@ -44,9 +44,9 @@ const TYPES = Object.keys(BY_TYPE) as (keyof typeof BY_TYPE)[]
 const FIRST_CODE = 1_000_000
 
 /** The keys that the Redis clients of a run use, and the commands on them. */
-export class RedisGroups {
-  readonly all: RedisGroup[] = []
-  readonly #current = new Map<number, RedisGroup>()
+export class RedisKeyGroups {
+  readonly all: RedisKeyGroup[] = []
+  readonly #current = new Map<number, RedisKeyGroup>()
   readonly #rng: Rng
   readonly #dump: string
   #numbers = 0
@@ -57,16 +57,16 @@ export class RedisGroups {
     this.#dump = dump
   }
 
-  get inUse(): RedisGroup[] {
+  get inUse(): RedisKeyGroup[] {
     return [...this.#current.values()]
   }
 
   /** Returns the group of keys that the next operation on this Redis database should use. */
-  of(database: number): RedisGroup {
+  of(database: number): RedisKeyGroup {
     const group = this.#current.get(database)
     if (group !== undefined && hasRoom(group)) return group
     const tag = (letter: string) => `{${letter}${this.all.length}.${this.#rng.below(100)}}`
-    const next: RedisGroup = {
+    const next: RedisKeyGroup = {
       database,
       type: this.#rng.pick(TYPES),
       tags: [tag('x'), tag('y')],
@@ -78,13 +78,14 @@ export class RedisGroups {
   }
 
   /** Fills in a template from templates.ts. */
-  draw(rng: Rng, template: string, { database, tags }: Target): DrawnCommand {
+  draw(rng: Rng, template: string, { database, tags }: CommandKeyScope): GeneratedRedisCommand {
     const keys: Key[] = []
     const timesToLive: TimeToLive[] = []
     const fill = (token: string): readonly [word: string, modelWord?: string] => {
       const name = token.slice(1)
-      if (token.startsWith('@')) return [SCRIPTS[name] ?? '']
-      if (token.startsWith('#')) return [sha1(SCRIPTS[name] ?? ''), SCRIPTS[name] ?? '']
+      if (token.startsWith('@')) return [LUA_SCRIPT_TEMPLATES[name] ?? '']
+      if (token.startsWith('#'))
+        return [sha1(LUA_SCRIPT_TEMPLATES[name] ?? ''), LUA_SCRIPT_TEMPLATES[name] ?? '']
       if (token.startsWith('evalsha')) return [token, token.replace('sha', '')]
       if (!token.startsWith('$')) return [token]
       if (name === 'ms' || name === 'seconds') {
@@ -95,7 +96,7 @@ export class RedisGroups {
       }
       if (name !== 'k' && !NAMES.includes(name)) return [this.#plainWord(rng, name)]
       const key = rng.pick(tags) + (name === 'k' ? rng.pick(NAMES) : name)
-      keys.push(asKey(areaOf(database) + key))
+      keys.push(asKey(databaseKeyPrefix(database) + key))
       return [key]
     }
     const tokens = template
@@ -118,7 +119,7 @@ export class RedisGroups {
   }
 }
 
-const hasRoom = ({ operations }: RedisGroup): boolean =>
+const hasRoom = ({ operations }: RedisKeyGroup): boolean =>
   operations.length < OPERATIONS_MAX &&
   operations.filter(({ outcome }) => outcome === 'open').length < OPEN_MAX
 

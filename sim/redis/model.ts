@@ -3,19 +3,19 @@
  * on one copy of the keys. Other tests compare these commands with redis-server.
  */
 import type { ProgramRunner, ProgramState } from '../../chain/programs/programs.ts'
-import { ANYBODY } from '../../protocol/access.ts'
+import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import type { Mutation } from '../../protocol/commands.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
-import { decodeAnswer, encodeProgram } from '../../protocol/programs.ts'
+import { decodeProgramAnswer, encodeProgram } from '../../protocol/programs.ts'
 import type { RedisPorts } from '../../redis/listener/ports.ts'
-import { programRunnerOf } from '../../redis/programs/program.ts'
+import { createProgramRunner } from '../../redis/programs/program.ts'
 import { ProgramHost } from '../../redis/programs/program-host.ts'
 import { Args } from '../../redis/resp/request-reader.ts'
-import { type DrawnCommand, keysIn, type RedisOperation } from './operation.ts'
-import { type Reply, readReply } from './resp.ts'
+import { type GeneratedRedisCommand, type RedisOperation, redisOperationKeys } from './operation.ts'
+import { type RespReply, readReply } from './resp.ts'
 
 export type ModelInput = Pick<RedisOperation, 'commands' | 'area' | 'protocol'>
-export type ModelKeys = Pick<ProgramState, 'newest' | 'newestFrom'>
+export type ModelKeyspace = Pick<ProgramState, 'newest' | 'newestFrom'>
 
 /** The fixed time of the model's clock. It is earlier than the start of every run. */
 export const MODEL_WALL_MS = asMillis(1_000_000_000_000)
@@ -26,29 +26,33 @@ export class RedisModel {
   readonly #programRunner: ProgramRunner
 
   constructor(ports: RedisPorts) {
-    this.#programRunner = programRunnerOf(new ProgramHost(ports))
+    this.#programRunner = createProgramRunner(new ProgramHost(ports))
   }
 
   /**
    * Runs commands atomically. @param seq - a unique number, which becomes the id of any collection (such as a
    * hash or a set) that the commands create.
    */
-  run(input: ModelInput, keys: ModelKeys, seq = 1): { replies: Reply[]; writes: readonly Mutation[] } {
+  run(
+    input: ModelInput,
+    keys: ModelKeyspace,
+    seq = 1,
+  ): { replies: RespReply[]; writes: readonly Mutation[] } {
     const { commands, area, protocol } = input
     const requests = commands.map(({ modelWords }) => Object.assign(Args.of(modelWords), { area }))
     const options = {
-      keys: keysIn(input),
+      keys: redisOperationKeys(input),
       protocol,
       watched: new Map(),
-      grants: ANYBODY.grants,
+      grants: UNRESTRICTED_PRINCIPAL.grants,
       isOfProxy: true,
     }
     const state = { seq: asSeq(seq), wallMs: MODEL_WALL_MS, undeclared: ANY_KEY, ...keys }
     const { writes, reply } = this.#programRunner(
-      { senderGrants: ANYBODY.grants, ...encodeProgram(requests, options) },
+      { senderGrants: UNRESTRICTED_PRINCIPAL.grants, ...encodeProgram(requests, options) },
       state,
     )
-    const answer = decodeAnswer(reply)
+    const answer = decodeProgramAnswer(reply)
     if (answer.type !== 'replies') throw new Error(`the model refuses ${commands[0]?.words.join(' ')}`)
     const texts = answer.replies.map((bytes) => Buffer.from(bytes).toString('latin1'))
     return { replies: texts.map((text) => readReply(text, 0)?.reply ?? text), writes }
@@ -78,8 +82,11 @@ const TIMES = ['ttl', 'pttl', 'expiretime', 'pexpiretime']
 const IN_ANY_ORDER = ['spop', 'srandmember', 'hrandfield', 'zrandmember']
 
 /** Formats the replies for comparison, without the parts that depend on a clock or on randomness. */
-export function comparable(commands: readonly DrawnCommand[], replies: readonly Reply[]): string {
-  const plain = (reply: Reply, i: number): Reply => {
+export function normalizeReplies(
+  commands: readonly GeneratedRedisCommand[],
+  replies: readonly RespReply[],
+): string {
+  const plain = (reply: RespReply, i: number): RespReply => {
     const name = commands[i]?.words[0] ?? ''
     if (typeof reply === 'string') return TIMES.includes(name) && /^:\d/.test(reply) ? ':some' : reply
     return IN_ANY_ORDER.includes(name) ? [...reply].sort() : reply

@@ -1,14 +1,14 @@
 import type { Key } from '../../protocol/ids.ts'
-import type { Reply, Words } from './resp.ts'
+import type { CommandWords, RespReply } from './resp.ts'
 
 /** A command with its keys and values filled in. */
-export interface DrawnCommand {
-  readonly words: Words
+export interface GeneratedRedisCommand {
+  readonly words: CommandWords
   /**
    * The command as the reference model runs it. A script's hash is replaced by the script's text, and each
    * time to live by its code (see `TimeToLive`).
    */
-  readonly modelWords: Words
+  readonly modelWords: CommandWords
   /** Whether it may change keys. */
   readonly writes: boolean
   /** The keys that it may use, by their names in the store. */
@@ -29,7 +29,7 @@ export interface TimeToLive {
 /** Commands that take effect at one moment: a single one, or a transaction. */
 export interface RedisOperation {
   readonly client: string
-  commands: readonly DrawnCommand[]
+  commands: readonly GeneratedRedisCommand[]
   /** The prefix of the keys of the selected database. */
   readonly area: string
   readonly protocol: 2 | 3
@@ -43,10 +43,10 @@ export interface RedisOperation {
   /** `open` means that the outcome is unknown. It stays so unless a reply arrives. */
   outcome: 'open' | 'done' | 'refused'
   /** One reply for each command, once it is done. */
-  replies: readonly Reply[]
+  replies: readonly RespReply[]
 }
 
-export const keysIn = ({ commands }: Pick<RedisOperation, 'commands'>): Key[] => [
+export const redisOperationKeys = ({ commands }: Pick<RedisOperation, 'commands'>): Key[] => [
   ...new Set(commands.flatMap(({ keys }) => keys)),
 ]
 

@@ -1,6 +1,6 @@
 import type { RedisPorts } from '../../redis/listener/ports.ts'
-import { countingTimer } from '../../redis/lua/script-timer.ts'
-import { SimIncarnation, type SimSite } from '../control/session-platform.ts'
+import { deterministicScriptTimer } from '../../redis/lua/script-timer.ts'
+import { SimIncarnation, type SimProcessContext } from '../control/session-platform.ts'
 
 const FACTS = {
   pid: 1,
@@ -18,7 +18,7 @@ const FACTS = {
  * Creates the simulated interfaces to the outside ("ports") that the Redis listener uses. They work until the
  * process crashes.
  */
-export function simRedisPorts(site: SimSite): RedisPorts {
+export function simRedisPorts(site: SimProcessContext): RedisPorts {
   const { process } = site
   const incarnation = new SimIncarnation(site)
   const rng = process.rng.fork(`redis ${process.incarnation}`)
@@ -29,7 +29,7 @@ export function simRedisPorts(site: SimSite): RedisPorts {
     rng,
     randomBytes: (count) => Uint8Array.from({ length: count }, () => rng.below(256)),
     cpuMs: () => 0,
-    scriptTimer: countingTimer(),
+    scriptTimer: deterministicScriptTimer(),
     processFacts: () => FACTS,
   }
 }

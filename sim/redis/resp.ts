@@ -1,37 +1,37 @@
 /** Redis's protocol as a client speaks it. Each character of a text is one byte. */
 
 /** A command with its arguments. */
-export type Words = readonly string[]
+export type CommandWords = readonly string[]
 
 /**
  * A reply of RESP2 or RESP3. A single value begins with the character of its type: `+OK`, `:1`, `$text`,
  * `-ERR ...`. Null is `_`. Arrays, sets, maps and pushes are lists.
  */
-export type Reply = string | readonly Reply[]
+export type RespReply = string | readonly RespReply[]
 
-export const NULL = '_'
+export const RESP_NULL = '_'
 const REFUSAL = /^-(MOVED|TRYAGAIN|CLUSTERDOWN|CROSSSLOT|EXECABORT|NOSCRIPT|OOM|READONLY|ERR WAIT cannot) /
 
-export const encodeRequest = (words: Words): string =>
+export const encodeRequest = (words: CommandWords): string =>
   `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`
 
 /** Reads the reply that begins at `from`. @returns null if it is not complete yet. */
 export function readReply(
   text: string,
   from: number,
-): { readonly reply: Reply; readonly end: number } | null {
+): { readonly reply: RespReply; readonly end: number } | null {
   const lineEnd = text.indexOf('\r\n', from)
   if (lineEnd < 0) return null
   const type = text.charAt(from)
   let end = lineEnd + 2
   if (!'$=*~>%'.includes(type)) return { reply: text.slice(from, lineEnd), end }
   const size = Number(text.slice(from + 1, lineEnd))
-  if (size < 0) return { reply: NULL, end }
+  if (size < 0) return { reply: RESP_NULL, end }
   if (type === '$' || type === '=')
     return end + size + 2 > text.length
       ? null
       : { reply: `$${text.slice(end, end + size)}`, end: end + size + 2 }
-  const reply: Reply[] = []
+  const reply: RespReply[] = []
   for (let left = type === '%' ? 2 * size : size; left > 0; left--) {
     const item = readReply(text, end)
     if (item === null) return null
@@ -41,20 +41,21 @@ export function readReply(
   return { reply, end }
 }
 
-export const isError = (reply: Reply | null | undefined): reply is `-${string}` =>
+export const isErrorReply = (reply: RespReply | null | undefined): reply is `-${string}` =>
   typeof reply === 'string' && reply.startsWith('-')
 
 /** Whether an error says that nothing has happened, and that a later try may succeed. */
-export const isRefusal = (reply: Reply | null): boolean => isError(reply) && REFUSAL.test(reply)
+export const isRetryableError = (reply: RespReply | null): boolean =>
+  isErrorReply(reply) && REFUSAL.test(reply)
 
 /** Whether a request's outcome is unknown. A null reply means that the connection closed first. */
-export const isUncertain = (reply: Reply | null): boolean =>
-  reply === null || (isError(reply) && reply.startsWith('-UNCERTAIN '))
+export const isOutcomeUnknown = (reply: RespReply | null): boolean =>
+  reply === null || (isErrorReply(reply) && reply.startsWith('-UNCERTAIN '))
 
 /** Returns the address in a `MOVED`; null for any other reply. */
-export const movedTo = (reply: Reply | null): string | null =>
-  (isError(reply) ? /^-MOVED \d+ (\S+)$/.exec(reply)?.[1] : null) ?? null
+export const parseMovedAddress = (reply: RespReply | null): string | null =>
+  (isErrorReply(reply) ? /^-MOVED \d+ (\S+)$/.exec(reply)?.[1] : null) ?? null
 
 /** Returns the strings in a list reply, without their type prefixes. */
-export const textsIn = (reply: Reply | null | undefined): string[] =>
+export const replyStrings = (reply: RespReply | null | undefined): string[] =>
   Array.isArray(reply) ? reply.flatMap((item) => (typeof item === 'string' ? [item.slice(1)] : [])) : []

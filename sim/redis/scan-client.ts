@@ -1,11 +1,19 @@
 /** A client that scans, counts and flushes, and compares the replies with the committed keys. */
 import { asKey, type Key } from '../../protocol/ids.ts'
-import { rangesHave, slotOf } from '../../protocol/slots.ts'
-import { areaOf, inDatabase } from '../../redis/keys/databases.ts'
-import { RETRY_MS, RedisClient } from './client.ts'
-import type { RedisConnection } from './connection.ts'
-import { PORT } from './listener.ts'
-import { isError, isRefusal, isUncertain, movedTo, type Reply, textsIn, type Words } from './resp.ts'
+import { rangesContain, slotOfKey } from '../../protocol/slots.ts'
+import { databaseKeyPrefix, splitDatabaseKey } from '../../redis/keys/databases.ts'
+import { REDIS_RETRY_MS, SimRedisClient } from './client.ts'
+import type { SimRedisConnection } from './connection.ts'
+import { SIM_REDIS_PORT } from './listener.ts'
+import {
+  type CommandWords,
+  isErrorReply,
+  isOutcomeUnknown,
+  isRetryableError,
+  parseMovedAddress,
+  type RespReply,
+  replyStrings,
+} from './resp.ts'
 
 /**
  * The number of a Redis database whose keys are not in any checked history, so they may be flushed at any
@@ -27,14 +35,18 @@ interface Scope {
   has(key: Key): boolean
 }
 
-export class ScanClient extends RedisClient {
+export class ScanClient extends SimRedisClient {
   protected greet(): void {}
 
   protected async round(): Promise<void> {
     const { rng, context } = this
     await this.rest(THINK_MS)
     const address = this.anyAddress('master')
-    const bulk = context.committed.now.newestFrom({ prefix: areaOf(BULK), after: null, limit: BULK_KEYS })
+    const bulk = context.committed.now.newestFrom({
+      prefix: databaseKeyPrefix(BULK),
+      after: null,
+      limit: BULK_KEYS,
+    })
     if (bulk.length < BULK_KEYS / 2) return this.#change(address, BULK_KEYS / 2)
     if (rng.chance(0.2)) return this.#change(address, 4)
     const work = rng.pick([
@@ -55,7 +67,7 @@ export class ScanClient extends RedisClient {
   protected async lastRound(): Promise<void> {
     for (const server of this.context.servers) {
       const work = this.rng.pick(['scan', 'keys', 'dbsize'] as const)
-      while (!(await this.#try(work, `${server}:${PORT}`, BULK))) await this.sleep(RETRY_MS)
+      while (!(await this.#try(work, `${server}:${SIM_REDIS_PORT}`, BULK))) await this.sleep(REDIS_RETRY_MS)
     }
   }
 
@@ -70,22 +82,23 @@ export class ScanClient extends RedisClient {
     )
     const addresses = servers.some(isProxy)
       ? [this.anyAddress('proxy')]
-      : [...masters].map((name) => `${name}:${PORT}`)
+      : [...masters].map((name) => `${name}:${SIM_REDIS_PORT}`)
     // A server that is no longer a head refuses for good. Then begin again, with the present heads.
-    const isReadOnly = (reply: Reply) => isError(reply) && reply.startsWith('-READONLY')
+    const isReadOnly = (reply: RespReply) => isErrorReply(reply) && reply.startsWith('-READONLY')
     for (const address of addresses)
-      if (isReadOnly(await this.insist(address, ['flushall'], isReadOnly))) return this.flushAll(RETRY_MS)
+      if (isReadOnly(await this.insist(address, ['flushall'], isReadOnly)))
+        return this.flushAll(REDIS_RETRY_MS)
     this.#checkFlushed('FLUSHALL', { sinceUs, keyOf: asKey, has: () => true })
     this.waitsFor = null
   }
 
   /** Sets or deletes keys that are spread over many hash slots. */
   async #change(address: string, count: number): Promise<void> {
-    const change = async (words: Words) => {
-      const master = movedTo(await this.#inDatabase(address, 0).ask(words))
+    const change = async (words: CommandWords) => {
+      const master = parseMovedAddress(await this.#inDatabase(address, 0).ask(words))
       if (master !== null) await this.#inDatabase(master, 0).ask(words)
     }
-    const key = () => `${areaOf(BULK)}bulk:${this.rng.below(2 * BULK_KEYS)}`
+    const key = () => `${databaseKeyPrefix(BULK)}bulk:${this.rng.below(2 * BULK_KEYS)}`
     const draw = () =>
       this.rng.pick([
         ['set', key(), 'x'],
@@ -96,7 +109,7 @@ export class ScanClient extends RedisClient {
     await Promise.all(Array.from({ length: count }, () => change(draw())))
   }
 
-  #inDatabase(address: string, database: number): RedisConnection {
+  #inDatabase(address: string, database: number): SimRedisConnection {
     const connection = this.connectionTo(address)
     if (this.context.isProxy(connection.server)) connection.send(['select', `${database}`])
     return connection
@@ -118,26 +131,26 @@ export class ScanClient extends RedisClient {
     const reply = await this.#ask(connection, work === 'keys' ? ['keys', '*'] : [work])
     if (reply === null) return false
     const what = `${work.toUpperCase()} at ${address}`
-    if (work === 'keys') this.#checkShown(what, scope, textsIn(reply))
+    if (work === 'keys') this.#checkShown(what, scope, replyStrings(reply))
     else if (work === 'flushdb') this.#checkFlushed(what, scope)
     else if (isProxy) this.#checkCount(what, scope, Number(reply.slice(1)))
     return true
   }
 
   /** @returns null if the request did not succeed. */
-  async #ask(connection: RedisConnection, words: Words): Promise<Reply | null> {
+  async #ask(connection: SimRedisConnection, words: CommandWords): Promise<RespReply | null> {
     const reply = await connection.ask(words)
-    if (reply !== null && !isError(reply)) return reply
+    if (reply !== null && !isErrorReply(reply)) return reply
     this.waitsFor = `${words.join(' ')} at ${connection.address}, which answers ${reply}`
     // One error is expected: a server that is not a proxy aborts a scan when some of its slots move to
     // another server.
     const hasLostSlots = !this.context.isProxy(connection.server) && LOST_SLOTS.test(reply ?? '')
-    if (!isUncertain(reply) && !isRefusal(reply) && !hasLostSlots)
+    if (!isOutcomeUnknown(reply) && !isRetryableError(reply) && !hasLostSlots)
       this.fail('a scan can be repeated after an error', this.waitsFor)
     return null
   }
 
-  async #scan(connection: RedisConnection, scope: Scope): Promise<boolean> {
+  async #scan(connection: SimRedisConnection, scope: Scope): Promise<boolean> {
     const count = `${this.rng.scale(8, 200)}`
     const gapMs = this.rng.pick([0, 10, 100])
     const shown: string[] = []
@@ -147,13 +160,13 @@ export class ScanClient extends RedisClient {
       if (page === null) refusals++
       else {
         cursor = String(page[0]).slice(1)
-        shown.push(...textsIn(page[1]))
+        shown.push(...replyStrings(page[1]))
         if (cursor === '0') {
           this.#checkShown(`SCAN at ${connection.address}`, scope, shown)
           return true
         }
       }
-      await this.sleep(page === null ? RETRY_MS : gapMs)
+      await this.sleep(page === null ? REDIS_RETRY_MS : gapMs)
     }
     return false
   }
@@ -161,8 +174,8 @@ export class ScanClient extends RedisClient {
   #databaseScope(database: number): Scope {
     return {
       sinceUs: this.context.nowUs,
-      keyOf: (name) => asKey(areaOf(database) + name),
-      has: (key) => inDatabase(key).database === `${database}`,
+      keyOf: (name) => asKey(databaseKeyPrefix(database) + name),
+      has: (key) => splitDatabaseKey(key).database === `${database}`,
     }
   }
 
@@ -178,7 +191,7 @@ export class ScanClient extends RedisClient {
     return {
       sinceUs: this.context.nowUs,
       keyOf: asKey,
-      has: (key) => mapNow() === map && led.some(({ slots }) => rangesHave(slots, slotOf(key))),
+      has: (key) => mapNow() === map && led.some(({ slots }) => rangesContain(slots, slotOfKey(key))),
     }
   }
 

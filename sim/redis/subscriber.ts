@@ -1,26 +1,26 @@
 /** A client that subscribes to all keyspace events, and to what other clients publish. */
 import type { Member } from '../../protocol/chain-config.ts'
-import { isRoot } from '../../protocol/collections.ts'
+import { isCollectionRoot } from '../../protocol/collections.ts'
 import {
-  commonRanges,
-  joinRanges,
-  rangesHave,
+  intersectRanges,
+  mergeRanges,
+  rangesContain,
   SLOT_COUNT,
   type SlotRange,
-  slotOf,
+  slotOfKey,
 } from '../../protocol/slots.ts'
-import { inDatabase } from '../../redis/keys/databases.ts'
+import { splitDatabaseKey } from '../../redis/keys/databases.ts'
 import type { KeyChange } from './committed-keys.ts'
-import type { RedisConnection } from './connection.ts'
-import type { RedisContext } from './context.ts'
-import { type Debt, ListeningClient } from './listening-client.ts'
-import { isError, type Reply, textsIn } from './resp.ts'
+import type { SimRedisConnection } from './connection.ts'
+import type { RedisWorkloadContext } from './context.ts'
+import { type ExpectedNotification, NotificationClient } from './notification-client.ts'
+import { isErrorReply, type RespReply, replyStrings } from './resp.ts'
 
-interface OwedEvent extends Debt {
+interface OwedEvent extends ExpectedNotification {
   readonly event: string
 }
 
-export class Subscriber extends ListeningClient {
+export class Subscriber extends NotificationClient {
   protected readonly rule = 'a subscriber that stays connected hears every event'
   /**
    * An expected event must arrive before the server has answered this many pings. That takes longer than 6 s.
@@ -28,7 +28,7 @@ export class Subscriber extends ListeningClient {
    */
   protected readonly pingsMax = 20
   /** The connection whose subscription was confirmed. */
-  #subscribed: RedisConnection | null = null
+  #subscribed: SimRedisConnection | null = null
   /**
    * The hash slots whose keyspace events the server was publishing when this client subscribed. The server
    * must keep publishing these events, or close the connection.
@@ -38,12 +38,12 @@ export class Subscriber extends ListeningClient {
   #owed = new Map<string, OwedEvent[]>()
   #heard = new Set<string>()
 
-  constructor(context: RedisContext, name: string) {
+  constructor(context: RedisWorkloadContext, name: string) {
     super(context, name)
     context.changeListeners.push((change) => this.#onChange(change))
   }
 
-  protected greet(connection: RedisConnection): void {
+  protected greet(connection: SimRedisConnection): void {
     this.#owed = new Map()
     this.#heard = new Set()
     this.#subscribed = null
@@ -53,13 +53,13 @@ export class Subscriber extends ListeningClient {
     connection.send(['ssubscribe', 'shard-news'])
     const before = this.#reportedBy(connection.server)
     connection.send(['psubscribe', '__keyspace@*'], (reply) => {
-      if (reply === null || isError(reply)) return connection.close()
+      if (reply === null || isErrorReply(reply)) return connection.close()
       this.#subscribed = connection
-      this.#slots = commonRanges(before, this.#reportedBy(connection.server))
+      this.#slots = intersectRanges(before, this.#reportedBy(connection.server))
     })
   }
 
-  protected async work(connection: RedisConnection): Promise<readonly Debt[]> {
+  protected async work(connection: SimRedisConnection): Promise<readonly ExpectedNotification[]> {
     if (this.rng.chance(0.05)) {
       const prefix = this.rng.pick(['', 'p', 's'])
       connection.send([`${prefix}subscribe`, 'other'])
@@ -79,7 +79,7 @@ export class Subscriber extends ListeningClient {
     const leadsAny = chains.some(({ members }) => members[0]?.server === name)
     const reports = ({ server, serving, leaving }: Member) => server === name && serving && !leaving
     const reported = chains.filter(({ members }) => members.slice(0, leadsAny ? 1 : undefined).some(reports))
-    return joinRanges(reported.flatMap(({ slots }) => slots))
+    return mergeRanges(reported.flatMap(({ slots }) => slots))
   }
 
   /**
@@ -88,10 +88,14 @@ export class Subscriber extends ListeningClient {
    */
   #onChange({ key, value, expiresAtWallMs, chain, atUs }: KeyChange): void {
     const connection = this.#subscribed
-    if (!connection?.isOpen || (value !== null && isRoot(value)) || !rangesHave(this.#slots, slotOf(key)))
+    if (
+      !connection?.isOpen ||
+      (value !== null && isCollectionRoot(value)) ||
+      !rangesContain(this.#slots, slotOfKey(key))
+    )
       return
     const { database, name } = this.context.isProxy(connection.server)
-      ? inDatabase(key)
+      ? splitDatabaseKey(key)
       : { database: '0', name: key }
     const channel = `__keyspace@${database}__:${name}`
     const event = value !== null ? 'set' : expiresAtWallMs === 0 ? 'del' : 'expired'
@@ -99,8 +103,8 @@ export class Subscriber extends ListeningClient {
     this.#owed.set(channel, [...(this.#owed.get(channel) ?? []), { event, what, pings: 0 }])
   }
 
-  #onMessage(message: readonly Reply[]): void {
-    const [channel = '', text = ''] = textsIn(message).slice(-2)
+  #onMessage(message: readonly RespReply[]): void {
+    const [channel = '', text = ''] = replyStrings(message).slice(-2)
     if (message[0] === '$pmessage') {
       const owed = this.#owed.get(channel)
       if (owed?.[0]?.event === text) owed.shift()

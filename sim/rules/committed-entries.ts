@@ -1,6 +1,6 @@
 import type { ChainConfig, Member } from '../../protocol/chain-config.ts'
 import type { Position } from '../../protocol/ids.ts'
-import { must } from './violation.ts'
+import { assertInvariant } from './violation.ts'
 
 /**
  * AckAfterDurable: when a server first commits an entry, every member of its configuration would still hold
@@ -9,14 +9,14 @@ import { must } from './violation.ts'
  * @param survivesAt - whether this member would keep the entry. It is also true for an incarnation that has
  * ended, because the members of a newer configuration are then responsible for the entry.
  */
-export function checkSurvives(
+export function checkEntrySurvivesPowerCut(
   entry: Position,
   who: string,
   config: Pick<ChainConfig, 'members'> | null,
   survivesAt: (member: Member) => boolean,
 ): void {
   for (const member of config?.members ?? [])
-    must(
+    assertInvariant(
       'AckAfterDurable',
       survivesAt(member),
       who,

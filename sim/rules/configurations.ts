@@ -1,17 +1,26 @@
-import { EPOCHS_SKIPPED } from '../../coordinator/manager/recovery.ts'
-import { type ChainConfig, type Member, rotated, servingMembers } from '../../protocol/chain-config.ts'
-import { must } from './violation.ts'
+import { FORCED_RECOVERY_EPOCH_JUMP } from '../../coordinator/manager/recovery.ts'
+import {
+  type ChainConfig,
+  type Member,
+  rotateHeadToTail,
+  servingMembers,
+} from '../../protocol/chain-config.ts'
+import { assertInvariant } from './violation.ts'
 
 /**
  * Checks that a chain's configuration `after` may follow `before` (docs/architecture/failover.md).
  * `overridden` means that an operator has ordered a reset of the chain, which may skip epochs and replace all
  * members.
  */
-export function checkSuccession(before: ChainConfig | null, after: ChainConfig, overridden = false): void {
+export function checkConfigTransition(
+  before: ChainConfig | null,
+  after: ChainConfig,
+  overridden = false,
+): void {
   const who = after.chain
-  const words = () => `${describe(before)} is followed by ${describe(after)}`
+  const words = () => `${describeChainConfig(before)} is followed by ${describeChainConfig(after)}`
   if (after.removed) {
-    must(
+    assertInvariant(
       'OneOwner',
       before === null || (before.slots.length === 0 && before.moving === undefined),
       who,
@@ -19,29 +28,36 @@ export function checkSuccession(before: ChainConfig | null, after: ChainConfig, 
     )
     return
   }
-  must('ServingNeverEmpty', servingMembers(after).length > 0, who, words)
+  assertInvariant('ServingNeverEmpty', servingMembers(after).length > 0, who, words)
   if (before === null) return
   // Epochs normally grow by one. They may jump when the operator forces the recovery of a chain that owns no
   // slots.
-  const isForced = after.slots.length === 0 && after.epoch >= before.epoch + EPOCHS_SKIPPED
+  const isForced = after.slots.length === 0 && after.epoch >= before.epoch + FORCED_RECOVERY_EPOCH_JUMP
   const isNext = overridden || isForced ? after.epoch > before.epoch : after.epoch === before.epoch + 1
-  must('EpochFence', isNext, who, words)
+  assertInvariant('EpochFence', isNext, who, words)
   if (overridden) return
-  const servesOn = servingMembers(before).some((member) => sameIncarnation(after, member)?.serving === true)
-  must('ServingNeverEmpty', servesOn || isReturn(before, after), who, words)
+  const servesOn = servingMembers(before).some(
+    (member) => findMemberByIncarnation(after, member)?.serving === true,
+  )
+  assertInvariant('ServingNeverEmpty', servesOn || isReturn(before, after), who, words)
   for (const member of servingMembers(after)) {
-    const was = sameIncarnation(before, member)
+    const was = findMemberByIncarnation(before, member)
     // A server may serve only if it was already a member in the previous epoch, so that it could receive the
     // data from its predecessor. The exception is a chain's only member that returns after a restart.
-    must('HandoffBeforeServing', was !== null || (!servesOn && isReturn(before, after)), who, words)
+    assertInvariant(
+      'HandoffBeforeServing',
+      was !== null || (!servesOn && isReturn(before, after)),
+      who,
+      words,
+    )
   }
-  const stayed = before.members.filter((member) => sameIncarnation(after, member) !== null)
-  const kept = after.members.filter((member) => sameIncarnation(before, member) !== null)
+  const stayed = before.members.filter((member) => findMemberByIncarnation(after, member) !== null)
+  const kept = after.members.filter((member) => findMemberByIncarnation(before, member) !== null)
   const inOrder = stayed.every((member, i) => kept[i]?.server === member.server)
   const isRotation =
     before.yielding === true &&
-    rotated(before.members).every((member, i) => kept[i]?.server === member.server)
-  must('UpdatePropagation', inOrder || isRotation, who, words)
+    rotateHeadToTail(before.members).every((member, i) => kept[i]?.server === member.server)
+  assertInvariant('UpdatePropagation', inOrder || isRotation, who, words)
 }
 
 /**
@@ -54,7 +70,7 @@ function isReturn(before: ChainConfig, after: ChainConfig): boolean {
   return alone !== undefined && others.length === 0 && served.has(alone.server)
 }
 
-export const sameIncarnation = (
+export const findMemberByIncarnation = (
   config: ChainConfig,
   { server, incarnation }: Pick<Member, 'server' | 'incarnation'>,
 ): Member | null =>
@@ -64,7 +80,7 @@ export const sameIncarnation = (
  * Writes a configuration as `c0@7: n1/3 -> n2/1*, joining n3/2`, with the incarnation after each server. `*`:
  * not serving. `-`: leaving.
  */
-export function describe(config: ChainConfig | null): string {
+export function describeChainConfig(config: ChainConfig | null): string {
   if (config === null) return 'nothing'
   const members = config.members.map(
     (m) => `${m.server}/${m.incarnation}${m.serving ? '' : '*'}${m.leaving ? '-' : ''}`,

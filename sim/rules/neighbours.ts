@@ -1,12 +1,12 @@
 import type { Replica } from '../../chain/state.ts'
-import type { Joiner } from '../../protocol/chain-config.ts'
+import type { ServerIncarnation } from '../../protocol/chain-config.ts'
 import { predecessorOf, successorOf } from '../../protocol/chain-config.ts'
-import { must } from './violation.ts'
+import { assertInvariant } from './violation.ts'
 
 type Find = (server: string) => Replica | null
 
 /** Checks the invariants between neighbouring replicas, after either has changed (Chain Replication §3). */
-export function checkLinks(replica: Replica, find: Find): void {
+export function checkNeighbourInvariants(replica: Replica, find: Find): void {
   const { config, self } = replica
   if (config === null || !replica.alive) return
   const above = incarnationOf(predecessorOf(config, self), find)
@@ -15,7 +15,7 @@ export function checkLinks(replica: Replica, find: Find): void {
   if (below !== null) checkPair(replica, below)
 }
 
-function incarnationOf(member: Joiner | null, find: Find): Replica | null {
+function incarnationOf(member: ServerIncarnation | null, find: Find): Replica | null {
   const replica = member === null ? null : find(member.server)
   return replica?.alive === true && replica.incarnation === member?.incarnation ? replica : null
 }
@@ -25,7 +25,7 @@ function checkPair(above: Replica, below: Replica): void {
   if (predecessorOf(above.config, below.self)?.server !== above.self) return
   if (above.serving && below.serving) {
     const last = below.log.lastPosition
-    must(
+    assertInvariant(
       'UpdatePropagation',
       last.seq < above.log.base.seq || above.log.has(last),
       `${below.chain}: ${below.self}`,
@@ -51,7 +51,7 @@ function checkInprocess(above: Replica, below: Replica): void {
     up.incarnation === above.incarnation &&
     down.attempt === up.attempt
   if (!sameLink) return
-  must(
+  assertInvariant(
     'InprocessRequests',
     down.received <= below.log.last && below.log.last <= down.sent && down.sent <= above.log.last,
     `${above.chain}: ${above.self} to ${below.self}`,

@@ -1,12 +1,12 @@
 /** Checks Raft's guarantees (Raft §5, Figure 3) for the simulator, the exploration and the random runs. */
 import type { LogEntry } from '../../coordinator/raft/entry.ts'
-import { must } from './violation.ts'
+import { assertInvariant } from './violation.ts'
 
 /**
  * An entry of some member's log, and the term of the entry before it. `previousTerm` is null if that term is
  * not known.
  */
-export interface HeldEntry {
+export interface EntryWithPreviousTerm {
   readonly entry: LogEntry
   readonly previousTerm: number | null
 }
@@ -21,8 +21,8 @@ export interface CommittedEntry {
  * Checks Raft's Election Safety: a term has at most one leader. `who` leads `term` now, and `earlier` is the
  * leader that was seen in this term before, if any.
  */
-export function checkOnlyLeader(who: string, term: number, earlier: string | undefined): void {
-  must('ElectionSafety', (earlier ?? who) === who, who, () => `${earlier} leads term ${term}, too`)
+export function checkElectionSafety(who: string, term: number, earlier: string | undefined): void {
+  assertInvariant('ElectionSafety', (earlier ?? who) === who, who, () => `${earlier} leads term ${term}, too`)
 }
 
 /**
@@ -30,10 +30,14 @@ export function checkOnlyLeader(who: string, term: number, earlier: string | und
  * command, and the entries before them must have the same term. By induction, the two logs are then equal up
  * to this index.
  */
-export function checkMatching(who: string, { entry, previousTerm }: HeldEntry, other?: HeldEntry): void {
+export function checkLogMatching(
+  who: string,
+  { entry, previousTerm }: EntryWithPreviousTerm,
+  other?: EntryWithPreviousTerm,
+): void {
   if (other?.entry.term !== entry.term) return
   const follows = previousTerm === null || other.previousTerm === null || previousTerm === other.previousTerm
-  must(
+  assertInvariant(
     'LogMatching',
     follows && isSameEntry(entry, other.entry),
     who,
@@ -47,14 +51,14 @@ export function checkMatching(who: string, { entry, previousTerm }: HeldEntry, o
  * terms. Entries that were committed in a later term are exempt, because delayed votes can make a member
  * leader of an outdated term.
  */
-export function checkComplete(
+export function checkLeaderCompleteness(
   who: string,
   term: number,
   committed: readonly CommittedEntry[],
   holds: (entry: LogEntry) => boolean,
 ): void {
   const lost = committed.findLast(({ entry, inTerm }) => inTerm < term && !holds(entry))?.entry
-  must(
+  assertInvariant(
     'LeaderCompleteness',
     lost === undefined,
     who,
@@ -66,7 +70,7 @@ export function checkComplete(
  * Checks the invariant AckAfterDurable: when the member `who` commits an entry, a majority has that entry on
  * disk.
  */
-export function checkMajority<Voter>(
+export function checkDurableOnMajority<Voter>(
   who: string,
   { index, term }: LogEntry,
   voters: readonly Voter[],
@@ -74,7 +78,7 @@ export function checkMajority<Voter>(
 ): void {
   const count = voters.filter(isDurableAt).length
   const words = () => `commits entry ${index} of term ${term}, durable at ${count} of ${voters.length}`
-  must('AckAfterDurable', count * 2 > voters.length, who, words)
+  assertInvariant('AckAfterDurable', count * 2 > voters.length, who, words)
 }
 
 export function isSameEntry(one: LogEntry, other: LogEntry | undefined): boolean {

@@ -21,7 +21,7 @@ export class RuleViolation extends Error {
 }
 
 /** Throws a `Violation` unless `holds`. `words` is a function, so that a passing check builds no string. */
-export function must(
+export function assertInvariant(
   invariant: InvariantName,
   holds: boolean,
   who: string,

@@ -1,12 +1,12 @@
 import type { LogRecord } from '../../chain/events.ts'
 import type { Replica } from '../../chain/state.ts'
-import { MEMBER } from '../../protocol/access.ts'
-import { memberOf } from '../../protocol/chain-config.ts'
+import { CLUSTER_PRINCIPAL } from '../../protocol/access.ts'
+import { findMember } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'
 import type { Durability } from '../../protocol/cluster.ts'
-import { type Batch, decodeBatch } from '../../protocol/codec/batch.ts'
-import { type ChainItem, encodeChainPayloads } from '../../protocol/codec/chain-codec.ts'
+import { decodeBatch, type MessageBatch } from '../../protocol/codec/batch.ts'
+import { encodeChainPayloads, type MessageWithChain } from '../../protocol/codec/chain-codec.ts'
 import { encodeServerBatch } from '../../protocol/codec/client-codec.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { FrameError } from '../../protocol/frame.ts'
@@ -20,29 +20,29 @@ import {
 } from '../../protocol/ids.ts'
 import { invariant } from '../../protocol/invariants.ts'
 import { isChainMessage } from '../../protocol/peer-messages.ts'
-import type { Replication } from '../../protocol/replication.ts'
-import { chainReplicaOf } from '../../replication/chain/host.ts'
-import { protocolNamed } from '../../replication/hosts.ts'
+import type { ReplicationName } from '../../protocol/replication.ts'
+import { getChainReplica } from '../../replication/chain/host.ts'
+import { protocolByName } from '../../replication/hosts.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import type { DataServerOptions } from '../../server/context.ts'
 import { DataServer } from '../../server/data-server.ts'
-import type { MakeHost, ReplicaHost } from '../../server/hosting/replica-host.ts'
-import type { Carrier, DataServerPorts, StoredRecord } from '../../server/ports.ts'
+import type { DataServerEnvironment, MessageSender, StoredRecord } from '../../server/environment.ts'
+import type { HostFactory, ReplicaHost } from '../../server/hosting/replica-host.ts'
 import { runSimProgram } from '../client/programs.ts'
 import { traceLogger } from '../control/control-ports.ts'
-import { SimIncarnation, type SimSite } from '../control/session-platform.ts'
+import { SimIncarnation, type SimProcessContext } from '../control/session-platform.ts'
 import { SimMembership } from '../control/sim-membership.ts'
-import { type DiskModel, RottenLogError, SimDisk, SimLog } from '../kernel/disk.ts'
+import { CorruptSimLogError, type DiskModel, SimDisk, SimLog } from '../kernel/disk.ts'
 import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { SimTransport } from '../kernel/transport.ts'
 import type { ServerExtension } from './extension.ts'
-import { SimMemory } from './sim-memory.ts'
+import { SimConfigStorage } from './sim-config-storage.ts'
 import { SimStore } from './sim-store.ts'
-import { DurableIndex, SimWal } from './sim-wal.ts'
-import { traceLeases, wordsOf } from './trace-lines.ts'
-import { borrowed, INTRUDER, userNamed } from './users.ts'
+import { DurableEntryIndex, SimWal } from './sim-wal.ts'
+import { describeBatch, traceLeases } from './trace-lines.ts'
+import { INTRUDER_USER_NAME, maybeForgeWrite, simPrincipal } from './users.ts'
 
 /** Name of the listener at which data servers accept each other and native clients. */
 export const STORE_LISTENER = 'store'
@@ -73,13 +73,13 @@ interface SimDataServerOptions {
    */
   readonly durability?: Durability
   readonly settings?: Pick<DataServerOptions, 'limits' | 'tickMs' | 'rests' | 'logLagBytes'> & {
-    readonly replication?: Replication
+    readonly replication?: ReplicationName
   }
   /**
    * Replaces the implementation of the replication protocol, for example by a broken one. Called at each
    * start.
    */
-  readonly makeHost?: (process: SimProcess) => MakeHost
+  readonly makeHost?: (process: SimProcess) => HostFactory
   /** A store's batch goes to the disk after this time. Default: as in production. */
   readonly batchDelayMs?: number
   /**
@@ -96,7 +96,7 @@ interface SimDataServerOptions {
   readonly hasIntruder?: boolean
   readonly hooks?: ServerHooks
   /** Creates the server's extension, such as the Redis listener, at each start of its process. */
-  readonly extend?: ((site: SimSite) => ServerExtension) | undefined
+  readonly extend?: ((site: SimProcessContext) => ServerExtension) | undefined
 }
 
 /**
@@ -140,9 +140,9 @@ export class SimDataServer {
   readonly #hooks: ServerHooks
   readonly #fsync: FsyncPolicy
   readonly #log: SimLog<StoredRecord>
-  readonly #index: DurableIndex
+  readonly #index: DurableEntryIndex
   readonly #guesses: Rng
-  #memory: SimMemory
+  #memory: SimConfigStorage
   #lastIncarnation = 0
   #directories = 1
   #server: DataServer | null = null
@@ -164,9 +164,9 @@ export class SimDataServer {
     this.#options = options
     this.#hooks = options.hooks ?? {}
     this.#fsync = FSYNC[options.durability ?? 'sync']
-    this.#memory = new SimMemory(this.disk)
+    this.#memory = new SimConfigStorage(this.disk)
     this.#log = new SimLog(this.disk)
-    this.#index = new DurableIndex(this.#log)
+    this.#index = new DurableEntryIndex(this.#log)
     this.#guesses = options.process.rng.fork('guesses')
   }
 
@@ -181,7 +181,7 @@ export class SimDataServer {
       try {
         this.#begin()
       } catch (error) {
-        if (!(error instanceof RottenLogError)) throw error
+        if (!(error instanceof CorruptSimLogError)) throw error
         this.process.crash('refuses to start')
       }
     })
@@ -212,7 +212,7 @@ export class SimDataServer {
     this.#index.reset()
     for (const store of this.stores.values()) store.wipe()
     this.stores.clear()
-    this.#memory = new SimMemory(this.disk)
+    this.#memory = new SimConfigStorage(this.disk)
     this.#lastIncarnation = 0
     this.#directories++
   }
@@ -225,7 +225,7 @@ export class SimDataServer {
 
   // Observers use the following members.
 
-  get memory(): SimMemory {
+  get memory(): SimConfigStorage {
     return this.#memory
   }
 
@@ -244,7 +244,7 @@ export class SimDataServer {
     if (server === null) return null
     if (this.#replicas.size < this.stores.size) {
       for (const chain of this.stores.keys()) {
-        const replica = chainReplicaOf(server.hosted(chain))
+        const replica = getChainReplica(server.hosted(chain))
         if (replica !== null) this.#replicas.set(chain, replica)
       }
     }
@@ -295,7 +295,7 @@ export class SimDataServer {
     const running = new SimIncarnation(site)
     const incarnation = this.#nextIncarnation()
     this.#extension = this.#options.extend?.(site)
-    const protocol = protocolNamed(settings?.replication ?? 'craq', (label) =>
+    const protocol = protocolByName(settings?.replication ?? 'craq', (label) =>
       process.rng.fork(`${label} ${process.incarnation}`),
     )
     const server = new DataServer(
@@ -364,7 +364,7 @@ export class SimDataServer {
     return asIncarnation(this.#lastIncarnation)
   }
 
-  #ports(running: SimIncarnation): DataServerPorts {
+  #ports(running: SimIncarnation): DataServerEnvironment {
     const { process, disk } = this
     return {
       clock: process.newClock(),
@@ -413,7 +413,11 @@ export class SimDataServer {
 
   #onPayload(server: DataServer, from: string, payload: unknown): void {
     try {
-      this.#onBatch(server, from, payload instanceof Uint8Array ? decodeBatch(payload) : (payload as Batch))
+      this.#onBatch(
+        server,
+        from,
+        payload instanceof Uint8Array ? decodeBatch(payload) : (payload as MessageBatch),
+      )
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
       this.process.note('connection closed', () => `${from}: ${error.message}`)
@@ -421,8 +425,8 @@ export class SimDataServer {
     }
   }
 
-  #onBatch(server: DataServer, from: string, batch: Batch): void {
-    this.process.note(batch.type, () => `${from}: ${wordsOf(batch)}`)
+  #onBatch(server: DataServer, from: string, batch: MessageBatch): void {
+    this.process.note(batch.type, () => `${from}: ${describeBatch(batch)}`)
     if (batch.type === 'client')
       for (const message of batch.messages) this.#onRequest(server, from, message, batch.cluster)
     else if (batch.type !== 'chain' || this.#hooks.onMessage === undefined)
@@ -435,8 +439,8 @@ export class SimDataServer {
   }
 
   /** Handles each message of a batch separately, so that observers see the effect of each. */
-  #onItem(server: DataServer, from: string, item: ChainItem, cluster?: string): void {
-    const replica = chainReplicaOf(server.hosted(item.chain))
+  #onItem(server: DataServer, from: string, item: MessageWithChain, cluster?: string): void {
+    const replica = getChainReplica(server.hosted(item.chain))
     const handled =
       replica === null || !isChainMessage(item.message)
         ? null
@@ -468,19 +472,23 @@ export class SimDataServer {
    * client's session, to test that the server refuses that.
    */
   #onRequest(server: DataServer, client: string, message: ClientMessage, cluster?: string): void {
-    const guessed = this.#options.hasIntruder === false ? null : borrowed(this.#guesses, message)
+    const guessed = this.#options.hasIntruder === false ? null : maybeForgeWrite(this.#guesses, message)
     if (guessed !== null)
-      server.incoming.onBatch(INTRUDER, { type: 'client', messages: [guessed] }, userNamed(INTRUDER))
+      server.incoming.onBatch(
+        INTRUDER_USER_NAME,
+        { type: 'client', messages: [guessed] },
+        simPrincipal(INTRUDER_USER_NAME),
+      )
     const isMember = this.#options.trustsClients === true || this.#extension?.isMember(client) === true
-    const principal = isMember ? MEMBER : userNamed(client)
+    const principal = isMember ? CLUSTER_PRINCIPAL : simPrincipal(client)
     server.incoming.onBatch(client, { type: 'client', cluster, messages: [message] }, principal)
   }
 
-  #carrier(transport: SimTransport): Carrier {
+  #carrier(transport: SimTransport): MessageSender {
     const codec = this.#options.codec ?? false
     const cluster = this.clusterId
     const { network } = this.#options
-    const tell = (to: ServerId, items: readonly ChainItem[]) => {
+    const tell = (to: ServerId, items: readonly MessageWithChain[]) => {
       const payloads = codec ? encodeChainPayloads(items, cluster) : [{ type: 'chain', cluster, items }]
       for (const payload of payloads) transport.send(to, payload)
     }
@@ -506,13 +514,13 @@ export class SimDataServer {
       if (config === null || config.epoch <= this.#memory.epochOf(chain)) continue
       invariant(
         'StoredBeforeObeyed',
-        memberOf(config, this.id) === null,
+        findMember(config, this.id) === null,
         () => `${this.id} obeys epoch ${config.epoch} of ${chain}`,
       )
     }
   }
 
-  #watchVersions(to: string, items: readonly ChainItem[]): void {
+  #watchVersions(to: string, items: readonly MessageWithChain[]): void {
     for (const { chain, message } of items) {
       if (message.type !== 'version-reply' || message.commit === null) continue
       const wrong = this.#wrongVersions.get(askedOf(chain, to, message))

@@ -1,10 +1,10 @@
 import type { Entry } from '../../protocol/entry.ts'
 import type { Position } from '../../protocol/ids.ts'
 import type { Timer } from '../../protocol/timers.ts'
-import type { StoreEvents } from '../../server/ports.ts'
+import type { StoreEvents } from '../../server/environment.ts'
 import type { DurableStore } from '../../server/storage/durable-store.ts'
 import type { SimDisk } from '../kernel/disk.ts'
-import { ForgetfulStore, type StoreBatch, type StoreWrite } from './forgetful-store.ts'
+import { CrashableStore, type StoreBatch, type StoreWrite } from './crashable-store.ts'
 
 /**
  * The store collects writes for this long before it writes them to the disk as one batch. A flush ends the
@@ -16,7 +16,7 @@ const BATCH_DELAY_MS = 5_000
  * A replica's store of committed values, on a simulated disk. Batches are written in virtual time, one after
  * the other. The store survives restarts of its process.
  */
-export class SimStore extends ForgetfulStore implements DurableStore {
+export class SimStore extends CrashableStore implements DurableStore {
   readonly #disk: SimDisk
   readonly #batchDelayMs: number
   #writing = false

@@ -2,15 +2,21 @@ import type { LogRecord } from '../../chain/events.ts'
 import type { ChainId, Position } from '../../protocol/ids.ts'
 import type { Timer } from '../../protocol/timers.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
-import type { CopyMark, RecordWriter, ServerWal, StoredRecord, WalEvents } from '../../server/ports.ts'
+import type {
+  LogCopyMarker,
+  RecordWriter,
+  ServerWal,
+  StoredRecord,
+  WalEvents,
+} from '../../server/environment.ts'
 import {
+  decodeWalRecord,
+  encodeChainRecord,
   RECORD_TYPE,
   recordHeader,
-  recordPayload,
-  storedRecords,
 } from '../../server/storage/chain-records.ts'
 import type { SimDisk, SimLog } from '../kernel/disk.ts'
-import { HeldEntries } from './chain-log.ts'
+import { RecoverableEntries } from './manual-sync-wal.ts'
 
 /** The real log's sync interval when the durability is `interval`. */
 const INTERVAL_MS = 100
@@ -36,7 +42,7 @@ export class SimWal implements ServerWal, RecordWriter {
   #timer: Timer | null = null
   #failed = false
 
-  /** @throws {RottenLogError} where the real log would find a corrupt segment. */
+  /** @throws {CorruptSimLogError} where the real log would find a corrupt segment. */
   constructor(options: {
     disk: SimDisk
     log: SimLog<StoredRecord>
@@ -83,11 +89,11 @@ export class SimWal implements ServerWal, RecordWriter {
     return this.#wanted
   }
 
-  appendHint(chain: ChainId, record: LogRecord | CopyMark): void {
+  appendHint(chain: ChainId, record: LogRecord | LogCopyMarker): void {
     this.#store(chain, record)
   }
 
-  #store(chain: ChainId, record: LogRecord | CopyMark): number {
+  #store(chain: ChainId, record: LogRecord | LogCopyMarker): number {
     const walPosition = this.#log.lastPosition + 1
     this.#log.append(this.#codec ? throughBytes(chain, record, walPosition) : { chain, record, walPosition })
     return walPosition
@@ -125,13 +131,13 @@ export class SimWal implements ServerWal, RecordWriter {
   }
 }
 
-function throughBytes(chain: ChainId, record: LogRecord | CopyMark, walPosition: number): StoredRecord {
+function throughBytes(chain: ChainId, record: LogRecord | LogCopyMarker, walPosition: number): StoredRecord {
   const header = recordHeader(chain)
-  const payload = recordPayload(record)
+  const payload = encodeChainRecord(record)
   const bytes = new Uint8Array(header.length + payload.length)
   bytes.set(header)
   bytes.set(payload, header.length)
-  for (const stored of storedRecords({
+  for (const stored of decodeWalRecord({
     type: RECORD_TYPE[record.type],
     payload: bytes,
     position: walPosition,
@@ -144,9 +150,9 @@ function throughBytes(chain: ChainId, record: LogRecord | CopyMark, walPosition:
  * An index of the entries of each chain that would survive a power cut now. It is updated incrementally, so
  * it is cheap to query for each entry.
  */
-export class DurableIndex {
+export class DurableEntryIndex {
   readonly #log: SimLog<StoredRecord>
-  readonly #chains = new Map<ChainId, HeldEntries>()
+  readonly #chains = new Map<ChainId, RecoverableEntries>()
   #read = 0
 
   constructor(log: SimLog<StoredRecord>) {
@@ -168,7 +174,7 @@ export class DurableIndex {
       this.#read = next.walPosition
       let held = this.#chains.get(next.chain)
       if (held === undefined) {
-        held = new HeldEntries()
+        held = new RecoverableEntries()
         this.#chains.set(next.chain, held)
       }
       if (next.record.type !== 'copy') held.add(next.record)

@@ -1,6 +1,6 @@
 /** The lines that a data server adds to the trace. */
 
-import type { Batch } from '../../protocol/codec/batch.ts'
+import type { MessageBatch } from '../../protocol/codec/batch.ts'
 import { isChainMessage } from '../../protocol/peer-messages.ts'
 import type { DataServer } from '../../server/data-server.ts'
 import type { SimProcess } from '../kernel/process.ts'
@@ -17,7 +17,7 @@ export function traceLeases(server: DataServer, process: SimProcess): void {
   }
 }
 
-export function wordsOf(batch: Batch): string {
+export function describeBatch(batch: MessageBatch): string {
   if (batch.type === 'chain')
     return batch.items
       .map(

@@ -13,9 +13,9 @@ const EVERYTHING = [{ role: 'write', prefix: asKey('') }] as const
  * The user who tries to write with other clients' sessions. It has the same write permissions as they have,
  * so only the check of the session's owner can refuse it.
  */
-export const INTRUDER = 'mallory'
+export const INTRUDER_USER_NAME = 'mallory'
 
-export const userNamed = (name: string): Principal => ({ name, member: false, grants: EVERYTHING })
+export const simPrincipal = (name: string): Principal => ({ name, member: false, grants: EVERYTHING })
 
 /**
  * Share of the writes that are attacked: another user first sends a write with the same session and request
@@ -27,7 +27,7 @@ const GUESSED = 0.02
  * Sometimes forges a write that uses the session of `message`, for another user to send. @returns the forged
  * write, or null.
  */
-export function borrowed(rng: Rng, message: ClientMessage): ClientMessage | null {
+export function maybeForgeWrite(rng: Rng, message: ClientMessage): ClientMessage | null {
   if (message.type !== 'write' || message.identity === null || !('key' in message.command)) return null
   if (!rng.chance(GUESSED)) return null
   return { ...message, command: { type: 'delete', key: message.command.key, condition: null } }

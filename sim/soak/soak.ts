@@ -26,7 +26,7 @@ interface SoakOptions {
  *
  * @returns when the last thread has ended.
  */
-export class Soak {
+export class SoakRunner {
   readonly #options: SoakOptions
   #next: number
   #stopped = false

@@ -3,7 +3,7 @@ import type { SeedReport } from './task.ts'
 const SECONDS_PER_HOUR = 3600
 
 /** Totals over many runs. */
-export class Tally {
+export class SoakTotals {
   seeds = 0
   failures: SeedReport[] = []
   virtualSeconds = 0

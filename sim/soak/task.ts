@@ -29,7 +29,7 @@ function withoutVerdict({ verdict: _, ...told }: SimulationFailure): NonNullable
   return told
 }
 
-export function reportOf(result: SimulationResult, wallMs: number): SeedReport {
+export function toSeedReport(result: SimulationResult, wallMs: number): SeedReport {
   const { failure, plan, history: _, ...numbers } = result
   const told = failure === null ? null : withoutVerdict(failure)
   return { ...numbers, failure: told, plan: failure === null ? null : plan, wallMs }

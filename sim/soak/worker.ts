@@ -1,10 +1,10 @@
 /** A thread that runs simulations, one after another. */
 import { parentPort } from 'node:worker_threads'
 import { simulate } from '../simulate.ts'
-import { reportOf, type SeedTask } from './task.ts'
+import { type SeedTask, toSeedReport } from './task.ts'
 
 parentPort?.on('message', async ({ seed, options }: SeedTask) => {
   const began = performance.now()
   const result = await simulate({ ...options, seed })
-  parentPort?.postMessage(reportOf(result, performance.now() - began))
+  parentPort?.postMessage(toSeedReport(result, performance.now() - began))
 })

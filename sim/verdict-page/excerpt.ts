@@ -1,8 +1,8 @@
 /** Chooses the operations of a history that a page has room for, and spaces them for the chart. */
-import { labelOf } from '../checker/explain/labels.ts'
-import { clip, visible } from '../checker/explain/text.ts'
-import { CHARACTER, type ChartOperation } from './history-chart.ts'
-import type { Step } from './steps.ts'
+import { operationLabel } from '../checker/explain/labels.ts'
+import { escapeUnprintable, truncateText } from '../checker/explain/text.ts'
+import { CHARACTER_WIDTH_PX, type ChartOperation } from './history-chart.ts'
+import type { ExplainedOperation } from './steps.ts'
 
 const STEPS_MAX = 40
 const LABEL_MAX = 48
@@ -14,11 +14,11 @@ const GAP = 12
  * last cause. If no operation is marked as a cause, it selects the last operations of the order that the
  * checker found.
  */
-export function excerptOf(steps: readonly Step[]): readonly Step[] {
+export function selectStepsNearFailure(steps: readonly ExplainedOperation[]): readonly ExplainedOperation[] {
   const focus =
     steps.findLast(({ isCulprit }) => isCulprit) ?? steps.findLast(({ position }) => position !== null)
   const at = focus?.operation.call ?? 0
-  const distance = ({ operation: { call, return: end } }: Step) =>
+  const distance = ({ operation: { call, return: end } }: ExplainedOperation) =>
     Math.max(0, call - at, at - (end === Infinity ? call : end))
   const ranked = steps.toSorted(
     (a, b) => Number(b.isCulprit) - Number(a.isCulprit) || distance(a) - distance(b),
@@ -32,7 +32,10 @@ export function excerptOf(steps: readonly Step[]): readonly Step[] {
  * their times, because only the order matters for linearizability. A call is moved right until it no longer
  * overlaps the previous label of its client.
  */
-export function spaced(steps: readonly Step[]): { operations: ChartOperation[]; width: number } {
+export function layOutOperations(steps: readonly ExplainedOperation[]): {
+  operations: ChartOperation[]
+  width: number
+} {
   const moments = steps.flatMap((step) => [
     { step, time: step.operation.call, isCall: true },
     { step, time: step.operation.return, isCall: false },
@@ -42,7 +45,7 @@ export function spaced(steps: readonly Step[]): { operations: ChartOperation[]; 
   const inOrder = moments
     .filter(({ time }) => time !== Infinity)
     .sort((a, b) => a.time - b.time || Number(b.isCall) - Number(a.isCall))
-  const bars = new Map<Step, ChartOperation>()
+  const bars = new Map<ExplainedOperation, ChartOperation>()
   const labelEnds = new Map<string, number>()
   let x = -GAP
   for (const { step } of inOrder) {
@@ -53,10 +56,10 @@ export function spaced(steps: readonly Step[]): { operations: ChartOperation[]; 
       bars.set(step, { ...begun, to: x })
       continue
     }
-    const client = clip(visible(operation.process), LABEL_MAX)
-    const text = `${position === null ? '' : `${position}. `}${clip(labelOf(operation), LABEL_MAX)}`
+    const client = truncateText(escapeUnprintable(operation.process), LABEL_MAX)
+    const text = `${position === null ? '' : `${position}. `}${truncateText(operationLabel(operation), LABEL_MAX)}`
     x = Math.max(x, labelEnds.get(client) ?? 0)
-    labelEnds.set(client, x + text.length * CHARACTER + GAP)
+    labelEnds.set(client, x + text.length * CHARACTER_WIDTH_PX + GAP)
     bars.set(step, { id: operation.id, client, text, from: x, to: null })
   }
   return { operations: [...bars.values()], width: Math.max(x, ...labelEnds.values()) }

@@ -30,7 +30,7 @@ type MakeElement<Node> = (
 ) => Node
 
 /** The approximate width of a character, in pixels. */
-export const CHARACTER = 7
+export const CHARACTER_WIDTH_PX = 7
 const ROW = 46
 
 /** Draws operations as bars from call to answer, with a row for each client. */
@@ -38,7 +38,7 @@ export function historyChart<Node>(h: MakeElement<Node>, chart: Chart): Node {
   const { operations, culprits, until = -Infinity, width = 666 } = chart
   const clients = [...new Set(operations.map(({ client }) => client))]
   clients.sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
-  const left = Math.max(70, ...clients.map((client) => client.length * CHARACTER + 14))
+  const left = Math.max(70, ...clients.map((client) => client.length * CHARACTER_WIDTH_PX + 14))
   const [right, height] = [left + width + 24, clients.length * ROW + 8]
   const times = operations.flatMap(({ from, to }) => (to === null ? [from] : [from, to]))
   const [first, last] = [Math.min(...times), Math.max(until, ...times)]

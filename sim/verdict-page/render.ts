@@ -1,12 +1,12 @@
 /** Renders a verdict as one self-contained HTML page without scripts. */
-import { labelOf } from '../checker/explain/labels.ts'
-import { clip, plural, visible } from '../checker/explain/text.ts'
+import { operationLabel } from '../checker/explain/labels.ts'
+import { escapeUnprintable, plural, truncateText } from '../checker/explain/text.ts'
 import type { ModelName } from '../checker/operations.ts'
-import type { Conclusion, PartVerdict, Verdict } from '../checker/verdict.ts'
-import { excerptOf, spaced } from './excerpt.ts'
+import type { Conclusion, PartitionVerdict, Verdict } from '../checker/verdict.ts'
+import { layOutOperations, selectStepsNearFailure } from './excerpt.ts'
 import { historyChart } from './history-chart.ts'
 import { type Html, h } from './html.ts'
-import { type Step, smallestSteps, wholeSteps } from './steps.ts'
+import { type ExplainedOperation, explainFullHistory, explainShrunkHistory } from './steps.ts'
 
 interface PageOptions {
   readonly title: string
@@ -57,35 +57,35 @@ export function renderPage(verdict: Verdict, { title, source }: PageOptions): st
     'body',
     {},
     h('h1', { class: conclusion }, WORDS[conclusion]),
-    h('p', {}, facts.flatMap((fact) => (fact === undefined ? [] : visible(fact))).join(' · ')),
+    h('p', {}, facts.flatMap((fact) => (fact === undefined ? [] : escapeUnprintable(fact))).join(' · ')),
     h('p', {}, LEGEND),
     parts.length > PARTS_MAX ? h('p', {}, `${PARTS_MAX} of ${parts.length} such parts are shown.`) : '',
     ...parts.slice(0, PARTS_MAX).map((part) => partSection(model, part)),
   )
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
-<link rel="icon" href="data:,">${h('title', {}, `${visible(title)}: ${WORDS[conclusion]}`).markup}
+<link rel="icon" href="data:,">${h('title', {}, `${escapeUnprintable(title)}: ${WORDS[conclusion]}`).markup}
 <style>${STYLE}</style></head>
 ${body.markup}</html>
 `
 }
 
-function partSection(model: ModelName, part: PartVerdict): Html {
+function partSection(model: ModelName, part: PartitionVerdict): Html {
   const { name, reason, smallest } = part
   return h(
     'section',
     {},
-    h('h2', {}, clip(visible(name), 80)),
-    reason === null ? '' : h('p', {}, visible(reason)),
-    smallest === null ? '' : history('The smallest failing history', smallestSteps(model, smallest)),
-    history('The whole history', wholeSteps(model, part)),
+    h('h2', {}, truncateText(escapeUnprintable(name), 80)),
+    reason === null ? '' : h('p', {}, escapeUnprintable(reason)),
+    smallest === null ? '' : history('The smallest failing history', explainShrunkHistory(model, smallest)),
+    history('The whole history', explainFullHistory(model, part)),
   )
 }
 
 /** Draws an excerpt of a history, and lists its operations in the order that was found. */
-function history(title: string, steps: readonly Step[]): Html {
-  const shown = excerptOf(steps)
-  const { operations, width } = spaced(shown)
+function history(title: string, steps: readonly ExplainedOperation[]): Html {
+  const shown = selectStepsNearFailure(steps)
+  const { operations, width } = layOutOperations(shown)
   const culprits = new Set(shown.flatMap(({ operation, isCulprit }) => (isCulprit ? operation.id : [])))
   const share = shown.length < steps.length ? `${shown.length} of ` : ''
   const head = ['', 'client', 'operation', 'call', 'answer', ''].map((text) => h('th', {}, text))
@@ -98,11 +98,11 @@ function history(title: string, steps: readonly Step[]): Html {
   )
 }
 
-function stepRow({ operation, position, isCulprit, remark }: Step): Html {
+function stepRow({ operation, position, isCulprit, remark }: ExplainedOperation): Html {
   const cells = [
     position ?? (isCulprit ? '✗' : ''),
-    visible(operation.process),
-    clip(labelOf(operation), 200),
+    escapeUnprintable(operation.process),
+    truncateText(operationLabel(operation), 200),
     operation.call,
     operation.return === Infinity ? 'none' : operation.return,
     remark,

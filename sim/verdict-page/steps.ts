@@ -2,12 +2,12 @@
  * Explains a history step by step: the longest valid order that the checker found, and why no other operation
  * can follow it.
  */
-import { check } from '../checker/check.ts'
+import { checkLinearizability } from '../checker/check.ts'
 import type { ModelName, Operation } from '../checker/operations.ts'
-import type { PartVerdict } from '../checker/verdict.ts'
-import { canFollow, type FollowedState, follow, stateText } from './states.ts'
+import type { PartitionVerdict } from '../checker/verdict.ts'
+import { canReplayModel, formatReplayedState, type ReplayedState, replayOperation } from './states.ts'
 
-export interface Step {
+export interface ExplainedOperation {
   readonly operation: Operation
   /** The position in the order that was found, from 1. Null: the operation is not in that order. */
   readonly position: number | null
@@ -24,7 +24,7 @@ const SEARCHED_CONFIGURATIONS_MAX = 20_000
  * one. The order in the verdict would mislead here: the search stops as soon as a failure is certain, so that
  * order can end long before the operation with the wrong answer.
  */
-export function wholeSteps(model: ModelName, part: PartVerdict): Step[] {
+export function explainFullHistory(model: ModelName, part: PartitionVerdict): ExplainedOperation[] {
   if (part.smallest !== null) return unorderedSteps(part.operations, part.smallest)
   return orderedSteps(model, part, part.longestPrefix)
 }
@@ -33,11 +33,11 @@ export function wholeSteps(model: ModelName, part: PartVerdict): Step[] {
  * Explains a history that was shrunk to the fewest operations that still fail. If it is cheap, a valid order
  * is searched for again, because the verdict's order depends on operations that shrinking has removed.
  */
-export function smallestSteps(model: ModelName, smallest: readonly Operation[]): Step[] {
-  if (!canFollow(model) || smallest.length > SEARCHED_OPERATIONS_MAX)
+export function explainShrunkHistory(model: ModelName, smallest: readonly Operation[]): ExplainedOperation[] {
+  if (!canReplayModel(model) || smallest.length > SEARCHED_OPERATIONS_MAX)
     return unorderedSteps(smallest, smallest)
   const limits = { configurationsMax: SEARCHED_CONFIGURATIONS_MAX }
-  const [again] = check(smallest, { model, partition: false, limits }).parts
+  const [again] = checkLinearizability(smallest, { model, partition: false, limits }).parts
   if (again?.conclusion !== 'not-linearizable') return unorderedSteps(smallest, smallest)
   return orderedSteps(model, again, extended(smallest, again.longestPrefix))
 }
@@ -47,15 +47,18 @@ export function smallestSteps(model: ModelName, smallest: readonly Operation[]):
  * answer.
  */
 function extended(operations: readonly Operation[], order: readonly number[]): readonly number[] {
-  const state: FollowedState = new Map()
-  for (const id of order) for (const one of operations) if (one.id === id) follow(state, one)
+  const state: ReplayedState = new Map()
+  for (const id of order) for (const one of operations) if (one.id === id) replayOperation(state, one)
   const rest = operations.filter(({ id }) => !order.includes(id))
-  const fitting = candidates(rest).find((operation) => follow(new Map(state), operation) === null)
+  const fitting = candidates(rest).find((operation) => replayOperation(new Map(state), operation) === null)
   return fitting === undefined || rest.length === 1 ? order : extended(operations, [...order, fitting.id])
 }
 
 /** Lists operations in the order of their calls, and marks those that contradict each other. */
-function unorderedSteps(operations: readonly Operation[], culprits: readonly Operation[]): Step[] {
+function unorderedSteps(
+  operations: readonly Operation[],
+  culprits: readonly Operation[],
+): ExplainedOperation[] {
   const ids = new Set(culprits.map(({ id }) => id))
   return operations.toSorted(byCall).map((operation) => {
     const isCulprit = ids.has(operation.id)
@@ -65,18 +68,18 @@ function unorderedSteps(operations: readonly Operation[], culprits: readonly Ope
 
 function orderedSteps(
   model: ModelName,
-  { conclusion, operations }: Pick<PartVerdict, 'conclusion' | 'operations'>,
+  { conclusion, operations }: Pick<PartitionVerdict, 'conclusion' | 'operations'>,
   order: readonly number[],
-): Step[] {
+): ExplainedOperation[] {
   const rest = new Map(operations.toSorted(byCall).map((operation) => [operation.id, operation]))
-  const state: FollowedState | null = canFollow(model) ? new Map() : null
-  const steps: Step[] = []
+  const state: ReplayedState | null = canReplayModel(model) ? new Map() : null
+  const steps: ExplainedOperation[] = []
   for (const id of order) {
     const operation = rest.get(id)
     if (operation === undefined) continue
     rest.delete(id)
-    if (state !== null) follow(state, operation)
-    const remark = state === null ? '' : `⇒ ${stateText(state)}`
+    if (state !== null) replayOperation(state, operation)
+    const remark = state === null ? '' : `⇒ ${formatReplayedState(state)}`
     steps.push({ operation, position: steps.length + 1, isCulprit: false, remark })
   }
   // A search that hit a limit has not proved a violation.
@@ -103,10 +106,10 @@ function candidates(rest: readonly Operation[]): Operation[] {
  * Finds the operations that prevent the order from continuing, each with the reason. It prefers operations
  * whose answer contradicts the current state.
  */
-function obstacles(rest: readonly Operation[], state: FollowedState | null): Map<Operation, string> {
+function obstacles(rest: readonly Operation[], state: ReplayedState | null): Map<Operation, string> {
   const next = candidates(rest)
   const contradicting = next.flatMap((operation) => {
-    const why = state === null ? null : follow(new Map(state), operation)
+    const why = state === null ? null : replayOperation(new Map(state), operation)
     return why === null ? [] : [[operation, why] as const]
   })
   return new Map(

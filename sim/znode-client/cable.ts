@@ -1,11 +1,15 @@
-import type { Link, LinkEvents, SessionPlatform } from '../../client/coordinator/platform.ts'
+import type {
+  CoordinatorSocket,
+  CoordinatorSocketEvents,
+  SessionPlatform,
+} from '../../client/coordinator/platform.ts'
 
 /**
  * Simulates a ZooKeeper client's network cable. Pulling it briefly makes the client reconnect to the next
  * coordinator. It can also stay unplugged for a while.
  */
-export class Cable {
-  #present: { readonly link: Link; readonly events: LinkEvents } | null = null
+export class SimNetworkCable {
+  #present: { readonly link: CoordinatorSocket; readonly events: CoordinatorSocketEvents } | null = null
   #silent = false
 
   over(platform: SessionPlatform): SessionPlatform {

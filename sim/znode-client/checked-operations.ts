@@ -3,7 +3,7 @@ import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ZnodeInput, ZnodeOutput } from '../checker/operations.ts'
 import type { HistoryRecorder } from '../client/history.ts'
 import type { Rng } from '../kernel/rng.ts'
-import type { Subtree } from './subtrees.ts'
+import type { WorkloadSubtree } from './subtrees.ts'
 import type { ZnodeSession } from './znode-session.ts'
 
 /**
@@ -29,9 +29,9 @@ const isRead = ({ f }: ZnodeInput) => f === 'read' || f === 'children' || f === 
 /**
  * Draws an operation. `watch` is the callback for reads that set a watch. `value` must be unique in the run.
  */
-export function drawChecked(
+export function generateZnodeOperation(
   rng: Rng,
-  subtree: Subtree,
+  subtree: WorkloadSubtree,
   { value, watch }: { readonly value: string; readonly watch: WatchCallback },
 ): CheckedOperation {
   const path = subtree.pick(rng)
@@ -46,16 +46,16 @@ export function drawChecked(
   if (draw < 0.8) return read(path, watching)
   if (draw < 0.87) return exists(path, watching)
   if (draw < 0.94) return children(path, watching)
-  return sync()
+  return syncOperation()
 }
 
 /** ZooKeeper's `sync`, which makes the client's coordinator catch up with the leader before the next read. */
-export const sync = (): CheckedOperation => ({
+export const syncOperation = (): CheckedOperation => ({
   input: { f: 'sync' },
   call: (client) => client.sync('/').then(() => DONE),
 })
 
-export function drawRead(rng: Rng, subtree: Subtree): CheckedOperation {
+export function generateZnodeRead(rng: Rng, subtree: WorkloadSubtree): CheckedOperation {
   const path = subtree.pick(rng)
   return rng.pick([read, exists, children])(path, {})
 }
@@ -123,10 +123,10 @@ const children = (path: string, watching: Watching): CheckedOperation => ({
 })
 
 /** An operation that has begun and not ended. It is given up when its client crashes. */
-export interface OpenOperation {
+export interface PendingZnodeOperation {
   readonly op: number
   readonly input: ZnodeInput
-  readonly subtree: Subtree
+  readonly subtree: WorkloadSubtree
 }
 
 /**
@@ -135,14 +135,14 @@ export interface OpenOperation {
  * @param stillOpen - removes the operation from the pending ones, and returns whether its client is still
  * alive.
  */
-export async function perform(
+export async function performAndRecord(
   { input, call }: CheckedOperation,
   at: {
     readonly session: ZnodeSession
-    readonly subtree: Subtree
+    readonly subtree: WorkloadSubtree
     readonly history: HistoryRecorder
-    readonly begins: (open: OpenOperation) => void
-    readonly ends: (open: OpenOperation) => boolean
+    readonly begins: (open: PendingZnodeOperation) => void
+    readonly ends: (open: PendingZnodeOperation) => boolean
   },
 ): Promise<void> {
   const { session, subtree, history } = at
@@ -162,7 +162,7 @@ export async function perform(
       return
     }
     if (isRead(input) || error.outcome === 'definite') history.fail(open.op, error.code)
-    else endUnknown(open, history, error.code)
+    else recordUnknownOutcome(open, history, error.code)
     return
   }
   const zxid = session.observer.takeReply(xid)?.zxid ?? null
@@ -173,8 +173,8 @@ export async function perform(
 }
 
 /** Records that the operation's outcome is unknown: it may have happened, or may still happen. */
-export function endUnknown(
-  { op, input, subtree }: OpenOperation,
+export function recordUnknownOutcome(
+  { op, input, subtree }: PendingZnodeOperation,
   history: HistoryRecorder,
   why: string,
 ): void {

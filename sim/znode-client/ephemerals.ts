@@ -9,7 +9,7 @@ const ROOT = '/ephemerals'
  * lasts. Once its client has learned that the session has ended, no client may find the znode. All clients of
  * a run share this object.
  */
-export class Ephemerals {
+export class EphemeralOwnerChecker {
   /** Sessions that their clients know to have ended. */
   readonly #ended = new Set<bigint>()
   #count = 0
@@ -61,7 +61,7 @@ export class Ephemerals {
 }
 
 /** The sessions that still own an ephemeral znode created by these clients. */
-export function ephemeralsOf(tree: ZnodeTree): readonly bigint[] {
+export function sessionsOwningEphemerals(tree: ZnodeTree): readonly bigint[] {
   return [...tree.nodes]
     .filter(([path]) => path.startsWith(`${ROOT}/`))
     .map(([, node]) => node.ephemeralOwner)

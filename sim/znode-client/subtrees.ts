@@ -14,7 +14,7 @@ const SEQUENTIAL_MAX = 4
  * so the checker examines them separately. Creating and deleting the root are ordinary operations of the
  * history, and at first the root does not exist.
  */
-export class Subtree {
+export class WorkloadSubtree {
   readonly root: string
   /** Number of operations that have begun. */
   count = 0
@@ -55,10 +55,10 @@ export class Subtree {
 }
 
 /** The subtrees of a run, one after the other. All clients share them. */
-export class Subtrees {
+export class WorkloadSubtrees {
   readonly #rng: Rng
   #count = 0
-  #present: Subtree
+  #present: WorkloadSubtree
   #operationsMax: number
 
   constructor(rng: Rng) {
@@ -67,7 +67,7 @@ export class Subtrees {
     this.#operationsMax = rng.scale(...OPERATIONS_MAX)
   }
 
-  get present(): Subtree {
+  get present(): WorkloadSubtree {
     if (this.#present.count >= this.#operationsMax || this.#present.unknown >= UNKNOWN_MAX) {
       this.#present = this.#next()
       this.#operationsMax = this.#rng.scale(...OPERATIONS_MAX)
@@ -75,7 +75,7 @@ export class Subtrees {
     return this.#present
   }
 
-  #next(): Subtree {
-    return new Subtree(`/test${++this.#count}`)
+  #next(): WorkloadSubtree {
+    return new WorkloadSubtree(`/test${++this.#count}`)
   }
 }

@@ -1,12 +1,12 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { type CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { coordinatorOver } from '../../client/coordinator/session-client.ts'
-import { SimIncarnation, type SimSite, sessionPlatform } from '../control/session-platform.ts'
+import { openCoordinatorClient } from '../../client/coordinator/session-client.ts'
+import { SimIncarnation, type SimProcessContext, simSessionPlatform } from '../control/session-platform.ts'
 import type { SessionObserver } from '../observer/session-observer.ts'
-import { Cable } from './cable.ts'
+import { SimNetworkCable } from './cable.ts'
 
 interface ZnodeSessionOptions {
-  readonly site: SimSite
+  readonly site: SimProcessContext
   /** Names of coordinators' processes. */
   readonly servers: readonly string[]
   readonly sessionTimeoutMs: number
@@ -20,7 +20,7 @@ interface ZnodeSessionOptions {
 }
 
 /** The result of a request, and its xid (ZooKeeper's request id). */
-export interface Asked<Result> {
+export interface ZnodeRequestResult<Result> {
   readonly xid: number
   readonly result: Promise<Result>
 }
@@ -29,7 +29,7 @@ const RENEW_AFTER_MS = 100
 
 /** The real coordinator client. It goes on with a new session when one expires, until it is closed. */
 export class ZnodeSession {
-  readonly cable = new Cable()
+  readonly cable = new SimNetworkCable()
   readonly incarnation: SimIncarnation
   /** The name of the client and of its observer. */
   readonly name: string
@@ -47,8 +47,8 @@ export class ZnodeSession {
     this.observer = observer
     this.name = observer.name
     this.incarnation = new SimIncarnation(site)
-    const platform = observer.watching(this.cable.over(sessionPlatform(site, this.incarnation)))
-    this.#client = coordinatorOver({ servers, sessionTimeoutMs, renewExpired }, platform)
+    const platform = observer.watching(this.cable.over(simSessionPlatform(site, this.incarnation)))
+    this.#client = openCoordinatorClient({ servers, sessionTimeoutMs, renewExpired }, platform)
     this.#client.onState((state) => {
       if (state === 'connected') this.#id = this.#client.session.sessionId
       if (state === 'expired') this.#onExpired()
@@ -73,7 +73,7 @@ export class ZnodeSession {
    * Sends a request, and returns its result with its request id (xid). `call` must send exactly one request,
    * because the id is found by counting the calls.
    */
-  ask<Result>(call: (client: CoordinatorClient) => Promise<Result>): Asked<Result> {
+  ask<Result>(call: (client: CoordinatorClient) => Promise<Result>): ZnodeRequestResult<Result> {
     return { xid: ++this.#xid, result: call(this.#client) }
   }
 

@@ -1,43 +1,43 @@
 import type { HistoryRecorder } from '../client/history.ts'
-import type { SimSite } from '../control/session-platform.ts'
+import type { SimProcessContext } from '../control/session-platform.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { SessionObserver } from '../observer/session-observer.ts'
 import {
   type CheckedOperation,
-  drawChecked,
-  drawRead,
-  endUnknown,
-  type OpenOperation,
-  perform,
-  sync,
+  generateZnodeOperation,
+  generateZnodeRead,
+  type PendingZnodeOperation,
+  performAndRecord,
+  recordUnknownOutcome,
+  syncOperation,
 } from './checked-operations.ts'
-import { Ephemerals } from './ephemerals.ts'
-import { noReadings, ReadyWriter, readConfiguration } from './ready-file.ts'
-import { Subtrees } from './subtrees.ts'
+import { EphemeralOwnerChecker } from './ephemerals.ts'
+import { emptyConfigReadCounts, ReadyZnodeConfigWriter, readConfiguration } from './ready-znode.ts'
+import { WorkloadSubtrees } from './subtrees.ts'
 import { ZnodeSession } from './znode-session.ts'
 
 /** The state that all clients of the tree share in a run. */
-export class ZnodeRun {
+export class SharedZnodeWorkloadState {
   readonly history: HistoryRecorder
-  readonly subtrees: Subtrees
-  readonly ephemerals = new Ephemerals()
-  readonly readings = noReadings()
+  readonly subtrees: WorkloadSubtrees
+  readonly ephemerals = new EphemeralOwnerChecker()
+  readonly readings = emptyConfigReadCounts()
 
   constructor(history: HistoryRecorder, rng: Rng) {
     this.history = history
-    this.subtrees = new Subtrees(rng)
+    this.subtrees = new WorkloadSubtrees(rng)
   }
 }
 
-interface ZnodeWorkloadOptions extends SimSite {
-  readonly run: ZnodeRun
+interface ZnodeWorkloadOptions extends SimProcessContext {
+  readonly run: SharedZnodeWorkloadState
   /** Names of coordinators' processes. */
   readonly coordinators: readonly string[]
   readonly sessionTimeoutMs: number
   /** Range of the pause between two actions of a client. */
   readonly thinkMs: readonly [number, number]
   /**
-   * Whether this client is the writer in ZooKeeper's "ready znode" recipe (see ready-file.ts). The other
+   * Whether this client is the writer in ZooKeeper's "ready znode" recipe (see ready-znode.ts). The other
    * clients read what it writes.
    */
   readonly writesConfiguration: boolean
@@ -59,9 +59,9 @@ const SILENCE = [0.5, 2] as const
 export class ZnodeWorkload {
   readonly #options: ZnodeWorkloadOptions
   readonly #rng: Rng
-  readonly #open = new Set<OpenOperation>()
+  readonly #open = new Set<PendingZnodeOperation>()
   #session: ZnodeSession | null = null
-  #writer: ReadyWriter | null = null
+  #writer: ReadyZnodeConfigWriter | null = null
   /**
    * If true, the client rarely writes. This lets it test for stale reads at an isolated leader: a write would
    * block there, and the client's later reads would wait behind it.
@@ -141,11 +141,11 @@ export class ZnodeWorkload {
       observer: observe(`${process.name}.${++this.#sessions}`),
       onEnded: (session) => run.ephemerals.ended(session),
     })
-    this.#writer = this.#options.writesConfiguration ? new ReadyWriter(this.#session) : null
+    this.#writer = this.#options.writesConfiguration ? new ReadyZnodeConfigWriter(this.#session) : null
   }
 
   #abandon(): void {
-    for (const open of this.#open) endUnknown(open, this.#options.run.history, 'the client crashed')
+    for (const open of this.#open) recordUnknownOutcome(open, this.#options.run.history, 'the client crashed')
     this.#open.clear()
     this.#session = null
     this.#busy = 0
@@ -193,13 +193,13 @@ export class ZnodeWorkload {
 
   #draw(): CheckedOperation {
     const value = `${this.#options.process.name.replace(/\D+/g, '')}.${++this.#values}`
-    return drawChecked(this.#rng, this.#options.run.subtrees.present, { value, watch: () => {} })
+    return generateZnodeOperation(this.#rng, this.#options.run.subtrees.present, { value, watch: () => {} })
   }
 
   #perform(session: ZnodeSession, operation: CheckedOperation): Promise<void> {
     const { run, process } = this.#options
     process.note('asks', () => `${session.process} ${JSON.stringify(operation.input)}`)
-    return perform(operation, {
+    return performAndRecord(operation, {
       session,
       subtree: run.subtrees.present,
       history: run.history,
@@ -214,8 +214,9 @@ export class ZnodeWorkload {
   }
 
   async #syncAndRead(session: ZnodeSession): Promise<void> {
-    const read = () => this.#perform(session, drawRead(this.#rng, this.#options.run.subtrees.present))
-    const synced = this.#perform(session, sync())
+    const read = () =>
+      this.#perform(session, generateZnodeRead(this.#rng, this.#options.run.subtrees.present))
+    const synced = this.#perform(session, syncOperation())
     if (this.#rng.chance(0.5)) await synced
     await Promise.all([synced, read()])
   }
@@ -235,7 +236,10 @@ export class ZnodeWorkload {
 
   #syncOrRead(session: ZnodeSession): Promise<void> {
     const { present } = this.#options.run.subtrees
-    return this.#perform(session, this.#rng.chance(0.2) ? sync() : drawRead(this.#rng, present))
+    return this.#perform(
+      session,
+      this.#rng.chance(0.2) ? syncOperation() : generateZnodeRead(this.#rng, present),
+    )
   }
 
   /** Cuts the client off from all coordinators until its session has expired, or nearly so. */

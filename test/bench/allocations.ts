@@ -12,10 +12,14 @@ import { createReplica } from '../../chain/extensions.ts'
 import type { Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { OPERATORS } from '../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
-import { type ChainItem, decodeChainBatch, encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
+import {
+  decodeChainBatch,
+  encodeChainBatch,
+  type MessageWithChain,
+} from '../../protocol/codec/chain-codec.ts'
 import {
   decodeClientBatch,
   decodeServerBatch,
@@ -60,7 +64,7 @@ export interface Allocations {
  */
 class Node implements Outbox {
   readonly replica: Replica
-  readonly #outgoing = new Map<ServerId, ChainItem[]>()
+  readonly #outgoing = new Map<ServerId, MessageWithChain[]>()
   readonly #replies: ServerMessage[] = []
 
   constructor(id: ServerId) {
@@ -143,7 +147,7 @@ function serve(nodes: ReadonlyMap<ServerId, Node>, id: string, messages: readonl
     const request = asRequestId(message.call)
     if (message.type === 'write') {
       const { identity, command } = message
-      node.step({ type: 'write', request, owner: OPERATORS, identity, command })
+      node.step({ type: 'write', request, owner: OPERATOR_SESSION_OWNER, identity, command })
     } else if (message.type === 'read')
       node.step({ type: 'read', request, command: message.command, options: message.options })
   }

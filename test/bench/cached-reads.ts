@@ -8,10 +8,10 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Client, connect } from '../../client/index.ts'
-import { medianOf } from '../../compare/statistics.ts'
-import { builtFile } from '../../compare/systems/own-program.ts'
+import { medianOrZero } from '../../compare/statistics.ts'
+import { builtFilePath } from '../../compare/systems/built-files.ts'
 import { startLocalCluster } from '../../launcher/local-cluster.ts'
-import { microsText, rateText, timesText } from '../../runtime/number-text.ts'
+import { factorText, microsText, rateText } from '../../runtime/number-text.ts'
 
 const HOT_KEYS = 1000
 const COLD_KEYS = 100_000
@@ -58,12 +58,12 @@ async function compare(clients: readonly [Client, Client], other: Other, outstan
       if (round >= 0) rates[i]?.push(rate) // the first round warms up
     }
   }
-  return rates.map(medianOf) as [number, number]
+  return rates.map(medianOrZero) as [number, number]
 }
 
 const rounds = Number(process.argv[2] ?? 5)
 const directory = mkdtempSync(join(tmpdir(), 'catenary-cached-reads-'))
-const cluster = await startLocalCluster({ directory, entry: builtFile('cli/main.js'), logLevel: 'warn' })
+const cluster = await startLocalCluster({ directory, entry: builtFilePath('cli/main.js'), logLevel: 'warn' })
 try {
   const servers = cluster.clientServers
   const [plain, caching] = [await connect({ servers }), await connect({ servers, cache: true })]
@@ -73,7 +73,7 @@ try {
       const [without, cached] = await compare([plain, caching], other, outstanding)
       const each = microsText(1e6 / cached)
       console.log(
-        `${name}, ${outstanding} outstanding: ${rateText(without)} without, ${rateText(cached)} with the cache (${each} each): ${timesText(cached / without)}`,
+        `${name}, ${outstanding} outstanding: ${rateText(without)} without, ${rateText(cached)} with the cache (${each} each): ${factorText(cached / without)}`,
       )
     }
   }

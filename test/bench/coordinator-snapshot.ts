@@ -12,12 +12,12 @@ import { join } from 'node:path'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { pino } from 'pino'
 import { coordinator } from '../../client/coordinator/client.ts'
-import { until } from '../../compare/until.ts'
+import { retryUntilResult } from '../../compare/retry.ts'
 import { startCoordinator } from '../../coordinator/process/coordinator.ts'
 import { OPEN_ACL } from '../../coordinator/znodes/acl.ts'
-import { apply } from '../../coordinator/znodes/apply.ts'
+import { applyToTree } from '../../coordinator/znodes/apply.ts'
+import { IncrementalSnapshot } from '../../coordinator/znodes/incremental-snapshot.ts'
 import { snapshotTree } from '../../coordinator/znodes/snapshot.ts'
-import { SnapshotWalk } from '../../coordinator/znodes/snapshot-walk.ts'
 import { newTree, type ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 
@@ -40,14 +40,14 @@ function treeOf(count: number): ZnodeTree {
   const owner = { member: 1, connection: 1 }
   const entry = { timeWallMs: 1, owner, identities: null }
   const create = { type: 'create-session', timeoutMs: 1000 } as const
-  const { opened } = apply(tree, 1, { ...entry, session: 0n, order: 0, op: create })
+  const { opened } = applyToTree(tree, 1, { ...entry, session: 0n, order: 0, op: create })
   const data = new TextEncoder().encode(DATA)
   for (let n = 0, order = 0; n < count; n++) {
     const paths = n % PER_PARENT === 0 ? [`/p${n / PER_PARENT}`, pathOf(n)] : [pathOf(n)]
     for (const path of paths) {
       order += 1
       const op = { type: 'create', path, data, acl: OPEN_ACL, flags: 0 } as const
-      apply(tree, tree.zxid + 1, { ...entry, session: opened, order, op })
+      applyToTree(tree, tree.zxid + 1, { ...entry, session: opened, order, op })
     }
   }
   return tree
@@ -58,11 +58,11 @@ function measureCore(count: number): void {
   const tree = treeOf(count)
   snapshotTree(tree) // warm-up
   const wholeMs = timed(() => createHash('sha256').update(snapshotTree(tree)).digest())
-  const warm = new SnapshotWalk(tree)
+  const warm = new IncrementalSnapshot(tree)
   while (warm.next() !== null);
   let walk = warm
   const beginMs = timed(() => {
-    walk = new SnapshotWalk(tree)
+    walk = new IncrementalSnapshot(tree)
   })
   const slices: number[] = []
   for (let more = true; more; )
@@ -86,7 +86,7 @@ async function start(path: string, snapshotEntries: number) {
   const logger = pino({ level: 'silent' })
   const member = await startCoordinator({ id, members, clusterName: 'bench', data, logger, snapshotEntries })
   const client = coordinator({ servers: `127.0.0.1:${member.clientAddress.port}` })
-  await until('the member does not serve', 60_000, () => client.sync('/').then(() => true))
+  await retryUntilResult('the member does not serve', 60_000, () => client.sync('/').then(() => true))
   console.log(`serves after ${ms(performance.now() - begun)}, ${member.status().znodes} znodes`)
   const stop = async () => {
     await client.close()

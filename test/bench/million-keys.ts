@@ -12,12 +12,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { type Client, connect } from '../../client/index.ts'
-import { builtFile } from '../../compare/systems/own-program.ts'
-import { keyName } from '../../compare/workload/fnv-hash.ts'
+import { builtFilePath } from '../../compare/systems/built-files.ts'
+import { ycsbKeyName } from '../../compare/workload/fnv-hash.ts'
 import { type LocalCluster, startLocalCluster } from '../../launcher/local-cluster.ts'
 import { rateText } from '../../runtime/number-text.ts'
 
-const [count = '1000000', order = 'ordered', entry = builtFile('cli/main.js')] = process.argv.slice(2)
+const [count = '1000000', order = 'ordered', entry = builtFilePath('cli/main.js')] = process.argv.slice(2)
 const KEYS = Number(count)
 const VALUE = 'v'.repeat(100)
 const SAMPLE_MS = 500
@@ -26,7 +26,7 @@ const SAMPLE_MS = 500
  * Returns the nth key to import, in sorted or in scattered order. Both occur in practice: keys from an
  * export, a backup or etcd are sorted, and keys from Redis are not.
  */
-const keyOf = order === 'ordered' ? (n: number) => `user${String(n).padStart(12, '0')}` : keyName
+const keyOf = order === 'ordered' ? (n: number) => `user${String(n).padStart(12, '0')}` : ycsbKeyName
 
 function* lines(): Generator<string> {
   for (let n = 0; n < KEYS; ) {

@@ -6,10 +6,10 @@
  */
 
 import type { ProgramState } from '../../chain/programs/programs.ts'
-import type { Versioned } from '../../protocol/commands.ts'
+import type { VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
-import { Program } from '../../redis/programs/program.ts'
-import { commandOf } from '../../redis/registry.ts'
+import { RedisProgram } from '../../redis/programs/program.ts'
+import { lookUpCommand } from '../../redis/registry.ts'
 import { Args } from '../../redis/resp/request-reader.ts'
 import { host, runProgram } from '../support/program-host.ts'
 
@@ -18,7 +18,7 @@ const SCRIPT = `local count = redis.call('INCR', KEYS[1])
   if redis.call('PTTL', KEYS[1]) < 0 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end
   return count`
 
-const stored = new Map<Key, Versioned>()
+const stored = new Map<Key, VersionedValue>()
 
 function run(requests: readonly (readonly string[])[], seq: number): void {
   const state: ProgramState = {
@@ -29,10 +29,10 @@ function run(requests: readonly (readonly string[])[], seq: number): void {
   }
   const given = requests.map((words) => {
     const args = Args.of(words)
-    return { command: commandOf(args), args }
+    return { command: lookUpCommand(args), args }
   })
   for (const write of runProgram(
-    new Program(given, { protocol: 2, principal: null, listener: { host, proxies: false } }),
+    new RedisProgram(given, { protocol: 2, principal: null, listener: { host, proxies: false } }),
     state,
   ).writes) {
     if (write.type === 'delete') stored.delete(write.key)

@@ -10,10 +10,10 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { coordinator } from '../../client/coordinator/client.ts'
-import { cpuSecondsOf } from '../../compare/process-cpu.ts'
-import { builtFile } from '../../compare/systems/own-program.ts'
+import { readCpuSeconds } from '../../compare/process-cpu.ts'
+import { builtFilePath } from '../../compare/systems/built-files.ts'
 import { untilServing } from '../../compare/systems/zookeeper.ts'
-import { type LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
+import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
 import { SilentSession } from './silent-session.ts'
 
 const HOST = '127.0.0.1'
@@ -60,7 +60,7 @@ async function openAll(ports: readonly number[], count: number, paths: (n: numbe
 async function main(directory: string): Promise<void> {
   const [count, watches, minutes] = [Number(values.sessions), Number(values.watches), Number(values.minutes)]
   const shape = { coordinators: 3, servers: 0, logLevel: 'error', env: MEMBER_OPTIONS }
-  const cluster = await layOutCluster({ directory, entry: builtFile('cli/main.js'), ...shape })
+  const cluster = await prepareLocalCluster({ directory, entry: builtFilePath('cli/main.js'), ...shape })
   const members = cluster.coordinators
   for (const member of members) member.start()
   try {
@@ -121,7 +121,7 @@ async function changeAll(
 function report(cluster: LocalCluster, what: string): void {
   const rows = cluster.coordinators.map(({ name, pid }) => {
     const [now, peak] = memoryOf(pid)
-    return `${name} ${now} MiB (peak ${peak}), ${cpuSecondsOf(pid ?? 0)?.toFixed(1)} s of CPU`
+    return `${name} ${now} MiB (peak ${peak}), ${readCpuSeconds(pid ?? 0)?.toFixed(1)} s of CPU`
   })
   console.log(`${what}: ${rows.join('; ')}`)
 }

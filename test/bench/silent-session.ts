@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net'
-import { newSessionRequest } from '../../compare/load/peers/zookeeper-driver.ts'
+import { newSessionRequest } from '../../compare/load/drivers/zookeeper-driver.ts'
 import type { Address } from '../../protocol/transport.ts'
-import { FrameSplitter } from '../../protocol/zookeeper/frames.ts'
+import { PacketSplitter } from '../../protocol/zookeeper/frames.ts'
 import { XIDS } from '../../protocol/zookeeper/ops.ts'
 import { decodeConnectResponse, encodeRequest, readReply } from '../../protocol/zookeeper/packets.ts'
 
@@ -31,7 +31,7 @@ export class SilentSession {
     { timeoutMs, paths }: { readonly timeoutMs: number; readonly paths: readonly string[] },
   ): Promise<SilentSession> {
     const socket = connect(port, host)
-    const splitter = new FrameSplitter()
+    const splitter = new PacketSplitter()
     let session: SilentSession | null = null
     let isGreeted = false
     let awaited = paths.length

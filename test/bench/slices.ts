@@ -4,7 +4,7 @@
  * their rates.
  */
 import { readdirSync } from 'node:fs'
-import { textOf } from '../../compare/process-cpu.ts'
+import { readFileOrEmpty } from '../../compare/process-cpu.ts'
 
 /**
  * Measures one slice of each side in every round. Every second round goes backwards, so that no side always
@@ -31,5 +31,5 @@ export const ratiosOf = (figures: readonly number[], base: readonly number[]): n
 /** Returns the CPU time that all threads of a process have used, in microseconds. */
 export const cpuUsOf = (pid: number): number =>
   readdirSync(`/proc/${pid}/task`)
-    .map((task) => Number.parseInt(textOf(`/proc/${pid}/task/${task}/schedstat`), 10) || 0)
+    .map((task) => Number.parseInt(readFileOrEmpty(`/proc/${pid}/task/${task}/schedstat`), 10) || 0)
     .reduce((sum, ns) => sum + ns / 1000, 0)

@@ -1,20 +1,20 @@
 /** Each step of background work has a budget in items and in bytes. The tests count what the store reads. */
 import { describe, expect, test } from 'vitest'
-import { partsOf, tombstoneOf } from '../../protocol/collections.ts'
+import { partKeyPrefix, tombstoneKey } from '../../protocol/collections.ts'
 import { entryBytes } from '../../protocol/entry.ts'
 import { asChainId, asKey, asSeq, asSessionId, NO_SEQ } from '../../protocol/ids.ts'
-import { slotOf } from '../../protocol/slots.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
 const limits = { backgroundItemsMax: 200, backgroundBytesMax: 300_000 }
 const COUNT = 3000
-const SLOT = slotOf(asKey('{t}'))
+const SLOT = slotOfKey(asKey('{t}'))
 const MOVED = { number: 1, with: asChainId('c1') }
 const OTHER_SLOTS = [[SLOT + 1, 16_383]] as const
 
 function seedDeadSet(head: LoneHead, key: string, members: number, value?: Uint8Array): void {
-  for (let i = 0; i < members; i++) head.seed(`${partsOf(asKey(key), asSeq(1))}s1234${i}`, 0, value)
-  head.seed(tombstoneOf(asKey(key), asSeq(1)))
+  for (let i = 0; i < members; i++) head.seed(`${partKeyPrefix(asKey(key), asSeq(1))}s1234${i}`, 0, value)
+  head.seed(tombstoneKey(asKey(key), asSeq(1)))
 }
 
 describe.each([
@@ -44,7 +44,7 @@ describe.each([
     seedDeadSet(head, prefix, COUNT, value)
     expectSmallSteps(head, () => !head.store.hasParts)
     const deleted = head.entries.flatMap(({ writes }) => writes.map(({ key }) => key))
-    expect([deleted.length, deleted.at(-1)]).toEqual([COUNT + 1, tombstoneOf(asKey(prefix), asSeq(1))])
+    expect([deleted.length, deleted.at(-1)]).toEqual([COUNT + 1, tombstoneKey(asKey(prefix), asSeq(1))])
   })
 
   test('of slots that have moved are deleted in small steps', () => {
@@ -79,12 +79,13 @@ test('a dead collection is deleted behind many that are being copied from anothe
   head.configure({ moving, slots: [[SLOT + 1, 16_383]] })
   for (let i = 0; i < 1100; i++) seedDeadSet(head, `{t}${i}`, 1)
   const own =
-    Array.from({ length: 1000 }, (_, i) => `own and longer ${i}`).find((key) => slotOf(asKey(key)) > SLOT) ??
-    ''
+    Array.from({ length: 1000 }, (_, i) => `own and longer ${i}`).find(
+      (key) => slotOfKey(asKey(key)) > SLOT,
+    ) ?? ''
   seedDeadSet(head, own, 1)
   head.tick()
   expect(head.entries.flatMap(({ writes }) => writes.map(({ key }) => key))).toHaveLength(2)
-  expect(head.has(tombstoneOf(asKey(own), asSeq(1)))).toBe(false)
+  expect(head.has(tombstoneKey(asKey(own), asSeq(1)))).toBe(false)
 })
 
 test('idle client sessions are found and ended in small steps', () => {

@@ -8,7 +8,7 @@ import type { Outbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { OPERATORS } from '../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChangesResult } from '../../protocol/commands.ts'
 import {
   asChainId,
@@ -80,7 +80,13 @@ function soleMember(
       } as const
       step(
         replica,
-        { type: 'write', request: asRequestId(++requests), owner: OPERATORS, identity: null, command },
+        {
+          type: 'write',
+          request: asRequestId(++requests),
+          owner: OPERATOR_SESSION_OWNER,
+          identity: null,
+          command,
+        },
         out,
       )
     },

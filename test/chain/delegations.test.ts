@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { Delegations } from '../../chain/client-caches/delegation-table.ts'
-import { recallFor } from '../../chain/client-caches/delegations.ts'
+import { DelegationTable } from '../../chain/client-caches/delegation-table.ts'
+import { recallDelegationsForEntry } from '../../chain/client-caches/delegations.ts'
 import type { Outbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
-import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
+import { HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asMillis, asSeq, asServerId } from '../../protocol/ids.ts'
 
@@ -12,7 +12,7 @@ const ann = (call: number) => ({ client: 'ann', call })
 const [a, b] = [asKey('a'), asKey('b')]
 
 test('what takes the place of a vanished entry waits for the same clients', () => {
-  const delegations = new Delegations()
+  const delegations = new DelegationTable()
   delegations.add(a, ann(1), at(0), at(1000))
   delegations.add(b, ann(2), at(0), at(1000))
   delegations.waitFor(a, asSeq(8), at(0))
@@ -35,7 +35,11 @@ test('an entry that gives up slots waits for all delegations: another chain writ
   replica.delegations.add(a, ann(1), at(0), at(1000))
   const asked: string[] = []
   const out = { recall: (_, key) => asked.push(key) } as Partial<Outbox> as Outbox
-  const write = { key: GIVEN_KEY, value: new Uint8Array(), expiresAtWallMs: at(0) }
-  recallFor(replica, { epoch: asEpoch(1), seq: asSeq(1), origin: null, writes: [write], sessions: null }, out)
+  const write = { key: HANDOVER_KEY, value: new Uint8Array(), expiresAtWallMs: at(0) }
+  recallDelegationsForEntry(
+    replica,
+    { epoch: asEpoch(1), seq: asSeq(1), origin: null, writes: [write], sessions: null },
+    out,
+  )
   expect([asked, replica.delegations.freeUpTo]).toEqual([['a'], 0])
 })

@@ -1,15 +1,16 @@
 /**
- * Tests expiry while slots move, and while very many keys expire at once. test/chain/scenarios has the other cases.
+ * Tests expiry while slots move, and while very many keys expire at once. test/chain/scenarios has the other
+ * cases.
  */
 import { describe, expect, test } from 'vitest'
 import type { ProgramRunner } from '../../chain/programs/programs.ts'
-import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
+import { HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
 import type { SlotMove } from '../../protocol/chain-config.ts'
 import { asChainId, asKey, asMillis } from '../../protocol/ids.ts'
-import { slotOf } from '../../protocol/slots.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
-const LEAVING = slotOf(asKey('{go}'))
+const LEAVING = slotOfKey(asKey('{go}'))
 const MOVE: SlotMove = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[LEAVING, LEAVING]] }
 const MOVED = { number: 1, with: asChainId('c1') }
 const OTHER_SLOTS = [
@@ -39,7 +40,7 @@ function givenUp(seed: (source: LoneHead) => void): readonly [LoneHead, LoneHead
     source.hear(target)
     target.hear(source)
   }
-  expect([source.has(GIVEN_KEY), target.replica.slots.kept !== null]).toEqual([true, true])
+  expect([source.has(HANDOVER_KEY), target.replica.slots.kept !== null]).toEqual([true, true])
   return [source, target]
 }
 

@@ -7,7 +7,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
 import { Log } from '../../chain/log.ts'
-import { KEPT_TOGETHER, KeptEntries } from '../../chain/store/kept-entries.ts'
+import { ENTRIES_PER_PACK, RetainedEntries } from '../../chain/store/retained-entries.ts'
 import { type Entry, entryBytes } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asRequestNumber, asSeq, asSessionId } from '../../protocol/ids.ts'
 
@@ -90,11 +90,11 @@ describe('a long log', () => {
 })
 
 test.each([8, 10_000])('entries with values of %d bytes, kept together', (bytes) => {
-  const entries = Array.from({ length: KEPT_TOGETHER }, (_, i) => entryOf(100 + i, bytes))
-  const kept = new KeptEntries(entries)
-  expect(kept.last).toEqual({ epoch: 1, seq: 99 + KEPT_TOGETHER })
+  const entries = Array.from({ length: ENTRIES_PER_PACK }, (_, i) => entryOf(100 + i, bytes))
+  const kept = new RetainedEntries(entries)
+  expect(kept.last).toEqual({ epoch: 1, seq: 99 + ENTRIES_PER_PACK })
   expect(kept.bytes).toBe(entries.reduce((sum, entry) => sum + entryBytes(entry), 0))
-  for (const at of [0, 1, 100, KEPT_TOGETHER - 1]) {
+  for (const at of [0, 1, 100, ENTRIES_PER_PACK - 1]) {
     const found = kept.at(asSeq(100 + at))
     expect([found?.seq, found?.origin, found?.writes[0]?.key]).toEqual([
       100 + at,
@@ -108,7 +108,7 @@ test.each([8, 10_000])('entries with values of %d bytes, kept together', (bytes)
       ),
     ).toBe(0)
   }
-  expect([kept.at(asSeq(99)), kept.at(asSeq(100 + KEPT_TOGETHER))]).toEqual([null, null])
+  expect([kept.at(asSeq(99)), kept.at(asSeq(100 + ENTRIES_PER_PACK))]).toEqual([null, null])
 })
 
 test('a large entry that the log has forgotten no longer takes memory', async () => {

@@ -1,13 +1,13 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { LiveSession } from '../../chain/store/live-session.ts'
+import { SessionResultBuffer } from '../../chain/store/session-result-buffer.ts'
 import type { WriteResult } from '../../protocol/commands.ts'
-import { type Origin, resultBytes } from '../../protocol/entry.ts'
+import { type EntryOrigin, resultBytes } from '../../protocol/entry.ts'
 import { asMillis, asRequestNumber, asSeq, asSessionId, type RequestNumber } from '../../protocol/ids.ts'
 
 const session = asSessionId(1)
 
-const originOf = (requestNumber: number, answeredBelow: number): Origin => {
+const originOf = (requestNumber: number, answeredBelow: number): EntryOrigin => {
   const read = { value: new Uint8Array(requestNumber), version: asSeq(1), expiresAtWallMs: asMillis(0) }
   const result: WriteResult = {
     type: 'read-back',
@@ -43,14 +43,14 @@ const origins = fc
 test('it keeps, counts and forgets as a list searched from the front would (trap 13)', () => {
   fc.assert(
     fc.property(origins, fc.nat(60), (sequence, copiedAt) => {
-      let live = new LiveSession(session, 'ann')
-      let list: { seq: ReturnType<typeof asSeq>; origin: Origin }[] = []
+      let live = new SessionResultBuffer(session, 'ann')
+      let list: { seq: ReturnType<typeof asSeq>; origin: EntryOrigin }[] = []
       sequence.forEach((origin, i) => {
         const seq = asSeq(i + 1)
         live.apply(seq, origin)
         list = [...list.filter((kept) => kept.origin.requestNumber >= origin.answeredBelow), { seq, origin }]
         // Rebuild the session from its stored record, as after a snapshot or a restart.
-        if (i === copiedAt) live = LiveSession.of(live.record)
+        if (i === copiedAt) live = SessionResultBuffer.of(live.record)
         expect(live.record).toEqual({ session, owner: 'ann', lastSeq: seq, origins: list })
         expect(live.count).toBe(list.length)
         expect(live.bytes).toBe(list.reduce((sum, kept) => sum + resultBytes(kept.origin.result), 0))
@@ -65,7 +65,7 @@ test('it keeps, counts and forgets as a list searched from the front would (trap
 })
 
 test('a record does not change with what comes later', () => {
-  const live = new LiveSession(session, 'ann')
+  const live = new SessionResultBuffer(session, 'ann')
   live.apply(asSeq(1), originOf(1, 1))
   const { record } = live
   live.apply(asSeq(2), originOf(2, 2))

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { firstOf, OrderedKeys } from '../../chain/store/memory-store.ts'
+import { OrderedKeys, takeFirstMatching } from '../../chain/store/memory-store.ts'
 import { SortedList } from '../../chain/store/sorted-list.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
@@ -34,7 +34,7 @@ test('a change of a sorted list compares few items, however many there are', () 
   compared = 0
   list.delete(7000)
   list.add(7000.5)
-  expect(firstOf(list.from(6999), 3)).toEqual([6999, 7000.5, 7001])
+  expect(takeFirstMatching(list.from(6999), 3)).toEqual([6999, 7000.5, 7001])
   expect(compared).toBeLessThan(60)
   for (let i = 0; i < 19_998; i++) list.delete(i)
   expect([...list.from(0)]).toEqual([7000.5, 19_998, 19_999])

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { evaluate } from '../../chain/commands/evaluate.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { answerCall, type ProgramOutcome } from '../../chain/programs/programs.ts'
+import { type ProgramOutcome, runReadOnlyProgram } from '../../chain/programs/programs.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import type { Call, Mutation } from '../../protocol/commands.ts'
+import type { Mutation, ProgramCall } from '../../protocol/commands.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 
 const KEY = asKey('k')
-const CALL: Call = { type: 'call', keys: [KEY], payload: new Uint8Array() }
+const CALL: ProgramCall = { type: 'call', keys: [KEY], payload: new Uint8Array() }
 const put = (bytes: number): Mutation => ({
   type: 'put',
   key: KEY,
@@ -57,7 +57,7 @@ test('a read cannot change anything', () => {
   const host = { store: new MemoryStore(), wallMs: asMillis(0), limits: CHAIN_LIMITS }
   const reply = new Uint8Array(1)
   const read = (writes: Mutation[]) =>
-    answerCall(CALL, { ...host, programRunner: () => ({ writes, reply }) }, asSeq(7))
+    runReadOnlyProgram(CALL, { ...host, programRunner: () => ({ writes, reply }) }, asSeq(7))
   expect(read([])).toMatchObject({ type: 'values', values: [{ value: reply }], at: 7 })
   expect(read([put(1)])).toMatchObject({ type: 'failure', code: 'BAD_ARGUMENT' })
 })

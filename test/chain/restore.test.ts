@@ -1,15 +1,15 @@
 import { describe, expect, test } from 'vitest'
 import type { LogRecord, Outbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
+import { describeDecodeFailure } from '../../chain/recovery/decode-failures.ts'
 import { restoreReplica } from '../../chain/recovery/restore.ts'
-import { unreadableText } from '../../chain/recovery/unreadable.ts'
 import type { Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { emptyEntry } from '../../protocol/entry.ts'
 import { asEpoch, asIncarnation, asKey, asSeq, asServerId } from '../../protocol/ids.ts'
-import { heldBy } from '../../replication/chain/outbox-host.ts'
+import { describeStoredData } from '../../replication/chain/outbox-host.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { Clients } from '../support/chain-clients.ts'
 import { walk } from '../support/chain-walk.ts'
@@ -122,8 +122,8 @@ describe('an entry that cannot be read', () => {
     const { replica, added } = restored(records, store)
     expect([replica.log.commit.seq, replica.log.last, store.meta.applied.seq]).toEqual([1, 5, 1])
     expect(added).toEqual([])
-    expect(heldBy(replica)).toEqual({ epoch: 1, last: 5, commit: 1, unreadable: 2 })
-    expect(unreadableText(replica)).toBe('cannot read entry 2 of its own log: expected a time')
+    expect(describeStoredData(replica)).toEqual({ epoch: 1, last: 5, commit: 1, unreadable: 2 })
+    expect(describeDecodeFailure(replica)).toBe('cannot read entry 2 of its own log: expected a time')
   })
 
   test('makes its replica ask for a copy of everything, or go on alone where an operator says so', () => {
@@ -142,17 +142,17 @@ describe('an entry that cannot be read', () => {
       { type: 'config', config: { ...config, epoch: asEpoch(3), members: [alone], joining: null } },
       out,
     )
-    expect([replica.serving, unreadableText(replica), replica.log.commit.seq]).toEqual([true, null, 3])
+    expect([replica.serving, describeDecodeFailure(replica), replica.log.commit.seq]).toEqual([true, null, 3])
   })
 
   test('does not matter where the store holds what it did, or the log was rewritten since', () => {
     const store = new MemoryStore()
     store.setMeta({ applied: { epoch: asEpoch(1), seq: asSeq(2) } })
     const { replica } = restored([entryRecord(1), unreadable(2), entryRecord(3)], store)
-    expect([unreadableText(replica), replica.log.last]).toEqual([null, 3])
+    expect([describeDecodeFailure(replica), replica.log.last]).toEqual([null, 3])
     const truncate: LogRecord = { type: 'truncate', to: { epoch: asEpoch(1), seq: asSeq(1) } }
     const rewritten = [entryRecord(1), unreadable(2), truncate, entryRecord(2)]
-    expect(unreadableText(restored(rewritten, new MemoryStore()).replica)).toBeNull()
+    expect(describeDecodeFailure(restored(rewritten, new MemoryStore()).replica)).toBeNull()
   })
 
   test('never costs the store what it holds, even where log and store do not fit together', () => {
@@ -160,7 +160,7 @@ describe('an entry that cannot be read', () => {
     store.setMeta({ applied: { epoch: asEpoch(2), seq: asSeq(2) }, memberEpoch: asEpoch(2) })
     const { replica, added } = restored([entryRecord(1), unreadable(2), entryRecord(3)], store)
     expect([store.meta.applied.seq, added.length]).toEqual([2, 0])
-    expect(heldBy(replica)?.unreadable).toBe(2)
+    expect(describeStoredData(replica)?.unreadable).toBe(2)
   })
 })
 

@@ -3,7 +3,7 @@ import { PLAIN_HOOKS } from '../../chain/plain-hooks.ts'
 import { type CoreOptions, type Extensions, newReplica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { InvariantViolation } from '../../protocol/invariants.ts'
-import type { Core } from '../support/bare-replica.ts'
+import type { ProtocolCore } from '../support/bare-replica.ts'
 import { replayScenario, scenarioFiles } from '../support/scenario-file.ts'
 import { ScenarioWorld } from '../support/scenario-world.ts'
 
@@ -21,7 +21,7 @@ for (const file of [...CORE, ...EXTENSIONS]) {
 }
 
 /** Makes a replica without the state of the extensions, so that the core cannot rely on that state. */
-function plainCore(options: CoreOptions): Core {
+function plainCore(options: CoreOptions): ProtocolCore {
   const replica = newReplica(options, { hooks: PLAIN_HOOKS } as Extensions)
   return { replica, step: (event, out) => step(replica, event, out) }
 }

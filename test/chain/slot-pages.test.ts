@@ -3,14 +3,14 @@
  * page (docs/architecture/shards.md).
  */
 import { expect, test } from 'vitest'
-import { retainEntries } from '../../chain/commit.ts'
+import { trimLogToBytes } from '../../chain/commit.ts'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
+import { HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { OPERATORS } from '../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig, SlotMove } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import {
@@ -25,10 +25,10 @@ import {
   type Key,
   NO_SEQ,
 } from '../../protocol/ids.ts'
-import { slotOf } from '../../protocol/slots.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
 
 const [self, incarnation, key, other] = [asServerId('n1'), asIncarnation(1), asKey('k'), asKey('other')]
-const MOVE: SlotMove = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, slotOf(key)]] }
+const MOVE: SlotMove = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, slotOfKey(key)]] }
 
 /** Creates the only member of a chain. Its disk writes finish at once. */
 function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
@@ -90,7 +90,13 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
     increment(times: number, counter = key) {
       const command = { type: 'increment', key: counter, by: 1 } as const
       for (let i = 0; i < times; i++)
-        iterate({ type: 'write', request: asRequestId(1), owner: OPERATORS, identity: null, command })
+        iterate({
+          type: 'write',
+          request: asRequestId(1),
+          owner: OPERATOR_SESSION_OWNER,
+          identity: null,
+          command,
+        })
     },
   }
 }
@@ -157,7 +163,7 @@ test('HandoverOnOrder: without a manager, the copy follows the writes at the pac
   for (let ms = 50; ms <= 1000; ms += 50) talk(ms)
   expect(target.replica.log.last - last).toBe(4)
   expect(target.replica.store.get(key)).toEqual(source.replica.store.get(key))
-  expect([source.replica.store.get(GIVEN_KEY), source.replica.lastReport?.caughtUp]).toEqual([null, 1])
+  expect([source.replica.store.get(HANDOVER_KEY), source.replica.lastReport?.caughtUp]).toEqual([null, 1])
   source.iterate({ type: 'clock', nowMs: asMillis(5000), wallMs: asMillis(0) })
   source.iterate({ type: 'tick' })
   expect(source.replica.lastReport?.caughtUp).toBeUndefined() // the other head has fallen silent
@@ -208,7 +214,7 @@ test('the old chain deletes 512 keys at a time, and waits for ticks only while c
   const { replica, iterate, configure, increment } = headOf(MOVE.from)
   const own = asKey('{other}') // this key sorts after the other keys
   for (let i = 0; i < 2000; i++) increment(1, asKey(`{k}${i}`))
-  configure(2, { slots: [[slotOf(own), slotOf(own)]], moved: { number: 1, with: MOVE.to } })
+  configure(2, { slots: [[slotOfKey(own), slotOfKey(own)]], moved: { number: 1, with: MOVE.to } })
   const leftAfter = (event: () => void) => {
     event()
     return replica.store.keyCount
@@ -316,7 +322,7 @@ test('reads that wait for the new chain count towards the limit of waiting reads
 test('nobody may cache a read of slots that were given up: it is as old as that entry, and not delegated', () => {
   const { source, talk } = copied()
   source.increment(2, other)
-  const given = source.replica.store.get(GIVEN_KEY)?.version ?? 0
+  const given = source.replica.store.get(HANDOVER_KEY)?.version ?? 0
   expect(source.read([other])).toMatchObject({ at: given + 2, delegation: expect.anything() })
   source.read([key, other])
   source.read([key])
@@ -365,9 +371,9 @@ test("a head keeps the entries that a move needs, also when the server's other c
   const source = headOf(MOVE.from)
   source.hear(headOf(MOVE.to))
   source.increment(300)
-  retainEntries(source.replica, 1)
+  trimLogToBytes(source.replica, 1)
   expect(source.replica.log.retainedBytes).toBeGreaterThan(500)
   source.configure(2, { moved: { number: 1, with: MOVE.to } })
-  retainEntries(source.replica, 1)
+  trimLogToBytes(source.replica, 1)
   expect(source.replica.log.retainedBytes).toBe(0)
 })

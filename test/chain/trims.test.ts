@@ -1,9 +1,9 @@
 /** The background steps that finish a large trim, and what can happen between them. */
 import { expect, test } from 'vitest'
-import { shownWrites } from '../../chain/changefeed/shown-writes.ts'
-import { RESERVED, TRIMS } from '../../protocol/collections.ts'
+import { writesForChangefeed } from '../../chain/changefeed/visible-writes.ts'
+import { RESERVED_KEYS_START, TRIM_KEYS_START } from '../../protocol/collections.ts'
 import { asChainId, asKey } from '../../protocol/ids.ts'
-import { checkParts } from '../../sim/rules/parts.ts'
+import { checkNoLeakedCollectionParts } from '../../sim/rules/collection-parts.ts'
 import { RedisHead } from '../support/redis-head.ts'
 
 const limits = { backgroundItemsMax: 100 }
@@ -15,15 +15,15 @@ function afterTrim(...more: readonly string[][]): RedisHead {
   head.send(['RPUSH', 'k', ...numbers(1500)], ...more)
   head.send(['LTRIM', 'k', '0', '0'])
   head.commit()
-  expect(head.keysIn(TRIMS)).toHaveLength(1)
+  expect(head.keysIn(TRIM_KEYS_START)).toHaveLength(1)
   return head
 }
 
 function expectFinished(head: RedisHead, key: string, items: readonly string[]): void {
   head.finishBackgroundWork()
   expect(head.send(['LRANGE', key, '0', '-1'])).toEqual([items])
-  expect(head.keysIn(TRIMS)).toEqual([])
-  checkParts(head.store, 'the head')
+  expect(head.keysIn(TRIM_KEYS_START)).toEqual([])
+  checkNoLeakedCollectionParts(head.store, 'the head')
 }
 
 test('TrimUnseen: a step spares the parts that an uncommitted push uses again', () => {
@@ -41,7 +41,7 @@ test('TrimUnseen: the steps are small, and leave the version of the key alone', 
   head.finishBackgroundWork()
   expect(head.store.get(asKey('k'))).toEqual(before)
   expect(Math.max(...head.entries.slice(from).map(({ writes }) => writes.length))).toBeLessThan(200)
-  expect(head.keysIn(RESERVED)).toHaveLength(1)
+  expect(head.keysIn(RESERVED_KEYS_START)).toHaveLength(1)
 })
 
 test('a head that knows only the store finishes the trim', () => {
@@ -58,14 +58,14 @@ test('a second trim and a rename leave no part behind', () => {
   head.send(['LPUSH', 'k', ...numbers(1500)], ['LTRIM', 'k', '-2', '-1'])
   head.send(['COPY', 'k', 'copy'], ['RENAME', 'k', 'renamed'], ['RPUSH', 'k', 'new'])
   expectFinished(head, 'renamed', ['0', '0'])
-  expect(head.keysIn(RESERVED)).toEqual([])
+  expect(head.keysIn(RESERVED_KEYS_START)).toEqual([])
 })
 
 test('a trimmed list that expires leaves nothing behind', () => {
   const head = afterTrim(['PEXPIRE', 'k', '10'])
   head.setClock(2000)
   expectFinished(head, 'k', [])
-  expect(head.keysIn(RESERVED)).toEqual([])
+  expect(head.keysIn(RESERVED_KEYS_START)).toEqual([])
 })
 
 test('the trim moves with its slot, and only the owner works on it', () => {
@@ -77,10 +77,10 @@ test('the trim moves with its slot, and only the owner works on it', () => {
     source.hear(target)
     target.hear(source)
   }
-  const copied = target.keysIn(RESERVED)
+  const copied = target.keysIn(RESERVED_KEYS_START)
   target.tick()
-  expect(target.keysIn(RESERVED)).toEqual(copied)
-  expect(target.keysIn(TRIMS)).toHaveLength(1)
+  expect(target.keysIn(RESERVED_KEYS_START)).toEqual(copied)
+  expect(target.keysIn(TRIM_KEYS_START)).toHaveLength(1)
   target.configure({})
   expectFinished(target, 'k', ['0'])
 })
@@ -90,7 +90,7 @@ test('watchers see every trimmed item go, even if one transaction uses its numbe
   head.send(['RPUSH', 'k', ...numbers(200)], ['RPOP', 'k', '200'])
   expectFinished(head, 'k', ['0'])
   const mirror = new Set<string>()
-  for (const { key, value } of head.entries.flatMap(({ writes }) => shownWrites(writes)))
+  for (const { key, value } of head.entries.flatMap(({ writes }) => writesForChangefeed(writes)))
     if (value === null) mirror.delete(key)
     else mirror.add(key)
   expect(mirror.size).toBe(1)

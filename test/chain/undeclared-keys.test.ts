@@ -6,14 +6,14 @@ import { expect, test } from 'vitest'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import type { ProgramRunner } from '../../chain/programs/programs.ts'
-import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
+import { HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { appendAtHead } from '../../chain/write-path.ts'
-import { OPERATORS } from '../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig, SlotMove } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import { type Call, STRONG_READ, type WriteCommand } from '../../protocol/commands.ts'
+import { type ProgramCall, STRONG_READ, type WriteCommand } from '../../protocol/commands.ts'
 import {
   asChainId,
   asEpoch,
@@ -23,8 +23,8 @@ import {
   asRequestId,
   asServerId,
 } from '../../protocol/ids.ts'
-import { answerBytesOf } from '../../protocol/programs.ts'
-import { rangesWithout, slotOf } from '../../protocol/slots.ts'
+import { encodedProgramAnswer } from '../../protocol/programs.ts'
+import { slotOfKey, subtractRanges } from '../../protocol/slots.ts'
 
 const [chain, incarnation, epoch] = [asChainId('c0'), asIncarnation(1), asEpoch(1)]
 const [n1, n2, declared, other] = [asServerId('n1'), asServerId('n2'), asKey('declared'), asKey('other')]
@@ -33,7 +33,7 @@ const MOVE: SlotMove = {
   number: 1,
   from: chain,
   to: asChainId('c1'),
-  slots: [[slotOf(other), slotOf(other)]],
+  slots: [[slotOfKey(other), slotOfKey(other)]],
 }
 const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
 
@@ -48,7 +48,7 @@ const programRunner: ProgramRunner = ({ payload }, state) => {
   const put = { type: 'put', key, value: Buffer.from('set'), expiry: NEVER } as const
   return { writes: text.startsWith('+') ? [put] : [], reply: state.newest(key)?.value ?? Buffer.from('none') }
 }
-const call = (text: string): Call => ({
+const call = (text: string): ProgramCall => ({
   type: 'call',
   keys: [declared],
   payload: Buffer.from(text, 'latin1'),
@@ -67,7 +67,7 @@ function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}
     tellChain: (_chain, _to, message) => sent.push(message),
     reply: (_request, result) => {
       if (result.type === 'failure') replies.push(result.code)
-      else if (result.type !== 'changes') replies.push(Buffer.from(answerBytesOf(result)).toString())
+      else if (result.type !== 'changes') replies.push(Buffer.from(encodedProgramAnswer(result)).toString())
     },
   }
   /** Returns the answers that the event has caused. */
@@ -87,13 +87,13 @@ function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}
     sent,
     config,
     handle,
-    read: (command: Call) => handle({ type: 'read', request, command, options: STRONG_READ }),
+    read: (command: ProgramCall) => handle({ type: 'read', request, command, options: STRONG_READ }),
     write: (command: WriteCommand) =>
-      handle({ type: 'write', request, owner: OPERATORS, identity: null, command }),
+      handle({ type: 'write', request, owner: OPERATOR_SESSION_OWNER, identity: null, command }),
     giveUpSlots: () => {
       const at = replica.log.lastPosition
       const value = Buffer.from(JSON.stringify({ move: MOVE.number, to: MOVE.to, slots: MOVE.slots, at }))
-      const writes = [{ key: GIVEN_KEY, value, expiresAtWallMs: NEVER.atWallMs }]
+      const writes = [{ key: HANDOVER_KEY, value, expiresAtWallMs: NEVER.atWallMs }]
       appendAtHead(replica, { origin: null, writes, sessions: null }, out)
       handle({ type: 'flush' })
     },
@@ -115,13 +115,13 @@ test('a read of an undeclared key that is dirty is discarded, and repeated when 
 })
 
 test('a run that has used a key of another chain, or a reserved key, is refused and leaves no entry', () => {
-  const head = headOf([n1], { slots: rangesWithout(ALL, MOVE.slots) })
+  const head = headOf([n1], { slots: subtractRanges(ALL, MOVE.slots) })
   const { last } = head.replica.log
   expect([head.read(call(other)), head.write(call(`+${other}`))].flat()).toEqual([
     'CROSS_CHAIN',
     'CROSS_CHAIN',
   ])
-  expect([head.read(call(GIVEN_KEY)), head.write(call(`+${GIVEN_KEY}`))].flat()).toEqual([
+  expect([head.read(call(HANDOVER_KEY)), head.write(call(`+${HANDOVER_KEY}`))].flat()).toEqual([
     'BAD_ARGUMENT',
     'BAD_ARGUMENT',
   ])
@@ -138,7 +138,7 @@ test('a run that has used a slot that was given up waits for the end of the move
   expect(head.replica.log.last).toBe(last)
   const { moving: _, ...before } = head.config
   const moved = { number: MOVE.number, with: MOVE.to }
-  const config = { ...before, epoch: asEpoch(2), slots: rangesWithout(ALL, MOVE.slots), moved }
+  const config = { ...before, epoch: asEpoch(2), slots: subtractRanges(ALL, MOVE.slots), moved }
   expect(head.handle({ type: 'config', config })).toEqual(['WRONG_CHAIN', 'WRONG_CHAIN'])
   // The head still has a stale copy of the moved key, and must not return it.
   expect(head.read(call(other))).toEqual(['CROSS_CHAIN'])

@@ -2,15 +2,15 @@ import { expect, test } from 'vitest'
 import type { LogRecord, Outbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { withPart } from '../../chain/recovery/snapshot-outgoing.ts'
+import { mergeSessionPart } from '../../chain/recovery/snapshot-outgoing.ts'
 import { step } from '../../chain/step.ts'
 import type { CleanStore } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { OPERATORS } from '../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { decodeChainBatch, encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
-import type { Versioned, WriteResult } from '../../protocol/commands.ts'
+import type { VersionedValue, WriteResult } from '../../protocol/commands.ts'
 import { entryBytes } from '../../protocol/entry.ts'
 import {
   asChainId,
@@ -28,8 +28,8 @@ import {
 import { chainMessageBytes } from '../../protocol/message-bytes.ts'
 import { isChainMessage } from '../../protocol/peer-messages.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
-import { Outgoing } from '../../server/network/outgoing.ts'
-import type { Carrier } from '../../server/ports.ts'
+import type { MessageSender } from '../../server/environment.ts'
+import { OutgoingMessages } from '../../server/network/outgoing.ts'
 
 const EMPTY: Position = { epoch: asEpoch(0), seq: asSeq(0) }
 const [n1, n2] = [asServerId('n1'), asServerId('n2')]
@@ -76,7 +76,13 @@ function soleMember() {
     const command = { type: 'put', key: asKey(key), value, expiry, condition: null } as const
     step(
       replica,
-      { type: 'write', request: asRequestId(++requests), owner: OPERATORS, identity: null, command },
+      {
+        type: 'write',
+        request: asRequestId(++requests),
+        owner: OPERATOR_SESSION_OWNER,
+        identity: null,
+        command,
+      },
       out,
     )
   }
@@ -189,14 +195,14 @@ function withResults(store: CleanStore, { sessions, results }: { sessions: numbe
     })
     store.putSnapshotSession({
       session: asSessionId(session),
-      owner: OPERATORS,
+      owner: OPERATOR_SESSION_OWNER,
       lastSeq: asSeq(seq),
       origins,
     })
   }
 }
 
-const readBack = (reads: readonly (Versioned | null)[]): WriteResult => ({
+const readBack = (reads: readonly (VersionedValue | null)[]): WriteResult => ({
   type: 'read-back',
   applied: true,
   version: asSeq(1),
@@ -206,7 +212,7 @@ const readBack = (reads: readonly (Versioned | null)[]): WriteResult => ({
 /** Encodes the payloads in which a server sends these messages, and decodes each at the other end. */
 function carried(messages: readonly ChainMessage[]): ChainMessage[] {
   const arrived: ChainMessage[] = []
-  const carrier: Carrier = {
+  const carrier: MessageSender = {
     toServer: (_, items) => {
       const payload = encodeChainBatch(items)
       expect(payload.length).toBeLessThanOrEqual(TRANSPORT_LIMITS.frameBytesMax)
@@ -217,7 +223,7 @@ function carried(messages: readonly ChainMessage[]): ChainMessage[] {
     setAddress: () => {},
     close: async () => {},
   }
-  const outgoing = new Outgoing()
+  const outgoing = new OutgoingMessages()
   outgoing.carrier = carrier
   for (const message of messages) outgoing.toServer(n2, asChainId('c0'), message)
   outgoing.flush()
@@ -244,7 +250,8 @@ test.each([
     expect(bytes).toBeLessThan(TRANSPORT_LIMITS.queueBytesMax / 2)
     for (const message of carried(messages)) {
       if (message.type !== 'snapshot-page') continue
-      for (const part of message.sessions) copy.putSnapshotSession(withPart(copy.session(part.session), part))
+      for (const part of message.sessions)
+        copy.putSnapshotSession(mergeSessionPart(copy.session(part.session), part))
       done = message.done
       const ack = { type: 'snapshot-ack', epoch: asEpoch(1), attempt: 1, page: message.page } as const
       step(replica, { type: 'message', from: n2, message: ack }, out)

@@ -1,16 +1,25 @@
 import { describe, expect, test } from 'vitest'
-import { alarmsOf, chainLine, chainsOf, replicaTable, statusJson } from '../../cli/cluster/cluster-status.ts'
-import type { ClusterTree } from '../../cli/cluster/cluster-tree.ts'
-import { ordersUnderWay } from '../../cli/cluster/scale-chains.ts'
-import { timeoutRemarks } from '../../cli/cluster/session-timeouts.ts'
-import { notYetMember } from '../../cli/commands/chain/add.ts'
-import { stillIn } from '../../cli/commands/chain/drain.ts'
-import { candidatesText, foresee } from '../../cli/commands/chain/reset.ts'
-import { planText } from '../../cli/commands/rebalance.ts'
-import { outOfShape, withReplicas } from '../../cli/commands/scale.ts'
-import { notYetDurable, settingsText } from '../../cli/commands/settings.ts'
-import { ChildrenStory, DataStory } from '../../cli/commands/znode/watch.ts'
-import { refuseWeaker, whatGetsWeaker } from '../../cli/options/weaker-durability.ts'
+import {
+  collectReportedChains,
+  formatChainLine,
+  formatReplicaTable,
+  listClusterAlarms,
+  statusJson,
+} from '../../cli/cluster/cluster-status.ts'
+import type { ClusterMetadata } from '../../cli/cluster/cluster-tree.ts'
+import { trackPendingSlotMoves } from '../../cli/cluster/scale-chains.ts'
+import { describeTimeoutMismatches } from '../../cli/cluster/session-timeouts.ts'
+import { describePendingJoin } from '../../cli/commands/chain/add.ts'
+import { describeRemainingChains } from '../../cli/commands/chain/drain.ts'
+import { formatResetCandidates, predictChainReset } from '../../cli/commands/chain/reset.ts'
+import { formatRebalancePlan } from '../../cli/commands/rebalance.ts'
+import { describeUnfinishedScaling, withReplicationFactor } from '../../cli/commands/scale.ts'
+import { describePendingDurability, formatClusterSettings } from '../../cli/commands/settings.ts'
+import { ChildrenChangeDescriber, DataChangeDescriber } from '../../cli/commands/znode/watch.ts'
+import {
+  describeSafetyReduction,
+  refuseUnconfirmedSafetyReduction,
+} from '../../cli/options/weaker-durability.ts'
 import type { ServerStatus } from '../../client/index.ts'
 import { NO_ORDERS } from '../../coordinator/manager/view.ts'
 import type { Member } from '../../protocol/chain-config.ts'
@@ -61,7 +70,7 @@ describe('status', () => {
   ]
 
   test('one line for each chain, by its newest epoch', () => {
-    expect(chainsOf(servers).map(chainLine)).toEqual([
+    expect(collectReportedChains(servers).map(formatChainLine)).toEqual([
       'c0, epoch 4: n2 -> n1 (not serving) -> n3 (leaving)  <- n4 joining',
     ])
   })
@@ -71,13 +80,13 @@ describe('status', () => {
       const cluster = { ...CLUSTER, replicationFactor, revision }
       return { server: 'n6', status: statusOfServer('n6', { replicas: [replica({})], cluster }), error: null }
     }
-    const line = (...those: ServerStatus[]) => chainsOf(those).map(chainLine)[0]
+    const line = (...those: ServerStatus[]) => collectReportedChains(those).map(formatChainLine)[0]
     expect(line(knows(3, 1), knows(5, 2))).toMatch(/<- n4 joining; 1 of 5 members serve$/)
     expect(line(knows(1, 3), knows(5, 2))).toMatch(/<- n4 joining$/)
   })
 
   test('a row for every replica in chain order, and for every server that has none', () => {
-    const rows = replicaTable(chainsOf(servers), servers)
+    const rows = formatReplicaTable(collectReportedChains(servers), servers)
       .split('\n')
       .filter((line) => line.startsWith('│'))
       .slice(1)
@@ -98,7 +107,7 @@ describe('status', () => {
       status: statusOfServer('n2', { leaseMs, hearsCoordinators: leaseMs > 0, replicas: [replica({})] }),
       error: null,
     })
-    const alarms = (...those: ServerStatus[]) => alarmsOf(chainsOf(those), those)
+    const alarms = (...those: ServerStatus[]) => listClusterAlarms(collectReportedChains(those), those)
     expect(alarms(running(0))).toEqual([
       expect.stringContaining('no server hears a majority'),
       'c0 takes no writes until n1 and n3, or the coordinators, are back',
@@ -112,7 +121,7 @@ describe('status', () => {
       status: statusOfServer(server, { version, isFull }),
       error: null,
     })
-    expect(alarmsOf([], [running('n1', '1.0.0', false), running('n2', '1.1.0', true)])).toEqual([
+    expect(listClusterAlarms([], [running('n1', '1.0.0', false), running('n2', '1.1.0', true)])).toEqual([
       'n2 is not ready: its disk is full: no chain can use it',
       expect.stringContaining('n2: its disk has 0 MiB free'),
       'several versions run: n1 1.0.0, n2 1.1.0',
@@ -120,7 +129,7 @@ describe('status', () => {
   })
 
   test('as JSON', () => {
-    const json = JSON.parse(JSON.stringify(statusJson(chainsOf(servers), servers)))
+    const json = JSON.parse(JSON.stringify(statusJson(collectReportedChains(servers), servers)))
     expect(json.chains[0]).toMatchObject({ chain: 'c0', epoch: 4, joining: { server: 'n4' } })
     expect(
       json.chains[0].replicas.map((row: { server: string; lag: number }) => [row.server, row.lag]),
@@ -134,7 +143,7 @@ describe('status', () => {
 
   test('c10 follows c2', () => {
     const chains = ['c10', 'c2'].map((chain) => replica({ chain: asChainId(chain) }))
-    expect(chainsOf([answer('n1', ...chains)]).map(({ chain }) => chain)).toEqual(['c2', 'c10'])
+    expect(collectReportedChains([answer('n1', ...chains)]).map(({ chain }) => chain)).toEqual(['c2', 'c10'])
   })
 })
 
@@ -154,7 +163,7 @@ const registration = (
   draining: false,
 })
 
-function tree(members: readonly Member[], servers: readonly ServerRegistration[]): ClusterTree {
+function tree(members: readonly Member[], servers: readonly ServerRegistration[]): ClusterMetadata {
   const slots = [[0, 16_383]] as const
   return {
     removed: [],
@@ -185,30 +194,34 @@ function tree(members: readonly Member[], servers: readonly ServerRegistration[]
 describe('what drain and add wait for', () => {
   test('drain: until the server is in no chain; the manager says why it takes long', () => {
     const both = tree([member('n1'), member('n2')], [registration('n1'), registration('n2')])
-    expect(stillIn(both, 'n1')).toBe('n1 is in c0: n1 -> n2')
-    expect(stillIn(both, 'n3')).toBeNull()
+    expect(describeRemainingChains(both, 'n1')).toBe('n1 is in c0: n1 -> n2')
+    expect(describeRemainingChains(both, 'n3')).toBeNull()
     const notes = [{ chain: asChainId('c0'), reason: 'nobody else serves it' }]
-    expect(stillIn({ ...both, notes }, 'n1')).toBe('n1 is in c0: n1 -> n2; nobody else serves it')
+    expect(describeRemainingChains({ ...both, notes }, 'n1')).toBe(
+      'n1 is in c0: n1 -> n2; nobody else serves it',
+    )
   })
 
   test('add: until it serves, or until no chain needs it', () => {
     const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
-    expect(notYetMember(tree([member('n1'), member('n2')], servers), 'n3')).toBeNull()
-    expect(notYetMember(tree([member('n1'), member('n2')], servers), 'n2')).toBeNull()
-    expect(notYetMember(tree([member('n1')], servers), 'n2')).toMatch(/members are missing in c0/)
-    expect(notYetMember(tree([member('n1'), member('n2', { serving: false })], servers), 'n2')).toMatch(
-      /not serving/,
-    )
-    expect(notYetMember(tree([member('n1')], []), 'n2')).toMatch(/not registered/)
+    expect(describePendingJoin(tree([member('n1'), member('n2')], servers), 'n3')).toBeNull()
+    expect(describePendingJoin(tree([member('n1'), member('n2')], servers), 'n2')).toBeNull()
+    expect(describePendingJoin(tree([member('n1')], servers), 'n2')).toMatch(/members are missing in c0/)
+    expect(
+      describePendingJoin(tree([member('n1'), member('n2', { serving: false })], servers), 'n2'),
+    ).toMatch(/not serving/)
+    expect(describePendingJoin(tree([member('n1')], []), 'n2')).toMatch(/not registered/)
     const notes = [{ chain: asChainId('c0'), reason: 'n2 is on probation' }]
-    expect(notYetMember({ ...tree([member('n1')], servers), notes }, 'n2')).toMatch(/; n2 is on probation$/)
+    expect(describePendingJoin({ ...tree([member('n1')], servers), notes }, 'n2')).toMatch(
+      /; n2 is on probation$/,
+    )
   })
 })
 
 test('scale and rebalance wait until the slots have arrived, and fail if their orders are cancelled', () => {
   const idle = tree([member('n1')], [])
   const waitingFor = (to: string) => {
-    const underWay = ordersUnderWay()
+    const underWay = trackPendingSlotMoves()
     const slotOrders = [{ name: 'order-1', to: asChainId(to), slots: [[0, 99] as const] }]
     expect(underWay({ ...idle, slotOrders })).toBe(`${to} will get more slots`)
     return underWay
@@ -221,20 +234,22 @@ describe('scale', () => {
   const options: ClusterOptions = { ...CLUSTER, replicationFactor: 3 }
 
   test('changes all chains, or one', () => {
-    expect(withReplicas(options, 5, undefined)).toEqual({ replicationFactor: 5, chainReplicas: {} })
-    const one = withReplicas(options, 5, 'c2')
+    expect(withReplicationFactor(options, 5, undefined)).toEqual({ replicationFactor: 5, chainReplicas: {} })
+    const one = withReplicationFactor(options, 5, 'c2')
     expect(one).toEqual({ chainReplicas: { c2: 5 } })
-    expect(withReplicas({ ...options, ...one }, 4, 'c1')).toEqual({ chainReplicas: { c1: 4, c2: 5 } })
-    expect(withReplicas({ ...options, ...one }, 3, 'c2')).toEqual({ chainReplicas: {} })
+    expect(withReplicationFactor({ ...options, ...one }, 4, 'c1')).toEqual({
+      chainReplicas: { c1: 4, c2: 5 },
+    })
+    expect(withReplicationFactor({ ...options, ...one }, 3, 'c2')).toEqual({ chainReplicas: {} })
   })
 
   test('waits until each chain has exactly its members', () => {
     const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
-    expect(outOfShape(tree([member('n1'), member('n2')], servers), undefined)).toBeNull()
-    expect(outOfShape(tree([member('n1')], servers), undefined)).toBe('c0: n1 (2 are wanted)')
-    expect(outOfShape(tree([member('n1')], servers), 'c1')).toBeNull()
+    expect(describeUnfinishedScaling(tree([member('n1'), member('n2')], servers), undefined)).toBeNull()
+    expect(describeUnfinishedScaling(tree([member('n1')], servers), undefined)).toBe('c0: n1 (2 are wanted)')
+    expect(describeUnfinishedScaling(tree([member('n1')], servers), 'c1')).toBeNull()
     const three = [member('n1'), member('n2'), member('n3', { leaving: true })]
-    expect(outOfShape(tree(three, servers), 'c0')).toMatch(/n3 \(leaving\) \(2 are wanted\)$/)
+    expect(describeUnfinishedScaling(tree(three, servers), 'c0')).toMatch(/n3 \(leaving\) \(2 are wanted\)$/)
   })
 })
 
@@ -245,9 +260,9 @@ describe('settings', () => {
       { ...registration('n2'), durability: 'memory' as const, sessionTimeoutMs: 5000 },
     ]
     const now = tree([member('n1'), member('n2')], servers)
-    expect(notYetDurable(now)).toBe('n2 has memory, not sync yet')
-    expect(settingsText(now)).toMatch(/session-timeout .*2000 ms .*n2 keeps its own 5000 ms/)
-    expect(notYetDurable(tree([member('n1')], servers.slice(0, 1)))).toBeNull()
+    expect(describePendingDurability(now)).toBe('n2 has memory, not sync yet')
+    expect(formatClusterSettings(now)).toMatch(/session-timeout .*2000 ms .*n2 keeps its own 5000 ms/)
+    expect(describePendingDurability(tree([member('n1')], servers.slice(0, 1)))).toBeNull()
   })
 
   test('says why a server has another session timeout', () => {
@@ -259,20 +274,23 @@ describe('settings', () => {
         { ...registration('n3'), sessionTimeoutMs: 6000 },
       ],
     )
-    expect(timeoutRemarks(now)).toBe(
+    expect(describeTimeoutMismatches(now)).toBe(
       'n1 was granted 4000 ms; n2 has 5000 ms until its next start; n3 keeps its own 6000 ms',
     )
   })
 
   test('less safety for acknowledged writes needs a yes', () => {
     const options: ClusterOptions = { ...CLUSTER, replicationFactor: 3 }
-    const weaker = (change: Partial<ClusterOptions>) => whatGetsWeaker(options, { ...options, ...change })
+    const weaker = (change: Partial<ClusterOptions>) =>
+      describeSafetyReduction(options, { ...options, ...change })
     expect(weaker({ durability: 'memory' })).toMatch(/are lost if all machines lose power/)
     expect(weaker({ replicationFactor: 1 })).toMatch(/one copy/)
     expect(weaker({ chainReplicas: { [asChainId('c2')]: 1 } })).toMatch(/one copy/)
     expect(weaker({ replicationFactor: 2, sessionTimeoutMs: 5 })).toBeNull()
-    expect(whatGetsWeaker({ ...options, durability: 'memory' }, options)).toBeNull()
-    expect(() => refuseWeaker(options, { ...options, durability: 'memory' }, false)).toThrow(/--yes/)
+    expect(describeSafetyReduction({ ...options, durability: 'memory' }, options)).toBeNull()
+    expect(() =>
+      refuseUnconfirmedSafetyReduction(options, { ...options, durability: 'memory' }, false),
+    ).toThrow(/--yes/)
   })
 })
 
@@ -280,11 +298,11 @@ describe('rebalance', () => {
   test('shows the moves that the manager would make', () => {
     const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
     const crowded = tree([member('n1'), member('n2')], servers)
-    expect(planText(crowded)).toMatch(/^nothing to move/)
+    expect(formatRebalancePlan(crowded)).toMatch(/^nothing to move/)
     const zones = servers.map((server, i) => ({ ...server, zone: i < 2 ? 'a' : 'b' }))
-    const plan = planText(tree([member('n1'), member('n2')], zones))
+    const plan = formatRebalancePlan(tree([member('n1'), member('n2')], zones))
     expect(plan).toBe('1. n3 joins c0, and n1 leaves it: then its members use more zones')
-    const short = planText(tree([member('n1')], servers.slice(0, 1)))
+    const short = formatRebalancePlan(tree([member('n1')], servers.slice(0, 1)))
     expect(short).toMatch(/^nothing is moved before all chains are well: c0: n1 \(2 are wanted\)/)
   })
 
@@ -292,7 +310,7 @@ describe('rebalance', () => {
     const servers = ['n1', 'n2', 'n3'].map((id, i) => ({ ...registration(id), zone: i < 2 ? 'a' : 'b' }))
     const demotion = { chain: asChainId('c0'), server: asServerId('n3'), why: '', lengthMs: 10_000 }
     const planOf = (isOver: boolean) =>
-      planText({
+      formatRebalancePlan({
         ...tree([member('n1'), member('n2')], servers),
         probations: [{ ...demotion, cause: 'slow', isOver }],
       })
@@ -304,7 +322,7 @@ describe('rebalance', () => {
     const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
     const planOf = (...chains: string[][]) => {
       const { options, ...rest } = tree([], servers)
-      return planText({
+      return formatRebalancePlan({
         ...rest,
         options: { ...options, chainCount: chains.length, replicationFactor: chains[0]?.length ?? 0 },
         chains: chains.map((names, i) => {
@@ -332,7 +350,7 @@ describe('reset', () => {
   test('shows who holds what, the newest first, and who cannot be asked', () => {
     const [znode] = lost.chains
     if (znode === undefined) throw new Error('no chain')
-    const text = candidatesText(lost, znode)
+    const text = formatResetCandidates(lost, znode)
     const positions = ['n3', 'n2', 'n4', 'n1'].map((server) => text.indexOf(`│ ${server} `))
     expect(positions).toEqual([...positions].sort((a, b) => a - b))
     expect(text).toMatch(/n4 .*holds nothing of it/)
@@ -343,9 +361,13 @@ describe('reset', () => {
     const [znode] = lost.chains
     if (znode === undefined) throw new Error('no chain')
     const order = { server: asServerId('n3'), incarnation: asIncarnation(1) }
-    expect(foresee(lost, znode, order)).toMatchObject({ config: { epoch: 6, members: [{ server: 'n3' }] } })
+    expect(predictChainReset(lost, znode, order)).toMatchObject({
+      config: { epoch: 6, members: [{ server: 'n3' }] },
+    })
     const alive = tree([member('n1')], [holding('n1', 5, 100), holding('n3', 5, 80)])
-    expect(foresee(alive, znode, order)).toMatchObject({ refused: expect.stringContaining('n1 is alive') })
+    expect(predictChainReset(alive, znode, order)).toMatchObject({
+      refused: expect.stringContaining('n1 is alive'),
+    })
   })
 })
 
@@ -356,7 +378,7 @@ describe('znode watch', () => {
   })
 
   test('tells what has happened to the data', () => {
-    const story = new DataStory()
+    const story = new DataChangeDescriber()
     const types = [null, null, znode(1, 1), znode(1, 1), znode(1, 2), znode(5, 5), null].map((next) =>
       story.next(next).map(({ type }) => type),
     )
@@ -372,7 +394,7 @@ describe('znode watch', () => {
   })
 
   test('and to the children', () => {
-    const story = new ChildrenStory()
+    const story = new ChildrenChangeDescriber()
     expect(story.next(['a', 'b'])).toEqual([{ type: 'children', children: ['a', 'b'] }])
     expect(story.next(['b', 'c'])).toEqual([
       { type: 'child-deleted', child: 'a' },

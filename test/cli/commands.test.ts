@@ -2,10 +2,10 @@
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
-import { commandsFor } from '../../cli/commands.ts'
+import { loadCommands } from '../../cli/commands.ts'
 
 const wordsOf = async (first: string): Promise<string[]> =>
-  (await commandsFor(first)).flatMap(({ command, aliases = [] }) =>
+  (await loadCommands(first)).flatMap(({ command, aliases = [] }) =>
     [command, aliases].flat().map((form) => form?.split(' ')[0] ?? ''),
   )
 

@@ -1,7 +1,12 @@
 import { expect, test } from 'vitest'
-import { chainsOf } from '../../cli/cluster/cluster-status.ts'
-import { healthText } from '../../cli/commands/health.ts'
-import { type Findings, problemsOf, progressOf, type SeenCoordinator } from '../../cli/health/problems.ts'
+import { collectReportedChains } from '../../cli/cluster/cluster-status.ts'
+import { formatHealthReport } from '../../cli/commands/health.ts'
+import {
+  type CoordinatorHealth,
+  describeHealthProblems,
+  describeOngoingWork,
+  type HealthFindings,
+} from '../../cli/health/problems.ts'
 import type { ServerStatus } from '../../client/index.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
@@ -18,7 +23,7 @@ function answer(server: string, more: object = {}, replica: object = {}): Server
   return { server, status, error: null }
 }
 
-const coordinator = (more: Partial<SeenCoordinator> = {}): SeenCoordinator => ({
+const coordinator = (more: Partial<CoordinatorHealth> = {}): CoordinatorHealth => ({
   client: 'a:2181',
   answers: true,
   serves: true,
@@ -28,8 +33,8 @@ const coordinator = (more: Partial<SeenCoordinator> = {}): SeenCoordinator => ({
   ...more,
 })
 
-const seen = (servers: readonly ServerStatus[], more: Partial<Findings> = {}): Findings => ({
-  chains: chainsOf(servers),
+const seen = (servers: readonly ServerStatus[], more: Partial<HealthFindings> = {}): HealthFindings => ({
+  chains: collectReportedChains(servers),
   servers,
   coordinators: [coordinator()],
   certificates: new Map([['n1', 80]]),
@@ -39,8 +44,8 @@ const seen = (servers: readonly ServerStatus[], more: Partial<Findings> = {}): F
 const three = [answer('n1'), answer('n2'), answer('n3')]
 
 test('a healthy cluster has no problems', () => {
-  expect(problemsOf(seen(three))).toEqual([])
-  const text = healthText(seen(three), [])
+  expect(describeHealthProblems(seen(three))).toEqual([])
+  const text = formatHealthReport(seen(three), [])
   expect(text).toMatch(/coordinator a:2181 .* leader .* 1\.0\.0/)
   expect(text).toMatch(/n1 .* connected .* 8192 .* 128 .* 80 days/)
   expect(text).toMatch(/all is well$/)
@@ -48,19 +53,19 @@ test('a healthy cluster has no problems', () => {
 
 test('a server that was replaced is no problem', () => {
   const replaced: ServerStatus = { server: 'n9', status: null, error: new Error('no reply') }
-  expect(problemsOf(seen([...three, replaced]))).toEqual([])
+  expect(describeHealthProblems(seen([...three, replaced]))).toEqual([])
 })
 
 test('the session timeout of each server is shown, and may differ from the setting', () => {
   const n2 = { server: 'n2', sessionTimeoutMs: 7000, followedTimeoutMs: 7000 } as ServerRegistration
   const findings = seen(three, { tree: { options: CLUSTER, servers: new Map([['n2', n2]]) } })
-  expect(healthText(findings, [])).toMatch(/n2 .* 128 .* 7000/)
-  expect(problemsOf(findings)).toEqual([])
+  expect(formatHealthReport(findings, [])).toMatch(/n2 .* 128 .* 7000/)
+  expect(describeHealthProblems(findings)).toEqual([])
 })
 
 const dead: ServerStatus = { server: 'n3', status: null, error: new Error('no reply') }
 
-test.each<[string, Findings, RegExp]>([
+test.each<[string, HealthFindings, RegExp]>([
   ['a dead server', seen([answer('n1'), dead]), /^n3 does not answer: start it/],
   ['no server to ask', seen([]), /^no data server was asked/],
   ['no server at all', seen([dead]), /^no data server answers/],
@@ -120,12 +125,12 @@ test.each<[string, Findings, RegExp]>([
     /^c0 is down$/,
   ],
 ])('%s is told, with what to do', (_, findings, problem) => {
-  expect(problemsOf(findings)).toContainEqual(expect.stringMatching(problem))
+  expect(describeHealthProblems(findings)).toContainEqual(expect.stringMatching(problem))
 })
 
 test('a move of slots that goes well is shown, and is no problem', () => {
   const notes = [{ chain: 'c1', reason: 'c1 has copied 4096 bytes', isProgress: true }]
   const findings = seen([answer('n1', { managerNotes: { zxid: 1, notes } })])
-  expect(progressOf(findings)).toEqual(['c1 has copied 4096 bytes'])
-  expect(problemsOf(findings)).not.toContain('c1 has copied 4096 bytes')
+  expect(describeOngoingWork(findings)).toEqual(['c1 has copied 4096 bytes'])
+  expect(describeHealthProblems(findings)).not.toContain('c1 has copied 4096 bytes')
 })

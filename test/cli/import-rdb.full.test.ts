@@ -7,7 +7,7 @@ import { Redis } from 'ioredis'
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { Crc64 } from '../../redis/rdb/crc64.ts'
-import { splitLine } from '../../redis/resp/request-reader.ts'
+import { splitInlineCommand } from '../../redis/resp/request-reader.ts'
 import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 import { stateAt } from './redis-state.ts'
@@ -79,7 +79,7 @@ function recipe(heading: string): Promise<Ended> {
 async function fill(port: number, more: readonly string[] = []): Promise<void> {
   const wire = await RedisWire.open(port)
   for (const line of [...more, ...readFileSync(fixture('common.txt'), 'latin1').trim().split('\n')]) {
-    wire.send(encodeRequest(splitLine(line) ?? []))
+    wire.send(encodeRequest(splitInlineCommand(line) ?? []))
     expect(await wire.reply(), line).not.toMatch(/^-/)
   }
   wire.close()

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { refuseOpenBind } from '../../cli/options/open-binds.ts'
+import { refuseInsecureBind } from '../../cli/options/open-binds.ts'
 
 const open = { insecure: false }
-const tried = (args: Parameters<typeof refuseOpenBind>[0], host: string) =>
-  refuseOpenBind(args, host, '--host').then(
+const tried = (args: Parameters<typeof refuseInsecureBind>[0], host: string) =>
+  refuseInsecureBind(args, host, '--host').then(
     () => 'listens',
     (error: Error) => error.message,
   )

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { MemorySource } from '../../redis/rdb/bytes.ts'
 import { Crc64 } from '../../redis/rdb/crc64.ts'
-import { itemsOfRdb } from '../../redis/rdb/items.ts'
+import { readRdbItems } from '../../redis/rdb/items.ts'
 import { RdbError } from '../../redis/rdb/rdb-error.ts'
 
 const fixture = (name: string) => readFileSync(join(import.meta.dirname, 'rdb', `${name}.rdb`))
@@ -24,7 +24,7 @@ class FileInMemory extends MemorySource {
 
 /** Reads a whole file. @returns the type of each item, or the reason why the item is rejected. */
 const read = (bytes: Buffer): string[] =>
-  Array.from(itemsOfRdb(new FileInMemory(bytes)), (item) => {
+  Array.from(readRdbItems(new FileInMemory(bytes)), (item) => {
     if (item.type === 'other') return item.what
     return item.value.type === 'unsupported' ? item.value.reason : item.value.type
   })

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { Importer, type Store } from '../../cli/records/importer.ts'
-import { linesOf } from '../../cli/records/ndjson.ts'
+import { type ImportDestination, Importer } from '../../cli/records/importer.ts'
+import { readNumberedLines } from '../../cli/records/ndjson.ts'
 import { type ImportRecord, parseRecord } from '../../cli/records/record.ts'
 import type { WriteOutcome } from '../../client/index.ts'
 import { StoreError } from '../../protocol/errors.ts'
@@ -12,7 +12,7 @@ async function* chunks(...texts: string[]): AsyncGenerator<Buffer, void, void> {
 
 async function lines(max: number, ...texts: string[]): Promise<[number, string | null][]> {
   const found: [number, string | null][] = []
-  for await (const { number, bytes } of linesOf(chunks(...texts), max))
+  for await (const { number, bytes } of readNumberedLines(chunks(...texts), max))
     found.push([number, bytes === null ? null : bytes.toString()])
   return found
 }
@@ -169,7 +169,7 @@ describe('the importer', () => {
     async (story) => {
       const store = new HeldStore()
       const groups: string[] = []
-      const client: Store = {
+      const client: ImportDestination = {
         ...store.client,
         chainOf: (key) => String(key).charAt(0),
         async transaction({ write = [] }) {
@@ -205,7 +205,7 @@ describe('the importer', () => {
 
   test('members that are too much for one write are stored in halves, and only the first replaces', async () => {
     const written: string[] = []
-    const client: Store = {
+    const client: ImportDestination = {
       ...new HeldStore().client,
       putMembers: async ({ members, more }) => {
         if (members.length > 2) throw new StoreError('TOO_LARGE', 'too much at once')
@@ -220,7 +220,7 @@ describe('the importer', () => {
   })
 
   test('after a failure within a list, it goes on with the first line of the list', async () => {
-    const client: Store = {
+    const client: ImportDestination = {
       ...new HeldStore().client,
       putMembers: async ({ more }) => {
         if (more) throw new StoreError('TIMEOUT', 'no answer')

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { createCluster } from '../../coordinator/manager-process/cluster-znode.ts'
-import { readOldTree, writeTree } from '../../coordinator/manager-process/write-tree.ts'
+import { readOldTree, writeRecoveredTree } from '../../coordinator/manager-process/write-tree.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
 import { Ensemble } from '../coordinator/process/ensemble.ts'
@@ -21,7 +21,10 @@ test('a manager that founds a cluster while the old one is being recovered does 
     }
     const empty = await readOldTree(client)
     await createCluster(client, { ...CLUSTER, clusterId: 'new' })
-    await writeTree(client, empty, { options: { ...CLUSTER, clusterId: 'old' }, configurations: [config] })
+    await writeRecoveredTree(client, empty, {
+      options: { ...CLUSTER, clusterId: 'old' },
+      configurations: [config],
+    })
     const { cluster, chains } = await readOldTree(client)
     expect(cluster?.options.clusterId).toBe('old')
     expect(chains.map((chain) => chain.config?.epoch)).toEqual([7])

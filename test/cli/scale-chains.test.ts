@@ -5,8 +5,8 @@
 
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
-import { slotOrderStep } from '../../coordinator/manager-process/chain-orders.ts'
-import { ensureFolders } from '../../coordinator/manager-process/cluster-znode.ts'
+import { createSlotOrderStep } from '../../coordinator/manager-process/chain-orders.ts'
+import { ensureParentZnodes } from '../../coordinator/manager-process/cluster-znode.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import { chainPath, PATHS } from '../../runtime/cluster-znodes.ts'
 import { Ensemble } from '../coordinator/process/ensemble.ts'
@@ -24,7 +24,7 @@ beforeAll(async () => {
   const { host, port } = ensemble.addressOf(1)
   servers = `${host}:${port}`
   client = coordinator({ servers })
-  await ensureFolders(client)
+  await ensureParentZnodes(client)
   await client.create(PATHS.cluster, JSON.stringify({ ...CLUSTER, chainCount: 2 }))
   const removed = { ...fakeChain({ chain: 'c1', servers: [] }), slots: [], removed: true }
   await client.create(chainPath('c0'), JSON.stringify(fakeChain({ chain: 'c0', servers: ['n1'] })))
@@ -62,7 +62,7 @@ test('an order that is too long is refused with the number of chains that fit, a
 
 test('`slots cancel` deletes all orders at once', async () => {
   const cancel = () => catenary(['slots', 'cancel', '--wait', '--coordinator', servers, '--timeout', '60s'])
-  await client.multi([slotOrderStep({ to: asChainId('c2'), slots: [[0, 9]] })])
+  await client.multi([createSlotOrderStep({ to: asChainId('c2'), slots: [[0, 9]] })])
   expect(await cancel()).toMatchObject({
     status: 0,
     stdout: expect.stringContaining('is cancelled: c2 was to get 0-9\n'),

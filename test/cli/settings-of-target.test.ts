@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { profilePath, writeProfile } from '../../cli/target/profile.ts'
-import { settingsOf } from '../../cli/target/settings.ts'
+import { resolveConnectionSettings } from '../../cli/target/settings.ts'
 
 type Options = Readonly<Record<string, string>>
 
@@ -27,7 +27,13 @@ function settings(flags: Options, variables: Options = {}) {
   process.argv = ['node', 'catenary', ...Object.entries(flags).map(([name, value]) => `--${name}=${value}`)]
   for (const [name, value] of Object.entries(variables))
     vi.stubEnv(`CATENARY_${name.toUpperCase().replaceAll('-', '_')}`, value)
-  return settingsOf({ timeout: '1s', cluster: 'catenary', transport: 'tcp', ...variables, ...flags })
+  return resolveConnectionSettings({
+    timeout: '1s',
+    cluster: 'catenary',
+    transport: 'tcp',
+    ...variables,
+    ...flags,
+  })
 }
 
 const logIn = () =>

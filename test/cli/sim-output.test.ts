@@ -1,35 +1,45 @@
 import { resolve } from 'node:path'
 import { expect, test } from 'vitest'
-import { verdictLines } from '../../cli/check/verdict-text.ts'
-import { againCommand, faultLines } from '../../cli/sim/one.ts'
-import { repeatCommand, thisProgram, whatFailed } from '../../cli/sim/repeat.ts'
-import { check } from '../../sim/checker/check.ts'
+import { formatVerdictLines } from '../../cli/check/verdict-text.ts'
+import { formatInjectedFaults, replayCommandWithShrinking } from '../../cli/sim/one-seed.ts'
+import {
+  formatSimulationFailure,
+  programInvocation,
+  replayCommandLine,
+} from '../../cli/sim/replay-command.ts'
+import { checkLinearizability } from '../../sim/checker/check.ts'
 import type { Operation } from '../../sim/checker/operations.ts'
 
 const LONG_KEY = `{18}a${'.'.repeat(4091)}`
 
 test('the command that repeats a seed starts the same program', () => {
-  expect(thisProgram('/usr/lib/node_modules/.bin/catenary')).toBe('npx catenary')
-  expect(thisProgram(resolve('dist/cli/main.js'))).toBe('node dist/cli/main.js')
-  expect(thisProgram('/some where/cli/main.js')).toBe("node '/some where/cli/main.js'")
-  expect(repeatCommand(7, { faults: ['crash'], clients: 8 })).toMatch(
+  expect(programInvocation('/usr/lib/node_modules/.bin/catenary')).toBe('npx catenary')
+  expect(programInvocation(resolve('dist/cli/main.js'))).toBe('node dist/cli/main.js')
+  expect(programInvocation('/some where/cli/main.js')).toBe("node '/some where/cli/main.js'")
+  expect(replayCommandLine(7, { faults: ['crash'], clients: 8 })).toMatch(
     / sim --seed 7 --faults crash --clients 8$/,
   )
 })
 
 test('a run that was shrunk is repeated with the faults that are left', () => {
   const choice = { options: {}, planFile: null, shrink: false, out: 'failure' }
-  expect(againCommand(1, choice)).toMatch(/ sim --seed 1$/)
-  expect(againCommand(1, { ...choice, shrink: true })).toMatch(/ sim --seed 1 --plan failure\/plan.json$/)
-  expect(againCommand(1, { ...choice, planFile: 'a.json' })).toMatch(/ sim --seed 1 --plan a.json$/)
-  expect(againCommand(1, { ...choice, shrink: true, out: null })).toMatch(/ --seed 1 --shrink --out failure$/)
+  expect(replayCommandWithShrinking(1, choice)).toMatch(/ sim --seed 1$/)
+  expect(replayCommandWithShrinking(1, { ...choice, shrink: true })).toMatch(
+    / sim --seed 1 --plan failure\/plan.json$/,
+  )
+  expect(replayCommandWithShrinking(1, { ...choice, planFile: 'a.json' })).toMatch(
+    / sim --seed 1 --plan a.json$/,
+  )
+  expect(replayCommandWithShrinking(1, { ...choice, shrink: true, out: null })).toMatch(
+    / --seed 1 --shrink --out failure$/,
+  )
 })
 
 test('only faults that happened are listed, at their times in the trace', () => {
   const crash = (atMs: number) =>
     ({ kind: 'crash', atMs, fault: { type: 'coordinator-outage', downMs: 5 } }) as const
   const plan = { actions: [crash(1_000), crash(2_000), crash(3_000)] } as never
-  expect(faultLines({ plan, faultsDone: 1, faultsFromSeconds: 3.5 })).toEqual([
+  expect(formatInjectedFaults({ plan, faultsDone: 1, faultsFromSeconds: 3.5 })).toEqual([
     '  faults: 1 (2 more were planned for after the failure)',
     '    4.500 s: coordinator-outage downMs=5',
   ])
@@ -37,7 +47,7 @@ test('only faults that happened are listed, at their times in the trace', () => 
 
 test('a failure has its virtual time, and long keys are cut', () => {
   const failure = { kind: 'stuck', what: `no answer for ${LONG_KEY}`, details: '', atSeconds: 7.5 } as const
-  const text = whatFailed(failure)
+  const text = formatSimulationFailure(failure)
   expect(text).toMatch(
     /^stuck at 7\.500000 s of virtual time: no answer for \{18\}a\.+…\(4096 characters\)…\.+$/,
   )
@@ -55,8 +65,8 @@ test('keys that were not checked are counted, not shown as wrong', () => {
       return: id + 0.5,
     }) as never
   const many = Array.from({ length: 9 }, (_, i) => read(i + 2, 'b', null))
-  const verdict = check([read(1, LONG_KEY, 'never written'), ...many], { model: 'key-value' })
-  const text = verdictLines('file', verdict, null, 0).join('\n')
+  const verdict = checkLinearizability([read(1, LONG_KEY, 'never written'), ...many], { model: 'key-value' })
+  const text = formatVerdictLines('file', verdict, null, 0).join('\n')
   expect(text).toContain('1 other part: not checked, because another part is not linearizable')
   expect(text).not.toContain('key "b"')
   expect(text.length).toBeLessThan(1_000)

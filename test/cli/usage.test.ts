@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import yargs, { type CommandModule } from 'yargs'
-import { usageErrorOf } from '../../cli/options/parse-values.ts'
+import { usageErrorMessage } from '../../cli/options/parse-values.ts'
 import { catenary, eachOf } from './run-catenary.ts'
 
 const DIRECTORY = mkdtempSync(join(tmpdir(), 'catenary-usage-'))
@@ -128,7 +128,7 @@ test.each<[args: string[], says: RegExp]>([
     .fail(false)
     .parseAsync()
     .catch((error: unknown) => error)
-  expect(usageErrorOf(outcome)).toMatch(says)
+  expect(usageErrorMessage(outcome)).toMatch(says)
 })
 
 test('what cannot be understood ends with status 2 and says what would be', async () => {

@@ -3,16 +3,16 @@ import {
   addUser,
   changeUser,
   listUsers,
+  parseGrants,
+  parseUserName,
   removeUser,
-  toGrants,
-  toUserName,
   withGrants,
   withoutGrants,
 } from '../../cli/cluster/users.ts'
 import { UsageError } from '../../cli/options/parse-values.ts'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
-import { textOfGrant } from '../../protocol/access.ts'
-import { newRecord } from '../../runtime/security/passwords.ts'
+import { grantToText } from '../../protocol/access.ts'
+import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import type { UserZnode } from '../../runtime/security/user-znode.ts'
 import { TinyCoordinator } from '../coordinator/manager-process/tiny-coordinator.ts'
 
@@ -23,7 +23,7 @@ let znode: UserZnode
 beforeAll(async () => {
   await tiny.start()
   client = coordinator({ servers: tiny.address })
-  znode = { grants: toGrants(['write:a/']), record: await newRecord('x', 4096) }
+  znode = { grants: parseGrants(['write:a/']), record: await newPasswordRecord('x', 4096) }
 })
 
 afterAll(async () => {
@@ -31,25 +31,26 @@ afterAll(async () => {
   await tiny.stop()
 })
 
-const texts = (grants: UserZnode['grants']) => grants.map(textOfGrant)
+const texts = (grants: UserZnode['grants']) => grants.map(grantToText)
 
 describe('grants, as people write them', () => {
   test('are added once, and taken away only where they are', () => {
-    const had = toGrants(['read:', 'write:usérs/'])
-    expect(texts(withGrants(had, toGrants(['read:', 'admin:x', 'admin:x'])))).toEqual([
+    const had = parseGrants(['read:', 'write:usérs/'])
+    expect(texts(withGrants(had, parseGrants(['read:', 'admin:x', 'admin:x'])))).toEqual([
       'read:',
       'write:usérs/',
       'admin:x',
     ])
-    expect(texts(withoutGrants(had, toGrants(['read:'])))).toEqual(['write:usérs/'])
-    expect(() => withoutGrants(had, toGrants(['read:x']))).toThrow(/there are read:, write:usérs\//)
+    expect(texts(withoutGrants(had, parseGrants(['read:'])))).toEqual(['write:usérs/'])
+    expect(() => withoutGrants(had, parseGrants(['read:x']))).toThrow(/there are read:, write:usérs\//)
   })
 
   test('what is none is refused with an example', () => {
-    for (const text of ['read', 'reader:x', '', 'x:read']) expect(() => toGrants([text])).toThrow(UsageError)
-    expect(() => toGrants(['users/'])).toThrow(/such as write:users\//)
-    expect(() => toUserName('member')).toThrow(/servers of the cluster/)
-    expect(() => toUserName('a/b')).toThrow(UsageError)
+    for (const text of ['read', 'reader:x', '', 'x:read'])
+      expect(() => parseGrants([text])).toThrow(UsageError)
+    expect(() => parseGrants(['users/'])).toThrow(/such as write:users\//)
+    expect(() => parseUserName('member')).toThrow(/servers of the cluster/)
+    expect(() => parseUserName('a/b')).toThrow(UsageError)
   })
 })
 
@@ -57,18 +58,18 @@ test('a user is added, changed and removed; each error says what to do', async (
   expect(await listUsers(client)).toEqual([])
   await addUser(client, 'ann', znode)
   await expect(addUser(client, 'ann', znode)).rejects.toThrow(/exists already.*passwd/)
-  const grants = toGrants(['read:b/'])
+  const grants = parseGrants(['read:b/'])
   await Promise.all(
     ['c/', 'd/', 'e/'].map((prefix) =>
       changeUser(client, 'ann', (had) => ({
         ...had,
-        grants: withGrants(had.grants, toGrants([`read:${prefix}`])),
+        grants: withGrants(had.grants, parseGrants([`read:${prefix}`])),
       })),
     ),
   )
   const [ann] = await listUsers(client)
   expect(texts(ann?.znode?.grants ?? []).sort()).toEqual(['read:c/', 'read:d/', 'read:e/', 'write:a/'])
-  const many = toGrants(Array.from({ length: 65 }, (_, i) => `read:${i}`))
+  const many = parseGrants(Array.from({ length: 65 }, (_, i) => `read:${i}`))
   await expect(changeUser(client, 'ann', (had) => ({ ...had, grants: many }))).rejects.toThrow(
     /at most 64 grants/,
   )

@@ -1,47 +1,56 @@
 import { describe, expect, test } from 'vitest'
-import { toPath } from '../../cli/coordinators/znodes.ts'
-import { shield, unshield } from '../../cli/options/dash-arguments.ts'
-import { toConsistency, toDuration, toWhole, UsageError } from '../../cli/options/parse-values.ts'
-import { quoted, showLine, showText } from '../../cli/output/bytes-as-text.ts'
-import { jsonBytes } from '../../cli/records/json-records.ts'
+import { parseZnodePath } from '../../cli/coordinators/znodes.ts'
+import { escapeDashArguments, unescapeDashArguments } from '../../cli/options/dash-arguments.ts'
+import {
+  parseConsistencyOption,
+  parseDurationMs,
+  parseWholeNumber,
+  UsageError,
+} from '../../cli/options/parse-values.ts'
+import { escapeForTerminal, escapeToOneLine, quoteForMessage } from '../../cli/output/bytes-as-text.ts'
+import { bytesToJsonField } from '../../cli/records/json-records.ts'
 
 describe('what people write', () => {
   test('durations need a unit', () => {
-    expect(['500ms', '10s', '1.5m', '2h', '7d'].map((text) => toDuration(text, '--x'))).toEqual([
+    expect(['500ms', '10s', '1.5m', '2h', '7d'].map((text) => parseDurationMs(text, '--x'))).toEqual([
       500, 10_000, 90_000, 7_200_000, 604_800_000,
     ])
     for (const text of ['10', '0s', '-1s', '1w', '', 's'])
-      expect(() => toDuration(text, '--x')).toThrow(UsageError)
+      expect(() => parseDurationMs(text, '--x')).toThrow(UsageError)
   })
 
   test('whole numbers', () => {
-    expect([toWhole('-5', 'by'), toWhole('+5', 'by'), toWhole('007', 'by')]).toEqual([-5, 5, 7])
+    expect([
+      parseWholeNumber('-5', 'by'),
+      parseWholeNumber('+5', 'by'),
+      parseWholeNumber('007', 'by'),
+    ]).toEqual([-5, 5, 7])
     for (const text of ['1e3', '1.0', '', 'x', '9007199254740992'])
-      expect(() => toWhole(text, 'by')).toThrow(UsageError)
-    expect(() => toWhole('0', '--limit', 1)).toThrow(/from 1 on/)
+      expect(() => parseWholeNumber(text, 'by')).toThrow(UsageError)
+    expect(() => parseWholeNumber('0', '--limit', 1)).toThrow(/from 1 on/)
   })
 
   test('consistency', () => {
-    expect(['strong', 'eventual', 'age:500', 'versions:0'].map(toConsistency)).toEqual([
+    expect(['strong', 'eventual', 'age:500', 'versions:0'].map(parseConsistencyOption)).toEqual([
       'strong',
       'eventual',
       { maxAgeMs: 500 },
       { maxVersions: 0 },
     ])
     for (const text of ['age', 'age:0', 'age:x', 'versions:-1', ''])
-      expect(() => toConsistency(text)).toThrow(UsageError)
+      expect(() => parseConsistencyOption(text)).toThrow(UsageError)
   })
 
   test('paths', () => {
-    expect(['/', '/a', '/a/b/'].map(toPath)).toEqual(['/', '/a', '/a/b'])
-    for (const text of ['', 'a', '/a//b']) expect(() => toPath(text)).toThrow(UsageError)
+    expect(['/', '/a', '/a/b/'].map(parseZnodePath)).toEqual(['/', '/a', '/a/b'])
+    for (const text of ['', 'a', '/a//b']) expect(() => parseZnodePath(text)).toThrow(UsageError)
   })
 
   test('words with a dash pass where they are meant as words', () => {
-    const words = shield(['put', '--if-absent', '-', '--', '-k', 'v', '--'])
+    const words = escapeDashArguments(['put', '--if-absent', '-', '--', '-k', 'v', '--'])
     expect(words).toEqual(['put', '--if-absent', '\0-', '\0-k', 'v', '\0--'])
     const argv = { _: ['put'], $0: 'catenary', key: words[3], rest: [words[2], 'v', 3] }
-    unshield(argv)
+    unescapeDashArguments(argv)
     expect(argv).toEqual({ _: ['put'], $0: 'catenary', key: '-k', rest: ['-', 'v', 3] })
   })
 })
@@ -50,18 +59,18 @@ describe('bytes as people see them', () => {
   const bytes = Buffer.from([0x61, 0x00, 0xff, 0x5c, 0x0a])
 
   test('text stays as it is, but cannot steer a terminal', () => {
-    expect(showText(Buffer.from('ä\\n\tb\n'))).toBe('ä\\n\tb\n')
-    expect(showLine(Buffer.from('ä\tb\n'))).toBe('ä\\tb\\n')
-    expect(showText(Buffer.from('\x1b[2J\x9b'))).toBe('\\x1b[2J\\x9b')
+    expect(escapeForTerminal(Buffer.from('ä\\n\tb\n'))).toBe('ä\\n\tb\n')
+    expect(escapeToOneLine(Buffer.from('ä\tb\n'))).toBe('ä\\tb\\n')
+    expect(escapeForTerminal(Buffer.from('\x1b[2J\x9b'))).toBe('\\x1b[2J\\x9b')
   })
 
   test('other bytes are escaped, and base64 in JSON', () => {
-    expect(showText(bytes)).toBe('a\\x00\\xff\\\\\\n')
-    expect(jsonBytes('value', bytes)).toEqual({ valueBase64: bytes.toString('base64') })
-    expect(jsonBytes('value', Buffer.from('a'))).toEqual({ value: 'a' })
+    expect(escapeForTerminal(bytes)).toBe('a\\x00\\xff\\\\\\n')
+    expect(bytesToJsonField('value', bytes)).toEqual({ valueBase64: bytes.toString('base64') })
+    expect(bytesToJsonField('value', Buffer.from('a'))).toEqual({ value: 'a' })
   })
 
   test('names in messages are cut', () => {
-    expect(quoted('k'.repeat(100))).toBe(`"${'k'.repeat(60)}..."`)
+    expect(quoteForMessage('k'.repeat(100))).toBe(`"${'k'.repeat(60)}..."`)
   })
 })

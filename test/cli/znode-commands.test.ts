@@ -1,8 +1,8 @@
 import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { branchText } from '../../cli/commands/znode/tree.ts'
-import { aclText, toAcl } from '../../cli/coordinators/acl-text.ts'
+import { formatTreeLine } from '../../cli/commands/znode/tree.ts'
+import { formatAcl, parseAclText } from '../../cli/coordinators/acl-text.ts'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import type { Stat } from '../../protocol/zookeeper/records.ts'
 import { Ensemble, eventually } from '../coordinator/process/ensemble.ts'
@@ -13,14 +13,14 @@ const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
 describe('as text', () => {
   test('ACLs, whose ids may have colons', () => {
     const text = 'world:anyone:cdrwa,digest:ann:aGFzaA==:rw,ip:10.0.0.0/8:r,auth::a'
-    expect(aclText(toAcl(text))).toBe(text)
-    expect(toAcl('world:anyone:r')).toEqual([{ perms: 1, id: { scheme: 'world', id: 'anyone' } }])
+    expect(formatAcl(parseAclText(text))).toBe(text)
+    expect(parseAclText('world:anyone:r')).toEqual([{ perms: 1, id: { scheme: 'world', id: 'anyone' } }])
   })
 
   test.each(['world', 'world:anyone', ':anyone:r', 'world:anyone:rx', 'world:anyone:', ''])(
     'what is no ACL: %j',
     (text) => {
-      expect(() => toAcl(text)).toThrow(/^ACL/)
+      expect(() => parseAclText(text)).toThrow(/^ACL/)
     },
   )
 
@@ -30,7 +30,7 @@ describe('as text', () => {
       stat: { ephemeralOwner: owner } as Stat,
     })
     const text = (path: string, last: boolean[], data: string, owner = 0n) =>
-      branchText({ path, last, znode: znode(data, owner) }, 10)
+      formatTreeLine({ path, last, znode: znode(data, owner) }, 10)
     expect(text('/a', [], '')).toBe('/a')
     expect(text('/a/b', [false], 'short')).toBe('├─ b  short')
     expect(text('/a/b/c', [false, true], '0123456789x', 7n)).toBe('│  └─ c*  0123456...')

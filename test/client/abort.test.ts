@@ -1,7 +1,7 @@
 /** Tests abort signals, and how `update` ends when answers are lost. */
 import { getEventListeners } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { connectOver } from '../../client/connect.ts'
+import { connectOverTransport } from '../../client/connect.ts'
 import { coordinator } from '../../client/coordinator/client.ts'
 import * as recipes from '../../client/recipes/index.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
@@ -15,7 +15,9 @@ async function start(options: { exactlyOnce?: boolean; timeoutMs?: number } = {}
   const network = createMemoryNetwork()
   const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
   await cluster.listen('n1', (events) => network.open('n1', events))
-  const client = await connectOver({ ...OPTIONS, ...options }, (events) => network.open('client-1', events))
+  const client = await connectOverTransport({ ...OPTIONS, ...options }, (events) =>
+    network.open('client-1', events),
+  )
   onTestFinished(() => client.close())
   await client.put('k', '0')
   cluster.received.length = 0
@@ -47,7 +49,7 @@ test('no call sends anything if its signal has aborted already', async () => {
     client.view().put('k', 1, options),
     client.status(options),
     (async () => client.watch('', options))(),
-    connectOver({ ...OPTIONS, signal }, () => expect.unreachable()),
+    connectOverTransport({ ...OPTIONS, signal }, () => expect.unreachable()),
   ]
   await Promise.all(calls.map((call) => expect(call).rejects.toMatchObject(aborted('definite'))))
   await client.get('k')
@@ -102,7 +104,7 @@ test('an abort ends a connect that gets no answer', async () => {
   const controller = new AbortController()
   const transport = createMemoryNetwork().open('client-1', { onPayload: () => {}, onDown: () => {} })
   const [flush, close] = [vi.spyOn(transport, 'flush'), vi.spyOn(transport, 'close')]
-  const connecting = connectOver(
+  const connecting = connectOverTransport(
     { ...OPTIONS, connectTimeoutMs: 60_000, signal: controller.signal },
     () => transport,
   )

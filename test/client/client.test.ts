@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { Client } from '../../client/client.ts'
-import { type ConnectOptions, connectOver } from '../../client/connect.ts'
+import { type ConnectOptions, connectOverTransport } from '../../client/connect.ts'
 import type { WriteCommand } from '../../protocol/commands.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { asChainId, asEpoch, asKey } from '../../protocol/ids.ts'
 import { DATE_MS_MAX, MILLIS_MAX } from '../../protocol/limits.ts'
-import { slotOf } from '../../protocol/slots.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
 import { createMemoryNetwork, type MemoryNetwork } from '../support/memory-network.ts'
 import { statusOfServer } from '../support/statuses.ts'
@@ -32,7 +32,7 @@ function world(map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3
     void cluster.listen(server, (events) => network.open(server, events))
   const connect = async (options: Partial<ConnectOptions> = {}) => {
     const all = { servers: ['n1', 'n2'], transport: 'nats://test', timeoutMs: 5_000, ...options }
-    const client = await connectOver(all, (events) => network.open(CLIENT, events))
+    const client = await connectOverTransport(all, (events) => network.open(CLIENT, events))
     clients.push(client)
     return client
   }
@@ -249,8 +249,8 @@ describe('arguments', () => {
 /** Returns one key from each half of the slots. */
 function keysOfTwoChains(): [string, string] {
   const keys = Array.from({ length: 100 }, (_, i) => `key-${i}`)
-  const inFirst = keys.find((key) => slotOf(asKey(key)) < 8192)
-  const inSecond = keys.find((key) => slotOf(asKey(key)) >= 8192)
+  const inFirst = keys.find((key) => slotOfKey(asKey(key)) < 8192)
+  const inSecond = keys.find((key) => slotOfKey(asKey(key)) >= 8192)
   return [inFirst ?? '', inSecond ?? '']
 }
 
@@ -364,7 +364,7 @@ describe('failures', () => {
     const other = await connect()
     const error = await rejection(other.transaction({ read: keys }))
     expect([error.code, error.outcome]).toEqual(['CROSS_CHAIN', 'definite'])
-    expect(error.message).toMatch(`slots ${keys.map((key) => slotOf(asKey(key))).join(' and ')}`)
+    expect(error.message).toMatch(`slots ${keys.map((key) => slotOfKey(asKey(key))).join(' and ')}`)
   })
 
   test('a read goes on at another replica when one breaks down', async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { connectOver } from '../../client/connect.ts'
+import { connectOverTransport } from '../../client/connect.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import { FakeCluster, fakeChain, fakeMap, type Intercept } from '../support/fake-server.ts'
 import { createMemoryNetwork } from '../support/memory-network.ts'
@@ -56,7 +56,7 @@ test.each([1, 2, 3, 4])(
       sessionWindowMax: 16,
     }
     const options = { servers: ['n1', 'n2'], transport: 'nats://test', timeoutMs: 20_000, limits }
-    const client = await connectOver(options, (events) => network.open('client-1', events))
+    const client = await connectOverTransport(options, (events) => network.open('client-1', events))
     cluster.intercept = faulty(draw)
     const keys = ['a', 'b', 'c', 'd']
     const sums = await Promise.all(

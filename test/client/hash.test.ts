@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { type Change, type Client, connect, StoreError, type Watch } from '../../client/index.ts'
 import { type KeyCommand, scanMembers } from '../../client/key-commands.ts'
-import { TOMBSTONES } from '../../protocol/collections.ts'
+import { TOMBSTONE_KEYS_START } from '../../protocol/collections.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 let solo: SoloServer
@@ -172,7 +172,7 @@ describe('a watch', () => {
     await vi.waitFor(() => {
       for (const { chain } of solo.server.status().replicas) {
         const store = solo.server.hosted(chain)?.store
-        expect(store?.scan({ prefix: TOMBSTONES, after: null, limit: 1 })).toEqual([])
+        expect(store?.scan({ prefix: TOMBSTONE_KEYS_START, after: null, limit: 1 })).toEqual([])
       }
     }, 20_000)
     await client.put('{w}last', '')

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { nodeTimers } from '../../client/node-timers.ts'
-import { scanAll } from '../../client/scan.ts'
+import { scanAllChains } from '../../client/scan.ts'
 import type { ReadResult } from '../../protocol/commands.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { asChainId, asKey, asMillis, asSeq, type ChainId, type Key } from '../../protocol/ids.ts'
@@ -27,7 +27,7 @@ test('a scan shows each key once while keys move to a chain that it has read alr
   }
   const map = { chains: [C0, C1], lastMoveOf: () => known, endOf: () => null }
   const shown: Key[] = []
-  for await (const { key } of scanAll(map, readPage, { timers: nodeTimers, patienceMs: 1_000 })) {
+  for await (const { key } of scanAllChains(map, readPage, { timers: nodeTimers, patienceMs: 1_000 })) {
     shown.push(key)
     if (shown.length !== 5) continue
     held.set(C0, [...keys.slice(0, 3), ...keys.slice(10)]).set(C1, keys.slice(3, 10))

@@ -1,6 +1,6 @@
 /** Tests `update` on real replicas while slots move and the head changes. */
 import { expect, onTestFinished, test } from 'vitest'
-import { connectOver } from '../../client/connect.ts'
+import { connectOverTransport } from '../../client/connect.ts'
 import { MovingCluster } from '../support/moving-cluster.ts'
 
 test('updates are applied once each while their slot moves away and back, and the head leaves', async () => {
@@ -11,7 +11,7 @@ test('updates are applied once each while their slot moves away and back, and th
   const options = { servers: ['n2'], transport: 'nats://test', timeoutMs: 60_000 }
   const clients = await Promise.all(
     ['a', 'b'].map((name) =>
-      connectOver(options, (events) => cluster.network.open(`client-${name}`, events)),
+      connectOverTransport(options, (events) => cluster.network.open(`client-${name}`, events)),
     ),
   )
   onTestFinished(async () => {

@@ -2,7 +2,7 @@ import { inspect } from 'node:util'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { formatStoreUrl, parseStoreUrl, type StoreUrl } from '../../client/url.ts'
-import { withUrl } from '../../client/url-options.ts'
+import { mergeUrlOptions } from '../../client/url-options.ts'
 import { startSoloServer } from '../support/solo-server.ts'
 
 afterEach(() => vi.unstubAllEnvs())
@@ -50,15 +50,15 @@ describe('the URL of a store', () => {
       ...Object.fromEntries([['user', undefined]]),
       tls: { servername: 'x' },
     }
-    expect(withUrl('catenarys://ann:old@db', options)).toMatchObject({ user: 'ann', password: 'new' })
-    expect(withUrl('catenarys://db', {}).tls).toEqual({})
+    expect(mergeUrlOptions('catenarys://ann:old@db', options)).toMatchObject({ user: 'ann', password: 'new' })
+    expect(mergeUrlOptions('catenarys://db', {}).tls).toEqual({})
   })
 
   test('the default is CATENARY_URL, and then the address of catenary dev', () => {
     vi.stubEnv('CATENARY_URL', 'catenary://db')
-    expect(withUrl(undefined, {}).servers).toEqual(['db:7001'])
+    expect(mergeUrlOptions(undefined, {}).servers).toEqual(['db:7001'])
     vi.stubEnv('CATENARY_URL', '')
-    expect(withUrl(undefined, {}).servers).toEqual(['127.0.0.1:7001'])
+    expect(mergeUrlOptions(undefined, {}).servers).toEqual(['127.0.0.1:7001'])
   })
 })
 

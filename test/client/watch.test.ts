@@ -1,7 +1,7 @@
 /** Tests `client.watch` with fake servers: which requests it sends, and when. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Client } from '../../client/client.ts'
-import { connectOver } from '../../client/connect.ts'
+import { connectOverTransport } from '../../client/connect.ts'
 import type { Change, Watch } from '../../client/watch.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
 import { createMemoryNetwork } from '../support/memory-network.ts'
@@ -15,7 +15,7 @@ beforeAll(async () => {
   for (const server of ['n1', 'n2']) await cluster.listen(server, (events) => network.open(server, events))
   const limits = { tryTimeoutMs: 50, backoffFirstMs: 2, backoffMaxMs: 10, suspectMs: 20, mapPauseMs: 5 }
   const options = { servers: ['n1', 'n2'], transport: 'nats://test', timeoutMs: 500, limits }
-  client = await connectOver(options, (events) => network.open('client-1', events))
+  client = await connectOverTransport(options, (events) => network.open('client-1', events))
 })
 
 afterAll(() => client?.close())

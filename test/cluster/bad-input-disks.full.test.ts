@@ -14,7 +14,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { Client } from '../../client/index.ts'
 import { connect } from '../../client/index.ts'
-import { type LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
+import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
 import type { LocalProcess } from '../../launcher/local-process.ts'
 import { builtEntry, startTestCluster, type TestCluster, until, untilDropped } from '../support/cluster.ts'
 
@@ -182,7 +182,7 @@ test.skipIf(!MAY_MOUNT)(
   'a full disk: the server leaves its chains and says why, and returns when there is space',
   async () => {
     const directory = mkdtempSync(join(tmpdir(), 'catenary-cluster-'))
-    const cluster = await layOutCluster({
+    const cluster = await prepareLocalCluster({
       directory,
       entry: builtEntry(),
       coordinators: 1,

@@ -12,7 +12,7 @@ import { encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import { encodeFrame, encodeHello, FrameSplitter } from '../../protocol/frame.ts'
 import { asChainId, asKey, asMillis, NO_SEQ } from '../../protocol/ids.ts'
-import { VERSIONS } from '../../protocol/versions.ts'
+import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { checkLogs, LONG_SESSION_MS, startTestCluster, type TestCluster, until } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 
@@ -20,7 +20,9 @@ const HOST = '127.0.0.1'
 let rawClientCount = 0
 
 export const helloOf = (from: string, listens = false): Uint8Array =>
-  encodeFrame(encodeHello({ from, to: '', cluster: 'catenary', listens, auth: 'none', versions: VERSIONS }))
+  encodeFrame(
+    encodeHello({ from, to: '', cluster: 'catenary', listens, auth: 'none', versions: PROTOCOL_VERSIONS }),
+  )
 
 /**
  * A raw connection to a server's port for our own (native) protocol. The handshake frame (hello) is already

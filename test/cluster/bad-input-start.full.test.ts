@@ -7,7 +7,7 @@ import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { freePorts } from '../../launcher/free-ports.ts'
+import { findFreePorts } from '../../launcher/free-ports.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { startTestCluster, type TestCluster } from '../support/cluster.ts'
 
@@ -46,7 +46,7 @@ describe('ports and directories', () => {
   })
 
   test('a port in use: status 1, and one line that names it', async () => {
-    const [free = 0, another = 0] = await freePorts(2)
+    const [free = 0, another = 0] = await findFreePorts(2)
     const member = (ports: string) => ({
       id: 'coordinator-1',
       data: freshDirectory(),

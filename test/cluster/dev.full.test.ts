@@ -7,11 +7,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { choosePorts, USUAL_PORTS } from '../../cli/dev/ports.ts'
+import { choosePorts, DEFAULT_DEV_PORTS } from '../../cli/dev/ports.ts'
 import { connect } from '../../client/index.ts'
 import { builtEntry } from '../support/cluster.ts'
 
-const FREE_PORTS = Object.keys(USUAL_PORTS).flatMap((option) => [`--${option}`, '0'])
+const FREE_PORTS = Object.keys(DEFAULT_DEV_PORTS).flatMap((option) => [`--${option}`, '0'])
 
 let directory: string
 const children: ChildProcess[] = []

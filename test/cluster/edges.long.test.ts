@@ -8,12 +8,12 @@ import { expect, test } from 'vitest'
 import { readBackup } from '../../cli/backup/backup-file.ts'
 import { restoreBackup } from '../../cli/backup/restore-backup.ts'
 import { takeBackup } from '../../cli/backup/take-backup.ts'
-import { readClusterTree } from '../../cli/cluster/cluster-tree.ts'
-import { changeJson } from '../../cli/records/json-records.ts'
-import { parseRecord, recordLine } from '../../cli/records/record.ts'
+import { readClusterMetadata } from '../../cli/cluster/cluster-tree.ts'
+import { changeToJson } from '../../cli/records/json-records.ts'
+import { parseRecord, recordToJsonLine } from '../../cli/records/record.ts'
 import { type Client, StoreError } from '../../client/index.ts'
 import { drainPath } from '../../runtime/cluster-znodes.ts'
-import { decodeItems } from '../../server/backup/format.ts'
+import { decodeItemBlock } from '../../server/backup/format.ts'
 import { type TestCluster, until, withCluster } from '../support/cluster.ts'
 import { COMMANDS, casesOf, type Listeners, PASSING } from '../support/edge-commands.ts'
 import { RedisWire } from '../support/redis-wire.ts'
@@ -43,12 +43,12 @@ async function contents(client: Client): Promise<string[]> {
 async function throughTexts(client: Client, count: number): Promise<void> {
   for await (const { keyBytes, value, expiresAt } of client.scan({ pageSize: 16 })) {
     const record = { key: Buffer.from(keyBytes), value: Buffer.from(value), expiresAt }
-    expect(typeof parseRecord(Buffer.from(recordLine(record)))).toBe('object')
+    expect(typeof parseRecord(Buffer.from(recordToJsonLine(record)))).toBe('object')
   }
   const watch = client.watch('', { snapshot: true })
   for (let shown = 0; shown < count; ) {
     const page = await watch.nextPage()
-    for (const change of page) JSON.stringify(changeJson(change))
+    for (const change of page) JSON.stringify(changeToJson(change))
     shown += page.length
   }
   watch.close()
@@ -88,12 +88,12 @@ async function sendAll(listeners: Listeners): Promise<string[]> {
 
 /** Takes a backup. The tail is asked first, so after a join the backup comes from the new member. */
 async function backUp({ cluster, coordinator }: TestCluster, file: string): Promise<string[]> {
-  await takeBackup(file, () => readClusterTree(coordinator()))
+  await takeBackup(file, () => readClusterMetadata(coordinator()))
   const items: string[] = []
   await readBackup(file, {
     onBlock: async ({ type, payload }) => {
       if (type !== 'items') return
-      for (const { key, value, expiresAtWallMs } of decodeItems(payload))
+      for (const { key, value, expiresAtWallMs } of decodeItemBlock(payload))
         if (!isOver(expiresAtWallMs)) items.push(line(Buffer.from(key, 'latin1'), value, expiresAtWallMs))
     },
   })

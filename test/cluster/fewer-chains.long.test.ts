@@ -2,9 +2,9 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { keysIn } from '../../cli/backup/backup-file.ts'
+import { countBackupKeys } from '../../cli/backup/backup-file.ts'
 import { takeBackup } from '../../cli/backup/take-backup.ts'
-import { readClusterTree } from '../../cli/cluster/cluster-tree.ts'
+import { readClusterMetadata } from '../../cli/cluster/cluster-tree.ts'
 import type { Client } from '../../client/index.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { type TestCluster, until, withCluster } from '../support/cluster.ts'
@@ -99,7 +99,7 @@ test('slots are evened out by bytes, and backups of that time are whole', () =>
       const isMoving = (await testing.cluster.chain())?.holdsForeign
       if (!isMoving) return
       const path = join(testing.cluster.options.directory, `${paths.length}.backup`)
-      expect(keysIn((await takeBackup(path, () => readClusterTree(tree))).chains)).toBe(KEYS)
+      expect(countBackupKeys((await takeBackup(path, () => readClusterMetadata(tree))).chains)).toBe(KEYS)
       paths.push(path)
     })
     const { chains } = JSON.parse(await run(testing, 'slots', 'list', '--json'))

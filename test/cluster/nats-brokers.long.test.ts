@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Client } from '../../client/index.ts'
-import { freePorts } from '../../launcher/free-ports.ts'
+import { findFreePorts } from '../../launcher/free-ports.ts'
 import { memberAt, ms, STORY_TIMEOUT_MS, until, untilDropped, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 import { startNatsProxy } from '../support/nats-proxy.ts'
@@ -42,7 +42,7 @@ test('three brokers, of which the first dies under load and comes back: nothing 
   writeFileSync(password, 'of-the-cluster\n')
   const config = join(folder, 'nats.conf')
   writeFileSync(config, 'authorization { user: catenary, password: "of-the-cluster" }\n')
-  const ports = await freePorts(3)
+  const ports = await findFreePorts(3)
   const routes = ports.map((port) => `nats://127.0.0.1:${port}`).join(',')
   const brokers = await Promise.all(
     ports.map((port) => {

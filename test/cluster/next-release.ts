@@ -10,11 +10,11 @@
  */
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { VERSIONS } from '../../protocol/versions.ts'
+import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 
-export const NEXT_VERSION = VERSIONS.newest + 1
+export const NEXT_VERSION = PROTOCOL_VERSIONS.newest + 1
 
 /** Returns what a process logs when it first reads a new field. */
 export const lineAbout = (field: 'hint' | 'stamp') => JSON.stringify({ level: 30, msg: `read a ${field}` })
@@ -43,12 +43,14 @@ const HINT: readonly Patch[] = [
     file: 'protocol/codec/added-fields.js',
     header: `${logOnce('hint')}
       export const HINT = { tag: 127, isRequired: false, write: (to, text) => to.text(text), read: (from) => from.text() }`,
-    replace: [['function endMessage(reader) {', "$& if (readAdded(reader, HINT) === 'hint') logOnce();"]],
+    replace: [
+      ['function skipUnknownFields(reader) {', "$& if (readAddedField(reader, HINT) === 'hint') logOnce();"],
+    ],
   },
   {
     file: 'protocol/codec/payloads.js',
-    header: "import { HINT, writeAdded } from './added-fields.js'",
-    replace: [['write(to, message);', "$& writeAdded(to, HINT, 'hint');"]],
+    header: "import { HINT, writeAddedField } from './added-fields.js'",
+    replace: [['write(to, message);', "$& writeAddedField(to, HINT, 'hint');"]],
   },
   {
     file: 'coordinator/process/peer-messages.js',
@@ -62,7 +64,7 @@ const STAMPED = 32
 const STAMP: readonly Patch[] = [
   {
     file: 'protocol/versions.js',
-    replace: [[`newest: ${VERSIONS.newest}`, `newest: ${NEXT_VERSION}`]],
+    replace: [[`newest: ${PROTOCOL_VERSIONS.newest}`, `newest: ${NEXT_VERSION}`]],
   },
   {
     file: 'protocol/codec/entry-codec.js',
@@ -85,9 +87,9 @@ const STAMP: readonly Patch[] = [
     header: `import { protocolVersionOf } from '../protocol/chain-config.js'
       function takeStampedEntry(replica, entry, out) {
         const mayStamp = protocolVersionOf(replica.config) >= ${NEXT_VERSION}
-        takeEntry(replica, mayStamp ? { stamp: entry.seq, ...entry } : entry, out)
+        appendAndPersist(replica, mayStamp ? { stamp: entry.seq, ...entry } : entry, out)
       }`,
-    replace: [['takeEntry(replica, ', 'takeStampedEntry(replica, ']],
+    replace: [['appendAndPersist(replica, ', 'takeStampedEntry(replica, ']],
   },
 ]
 

@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
-import { NodeDirectory, PORT_NAMES, wordIn } from '../../launcher/node/node-directory.ts'
-import { readCluster } from '../../launcher/node/roster.ts'
-import { inSession } from '../../launcher/node/sessions.ts'
+import { NodeDirectory, PORT_NAMES, readTrimmedFile } from '../../launcher/node/node-directory.ts'
+import { readEnsembleAndRoster } from '../../launcher/node/roster.ts'
+import { withTemporarySession } from '../../launcher/node/sessions.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
-import { treeAccess } from '../../runtime/security/tree-access.ts'
+import { deriveZnodeAccess } from '../../runtime/security/znode-access.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
 
 const PROGRAM = join(import.meta.dirname, '../../dist/cli/main.js')
@@ -76,7 +76,7 @@ function node(name: string, more: Readonly<Record<string, string | number>> = {}
 
 async function clientOf(names: readonly string[], tls?: { ca: string }): Promise<Client> {
   const servers = names.map((name) => `127.0.0.1:${directory(name).state.ports.port}`)
-  const password = wordIn(directory('a').passwordFile) ?? ''
+  const password = readTrimmedFile(directory('a').passwordFile) ?? ''
   const client = await connect({ servers, user: 'admin', password, timeoutMs: 60_000, ...(tls && { tls }) })
   clients.push(client)
   return client
@@ -84,11 +84,13 @@ async function clientOf(names: readonly string[], tls?: { ca: string }): Promise
 
 const sessionAt = (name: string) => ({
   members: directory(name).state.coordinators,
-  access: treeAccess(readSecretFile(directory(name).secretFile)),
+  access: deriveZnodeAccess(readSecretFile(directory(name).secretFile)),
   timeoutMs: 60_000,
 })
 const rolesAt = async (name: string) =>
-  (await inSession(sessionAt(name), readCluster))?.config.rows.map(({ number, role }) => `${number} ${role}`)
+  (await withTemporarySession(sessionAt(name), readEnsembleAndRoster))?.config.rows.map(
+    ({ number, role }) => `${number} ${role}`,
+  )
 
 async function refused(run: Run, message: string): Promise<void> {
   expect({ status: await run.status, output: run.output }).toEqual({
@@ -102,7 +104,7 @@ test('a cluster grows to three copies, replaces its first node, and survives a k
   await a.says('--join cat1_')
   const token = /cat1_\S+/.exec(a.output)?.[0] ?? ''
   expect(a.output).not.toMatch(/warning: c0/)
-  expect(a.output).not.toContain(wordIn(directory('a').passwordFile))
+  expect(a.output).not.toContain(readTrimmedFile(directory('a').passwordFile))
   await (await clientOf(['a'])).put('first', '1')
 
   const b = node('b', { join: token })
@@ -127,7 +129,7 @@ test('a cluster grows to three copies, replaces its first node, and survives a k
   await a.end('SIGKILL')
   await (await clientOf(['b', 'c', 'd'])).put('second', '2')
   await b.says('3 of 3 copies of the data, 2 of 3 voting coordinators')
-  await inSession(sessionAt('b'), (client) => client.reconfig({ leaving: '1' }))
+  await withTemporarySession(sessionAt('b'), (client) => client.reconfig({ leaving: '1' }))
   await expect.poll(() => rolesAt('b')).toEqual(['2 participant', '3 participant', '4 participant'])
 
   await Promise.all([b, c, d].map((run) => run.end('SIGKILL')))
@@ -151,7 +153,7 @@ test('a node that is refused changes nothing, on either side', async () => {
   await b.says('is ready')
   await Promise.all([b.end('SIGTERM'), other.end('SIGTERM')])
   const before = {
-    cluster: await inSession(sessionAt('a'), readCluster),
+    cluster: await withTemporarySession(sessionAt('a'), readEnsembleAndRoster),
     b: files('b'),
     other: files('other'),
   }
@@ -171,7 +173,7 @@ test('a node that is refused changes nothing, on either side', async () => {
   await refused(node('a'), 'is in use by process')
 
   expect(existsSync(join(root, 'new'))).toBe(false)
-  const cluster = await inSession(sessionAt('a'), readCluster)
+  const cluster = await withTemporarySession(sessionAt('a'), readEnsembleAndRoster)
   expect({ cluster, b: files('b'), other: files('other') }).toEqual(before)
   // This is what a node finds that has crashed just after it has entered itself into the roster.
   directory('b').update({ number: null, coordinator: 'none' })

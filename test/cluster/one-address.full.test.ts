@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import type { Profile } from '../../cli/target/profile.ts'
+import type { LoginProfile } from '../../cli/target/profile.ts'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { LONG_SESSION_MS, STORY_TIMEOUT_MS, startTestCluster, type TestCluster } from '../support/cluster.ts'
@@ -13,7 +13,7 @@ let failed = true
 const inDirectory = (...names: string[]) => join(testing.cluster.options.directory, ...names)
 const urlOf = (login: string) => `catenary://${login}@${testing.cluster.address('n1')}`
 const profileFile = () => inDirectory('catenary', 'profile.json')
-const profile = (): Profile => JSON.parse(readFileSync(profileFile(), 'utf8'))
+const profile = (): LoginProfile => JSON.parse(readFileSync(profileFile(), 'utf8'))
 
 const run = (words: string, input = '') =>
   catenary(words.split(' '), { env: { XDG_CONFIG_HOME: inDirectory() }, input })

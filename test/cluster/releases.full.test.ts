@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { connect } from '../../client/index.ts'
-import { type LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
+import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
 import { PATHS } from '../../runtime/cluster-znodes.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { DIRECTORY_FORMAT } from '../../runtime/storage/directory-format.ts'
@@ -48,7 +48,7 @@ async function withDirectories(
   run: (cluster: LocalCluster, contents: Contents) => Promise<void>,
 ) {
   const { directory, contents } = unpack(release)
-  const cluster = await layOutCluster({ directory, entry: builtEntry(), ...SHAPE })
+  const cluster = await prepareLocalCluster({ directory, entry: builtEntry(), ...SHAPE })
   await run(cluster, contents).finally(() => cluster.kill())
 }
 

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { configFromJson, protocolVersionOf } from '../../protocol/chain-config.ts'
-import { VERSIONS } from '../../protocol/versions.ts'
+import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { until, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 import { buildNextRelease, lineAbout, NEXT_VERSION } from './next-release.ts'
@@ -67,7 +67,7 @@ test(
       expect((await cluster.chain('c0'))?.members.at(-1)?.server).toBe('n3')
       expect(readersOf('hint')).toEqual(['n1', 'n2'])
       expect(readersOf('stamp')).toEqual([])
-      expect(await versionOfChain()).toBe(VERSIONS.newest)
+      expect(await versionOfChain()).toBe(PROTOCOL_VERSIONS.newest)
 
       await upgrade('n3')
       await until('the chain has the next version', async () => (await versionOfChain()) === NEXT_VERSION)

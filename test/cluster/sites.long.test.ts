@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
-import { type LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
+import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { builtEntry, checkLogs, membersOf, STORY_TIMEOUT_MS, until } from '../support/cluster.ts'
 import { DistantSites } from '../support/distant-sites.ts'
@@ -35,7 +35,7 @@ async function withSites(
   const homes = Object.fromEntries([...named('n', servers), ...named('coordinator-', coordinators)])
   const sites = new DistantSites({ homes, placement })
   const shape = { servers: servers.length, sessionTimeoutMs: 4000, site: sites.hostOf }
-  const cluster = await layOutCluster({ directory, entry: builtEntry(), ...shape })
+  const cluster = await prepareLocalCluster({ directory, entry: builtEntry(), ...shape })
   const operator = new Operator(cluster)
   const clients: Client[] = []
   const clientIn = async (site: string) => {

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { Redis } from 'ioredis'
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import { dial } from '../../launcher/forwarder.ts'
+import { dialLoopback } from '../../launcher/forwarder.ts'
 import { packageFile } from '../../launcher/package-file.ts'
 import { startStore } from '../../launcher/testing.ts'
 import { builtEntry } from '../support/cluster.ts'
@@ -55,7 +55,7 @@ test('a store ends with a test process that is killed, and takes none of its var
   const { directory, url, coordinatorAddress } = JSON.parse(String(await once(child.stdout, 'data')))
   await expect.poll(() => existsSync(directory)).toBe(false)
   for (const address of [url, coordinatorAddress])
-    expect(await dial(Number(address.split(':').at(-1)))).toBeNull()
+    expect(await dialLoopback(Number(address.split(':').at(-1)))).toBeNull()
 })
 
 test.each([{ replicas: 0 }, { replicas: 1.5 }, { replica: 3 }, 3])('%j is refused', async (options) => {

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { Client } from '../../client/index.ts'
 import { asKey } from '../../protocol/ids.ts'
-import { slotOf } from '../../protocol/slots.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
 import { membersOf, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
 import { Operator } from '../support/runbook.ts'
@@ -97,7 +97,7 @@ test(
         await during('the start', async () => {})
         for (const chain of ['c1', 'c0'])
           await during(`a move to ${chain}`, () =>
-            operator.type(`catenary slots move ${slotOf(asKey(TAG))} --to ${chain}`),
+            operator.type(`catenary slots move ${slotOfKey(asKey(TAG))} --to ${chain}`),
           )
         const [, next = ''] = await membersOf(cluster)
         await during('move-head', () => operator.type(`catenary chain move-head c0 --to ${next}`))

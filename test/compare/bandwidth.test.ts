@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest'
-import { type Network, networkOf } from '../../compare/description/network.ts'
-import { Bandwidth } from '../../compare/links/bandwidth.ts'
+import { type NetworkConditions, parseNetworkConditions } from '../../compare/description/network.ts'
+import { BandwidthLimiter } from '../../compare/links/bandwidth.ts'
 
-const networkWith = (...links: string[]): Network =>
-  networkOf({ replicas: 3, clients: 1, delayMs: 0, megabits: null, sites: [], links })
+const networkWith = (...links: string[]): NetworkConditions =>
+  parseNetworkConditions({ replicas: 3, clients: 1, delayMs: 0, megabits: null, sites: [], links })
 
 /** In these tests, 8 Mbit/s are 1000 bytes in a millisecond. */
 function rig(...links: string[]) {
   const sentMs: Record<string, number> = {}
-  const bandwidth = new Bandwidth<string>((item, atMs) => {
+  const bandwidth = new BandwidthLimiter<string>((item, atMs) => {
     sentMs[item] = Number(atMs.toFixed(6))
   })
   bandwidth.setNetwork(networkWith(...links), 0)

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest'
-import { builtInNames, readExperiment } from '../../cli/compare/experiment-files.ts'
-import { parseDescription, withFlags } from '../../compare/description/description.ts'
-import { experimentOf } from '../../compare/description/experiment.ts'
+import { listBuiltInExperiments, readExperiment } from '../../cli/compare/experiment-files.ts'
+import { overrideWithFlags, parseDescription } from '../../compare/description/description.ts'
+import { buildExperiment } from '../../compare/description/experiment.ts'
 import { ExperimentError } from '../../compare/description/experiment-error.ts'
-import { linkOf } from '../../compare/description/network.ts'
-import { valuesOf } from '../../compare/description/parameters.ts'
+import { findLinkConditions } from '../../compare/description/network.ts'
+import { parseParameterValues } from '../../compare/description/parameters.ts'
 
-const experiment = (data: unknown) => experimentOf(parseDescription(data))
+const experiment = (data: unknown) => buildExperiment(parseDescription(data))
 function onlyPoint(data: unknown) {
   const [point, ...others] = experiment(data).points
   if (point === undefined || others.length > 0) throw new Error('expected one point')
@@ -21,7 +21,7 @@ describe('the values of a parameter', () => {
     ['reads', '0..100', [0, 20, 40, 60, 80, 100]],
     ['delay', [40, '1ms', '500us', 1], [0.5, 1, 40]],
     ['bandwidth', '1Gbit,100', [100, 1000]],
-  ] as const)('%s %j', (name, given, values) => expect(valuesOf(name, given)).toEqual(values))
+  ] as const)('%s %j', (name, given, values) => expect(parseParameterValues(name, given)).toEqual(values))
 })
 
 describe('an experiment', () => {
@@ -40,8 +40,11 @@ describe('an experiment', () => {
       site: ['east=n1,n2,clients', 'west=last'],
       link: ['east-west=40ms,10Mbit', 'n2=2ms,50Mbit'],
     })
-    expect(linkOf(network, { from: 'n3', to: 'n2' })).toMatchObject({ delayMs: 43, megabits: 10 })
-    expect(linkOf(network, { from: 'client1', to: 'n1' })).toMatchObject({ delayMs: 1, megabits: null })
+    expect(findLinkConditions(network, { from: 'n3', to: 'n2' })).toMatchObject({ delayMs: 43, megabits: 10 })
+    expect(findLinkConditions(network, { from: 'client1', to: 'n1' })).toMatchObject({
+      delayMs: 1,
+      megabits: null,
+    })
     expect(network.bandwidths).toEqual({ n1: 100, n2: 50, n3: 100 })
   })
 
@@ -57,7 +60,7 @@ describe('an experiment', () => {
 
   test('obeys a flag in all its cases, also where a case has the flag’s alternative', () => {
     const file = parseDescription({ rate: 100, cases: [{ name: 'a' }, { name: 'b', rate: 5, reads: 0 }] })
-    const { points } = experimentOf(withFlags(file, parseDescription({ outstanding: '8' })))
+    const { points } = buildExperiment(overrideWithFlags(file, parseDescription({ outstanding: '8' })))
     expect(points.map(({ loop, workload }) => [loop, workload.name])).toEqual([
       [{ type: 'closed', outstanding: 8 }, '95 % reads'],
       [{ type: 'closed', outstanding: 8 }, 'writes'],
@@ -90,7 +93,7 @@ describe('an experiment', () => {
     expect(() => experiment(data)).toThrow(message)
   })
 
-  test.each(builtInNames())('%s is valid', (name) => {
-    expect(experimentOf(readExperiment(name)).points.length).toBeGreaterThan(0)
+  test.each(listBuiltInExperiments())('%s is valid', (name) => {
+    expect(buildExperiment(readExperiment(name)).points.length).toBeGreaterThan(0)
   })
 })

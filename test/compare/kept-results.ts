@@ -1,14 +1,19 @@
-import type { Problem, Recorder, Slice, SystemRecord } from '../../compare/results.ts'
+import type {
+  ContenderProblem,
+  ResultsRecorder,
+  SystemDescription,
+  TimeSliceResult,
+} from '../../compare/results.ts'
 
 /** A recorder that keeps everything in lists. */
 export function keptResults() {
   const kept = {
-    systems: [] as SystemRecord[],
-    slices: [] as Slice[],
-    problems: [] as Problem[],
+    systems: [] as SystemDescription[],
+    slices: [] as TimeSliceResult[],
+    problems: [] as ContenderProblem[],
     shares: [] as number[],
   }
-  const recorder: Recorder = {
+  const recorder: ResultsRecorder = {
     system: (record) => void kept.systems.push(record),
     slice: (slice) => void kept.slices.push(slice),
     problem: (problem) => void kept.problems.push(problem),
@@ -18,4 +23,5 @@ export function keptResults() {
 }
 
 /** Names the side of a slice. A star marks the control. */
-export const sideOf = ({ contender, isControl }: Slice): string => (isControl ? `${contender}*` : contender)
+export const sideOf = ({ contender, isControl }: TimeSliceResult): string =>
+  isControl ? `${contender}*` : contender

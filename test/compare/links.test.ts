@@ -2,9 +2,9 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { networkOf } from '../../compare/description/network.ts'
-import { Links } from '../../compare/links/links.ts'
-import { socketPath } from '../../compare/links/via.ts'
+import { parseNetworkConditions } from '../../compare/description/network.ts'
+import { NetworkEmulator } from '../../compare/links/network-emulator.ts'
+import { relaySocketPath } from '../../compare/links/relay-dialing.ts'
 
 /** Starts a server named `echo`, which is `n1` in the network. */
 async function rig() {
@@ -12,7 +12,7 @@ async function rig() {
   const server = createServer((socket) => accepted.add(socket.on('error', () => {}).pipe(socket)))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const { port } = server.address() as AddressInfo
-  const links = new Links()
+  const links = new NetworkEmulator()
   const kill = () => {
     server.close()
     for (const socket of accepted) socket.destroy()
@@ -23,13 +23,20 @@ async function rig() {
     kill,
     restart: () => server.listen(port, '127.0.0.1'),
     async dial() {
-      const socket = connect(socketPath(links.viaOf('client1'), port))
+      const socket = connect(relaySocketPath(links.viaOf('client1'), port))
       await once(socket, 'connect')
       return socket.on('error', () => {})
     },
     shape: (...texts: string[]) =>
       links.setNetwork(
-        networkOf({ replicas: 1, clients: 1, delayMs: 0, megabits: null, sites: [], links: texts }),
+        parseNetworkConditions({
+          replicas: 1,
+          clients: 1,
+          delayMs: 0,
+          megabits: null,
+          sites: [],
+          links: texts,
+        }),
         ['echo'],
       ),
   }

@@ -4,11 +4,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../client/connect.ts'
-import type { Description } from '../../compare/description/description.ts'
-import { experimentOf } from '../../compare/description/experiment.ts'
-import { descriptionFor, type ExistingCluster } from '../../compare/measure/existing-cluster.ts'
-import { measure } from '../../compare/measure/measure.ts'
-import { builtFile } from '../../compare/systems/own-program.ts'
+import type { ExperimentDescription } from '../../compare/description/description.ts'
+import { buildExperiment } from '../../compare/description/experiment.ts'
+import {
+  adaptDescriptionToCluster,
+  type ExistingClusterOptions,
+} from '../../compare/measure/existing-cluster.ts'
+import { measureExperiment } from '../../compare/measure/measure.ts'
+import { builtFilePath } from '../../compare/systems/built-files.ts'
 import { startLocalCluster } from '../../launcher/local-cluster.ts'
 import { keptResults, sideOf } from './kept-results.ts'
 
@@ -21,10 +24,10 @@ function temporaryFolder(): string {
   return directory
 }
 
-async function run(description: Description, cluster: ExistingCluster | null) {
+async function run(description: ExperimentDescription, cluster: ExistingClusterOptions | null) {
   const directory = temporaryFolder()
   const { recorder, slices, problems } = keptResults()
-  await measure(experimentOf(description), {
+  await measureExperiment(buildExperiment(description), {
     directory,
     recorder,
     signal: new AbortController().signal,
@@ -72,7 +75,7 @@ test('a cluster that runs already is measured as it is, and keeps only its own k
   } as const
   const running = await startLocalCluster({
     directory: temporaryFolder(),
-    entry: builtFile('cli/main.js'),
+    entry: builtFilePath('cli/main.js'),
     ...shape,
   })
   onTestFinished(() => running.kill())
@@ -82,8 +85,8 @@ test('a cluster that runs already is measured as it is, and keeps only its own k
   await client.put('mine', 'stays')
 
   for (const wrong of [{ replicas: 3 }, { protocols: ['raft'] }, { kill: ['n1@1s'] }, { cpu: 10 }])
-    await expect(descriptionFor(cluster, wrong)).rejects.toThrow(`${Object.keys(wrong)[0]}: `)
-  const description = await descriptionFor(cluster, { ...SHORT, ycsb: 'E', values: 10 })
+    await expect(adaptDescriptionToCluster(cluster, wrong)).rejects.toThrow(`${Object.keys(wrong)[0]}: `)
+  const description = await adaptDescriptionToCluster(cluster, { ...SHORT, ycsb: 'E', values: 10 })
   expect(description).toMatchObject({ protocols: ['chain'], replicas: 2, chains: 1, durability: 'memory' })
   const slices = await run(description, cluster)
   expect(slices.map(sideOf)).toEqual(['chain', 'chain*'])

@@ -3,14 +3,14 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import type { Description } from '../../compare/description/description.ts'
-import { experimentOf } from '../../compare/description/experiment.ts'
+import type { ExperimentDescription } from '../../compare/description/description.ts'
+import { buildExperiment } from '../../compare/description/experiment.ts'
 import type { LoadGenerator } from '../../compare/load/load-generator.ts'
-import type { TargetSpec } from '../../compare/load/target.ts'
-import type { Load } from '../../compare/load/task.ts'
+import type { LoadSpec } from '../../compare/load/load-spec.ts'
+import type { LoadTargetSpec } from '../../compare/load/target.ts'
 import { measureSystems } from '../../compare/measure/measure.ts'
-import { planOf } from '../../compare/measure/plan.ts'
-import type { System } from '../../compare/systems/system.ts'
+import { planStages } from '../../compare/measure/plan.ts'
+import type { SystemUnderTest } from '../../compare/systems/system.ts'
 import { keptResults, sideOf } from './kept-results.ts'
 
 interface FakeCluster {
@@ -33,14 +33,14 @@ interface Script {
 const FIGURES = { perSecond: 1, errors: 0, all: null, reads: null, writes: null, timeline: null }
 const USUAL = { protocols: ['craq', 'raft'], starts: 1, rounds: 2, warmUp: 1 }
 
-async function run(description: Description, script: Script = {}) {
+async function run(description: ExperimentDescription, script: Script = {}) {
   const directory = mkdtempSync(join(tmpdir(), 'measure-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   const stop = new AbortController()
   const clusters: FakeCluster[] = []
-  const loads: { load: Load; isDelayed: boolean }[] = []
+  const loads: { load: LoadSpec; isDelayed: boolean }[] = []
   let generators = 0
-  const systemOf = ({ name }: { name: string }): System => ({
+  const systemOf = ({ name }: { name: string }): SystemUnderTest => ({
     refusal: ({ replicas }) => (name === 'etcd' && replicas === 2 ? 'it needs an odd number' : null),
     missing: async () => (name === script.missing ? 'not installed' : null),
     async start({ replicas }) {
@@ -69,7 +69,7 @@ async function run(description: Description, script: Script = {}) {
       }
     },
   })
-  const clusterOf = ([client]: readonly TargetSpec[]) => {
+  const clusterOf = ([client]: readonly LoadTargetSpec[]) => {
     const cluster = client?.kind === 'jetstream' ? clusters[Number(client.bucket)] : undefined
     if (cluster === undefined || cluster.isStopped) throw new Error('the cluster does not run')
     return cluster
@@ -91,7 +91,7 @@ async function run(description: Description, script: Script = {}) {
     }
   }
   const results = keptResults()
-  const experiment = experimentOf({ ...USUAL, ...description })
+  const experiment = buildExperiment({ ...USUAL, ...description })
   const { recorder } = results
   const error = await measureSystems({
     experiment,
@@ -107,9 +107,9 @@ async function run(description: Description, script: Script = {}) {
 }
 
 /** Returns the stages of one start: their points, and the sides of each cluster. */
-function plan(description: Description) {
-  const experiment = experimentOf({ ...USUAL, ...description })
-  return planOf(experiment, () => true).map(({ points, clusters }) => ({
+function plan(description: ExperimentDescription) {
+  const experiment = buildExperiment({ ...USUAL, ...description })
+  return planStages(experiment, () => true).map(({ points, clusters }) => ({
     points: points.map((point) => experiment.points.indexOf(point)),
     clusters: clusters.map((sides) => sides.map(({ contender }) => contender.name).join('+')),
   }))

@@ -2,14 +2,14 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { parseDescription } from '../../compare/description/description.ts'
-import { experimentOf } from '../../compare/description/experiment.ts'
+import { buildExperiment } from '../../compare/description/experiment.ts'
 import { simulatedSlices } from '../support/simulated-slices.ts'
 
 const FOLDER = 'compare/experiments/papers'
 const figure = (file: string) => parseDescription(JSON.parse(readFileSync(`${FOLDER}/${file}`, 'utf8')))
 
 test.each(readdirSync(FOLDER))('%s is a simulation that names its source', (file) => {
-  const { costs, description } = experimentOf(figure(file))
+  const { costs, description } = buildExperiment(figure(file))
   expect(costs).not.toBeNull()
   expect(description.note).toMatch(/200[49], figure/)
 })

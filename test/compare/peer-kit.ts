@@ -6,14 +6,14 @@ import { Redis } from 'ioredis'
 import { connect } from 'nats'
 import { vi } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
-import { tokenOf } from '../../compare/load/peers/jetstream-driver.ts'
-import { pathOf } from '../../compare/load/peers/zookeeper-driver.ts'
-import type { Target, TargetSpec, WireOperation } from '../../compare/load/target.ts'
-import { PEERS } from '../../compare/systems/peers.ts'
-import type { RunningSystem, System } from '../../compare/systems/system.ts'
+import { keyToSubjectToken } from '../../compare/load/drivers/jetstream-driver.ts'
+import { keyToZnodeName } from '../../compare/load/drivers/zookeeper-driver.ts'
+import type { LoadTarget, LoadTargetSpec, SingleRequestOperation } from '../../compare/load/target.ts'
+import { FOREIGN_SYSTEMS } from '../../compare/systems/foreign-systems.ts'
+import type { RunningSystem, SystemUnderTest } from '../../compare/systems/system.ts'
 
-export function peerNamed(name: string): System {
-  const system = PEERS[name]
+export function peerNamed(name: string): SystemUnderTest {
+  const system = FOREIGN_SYSTEMS[name]
   if (system === undefined) throw new Error(`no peer is named ${name}`)
   return system
 }
@@ -28,7 +28,7 @@ export const PLAIN_POINT = {
 } as const
 
 /** Describes a client that uses all members. */
-export async function targetOf(running: RunningSystem): Promise<TargetSpec> {
+export async function targetOf(running: RunningSystem): Promise<LoadTargetSpec> {
   const members = await vi.waitFor(() => running.members(), { timeout: 30_000 })
   return running.target({ name: 'client1', members, near: members })
 }
@@ -45,7 +45,7 @@ export async function withFolder<T>(use: (directory: string) => Promise<T>): Pro
 }
 
 /** @throws with installation instructions if the system is missing. Such a test fails and is not skipped. */
-export async function mustBeThere(system: System): Promise<void> {
+export async function mustBeThere(system: SystemUnderTest): Promise<void> {
   const advice = await system.missing()
   if (advice !== null) throw new Error(advice)
 }
@@ -56,7 +56,7 @@ export interface Reader {
   close(): Promise<unknown>
 }
 
-export async function openReader(spec: TargetSpec): Promise<Reader> {
+export async function openReader(spec: LoadTargetSpec): Promise<Reader> {
   const bytesOf = (key: string) => Buffer.from(key, 'latin1')
   switch (spec.kind) {
     case 'etcd': {
@@ -74,8 +74,8 @@ export async function openReader(spec: TargetSpec): Promise<Reader> {
     case 'zookeeper': {
       const client = coordinator({ servers: spec.endpoints, sessionTimeoutMs: 30_000 })
       const get = async (key: string) => {
-        await client.sync(pathOf(key))
-        return (await client.getData(pathOf(key)))?.data ?? null
+        await client.sync(keyToZnodeName(key))
+        return (await client.getData(keyToZnodeName(key)))?.data ?? null
       }
       return { get, close: () => client.close() }
     }
@@ -83,7 +83,7 @@ export async function openReader(spec: TargetSpec): Promise<Reader> {
       const connection = await connect({ servers: [...spec.endpoints] })
       const manager = await connection.jetstreamManager()
       const get = async (key: string) => {
-        const last_by_subj = `$KV.${spec.bucket}.${tokenOf(key)}`
+        const last_by_subj = `$KV.${spec.bucket}.${keyToSubjectToken(key)}`
         const found = await manager.streams
           .getMessage(`KV_${spec.bucket}`, { last_by_subj })
           .catch(() => null)
@@ -105,14 +105,20 @@ export async function openReader(spec: TargetSpec): Promise<Reader> {
 }
 
 /** Submits all operations in one iteration. Returns each one's error, or null for a success. */
-export function submitAll(target: Target, operations: readonly WireOperation[]): Promise<(string | null)[]> {
+export function submitAll(
+  target: LoadTarget,
+  operations: readonly SingleRequestOperation[],
+): Promise<(string | null)[]> {
   const answers = operations.map(
     (operation) => new Promise<string | null>((resolve) => target.submit(operation, resolve)),
   )
   return Promise.all(answers)
 }
 
-export async function submitOne(target: Target, operation: WireOperation): Promise<string | null> {
+export async function submitOne(
+  target: LoadTarget,
+  operation: SingleRequestOperation,
+): Promise<string | null> {
   const [answer] = await submitAll(target, [operation])
   return answer ?? null
 }

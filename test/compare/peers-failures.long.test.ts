@@ -2,9 +2,9 @@ import { chmod, mkdir, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { delimiter, join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
-import { openTarget } from '../../compare/load/open-target.ts'
-import type { WireOperation } from '../../compare/load/target.ts'
-import { PeerProcess } from '../../compare/systems/peer-process.ts'
+import { openLoadTarget } from '../../compare/load/open-target.ts'
+import type { SingleRequestOperation } from '../../compare/load/target.ts'
+import { ForeignServerProcess } from '../../compare/systems/foreign-server-process.ts'
 import type { SystemOptions } from '../../compare/systems/system.ts'
 import {
   bytes,
@@ -51,12 +51,12 @@ test.each([
     await withFolder(async (directory) => {
       const running = await system.start(options(directory, durability))
       try {
-        const target = await openTarget(await targetOf(running), { retries: true })
+        const target = await openLoadTarget(await targetOf(running), { retries: true })
         try {
           const members = await running.members()
           const victim = running.servers.find((server) => server.name === members[position])
           if (victim === undefined) throw new Error(`no member at position ${position}`)
-          const write = (i: number): WireOperation => ({
+          const write = (i: number): SingleRequestOperation => ({
             type: 'insert',
             key: `k${i % 50}`,
             value: bytes(String(i)),
@@ -100,7 +100,7 @@ test('a server that never gets ready is given up in time', async () => {
   await withFolder(async (directory) => {
     const names = { name: 'mute', program: 'sleep', args: ['60'], directory, ports: [1] }
     const command = { ...names, isReady: async () => false }
-    const peer = new PeerProcess(command)
+    const peer = new ForeignServerProcess(command)
     await peer.launch()
     const { pid } = peer
     await expect(peer.ready(200)).rejects.toThrow('mute is not ready after 200 ms')
@@ -119,7 +119,7 @@ test('a taken port is called that', async () => {
       const args = ['--port', String(port), '--bind', '127.0.0.1']
       const names = { name: 'redis', program: 'redis-server', args, directory, ports: [port] }
       const command = { ...names, isReady: async () => false }
-      const peer = new PeerProcess(command)
+      const peer = new ForeignServerProcess(command)
       await peer.launch()
       await expect(peer.ready(20_000)).rejects.toThrow(
         `redis: one of its ports is in use by another process (${port})`,
@@ -142,7 +142,7 @@ test('what is not installed, or too old, comes with advice', async () => {
       'redis-server is not installed: scripts/install-test-servers.sh --peers installs it',
     )
     const absent = { name: 'x', program: 'no-such-server', args: [], directory, ports: [] }
-    const peer = new PeerProcess(absent)
+    const peer = new ForeignServerProcess(absent)
     await peer.launch()
     await expect(peer.ready(5000)).rejects.toThrow('no-such-server is not installed')
   })

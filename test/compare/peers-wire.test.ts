@@ -1,20 +1,20 @@
 import { createServer, type Socket } from 'node:net'
 import { describe, expect, test } from 'vitest'
-import { ByteQueue } from '../../compare/load/peers/byte-queue.ts'
-import type { Driver, Wire } from '../../compare/load/peers/connection.ts'
-import { EtcdDriver } from '../../compare/load/peers/etcd-driver.ts'
-import { JetStreamDriver, tokenOf } from '../../compare/load/peers/jetstream-driver.ts'
-import { openPeer } from '../../compare/load/peers/open-peer.ts'
-import { RedisDriver } from '../../compare/load/peers/redis-driver.ts'
-import { pathOf, ZooKeeperDriver } from '../../compare/load/peers/zookeeper-driver.ts'
-import type { WireOperation } from '../../compare/load/target.ts'
+import { ByteQueue } from '../../compare/load/drivers/byte-queue.ts'
+import type { DriverConnection, StoreProtocolDriver } from '../../compare/load/drivers/connection.ts'
+import { EtcdDriver } from '../../compare/load/drivers/etcd-driver.ts'
+import { JetStreamDriver, keyToSubjectToken } from '../../compare/load/drivers/jetstream-driver.ts'
+import { openForeignStoreTarget } from '../../compare/load/drivers/open-foreign-store.ts'
+import { RedisDriver } from '../../compare/load/drivers/redis-driver.ts'
+import { keyToZnodeName, ZooKeeperDriver } from '../../compare/load/drivers/zookeeper-driver.ts'
+import type { SingleRequestOperation } from '../../compare/load/target.ts'
 import { bytes, submitAll, submitOne } from './peer-kit.ts'
 
 /** Runs a driver without a socket, and records its answers and the bytes that it writes. */
-function world(driverOf: (wire: Wire) => Driver) {
+function world(driverOf: (wire: DriverConnection) => StoreProtocolDriver) {
   const out = new ByteQueue()
   const answers: string[] = []
-  const operations: WireOperation[] = []
+  const operations: SingleRequestOperation[] = []
   let isReady = false
   let oldest = 0
   const answer = (call: number, error: string | null) => answers.push(`${call}: ${error ?? 'done'}`)
@@ -32,7 +32,7 @@ function world(driverOf: (wire: Wire) => Driver) {
   return {
     driver,
     answers,
-    submit: (operation: WireOperation) => driver.request(operations.push(operation) - 1, operation),
+    submit: (operation: SingleRequestOperation) => driver.request(operations.push(operation) - 1, operation),
     written: () => Buffer.from(out.take()),
     /** Feeds one byte at a time, because the driver must not depend on chunk boundaries. */
     feed(bytes: Buffer) {
@@ -111,11 +111,11 @@ describe('jetstream', () => {
 
 describe('names', () => {
   test('a key becomes one path component, and one subject token, and no two become the same', () => {
-    expect(pathOf('user42')).toBe('/bench/user42')
-    expect(pathOf('a/b%')).toBe('/bench/a%2fb%25')
-    expect(pathOf('..')).toBe('/bench/%2e%2e')
-    expect(tokenOf('user-42')).toBe('user-42')
-    expect(tokenOf('a.b=*')).toBe('a=2eb=3d=2a')
+    expect(keyToZnodeName('user42')).toBe('/bench/user42')
+    expect(keyToZnodeName('a/b%')).toBe('/bench/a%2fb%25')
+    expect(keyToZnodeName('..')).toBe('/bench/%2e%2e')
+    expect(keyToSubjectToken('user-42')).toBe('user-42')
+    expect(keyToSubjectToken('a.b=*')).toBe('a=2eb=3d=2a')
   })
 })
 
@@ -239,7 +239,7 @@ describe('a connection', () => {
     })
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     const endpoint = `127.0.0.1:${(server.address() as { port: number }).port}`
-    const target = await openPeer({ kind: 'redis', endpoint, wait: 0 }, { retries: true })
+    const target = await openForeignStoreTarget({ kind: 'redis', endpoint, wait: 0 }, { retries: true })
     try {
       const waiting = submitOne(target, update('a', '1'))
       await expect.poll(() => sockets.length).toBe(1)
@@ -269,7 +269,7 @@ describe('a connection', () => {
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     const endpoint = `127.0.0.1:${(server.address() as { port: number }).port}`
     const spec = { kind: 'jetstream', endpoints: [endpoint], bucket: 'b' } as const
-    const target = await openPeer(spec, { retries: true })
+    const target = await openForeignStoreTarget(spec, { retries: true })
     try {
       const answers = await submitAll(target, [update('a', '1'), update('b', '1')])
       expect(answers).toEqual([`${endpoint}: no answer in time`, null])

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import { CONTENDERS } from '../../compare/description/contenders.ts'
-import { networkOf } from '../../compare/description/network.ts'
-import { openTarget } from '../../compare/load/open-target.ts'
-import type { Target, TargetSpec, WireOperation } from '../../compare/load/target.ts'
-import { PEERS } from '../../compare/systems/peers.ts'
+import { parseNetworkConditions } from '../../compare/description/network.ts'
+import { openLoadTarget } from '../../compare/load/open-target.ts'
+import type { LoadTarget, LoadTargetSpec, SingleRequestOperation } from '../../compare/load/target.ts'
+import { FOREIGN_SYSTEMS } from '../../compare/systems/foreign-systems.ts'
 import {
   bytes,
   isAlive,
@@ -29,9 +29,18 @@ async function expectValue(kind: string, reader: Reader, key: string, value: Uin
 }
 
 test('every peer is a contender, and says why it cannot be measured at a point', () => {
-  expect(Object.keys(PEERS)).toEqual(CONTENDERS.filter(({ kind }) => kind === 'peer').map(({ name }) => name))
-  const network = networkOf({ replicas: 3, clients: 1, delayMs: 1, megabits: null, sites: [], links: [] })
-  for (const system of Object.values(PEERS)) {
+  expect(Object.keys(FOREIGN_SYSTEMS)).toEqual(
+    CONTENDERS.filter(({ kind }) => kind === 'peer').map(({ name }) => name),
+  )
+  const network = parseNetworkConditions({
+    replicas: 3,
+    clients: 1,
+    delayMs: 1,
+    megabits: null,
+    sites: [],
+    links: [],
+  })
+  for (const system of Object.values(FOREIGN_SYSTEMS)) {
     expect(system.refusal({ ...PLAIN_POINT, network })).toMatch(/links/)
     expect(system.refusal({ ...PLAIN_POINT, chains: 2 })).toMatch(/chains/)
   }
@@ -62,7 +71,7 @@ describe('a peer is started, driven and stopped', () => {
         expect(running.record.reads).toMatch(/linearizable/)
         expect(running.record.durability).toMatch(/synced/)
         await readSomething(spec)
-        const [target, reader] = [await openTarget(spec), await openReader(spec)]
+        const [target, reader] = [await openLoadTarget(spec), await openReader(spec)]
         try {
           await storesValues(spec.kind, target, reader)
           await takesStrangeKeys(spec.kind, target, reader)
@@ -82,11 +91,11 @@ describe('a peer is started, driven and stopped', () => {
 })
 
 /** Reads an absent key in each way in which the store reads. */
-async function readSomething(spec: TargetSpec) {
+async function readSomething(spec: LoadTargetSpec) {
   if (spec.kind === 'etcd' && spec.reads === 'linearizable')
     await readSomething({ ...spec, reads: 'serializable' })
   if (spec.kind === 'zookeeper' && spec.reads === 'sync') await readSomething({ ...spec, reads: 'stale' })
-  const target = await openTarget(spec)
+  const target = await openLoadTarget(spec)
   try {
     expect(await submitOne(target, { type: 'read', key: 'absent' })).toBe(null)
   } finally {
@@ -94,7 +103,7 @@ async function readSomething(spec: TargetSpec) {
   }
 }
 
-async function storesValues(kind: string, target: Target, reader: Reader) {
+async function storesValues(kind: string, target: LoadTarget, reader: Reader) {
   const large = new Uint8Array(300_000).map((_, i) => i % 251)
   expect(await submitOne(target, { type: 'insert', key: 'a', value: bytes('one') })).toBe(null)
   await expectValue(kind, reader, 'a', bytes('one'))
@@ -107,23 +116,25 @@ async function storesValues(kind: string, target: Target, reader: Reader) {
   await expectValue(kind, reader, 'a', large)
 }
 
-async function takesStrangeKeys(kind: string, target: Target, reader: Reader) {
+async function takesStrangeKeys(kind: string, target: LoadTarget, reader: Reader) {
   const keys = ['.', '..', 'a/b', 'a.b', 'a b', '*', '>', '%25', '=25', '\xe9\xff', '\r\n', '\x01']
-  const operations = keys.map((key): WireOperation => ({ type: 'insert', key, value: bytes(`of ${key}`) }))
+  const operations = keys.map(
+    (key): SingleRequestOperation => ({ type: 'insert', key, value: bytes(`of ${key}`) }),
+  )
   expect(await submitAll(target, operations)).toEqual(keys.map(() => null))
   for (const key of keys) await expectValue(kind, reader, key, bytes(`of ${key}`))
 }
 
 /** Submits more concurrent operations than any connection pool has connections. */
-async function takesMany(target: Target) {
+async function takesMany(target: LoadTarget) {
   const keys = Array.from({ length: 300 }, (_, i) => `key${String(i).padStart(4, '0')}`)
-  const inserts = keys.map((key): WireOperation => ({ type: 'insert', key, value: bytes(key) }))
+  const inserts = keys.map((key): SingleRequestOperation => ({ type: 'insert', key, value: bytes(key) }))
   expect((await submitAll(target, inserts)).filter((error) => error !== null)).toEqual([])
-  const reads = keys.map((key): WireOperation => ({ type: 'read', key }))
+  const reads = keys.map((key): SingleRequestOperation => ({ type: 'read', key }))
   expect((await submitAll(target, reads)).filter((error) => error !== null)).toEqual([])
 }
 
-async function answersScans(kind: string, target: Target) {
+async function answersScans(kind: string, target: LoadTarget) {
   const answer = await submitOne(target, { type: 'scan', key: 'key0000', limit: 10 })
   expect(answer).toBe(kind === 'etcd' ? null : `scan: ${kind} has no range reads`)
 }

@@ -1,22 +1,22 @@
 import { describe, expect, test } from 'vitest'
 import { parseDescription } from '../../compare/description/description.ts'
-import { experimentOf } from '../../compare/description/experiment.ts'
+import { buildExperiment } from '../../compare/description/experiment.ts'
 import type { MetricName } from '../../compare/description/metrics.ts'
-import { Analysis } from '../../compare/report/analysis.ts'
-import { predict } from '../../compare/report/formulas.ts'
-import { reportOf } from '../../compare/report/report.ts'
-import { RESULTS_VERSION, type Results, type Slice } from '../../compare/results.ts'
-import { parseResults, resultsText } from '../../compare/results-file.ts'
+import { ResultsAnalysis } from '../../compare/report/analysis.ts'
+import { predictMetric } from '../../compare/report/formulas.ts'
+import { buildComparisonReport } from '../../compare/report/report.ts'
+import { RESULTS_VERSION, type Results, type TimeSliceResult } from '../../compare/results.ts'
+import { parseResults, serializeResults } from '../../compare/results-file.ts'
 
 /** Makes results in which each contender has the given throughput in each start, at every point. */
 function resultsOf(data: object, rates: Readonly<Record<string, readonly number[]>>): Results {
   const protocols = Object.keys(rates).filter((name) => name !== 'control')
   const description = parseDescription({ protocols, ...data })
   const latencies = { count: 10, p50Us: 1000, p99Us: 2000, maxUs: 3000 }
-  const slices = experimentOf(description).points.flatMap((_, point) =>
+  const slices = buildExperiment(description).points.flatMap((_, point) =>
     Object.entries(rates).flatMap(([name, starts]) =>
       starts.map(
-        (perSecond, start): Slice => ({
+        (perSecond, start): TimeSliceResult => ({
           contender: name === 'control' ? (protocols[0] ?? '') : name,
           isControl: name === 'control',
           point,
@@ -52,7 +52,7 @@ function resultsOf(data: object, rates: Readonly<Record<string, readonly number[
 }
 
 const winnerOf = (rates: Parameters<typeof resultsOf>[1]) =>
-  reportOf(resultsOf({}, rates), 'x').tables[0]?.rows.at(-1)?.[1]
+  buildComparisonReport(resultsOf({}, rates), 'x').tables[0]?.rows.at(-1)?.[1]
 
 describe('the winner', () => {
   test('is named if it leads by more than the control differs, even on a machine whose speed triples', () => {
@@ -76,7 +76,9 @@ describe('the winner', () => {
 
   test('has no factor against an overloaded system, whose latency shows only how long the slice was', () => {
     const results = resultsOf({ rate: 100 }, { craq: [50, 50], control: [50, 50], raft: [100, 100] })
-    expect(reportOf(results, 'x').tables[0]?.rows.at(-1)?.[1]).toBe('Raft, ReadIndex; the rest is overloaded')
+    expect(buildComparisonReport(results, 'x').tables[0]?.rows.at(-1)?.[1]).toBe(
+      'Raft, ReadIndex; the rest is overloaded',
+    )
   })
 
   test('can be a group, and warns of stale reads', () => {
@@ -87,16 +89,19 @@ describe('the winner', () => {
 
 describe('a report', () => {
   test('says in every file whether the control holds', () => {
-    const { files } = reportOf(resultsOf({}, { craq: [100, 100], control: [115, 115] }), 'x')
+    const { files } = buildComparisonReport(resultsOf({}, { craq: [100, 100], control: [115, 115] }), 'x')
     for (const file of ['x.svg', 'x.md']) expect(files[file]).toContain('THE CONTROL DOES NOT HOLD')
-    const held = reportOf(resultsOf({}, { craq: [100, 100], control: [108, 95] }), 'x')
+    const held = buildComparisonReport(resultsOf({}, { craq: [100, 100], control: [108, 95] }), 'x')
     expect(held.files['x.md']).toContain('The control holds')
   })
 
   test('has at most six lines in a chart, drawn without a style sheet, and says that it was simulated', () => {
     const names = ['craq', 'chain', 'raft', 'raft-lease', 'abd', 'hermes', 'primary-backup', 'control']
     const rates = Object.fromEntries(names.map((name) => [name, [100, 0]]))
-    const { files } = reportOf(resultsOf({ replicas: '3,5', simulate: true, title: 'a < b' }, rates), 'x')
+    const { files } = buildComparisonReport(
+      resultsOf({ replicas: '3,5', simulate: true, title: 'a < b' }, rates),
+      'x',
+    )
     const lines = (file: string) => files[file]?.match(/L[^"]*" fill="none" stroke="#\w+" stroke-width="2"/g)
     // Each line is also in the legend.
     expect([lines('x.svg')?.length, lines('x-2.svg')?.length]).toEqual([12, 4])
@@ -105,14 +110,19 @@ describe('a report', () => {
   })
 
   test('marks a system that falls behind the offered rate', () => {
-    const { tables, files } = reportOf(resultsOf({ rate: '100,200', starts: 2 }, { craq: [100, 100] }), 'x')
+    const { tables, files } = buildComparisonReport(
+      resultsOf({ rate: '100,200', starts: 2 }, { craq: [100, 100] }),
+      'x',
+    )
     expect(tables[0]?.rows.map((row) => row.at(-1))).toEqual(['', '', 'overloaded at 100/s', ''])
     expect(files['x.csv']).toContain('measured,,rate,200,craq,p99,microseconds,2000,2000,2000,,,,true\n')
   })
 
   test('is the same from the saved file, and refuses another file', () => {
     const results = resultsOf({ values: '1,10' }, { craq: [1, 2], control: [2, 2], raft: [3, 4] })
-    expect(reportOf(parseResults(resultsText(results)), 'x')).toEqual(reportOf(results, 'x'))
+    expect(buildComparisonReport(parseResults(serializeResults(results)), 'x')).toEqual(
+      buildComparisonReport(results, 'x'),
+    )
     expect(() => parseResults('{"version":1}')).toThrow('version 2 of the results')
   })
 })
@@ -120,10 +130,12 @@ describe('a report', () => {
 describe('the formulas, for CRAQ, Raft with a lease, primary/backup, Hermes and ABD', () => {
   function predictions(data: object, metric: MetricName) {
     const names = ['craq', 'raft-lease', 'primary-backup-local', 'hermes', 'abd']
-    const analysis = new Analysis(resultsOf(data, Object.fromEntries(names.map((name) => [name, [1]]))))
+    const analysis = new ResultsAnalysis(
+      resultsOf(data, Object.fromEntries(names.map((name) => [name, [1]]))),
+    )
     return analysis.experiment.cases.flatMap((one) =>
       one.points.flatMap((point) =>
-        analysis.contenders.map((contender) => predict({ analysis, one, point, contender }, metric)),
+        analysis.contenders.map((contender) => predictMetric({ analysis, one, point, contender }, metric)),
       ),
     )
   }

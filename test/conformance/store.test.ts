@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { CleanStore, SessionRecord, StoredItem } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import type { Entry, Origin } from '../../protocol/entry.ts'
+import type { Entry, EntryOrigin } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asRequestNumber, asSeq, asSessionId } from '../../protocol/ids.ts'
 import { DeferredStore } from '../../server/storage/deferred-store.ts'
 import type { DurableStore } from '../../server/storage/durable-store.ts'
@@ -85,7 +85,7 @@ const item = (name: string, value: string, version: number, expiresAtWallMs = 0)
   version: asSeq(version),
   expiresAtWallMs: asMillis(expiresAtWallMs),
 })
-const origin = (session: number, requestNumber: number, answeredBelow: number): Origin => ({
+const origin = (session: number, requestNumber: number, answeredBelow: number): EntryOrigin => ({
   session: asSessionId(session),
   requestNumber: asRequestNumber(requestNumber),
   answeredBelow: asRequestNumber(answeredBelow),

@@ -1,13 +1,13 @@
 /** One page of `catenary lab --connect` stays open while a real cluster grows, and while a server dies. */
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { freePorts } from '../../launcher/free-ports.ts'
+import { findFreePorts } from '../../launcher/free-ports.ts'
 import { catenary, startCatenary } from '../cli/run-catenary.ts'
 import { startBrowser } from '../support/browser.ts'
 import { membersOf, withCluster } from '../support/cluster.ts'
 import { startNatsServer } from '../support/nats-server.ts'
 
 async function openLiveView(args: readonly string[]) {
-  const [port] = await freePorts(1)
+  const [port] = await findFreePorts(1)
   const lab = startCatenary(['lab', '--port', String(port), ...args])
   const browser = await startBrowser()
   onTestFinished(async () => {

@@ -15,24 +15,24 @@ export interface CanonicalRules {
  *
  * @throws {TypeError} an object's content is not accessible.
  */
-export function canonicalText(value: unknown, rules: CanonicalRules): string {
+export function serializeCanonically(value: unknown, rules: CanonicalRules): string {
   if (value === null || typeof value === 'number' || typeof value === 'boolean') return String(value)
   if (typeof value === 'string') return JSON.stringify(value)
   if (value === undefined) return '?'
   if (typeof value !== 'object') throw new TypeError(`a ${typeof value} is no state`)
-  if (Array.isArray(value)) return `[${value.map((part) => canonicalText(part, rules)).join()}]`
+  if (Array.isArray(value)) return `[${value.map((part) => serializeCanonically(part, rules)).join()}]`
   if (value instanceof Uint8Array) return `<${value.join(' ')}>`
   if (value instanceof Map) {
     // Do not sort the entries of a Map. The protocol code iterates in insertion order, so that order is part
     // of the state.
     const pairs = [...value].map(
-      ([key, part]) => `${canonicalText(key, rules)}>${canonicalText(part, rules)}`,
+      ([key, part]) => `${serializeCanonically(key, rules)}>${serializeCanonically(part, rules)}`,
     )
     return `m(${pairs.join()})`
   }
-  if (value instanceof Set) return `s(${[...value].map((part) => canonicalText(part, rules)).join()})`
+  if (value instanceof Set) return `s(${[...value].map((part) => serializeCanonically(part, rules)).join()})`
   const opened = rules.open(value)
-  if (opened !== undefined) return canonicalText(opened, rules)
+  if (opened !== undefined) return serializeCanonically(opened, rules)
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype !== Object.prototype && prototype !== null)
     throw new TypeError(`no rule opens a ${value.constructor.name}`)
@@ -44,7 +44,7 @@ function objectText(value: object, rules: CanonicalRules): string {
   for (const [name, part] of Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) {
     const rule = Object.hasOwn(rules.properties, name) ? rules.properties[name] : undefined
     if (rule === 'skip') continue
-    text += `${name}:${canonicalText(rule === undefined ? part : rule(part), rules)},`
+    text += `${name}:${serializeCanonically(rule === undefined ? part : rule(part), rules)},`
   }
   return `${text}}`
 }
@@ -52,4 +52,4 @@ function objectText(value: object, rules: CanonicalRules): string {
 const PLAIN: CanonicalRules = { properties: {}, open: () => undefined }
 
 /** Writes plain data as text. */
-export const plainText = (value: unknown): string => canonicalText(value, PLAIN)
+export const serializePlainData = (value: unknown): string => serializeCanonically(value, PLAIN)

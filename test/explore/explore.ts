@@ -2,22 +2,22 @@
  * Runs an exhaustive search of a protocol's states (model checking) with a time limit, and prints the result.
  */
 
-import { note, say, sayJson } from '../../cli/output/print.ts'
+import { printJson, printToStderr, printToStdout } from '../../cli/output/print.ts'
 import type { BrokenRule } from '../../sim/broken/rule.ts'
 import { ChainModel } from './chain/model.ts'
 import type { ChainScope } from './chain/scope.ts'
-import type { Sizes } from './local-states.ts'
 import { MoveModel } from './move/model.ts'
 import type { MoveScope } from './move/scope.ts'
+import type { ProcessStateCounts } from './process-states.ts'
 import { RaftModel, type RaftScope } from './raft/model.ts'
-import { type Model, Search } from './search.ts'
+import { type ExplorableModel, StateSpaceSearch } from './search.ts'
 
 interface Output {
   /** Whether to print one JSON object instead of text. */
   readonly json: boolean
 }
 
-type Sized = Model & { readonly sizes: Sizes }
+type Sized = ExplorableModel & { readonly sizes: ProcessStateCounts }
 
 export function exploreChain(
   scope: ChainScope,
@@ -83,17 +83,17 @@ async function explore(
   model: Sized,
   run: { readonly title: string; readonly scope: object; readonly json: boolean },
 ): Promise<number> {
-  const search = new Search(model, { statesMax: STATES_MAX })
+  const search = new StateSpaceSearch(model, { statesMax: STATES_MAX })
   const startedAt = performance.now()
   const until = startedAt + DURATION_MS_MAX
   let toldAt = startedAt
-  if (!run.json) say(`explores ${run.title}`)
+  if (!run.json) printToStdout(`explores ${run.title}`)
   while (!search.done && performance.now() < until) {
     search.advance(SLICE)
     if (performance.now() - toldAt >= PROGRESS_MS && process.stderr.isTTY) {
       toldAt = performance.now()
       const seconds = (toldAt - startedAt) / 1000
-      note(
+      printToStderr(
         `${count(search.states)} states, depth ${search.completeDepth}, ${count(search.frontier)} to go, ${count(Math.round(search.states / seconds))}/s`,
       )
     }
@@ -104,7 +104,7 @@ async function explore(
 }
 
 function tell(
-  search: Search,
+  search: StateSpaceSearch,
   model: Sized,
   run: { readonly scope: object; readonly json: boolean; readonly seconds: number },
 ): void {
@@ -112,7 +112,7 @@ function tell(
   const { locals, pairs } = model.sizes
   if (run.json) {
     const seconds = Math.round(run.seconds * 10) / 10
-    sayJson({
+    printJson({
       ...run.scope,
       states,
       covered,
@@ -127,22 +127,22 @@ function tell(
     })
     return
   }
-  say(
+  printToStdout(
     `visited ${count(states)} states by ${count(transitions)} steps, in ${run.seconds.toFixed(1)} s; ` +
       `${count(locals)} states of single processes, ${count(pairs)} distinct steps of the cores` +
       (covered === 0 ? '' : `; ${count(covered)} steps led to what another state covers`),
   )
   if (violation !== null) {
-    say(`BROKEN after ${violation.steps.length} steps: ${violation.message}`)
-    for (const [i, lines] of violation.steps.entries()) say(`${i + 1}. ${lines.join('\n')}`)
+    printToStdout(`BROKEN after ${violation.steps.length} steps: ${violation.message}`)
+    for (const [i, lines] of violation.steps.entries()) printToStdout(`${i + 1}. ${lines.join('\n')}`)
     return
   }
-  say(
+  printToStdout(
     frontier === 0
       ? `complete: nothing is left to visit; the longest way has ${completeDepth} steps`
       : `complete up to depth ${completeDepth}: every state within so many steps; ${count(frontier)} states beyond were not followed`,
   )
-  say(
+  printToStdout(
     `nothing was broken. States are told apart by 64-bit fingerprints: the chance that one was overlooked is below ${missChance.toExponential(1)}`,
   )
 }

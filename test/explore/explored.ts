@@ -1,9 +1,9 @@
-import type { LocalMachine, Wrap } from './local-states.ts'
-import { brokenBy, type Model, Search, type SearchLimits } from './search.ts'
+import type { MachineWrapper, ProcessStateMachine } from './process-states.ts'
+import { applyAndFindViolation, type ExplorableModel, type SearchLimits, StateSpaceSearch } from './search.ts'
 
 /** Runs the model checker on a model, until it has finished or reached one of the limits. */
-export function explored(model: Model, limits: Partial<SearchLimits> = {}): Search {
-  const search = new Search(model, limits)
+export function explored(model: ExplorableModel, limits: Partial<SearchLimits> = {}): StateSpaceSearch {
+  const search = new StateSpaceSearch(model, limits)
   while (!search.done) search.advance(10_000)
   return search
 }
@@ -11,7 +11,7 @@ export function explored(model: Model, limits: Partial<SearchLimits> = {}): Sear
 /**
  * Returns the shortest trace to the violation as readable text, or an empty string if there is no violation.
  */
-export const traceOf = ({ violation }: Search): string =>
+export const traceOf = ({ violation }: StateSpaceSearch): string =>
   violation === null
     ? ''
     : [...violation.steps.map((lines) => lines.join('\n')), violation.message].join('\n')
@@ -21,8 +21,8 @@ export const traceOf = ({ violation }: Search): string =>
  * events that it has received. If a run with this wrapper differs from a run without it, the checker wrongly
  * merges different states.
  */
-export const unmerged: Wrap = <Node extends object, Event, Effects, Summary>(
-  machine: LocalMachine<Node, Event, Effects, Summary>,
+export const unmerged: MachineWrapper = <Node extends object, Event, Effects, Summary>(
+  machine: ProcessStateMachine<Node, Event, Effects, Summary>,
 ) => {
   const histories = new WeakMap<Node, string>()
   return {
@@ -41,8 +41,8 @@ export const unmerged: Wrap = <Node extends object, Event, Effects, Summary>(
  * an action.
  */
 export function firstDifference(
-  a: Model,
-  b: Model,
+  a: ExplorableModel,
+  b: ExplorableModel,
   options: {
     readonly walks: number
     readonly steps: number
@@ -70,7 +70,7 @@ export function firstDifference(
 }
 
 /** Explores all states and returns every violation. It does not continue from a state with a violation. */
-export function violationsOf(model: Model): {
+export function violationsOf(model: ExplorableModel): {
   readonly messages: ReadonlySet<string>
   readonly states: number
 } {
@@ -90,7 +90,7 @@ export function violationsOf(model: Model): {
     level = []
     for (const state of states) {
       for (const action of model.actions(state)) {
-        const message = brokenBy(model, state, action)
+        const message = applyAndFindViolation(model, state, action)
         if (message === null) visit(model.after.slice())
         else messages.add(message)
       }

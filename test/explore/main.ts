@@ -1,14 +1,14 @@
 /** The program that visits every state of a small chain, slot move or Raft ensemble (docs/TESTING.md). */
 import { parseArgs } from 'node:util'
-import { wholeWithin } from '../../cli/options/number-ranges.ts'
+import { requireIntegerInRange } from '../../cli/options/number-ranges.ts'
 import { UsageError } from '../../cli/options/parse-values.ts'
 import { BROKEN_RULES } from '../../sim/broken/rules.ts'
 import { runProgram } from '../support/run-program.ts'
-import { BROKEN_CHAINS, BROKEN_RAFTS } from './broken-scopes.ts'
-import { CHAIN_SCOPE } from './chain/scope.ts'
+import { BROKEN_CHAIN_RULE_SCOPES, BROKEN_RAFT_RULE_SCOPES } from './broken-scopes.ts'
+import { DEFAULT_CHAIN_SCOPE } from './chain/scope.ts'
 import { exploreChain, exploreMove, exploreRaft } from './explore.ts'
-import { MOVE_SCOPE } from './move/scope.ts'
-import { RAFT_SCOPE } from './raft/model.ts'
+import { DEFAULT_MOVE_SCOPE } from './move/scope.ts'
+import { DEFAULT_RAFT_SCOPE } from './raft/model.ts'
 
 /** The numbers of a scope that an option may set, each with its least and greatest value. */
 type Ranges = Readonly<Record<string, readonly [min: number, max: number]>>
@@ -60,27 +60,31 @@ await runProgram(HELP, () => {
 function chain(args: string[]): Promise<number> {
   const { numbers, everyOrder, fault, json } = parse(args, CHAIN, ['every-order', 'fault'])
   if (fault !== null) {
-    const name = ruleIn(BROKEN_CHAINS, fault)
-    return exploreChain({ ...CHAIN_SCOPE, ...BROKEN_CHAINS[name] }, BROKEN_RULES[name], { json })
+    const name = ruleIn(BROKEN_CHAIN_RULE_SCOPES, fault)
+    return exploreChain({ ...DEFAULT_CHAIN_SCOPE, ...BROKEN_CHAIN_RULE_SCOPES[name] }, BROKEN_RULES[name], {
+      json,
+    })
   }
-  const scope = { ...CHAIN_SCOPE, holds: everyOrder ? null : 0, ...numbers }
+  const scope = { ...DEFAULT_CHAIN_SCOPE, holds: everyOrder ? null : 0, ...numbers }
   if (everyOrder && scope.holds !== null) throw new UsageError('--holds contradicts --every-order')
   if (!everyOrder && scope.members + scope.joins > 4)
     throw new UsageError('--members and --joins: at most four servers together, unless --every-order')
-  wholeWithin(scope.rotations, '--rotations', 0, scope.members - 1)
+  requireIntegerInRange(scope.rotations, '--rotations', 0, scope.members - 1)
   return exploreChain(scope, null, { json })
 }
 
 function move(args: string[]): Promise<number> {
   const { numbers, everyOrder, json } = parse(args, MOVE, ['every-order'])
-  return exploreMove({ ...MOVE_SCOPE, ...numbers, everyOrder }, { json })
+  return exploreMove({ ...DEFAULT_MOVE_SCOPE, ...numbers, everyOrder }, { json })
 }
 
 function raft(args: string[]): Promise<number> {
   const { numbers, fault, json } = parse(args, RAFT, ['fault'])
-  if (fault === null) return exploreRaft({ ...RAFT_SCOPE, ...numbers }, null, { json })
-  const name = ruleIn(BROKEN_RAFTS, fault)
-  return exploreRaft({ ...RAFT_SCOPE, ...BROKEN_RAFTS[name] }, BROKEN_RULES[name], { json })
+  if (fault === null) return exploreRaft({ ...DEFAULT_RAFT_SCOPE, ...numbers }, null, { json })
+  const name = ruleIn(BROKEN_RAFT_RULE_SCOPES, fault)
+  return exploreRaft({ ...DEFAULT_RAFT_SCOPE, ...BROKEN_RAFT_RULE_SCOPES[name] }, BROKEN_RULES[name], {
+    json,
+  })
 }
 
 /** Parses `--json`, the numbers of a scope, and the `further` options. It refuses all others. */
@@ -93,7 +97,7 @@ function parse(args: string[], ranges: Ranges, further: readonly ('every-order' 
   const numbers: Record<string, number> = {}
   for (const [field, [min, max]] of Object.entries(ranges)) {
     const name = optionName(field)
-    if (name in scope) numbers[field] = wholeWithin(Number(scope[name]), `--${name}`, min, max)
+    if (name in scope) numbers[field] = requireIntegerInRange(Number(scope[name]), `--${name}`, min, max)
   }
   return {
     numbers,

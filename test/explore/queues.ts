@@ -12,7 +12,7 @@ interface Queue {
  * Gives a number to each distinct content of a FIFO link, so that a state can store the link as one number. A
  * content is a list of message numbers. The empty queue has the number 0.
  */
-export class Queues {
+export class LinkQueueInterner {
   readonly #ids = new Map<string, number>([['', 0]])
   readonly #lists: (readonly number[])[] = [[]]
   readonly #pushed = new Map<number, number>()

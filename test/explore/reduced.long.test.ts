@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { BROKEN_RULES } from '../../sim/broken/rules.ts'
-import { BROKEN_CHAINS } from './broken-scopes.ts'
+import { BROKEN_CHAIN_RULE_SCOPES } from './broken-scopes.ts'
 import { ChainModel } from './chain/model.ts'
 import type { ChainScope } from './chain/scope.ts'
 import { explored, violationsOf } from './explored.ts'
-import type { Model } from './search.ts'
+import type { ExplorableModel } from './search.ts'
 
 /** Turns off a model's state reduction, so that every state is visited. */
-const inFull = (model: Model): Model => ({
+const inFull = (model: ExplorableModel): ExplorableModel => ({
   width: model.width,
   after: model.after,
   initial: () => model.initial(),
@@ -21,7 +21,7 @@ const inFull = (model: Model): Model => ({
  * Each row names a chain protocol with a deliberate bug, and gives bounds for the model checker. The bounds
  * are small enough to visit every state, and still large enough to show the bug.
  */
-const SMALLER: readonly [name: keyof typeof BROKEN_CHAINS, scope: Partial<ChainScope>][] = [
+const SMALLER: readonly [name: keyof typeof BROKEN_CHAIN_RULE_SCOPES, scope: Partial<ChainScope>][] = [
   ['no-lease-check', { members: 2, holds: 1 }],
   ['session-before-lease', { members: 2, holds: 1 }],
   ['ack-before-durable', { members: 2, holds: 2 }],
@@ -32,7 +32,7 @@ const SMALLER: readonly [name: keyof typeof BROKEN_CHAINS, scope: Partial<ChainS
 ]
 
 test.each(SMALLER)('with %s, the covered states break nothing that the others do not', (name, scope) => {
-  const model = () => new ChainModel({ ...BROKEN_CHAINS[name], ...scope }, BROKEN_RULES[name])
+  const model = () => new ChainModel({ ...BROKEN_CHAIN_RULE_SCOPES[name], ...scope }, BROKEN_RULES[name])
 
   const [full, reduced] = [violationsOf(inFull(model())), violationsOf(model())]
 
@@ -44,7 +44,7 @@ test.each(SMALLER)('with %s, the covered states break nothing that the others do
 /** These cases are too large to explore completely, so only the first violation is compared. */
 const FIRST = ['tail-without-lease', 'handoff-to-commit', 'served-without-handoff'] as const
 test.each(FIRST)('with %s, the verdict is the same', (name) => {
-  const model = () => new ChainModel(BROKEN_CHAINS[name], BROKEN_RULES[name])
+  const model = () => new ChainModel(BROKEN_CHAIN_RULE_SCOPES[name], BROKEN_RULES[name])
 
   const [full, reduced] = [explored(inFull(model())), explored(model())]
 

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { canonicalText } from './canonical.ts'
+import { serializeCanonically } from './canonical.ts'
 import { explored } from './explored.ts'
-import { Queues } from './queues.ts'
-import { Broken, type Model } from './search.ts'
-import { Visited } from './visited.ts'
+import { LinkQueueInterner } from './queues.ts'
+import { type ExplorableModel, GuaranteeViolationError } from './search.ts'
+import { VisitedStates } from './visited.ts'
 
 /** A toy model for the search: the puzzle of measuring `wanted` litres with two jugs of 3 and 5 litres. */
 const jugs = (wanted: number) => ({
@@ -49,11 +49,11 @@ describe('the search', () => {
   })
 
   test('takes a broken step for what it is', () => {
-    const model: Model = {
+    const model: ExplorableModel = {
       ...jugs(9),
       actions: ([a]) => (a === 3 ? [7] : [1]),
       act(_, action) {
-        if (action === 7) throw new Broken('it breaks')
+        if (action === 7) throw new GuaranteeViolationError('it breaks')
         this.after.set([3, 0])
       },
     }
@@ -62,7 +62,7 @@ describe('the search', () => {
 })
 
 test('states that were seen are known again, among many', () => {
-  const [visited, known, rng] = [new Visited(), new Set<string>(), new Rng(1)]
+  const [visited, known, rng] = [new VisitedStates(), new Set<string>(), new Rng(1)]
   let wrong = 0
   for (let i = 0; i < 100_000; i++) {
     const state = Int32Array.from({ length: 6 }, () => rng.below(9))
@@ -75,7 +75,7 @@ test('states that were seen are known again, among many', () => {
 })
 
 test('queues are FIFO, and equal ones have one number', () => {
-  const queues = new Queues()
+  const queues = new LinkQueueInterner()
   const a = queues.push(queues.push(0, 7), 8)
   expect(queues.first(a)).toBe(7)
   expect(queues.rest(a)).toBe(queues.push(0, 8))
@@ -91,12 +91,16 @@ describe('the text of a state', () => {
   } as const
 
   test('counts every property that no rule names', () => {
-    expect(canonicalText({ b: 1, a: [null, 'x'] }, rules)).toBe(
-      canonicalText({ a: [null, 'x'], b: 1 }, rules),
+    expect(serializeCanonically({ b: 1, a: [null, 'x'] }, rules)).toBe(
+      serializeCanonically({ a: [null, 'x'], b: 1 }, rules),
     )
-    expect(canonicalText({ a: 1, skipped: 1 }, rules)).toBe(canonicalText({ a: 1, skipped: 2 }, rules))
-    expect(canonicalText({ a: 1, new: 1 }, rules)).not.toBe(canonicalText({ a: 1, new: 2 }, rules))
-    expect(canonicalText({ age: 3 }, rules)).toBe('{age:7,}')
+    expect(serializeCanonically({ a: 1, skipped: 1 }, rules)).toBe(
+      serializeCanonically({ a: 1, skipped: 2 }, rules),
+    )
+    expect(serializeCanonically({ a: 1, new: 1 }, rules)).not.toBe(
+      serializeCanonically({ a: 1, new: 2 }, rules),
+    )
+    expect(serializeCanonically({ age: 3 }, rules)).toBe('{age:7,}')
   })
 
   test('refuses what it cannot see into', () => {
@@ -106,8 +110,8 @@ describe('the text of a state', () => {
         return this.#state
       }
     }
-    expect(() => canonicalText({ closed: new Closed() }, rules)).toThrow(/no rule opens a Closed/)
+    expect(() => serializeCanonically({ closed: new Closed() }, rules)).toThrow(/no rule opens a Closed/)
     const open = (value: object) => (value instanceof Closed ? value.state : undefined)
-    expect(canonicalText({ closed: new Closed() }, { ...rules, open })).toBe('{closed:1,}')
+    expect(serializeCanonically({ closed: new Closed() }, { ...rules, open })).toBe('{closed:1,}')
   })
 })

@@ -1,17 +1,17 @@
 import { Violation } from '../../sim/rules/violation.ts'
-import { Visited } from './visited.ts'
+import { VisitedStates } from './visited.ts'
 
 /** Thrown when an action violates a guarantee. */
-export class Broken extends Error {}
+export class GuaranteeViolationError extends Error {}
 
-export interface Wrong {
+export interface StateViolation {
   readonly message: string
   /** The further actions that lead from the checked state to the violation. */
   readonly after: readonly number[]
 }
 
 /** A system whose actions happen one at a time, in any order. A state is a row of numbers. */
-export interface Model {
+export interface ExplorableModel {
   readonly width: number
   initial(): Int32Array
   /** Everything that can happen next, always in the same order. */
@@ -25,7 +25,7 @@ export interface Model {
   /** The state after the last action. If that action threw, the state that it had reached by then. */
   readonly after: Int32Array
   /** Checks what must hold in every state. @returns what does not hold, or null. */
-  check(state: Int32Array): Wrong | null
+  check(state: Int32Array): StateViolation | null
   /**
    * Whether this state can be skipped, because a visited state covers it. State A covers state B if every run
    * from B is also possible from A, and `check` gives the same result for both. A's run may have extra steps
@@ -36,8 +36,8 @@ export interface Model {
 }
 
 /** Performs one action. @returns the violation that it causes, or null. */
-export function brokenBy(
-  model: Pick<Model, 'act'>,
+export function applyAndFindViolation(
+  model: Pick<ExplorableModel, 'act'>,
   state: Int32Array,
   action: number,
   lines: string[] | null = null,
@@ -46,7 +46,7 @@ export function brokenBy(
     model.act(state, action, lines)
     return null
   } catch (error) {
-    if (error instanceof Broken || error instanceof Violation) return error.message
+    if (error instanceof GuaranteeViolationError || error instanceof Violation) return error.message
     throw error
   }
 }
@@ -125,10 +125,10 @@ class Origins {
  * const search = new Search(model, { depthMax: 40, statesMax: 1e6 })
  * while (!search.done) search.advance(10_000)
  */
-export class Search {
-  readonly #model: Model
+export class StateSpaceSearch {
+  readonly #model: ExplorableModel
   readonly #limits: SearchLimits
-  readonly #visited = new Visited()
+  readonly #visited = new VisitedStates()
   readonly #origins = new Origins()
   readonly #state: Int32Array
   #level: Rows
@@ -138,7 +138,7 @@ export class Search {
   transitions = 0
   /**
    * Number of states that were skipped because a visited state allows all the same runs (see
-   * `Model.isCovered`).
+   * `ExplorableModel.isCovered`).
    */
   covered = 0
   /**
@@ -148,7 +148,7 @@ export class Search {
   violation: FoundViolation | null = null
   #stopped = false
 
-  constructor(model: Model, limits: Partial<SearchLimits> = {}) {
+  constructor(model: ExplorableModel, limits: Partial<SearchLimits> = {}) {
     this.#model = model
     this.#limits = { depthMax: Number.POSITIVE_INFINITY, statesMax: Number.POSITIVE_INFINITY, ...limits }
     this.#level = new Rows(model.width)
@@ -216,8 +216,8 @@ export class Search {
     const { after } = this.#model
     for (const action of this.#model.actions(this.#state)) {
       this.transitions++
-      const message = brokenBy(this.#model, this.#state, action)
-      let wrong: Wrong | null = message === null ? null : { message, after: [] }
+      const message = applyAndFindViolation(this.#model, this.#state, action)
+      let wrong: StateViolation | null = message === null ? null : { message, after: [] }
       if (wrong === null) {
         if (this.#isCovered(after) || !this.#visited.add(after)) continue
         this.#origins.push(parent, action)
@@ -236,12 +236,12 @@ export class Search {
     return true
   }
 
-  #found(way: readonly number[], { message, after }: Wrong): void {
+  #found(way: readonly number[], { message, after }: StateViolation): void {
     const steps: (readonly string[])[] = []
     let state = this.#model.initial()
     for (const action of [...way, ...after]) {
       const lines: string[] = []
-      brokenBy(this.#model, state, action, lines)
+      applyAndFindViolation(this.#model, state, action, lines)
       steps.push([this.#model.titleOf(action), ...lines.map((line) => `    ${line}`)])
       state = this.#model.after.slice()
     }

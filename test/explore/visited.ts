@@ -2,7 +2,7 @@
  * The set of visited states, stored as 64-bit fingerprints: 16 bytes per state instead of hundreds. If two
  * states have the same fingerprint, the second is skipped by mistake. `missChance` bounds that probability.
  */
-export class Visited {
+export class VisitedStates {
   #low = new Uint32Array(1 << 16)
   #high = new Uint32Array(1 << 16)
   #size = 0

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { BROKEN_RULES } from '../../sim/broken/rules.ts'
-import { BROKEN_CHAINS, BROKEN_RAFTS } from './broken-scopes.ts'
+import { BROKEN_CHAIN_RULE_SCOPES, BROKEN_RAFT_RULE_SCOPES } from './broken-scopes.ts'
 import { ChainModel } from './chain/model.ts'
 import { explored, traceOf } from './explored.ts'
 import { RaftModel } from './raft/model.ts'
 
 /** Chain protocols with a deliberate bug, each with the violation that the model checker must find. */
 
-const CHAIN: readonly [name: keyof typeof BROKEN_CHAINS, message: RegExp][] = [
+const CHAIN: readonly [name: keyof typeof BROKEN_CHAIN_RULE_SCOPES, message: RegExp][] = [
   ['no-lease-check', /not linearizable/],
   ['tail-without-lease', /not linearizable/],
   ['session-before-lease', /not linearizable/],
@@ -21,14 +21,16 @@ const CHAIN: readonly [name: keyof typeof BROKEN_CHAINS, message: RegExp][] = [
 ]
 
 test.each(CHAIN)('a chain with %s is found out', (name, message) => {
-  const search = explored(new ChainModel(BROKEN_CHAINS[name], BROKEN_RULES[name]), { statesMax: 2_000_000 })
+  const search = explored(new ChainModel(BROKEN_CHAIN_RULE_SCOPES[name], BROKEN_RULES[name]), {
+    statesMax: 2_000_000,
+  })
 
   expect(search.violation?.message).toMatch(message)
   expect(search.violation?.steps.length).toBeGreaterThan(2)
   expect(traceOf(search)).toMatch(/<=[\s\S]*->/) // the trace shows received and sent messages
 })
 
-const RAFT: readonly [name: keyof typeof BROKEN_RAFTS, message: RegExp][] = [
+const RAFT: readonly [name: keyof typeof BROKEN_RAFT_RULE_SCOPES, message: RegExp][] = [
   ['votes-twice', /ElectionSafety/],
   ['vote-forgotten', /ElectionSafety/],
   ['acks-before-the-disk', /AckAfterDurable|ElectionSafety|LeaderCompleteness/],
@@ -37,7 +39,9 @@ const RAFT: readonly [name: keyof typeof BROKEN_RAFTS, message: RegExp][] = [
 ]
 
 test.each(RAFT)('an ensemble with %s is found out', (name, message) => {
-  const search = explored(new RaftModel(BROKEN_RAFTS[name], BROKEN_RULES[name]), { statesMax: 2_000_000 })
+  const search = explored(new RaftModel(BROKEN_RAFT_RULE_SCOPES[name], BROKEN_RULES[name]), {
+    statesMax: 2_000_000,
+  })
 
   expect(search.violation?.message).toMatch(message)
   expect(search.violation?.steps.length).toBeGreaterThan(2)

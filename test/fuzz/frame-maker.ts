@@ -1,5 +1,5 @@
 /** Generates valid and invalid frames for the ZooKeeper listener. */
-import { type FieldType, JuteWriter, type Layout } from '../../protocol/zookeeper/jute.ts'
+import { type FieldType, JuteWriter, type RecordLayout } from '../../protocol/zookeeper/jute.ts'
 import { MULTI_OPS } from '../../protocol/zookeeper/multi.ts'
 import { OPS, type OpName } from '../../protocol/zookeeper/ops.ts'
 import { decodeConnectResponse, encodeConnectRequest } from '../../protocol/zookeeper/packets.ts'
@@ -124,7 +124,7 @@ class FrameMaker {
     return writer.take()
   }
 
-  #record(writer: JuteWriter, layout: Layout, name: string): void {
+  #record(writer: JuteWriter, layout: RecordLayout, name: string): void {
     for (const [field, type] of layout.fields) this.#field(writer, type, field, name)
   }
 

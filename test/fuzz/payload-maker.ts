@@ -1,7 +1,7 @@
 /** Generates valid and invalid payloads of the native protocol. */
 
 import type { ClientMessage, RequestIdentity } from '../../protocol/client-messages.ts'
-import { type ChainItem, encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
+import { encodeChainBatch, type MessageWithChain } from '../../protocol/codec/chain-codec.ts'
 import { encodeClientBatch, encodeServerBatch } from '../../protocol/codec/client-codec.ts'
 import type { Condition, Expiry, ReadOptions, WriteCommand } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
@@ -104,7 +104,7 @@ export class PayloadMaker {
    * effect.
    */
   fenced(): Uint8Array {
-    const items: ChainItem[] = []
+    const items: MessageWithChain[] = []
     while (items.length < 4) {
       const item = this.#item(this.#rng.pick(FENCED_EPOCHS))
       if (!UNFENCED.has(item.message.type)) items.push(item)
@@ -272,7 +272,7 @@ export class PayloadMaker {
 
   // Generates a message between replicas.
 
-  #item(epoch: number): ChainItem {
+  #item(epoch: number): MessageWithChain {
     return { chain: this.#chain(), message: this.#chainMessage(epoch) }
   }
 

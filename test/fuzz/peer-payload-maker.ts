@@ -1,6 +1,10 @@
 /** Generates payloads for the coordinators' peer port, from a sender that is not a coordinator. */
 
-import { encodePayload, type PeerMessage, toWireArray } from '../../coordinator/process/peer-messages.ts'
+import {
+  type CoordinatorMessage,
+  encodeCoordinatorPayload,
+  toWireArray,
+} from '../../coordinator/process/peer-messages.ts'
 import { asLogIndex, asTerm } from '../../coordinator/raft/ids.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { changedOnce, randomBytes } from './mutations.ts'
@@ -23,7 +27,7 @@ export class PeerPayloadMaker {
     if (how < 0.25) return randomBytes(rng, rng.scale(1, 300))
     const ensemble = rng.pick(['', 'another', '00000000', 'x'.repeat(300)])
     const arrays = Array.from({ length: rng.scale(1, 5) }, () => toWireArray(this.#message()))
-    const payload = encodePayload(ensemble, arrays).slice()
+    const payload = encodeCoordinatorPayload(ensemble, arrays).slice()
     return how < 0.5
       ? payload
       : changedOnce(rng, payload, { headerBytes: 2, numbers: INTS, other: payload.slice() })
@@ -48,12 +52,12 @@ export class PeerPayloadMaker {
     )
   }
 
-  #message(): PeerMessage {
+  #message(): CoordinatorMessage {
     const rng = this.#rng
     const number = () => rng.pick(NUMBERS)
     const [term, index] = [asTerm(number()), asLogIndex(number())]
     const command = randomBytes(rng, rng.scale(1, 100))
-    return rng.pick<() => PeerMessage>([
+    return rng.pick<() => CoordinatorMessage>([
       () => ({ type: 'forward', command }),
       () => ({ type: 'rejected', connection: number() }),
       () => ({ type: 'heard', sessions: [BigInt(number()), -1n] }),

@@ -5,7 +5,7 @@ import { encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
 import { encodeFrame, encodeHello, HELLO_BYTES_MAX, type Hello } from '../../protocol/frame.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
-import { VERSIONS } from '../../protocol/versions.ts'
+import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { type KnownSession, rememberSession, zookeeperFrames } from './frame-maker.ts'
 import { httpRequests } from './http-maker.ts'
@@ -168,7 +168,7 @@ export class VisitMaker {
     const listens = this.#rng.chance(0.3)
     const auth = this.#around.secured ? 'scram' : 'none'
     return encodeFrame(
-      encodeHello({ from, to: server, cluster, listens, auth, versions: VERSIONS, ...change }),
+      encodeHello({ from, to: server, cluster, listens, auth, versions: PROTOCOL_VERSIONS, ...change }),
     )
   }
 
@@ -224,7 +224,7 @@ export class VisitMaker {
     const hello = this.#hello({ to: '' })
     const [bytes, reason] = rng.pick<() => [Uint8Array, RegExp]>([
       () => {
-        const version = rng.pick([0, 1, VERSIONS.oldest - 1, VERSIONS.newest + 1, 255])
+        const version = rng.pick([0, 1, PROTOCOL_VERSIONS.oldest - 1, PROTOCOL_VERSIONS.newest + 1, 255])
         return [
           this.#hello({ to: '', versions: { oldest: version, newest: version } }),
           /no common protocol version/,

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { freePorts } from '../../launcher/free-ports.ts'
+import { findFreePorts } from '../../launcher/free-ports.ts'
 
 test('a port is given to one caller only, also before its server listens', async () => {
-  // If `freePorts` did not remember the ports that it has returned, about eleven would appear in both lists
-  // by chance.
-  const first = await freePorts(500)
-  const second = await freePorts(500)
+  // If `findFreePorts` did not remember the ports that it has returned, about eleven would appear in both
+  // lists by chance.
+  const first = await findFreePorts(500)
+  const second = await findFreePorts(500)
   expect(new Set([...first, ...second]).size).toBe(1000)
 })

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { rowsIn } from '../../coordinator/znodes/ensemble-rows.ts'
+import { parseEnsembleRows } from '../../coordinator/znodes/ensemble-rows.ts'
 import { nextEnsembleStep, type OwnNode } from '../../launcher/node/ensemble-step.ts'
-import { readJoinRequest, requestToJoin } from '../../launcher/node/join-messages.ts'
+import { buildJoinRequest, readJoinRequest } from '../../launcher/node/join-messages.ts'
 import { DEFAULT_PORTS } from '../../launcher/node/node-directory.ts'
 import { makeToken, parseToken } from '../../launcher/node/token.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
@@ -40,17 +40,17 @@ describe('a token', () => {
 
 describe('the exchange of a token', () => {
   test('gives the secret to the node that has asked, and not to another holder of the token', () => {
-    const request = requestToJoin(token, application)
+    const request = buildJoinRequest(token, application)
     const join = accepted(request.text)
     expect(join.application).toEqual(application)
     const reply = join.reply(verdict)
     expect(request.readReply(reply)).toEqual(verdict)
-    expect(requestToJoin(token, application).readReply(reply)).toBeNull()
+    expect(buildJoinRequest(token, application).readReply(reply)).toBeNull()
   })
 
   test('refuses another cluster, another secret, a changed expiry and an expired token', () => {
     const ask = (change: object, at = { secret, cluster }) =>
-      readJoinRequest(requestToJoin({ ...token, ...change }, application).text, at)
+      readJoinRequest(buildJoinRequest({ ...token, ...change }, application).text, at)
     expect(ask({ cluster: 'ff'.repeat(8) })).toBe('other-cluster')
     expect(ask({}, { secret: new ClusterSecret(Buffer.from('another')), cluster })).toBe('wrong-token')
     expect(ask({ expires: token.expires + 1 })).toBe('wrong-token')
@@ -59,7 +59,7 @@ describe('the exchange of a token', () => {
   })
 
   test('refuses a request whose public key was replaced', () => {
-    const [one, other] = [1, 2].map(() => JSON.parse(requestToJoin(token, application).text))
+    const [one, other] = [1, 2].map(() => JSON.parse(buildJoinRequest(token, application).text))
     const forged = JSON.stringify({ ...one, publicKey: other.publicKey })
     expect(readJoinRequest(forged, { secret, cluster })).toBe('wrong-token')
   })
@@ -68,7 +68,7 @@ describe('the exchange of a token', () => {
     const empty = JSON.stringify({ cluster, expires: token.expires, publicKey: '', sealed: '' })
     for (const junk of ['', 'null', '{}', empty]) {
       expect(readJoinRequest(junk, { secret, cluster })).toMatch(/no-request|wrong-token/)
-      expect(requestToJoin(token, application).readReply(junk)).toBeNull()
+      expect(buildJoinRequest(token, application).readReply(junk)).toBeNull()
     }
   })
 })
@@ -81,7 +81,7 @@ describe('the next step of a node', () => {
       return `server.${n}=h${n}:2881:3881:${learns ? 'observer' : 'participant'};h${n}:2181`
     })
     const node = { number, host, ports: DEFAULT_PORTS, coordinator }
-    const next = nextEnsembleStep(rowsIn(rows.join(',')) ?? [], roster, node)
+    const next = nextEnsembleStep(parseEnsembleRows(rows.join(',')) ?? [], roster, node)
     return next?.type === 'promote' ? `promote ${next.learners.map((row) => row.number)}` : next?.type
   }
 

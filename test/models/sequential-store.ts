@@ -2,7 +2,7 @@ import type {
   Condition,
   Expiry,
   Mutation,
-  Versioned,
+  VersionedValue,
   WriteCommand,
   WriteResult,
 } from '../../protocol/commands.ts'
@@ -11,7 +11,7 @@ import { asMillis, asSeq, type Key, type Seq } from '../../protocol/ids.ts'
 
 interface Change {
   readonly seq: Seq
-  readonly now: Versioned | null
+  readonly now: VersionedValue | null
 }
 
 /**
@@ -27,7 +27,7 @@ export class SequentialStore {
   }
 
   /** State of a key once the first `point` entries have been applied. */
-  stateAt(key: Key, point: number): Versioned | null {
+  stateAt(key: Key, point: number): VersionedValue | null {
     const changes = this.#changes.get(key) ?? []
     for (let i = changes.length - 1; i >= 0; i--) {
       const change = changes[i]
@@ -56,10 +56,13 @@ export class SequentialStore {
   }
 
   /** Evaluates a command after all entries so far. Returns its result and the new state of its keys. */
-  run(command: WriteCommand, wallMs: number): { result: WriteResult; after: Map<Key, Versioned | null> } {
+  run(
+    command: WriteCommand,
+    wallMs: number,
+  ): { result: WriteResult; after: Map<Key, VersionedValue | null> } {
     const seq = asSeq(this.length + 1)
-    const after = new Map<Key, Versioned | null>()
-    const read = (key: Key): Versioned | null => {
+    const after = new Map<Key, VersionedValue | null>()
+    const read = (key: Key): VersionedValue | null => {
       const now = this.stateAt(key, this.length)
       if (now === null || now.expiresAtWallMs === 0 || now.expiresAtWallMs > wallMs) return now
       if (!after.has(key)) after.set(key, null) // a command deletes any expired key that it touches
@@ -69,7 +72,7 @@ export class SequentialStore {
       const isPast = expiresAtWallMs !== 0 && expiresAtWallMs <= wallMs
       after.set(key, isPast ? null : { value, version: seq, expiresAtWallMs: asMillis(expiresAtWallMs) })
     }
-    const expiryOf = (expiry: Expiry, old: () => Versioned | null): number => {
+    const expiryOf = (expiry: Expiry, old: () => VersionedValue | null): number => {
       if (expiry.type === 'span') return Math.ceil(wallMs + expiry.ms)
       return expiry.type === 'set' ? expiry.atWallMs : (old()?.expiresAtWallMs ?? 0)
     }
@@ -157,7 +160,7 @@ export class SequentialStore {
   }
 }
 
-function meets(condition: Condition, current: Versioned | null): boolean {
+function meets(condition: Condition, current: VersionedValue | null): boolean {
   switch (condition.type) {
     case 'absent':
       return current === null

@@ -1,16 +1,25 @@
-import type { Link, LinkEvents, SessionPlatform } from '../../client/coordinator/platform.ts'
-import type { Change } from '../../coordinator/znodes/tree.ts'
-import { FrameSplitter } from '../../protocol/zookeeper/frames.ts'
-import type { Request } from '../../protocol/zookeeper/ops.ts'
+import type {
+  CoordinatorSocket,
+  CoordinatorSocketEvents,
+  SessionPlatform,
+} from '../../client/coordinator/platform.ts'
+import type { ZnodeChange } from '../../coordinator/znodes/tree.ts'
+import { PacketSplitter } from '../../protocol/zookeeper/frames.ts'
+import type { ZkRequest } from '../../protocol/zookeeper/ops.ts'
 import { XIDS } from '../../protocol/zookeeper/ops.ts'
 import { decodeNotification, decodeRequest, readReply } from '../../protocol/zookeeper/packets.ts'
 
 /** One committed change of the tree, with its zxid. */
-export type CommittedChange = Pick<Change, 'type' | 'path'> & { readonly zxid: number }
+export type CommittedChange = Pick<ZnodeChange, 'type' | 'path'> & { readonly zxid: number }
 
 type Heard =
   | { readonly type: 'event'; readonly what: string }
-  | { readonly type: 'reply'; readonly request: Request | null; readonly zxid: number; readonly err: number }
+  | {
+      readonly type: 'reply'
+      readonly request: ZkRequest | null
+      readonly zxid: number
+      readonly err: number
+    }
 
 interface Watch {
   readonly path: string
@@ -28,11 +37,14 @@ export class WatchTranscript {
     }
   }
 
-  #listen(dial: (events: LinkEvents) => Link, events: LinkEvents): Link {
+  #listen(
+    dial: (events: CoordinatorSocketEvents) => CoordinatorSocket,
+    events: CoordinatorSocketEvents,
+  ): CoordinatorSocket {
     const heard: Heard[] = []
     this.connections.push(heard)
-    const asked = new Map<number, Request>()
-    const [out, inward] = [new FrameSplitter(), new FrameSplitter()]
+    const asked = new Map<number, ZkRequest>()
+    const [out, inward] = [new PacketSplitter(), new PacketSplitter()]
     let first = { out: true, inward: true }
     const link = dial({
       onConnect: () => events.onConnect(),
@@ -59,7 +71,7 @@ export class WatchTranscript {
   }
 }
 
-function read(packet: Uint8Array, asked: ReadonlyMap<number, Request>): Heard {
+function read(packet: Uint8Array, asked: ReadonlyMap<number, ZkRequest>): Heard {
   const { header, body: payload } = readReply(packet)
   if (header.xid === XIDS.notification) {
     const { type, path } = decodeNotification(payload)
@@ -105,7 +117,7 @@ export function checkTranscript(
   return checked
 }
 
-function added(request: Request): Watch[] {
+function added(request: ZkRequest): Watch[] {
   if (request.type === 'addWatch') return [{ path: request.path, recursive: request.mode === 1 }]
   if (request.type !== 'setWatches2') return []
   return [

@@ -1,4 +1,4 @@
-import type { Change } from '../../coordinator/znodes/tree.ts'
+import type { ZnodeChange } from '../../coordinator/znodes/tree.ts'
 
 type Table = 'data' | 'child'
 type Mode = 'standard' | 'persistent' | 'recursive'
@@ -66,7 +66,7 @@ export class WatchList {
    * Returns the watches that a change triggers, as `connection type path`. Their order is not defined, so
    * they are sorted.
    */
-  fire({ type, path }: Pick<Change, 'type' | 'path'>): string[] {
+  fire({ type, path }: Pick<ZnodeChange, 'type' | 'path'>): string[] {
     const parent = path.slice(0, path.lastIndexOf('/')) || '/'
     const heard: string[] = []
     const tell = (connections: readonly number[], event: number, at: string) =>

@@ -1,10 +1,10 @@
-import type { BrokenRule, Mutation } from '../../sim/broken/rule.ts'
+import type { BrokenRule, SourceMutation } from '../../sim/broken/rule.ts'
 import { BROKEN_RULES } from '../../sim/broken/rules.ts'
 
 /**
  * A deliberate bug for mutation testing: one safety rule that is removed from a build of the whole program.
  */
-export interface Mutant extends Mutation {
+export interface Mutant extends SourceMutation {
   readonly name: string
   readonly rule: string
 }

@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest'
 import {
-  ANYBODY,
+  CLUSTER_PRINCIPAL,
   type Grant,
   grantFromText,
+  hasRoleOnPrefix,
   isAdmin,
-  MEMBER,
-  mayOver,
   type Principal,
-  refusalOf,
+  UNRESTRICTED_PRINCIPAL,
+  whyAccessDenied,
 } from '../../protocol/access.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'
 import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'
@@ -41,24 +41,24 @@ const put = (key: string) =>
 describe('grants', () => {
   test('a role holds over the keys that begin with its prefix, and brings the lesser ones', () => {
     const writer = ann('write:users/')
-    expect(mayOver(writer, 'read', asKey('users/7'))).toBe(true)
-    expect(mayOver(writer, 'write', asKey('users/'))).toBe(true)
-    expect(mayOver(writer, 'admin', asKey('users/7'))).toBe(false)
-    expect(mayOver(writer, 'read', asKey('user'))).toBe(false)
-    expect(mayOver(writer, 'read', asKey(''))).toBe(false)
+    expect(hasRoleOnPrefix(writer, 'read', asKey('users/7'))).toBe(true)
+    expect(hasRoleOnPrefix(writer, 'write', asKey('users/'))).toBe(true)
+    expect(hasRoleOnPrefix(writer, 'admin', asKey('users/7'))).toBe(false)
+    expect(hasRoleOnPrefix(writer, 'read', asKey('user'))).toBe(false)
+    expect(hasRoleOnPrefix(writer, 'read', asKey(''))).toBe(false)
   })
 
   test('several grants add up', () => {
     const both = ann('read:', 'write:a')
-    expect(refusalOf(both, get('z'))).toBeNull()
-    expect(refusalOf(both, put('ab'))).toBeNull()
-    expect(refusalOf(both, put('z'))).toBe('user ann may not write "z"')
+    expect(whyAccessDenied(both, get('z'))).toBeNull()
+    expect(whyAccessDenied(both, put('ab'))).toBeNull()
+    expect(whyAccessDenied(both, put('z'))).toBe('user ann may not write "z"')
   })
 
   test('nobody without a grant gets at a key, whoever has the secret at all', () => {
-    expect(refusalOf(ann(), get('a'))).toMatch(/may not read/)
-    for (const principal of [ANYBODY, MEMBER]) {
-      expect(refusalOf(principal, put('a'))).toBeNull()
+    expect(whyAccessDenied(ann(), get('a'))).toMatch(/may not read/)
+    for (const principal of [UNRESTRICTED_PRINCIPAL, CLUSTER_PRINCIPAL]) {
+      expect(whyAccessDenied(principal, put('a'))).toBeNull()
       expect(isAdmin(principal)).toBe(true)
     }
     expect(isAdmin(ann('admin:x'))).toBe(false)
@@ -76,19 +76,19 @@ describe('grants', () => {
 describe('what a message needs', () => {
   test('every key of a read; the prefix of a scan and of a watch', () => {
     const reader = ann('read:a')
-    expect(refusalOf(reader, get('a1', 'a2'))).toBeNull()
-    expect(refusalOf(reader, get('a1', 'b'))).toBe('user ann may not read "b"')
+    expect(whyAccessDenied(reader, get('a1', 'a2'))).toBeNull()
+    expect(whyAccessDenied(reader, get('a1', 'b'))).toBe('user ann may not read "b"')
     const scan = (prefix: string) => read({ type: 'scan', prefix: asKey(prefix), after: null, limit: 1 })
-    expect(refusalOf(reader, scan('ab'))).toBeNull()
-    expect(refusalOf(reader, scan(''))).toBe('user ann may not read all keys')
+    expect(whyAccessDenied(reader, scan('ab'))).toBeNull()
+    expect(whyAccessDenied(reader, scan(''))).toBe('user ann may not read all keys')
     const changes = (prefix: string): ClientMessage => ({
       type: 'changes',
       call: 1,
       chain,
       command: { type: 'changes', prefix: asKey(prefix), after: null, limit: 1, waitMs: asMillis(0) },
     })
-    expect(refusalOf(reader, changes('a'))).toBeNull()
-    expect(refusalOf(reader, changes(''))).toMatch(/may not read all keys/)
+    expect(whyAccessDenied(reader, changes('a'))).toBeNull()
+    expect(whyAccessDenied(reader, changes(''))).toMatch(/may not read all keys/)
   })
 
   test('a transaction needs to read what it compares and reads, and to write what it writes', () => {
@@ -100,22 +100,27 @@ describe('what a message needs', () => {
         reads: [asKey(asked)],
         writes: [{ type: 'delete', key: asKey(written) }],
       })
-    expect(refusalOf(both, transaction('r', 'r', 'w'))).toBeNull()
-    expect(refusalOf(both, transaction('x', 'r', 'w'))).toMatch(/may not read "x"/)
-    expect(refusalOf(both, transaction('r', 'x', 'w'))).toMatch(/may not read "x"/)
-    expect(refusalOf(both, transaction('r', 'r', 'r'))).toMatch(/may not write "r"/)
+    expect(whyAccessDenied(both, transaction('r', 'r', 'w'))).toBeNull()
+    expect(whyAccessDenied(both, transaction('x', 'r', 'w'))).toMatch(/may not read "x"/)
+    expect(whyAccessDenied(both, transaction('r', 'x', 'w'))).toMatch(/may not read "x"/)
+    expect(whyAccessDenied(both, transaction('r', 'r', 'r'))).toMatch(/may not write "r"/)
   })
 
   test('a session is for whoever may write something', () => {
     const open = write({ type: 'open-session' })
-    for (const principal of [ann('write:a'), ann('read:', 'admin:b'), MEMBER, ANYBODY])
-      expect(refusalOf(principal, open)).toBeNull()
+    for (const principal of [
+      ann('write:a'),
+      ann('read:', 'admin:b'),
+      CLUSTER_PRINCIPAL,
+      UNRESTRICTED_PRINCIPAL,
+    ])
+      expect(whyAccessDenied(principal, open)).toBeNull()
     for (const principal of [ann(), ann('read:')])
-      expect(refusalOf(principal, open)).toMatch(/may not write anything/)
+      expect(whyAccessDenied(principal, open)).toMatch(/may not write anything/)
   })
 
   test('the map and the status are for whoever got in', () => {
-    expect(refusalOf(ann(), { type: 'map-request', call: 1 })).toBeNull()
-    expect(refusalOf(ann(), { type: 'status-request', call: 1 })).toBeNull()
+    expect(whyAccessDenied(ann(), { type: 'map-request', call: 1 })).toBeNull()
+    expect(whyAccessDenied(ann(), { type: 'status-request', call: 1 })).toBeNull()
   })
 })

@@ -1,18 +1,18 @@
 import { pbkdf2Sync } from 'node:crypto'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { MEMBER } from '../../protocol/access.ts'
+import { CLUSTER_PRINCIPAL } from '../../protocol/access.ts'
 import { fromBase64, toBase64 } from '../../protocol/base64.ts'
 import {
-  ITERATIONS,
+  createScramRecord,
+  DEFAULT_ITERATIONS,
   ITERATIONS_MIN,
-  recordOf,
   ScramClient,
   ScramError,
   ScramServer,
   type UserDirectory,
 } from '../../protocol/scram.ts'
-import { NODE_SCRAM as primitives } from '../../transport/node-scram.ts'
+import { NODE_SCRAM_CRYPTO as primitives } from '../../transport/node-scram.ts'
 
 const derive = (password: string, salt: Uint8Array, iterations: number) =>
   pbkdf2Sync(password, salt, iterations, 32, 'sha256')
@@ -33,8 +33,8 @@ const RFC = {
 /** Creates a user directory with one user. The user's principal does not matter here. */
 function directory(user: string, password: string, salt: Uint8Array = RFC.salt): UserDirectory {
   const salted = derive(password, salt, ITERATIONS_MIN)
-  const record = recordOf(primitives, { salted, salt, iterations: ITERATIONS_MIN })
-  return { find: (name) => (name === user ? { ...record, principal: MEMBER } : null) }
+  const record = createScramRecord(primitives, { salted, salt, iterations: ITERATIONS_MIN })
+  return { find: (name) => (name === user ? { ...record, principal: CLUSTER_PRINCIPAL } : null) }
 }
 
 const users = directory('user', 'pencil')
@@ -69,7 +69,11 @@ describe('SCRAM-SHA-256', () => {
     expect(server.onFirst(client.first)).toBe(RFC.challenge)
     const { salt, iterations } = client.onChallenge(RFC.challenge)
     expect(client.proof(derive('pencil', salt, iterations))).toBe(RFC.proof)
-    expect(server.onFinal(RFC.proof)).toEqual({ type: 'proved', principal: MEMBER, text: RFC.verdict })
+    expect(server.onFinal(RFC.proof)).toEqual({
+      type: 'proved',
+      principal: CLUSTER_PRINCIPAL,
+      text: RFC.verdict,
+    })
     client.onVerdict(RFC.verdict)
   })
 
@@ -95,7 +99,7 @@ describe('SCRAM-SHA-256', () => {
     }
     expect(ask('nobody')).toEqual(ask('nobody'))
     expect(ask('nobody').salt).not.toEqual(ask('somebody').salt)
-    expect(ask('nobody').iterations).toBe(ITERATIONS)
+    expect(ask('nobody').iterations).toBe(DEFAULT_ITERATIONS)
   })
 
   test('names that were changed on the way: the proof is worth nothing', () => {

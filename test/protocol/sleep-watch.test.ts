@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { SleepWatch, UNNOTICED_SLEEP_MS } from '../../protocol/sleep-watch.ts'
+import { SuspendDetector, UNDETECTED_SUSPEND_MS } from '../../protocol/suspend-detector.ts'
 
 function machine() {
   const state = { monotonicMs: 0.3, leadMs: 1_000_000.4, preemptedMs: 0 }
-  const watch = new SleepWatch({
+  const watch = new SuspendDetector({
     monotonicMs: () => state.monotonicMs,
     wallMs: () => {
       state.monotonicMs += state.preemptedMs
@@ -32,7 +32,7 @@ test('short suspensions add up, and are noticed before they exceed what leases a
   let unnoticedMs = 0
   for (let i = 0; i < 200; i++) {
     unnoticedMs = notices(0.25) ? 0 : unnoticedMs + 0.25
-    expect(unnoticedMs).toBeLessThanOrEqual(UNNOTICED_SLEEP_MS)
+    expect(unnoticedMs).toBeLessThanOrEqual(UNDETECTED_SUSPEND_MS)
   }
 })
 

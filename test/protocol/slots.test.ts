@@ -2,7 +2,7 @@ import keyHashSlot from 'cluster-key-slot'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { asKey } from '../../protocol/ids.ts'
-import { slotOf } from '../../protocol/slots.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
 
 test('a key has the slot that clients of Redis Cluster compute', () => {
   const byte = fc.oneof(fc.nat(255), fc.constantFrom(0x7b, 0x7d))
@@ -12,12 +12,12 @@ test('a key has the slot that clients of Redis Cluster compute', () => {
       // Skip keys with an empty hash tag `{}`. The reference library then looks for a later tag, but Redis
       // does not.
       fc.pre(!key.includes('{}'))
-      expect(slotOf(asKey(key))).toBe(keyHashSlot(Buffer.from(bytes)))
+      expect(slotOfKey(asKey(key))).toBe(keyHashSlot(Buffer.from(bytes)))
     }),
     { numRuns: 2000, seed: 1 },
   )
 })
 
 test('an empty tag is no tag, and no later one counts', () => {
-  expect(slotOf(asKey('foo{}{bar}'))).toBe(8363)
+  expect(slotOfKey(asKey('foo{}{bar}'))).toBe(8363)
 })

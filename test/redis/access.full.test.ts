@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { type Grant, grantFromText, type Principal } from '../../protocol/access.ts'
-import type { Access } from '../../redis/access/logins.ts'
-import { splitLine } from '../../redis/resp/request-reader.ts'
+import type { RedisAuthenticator } from '../../redis/access/logins.ts'
+import { splitInlineCommand } from '../../redis/resp/request-reader.ts'
 import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
@@ -19,7 +19,7 @@ let ann: Changeable
 let bob: Changeable
 let changed: (principal: Principal, change: 'grants' | 'gone') => void = () => {}
 
-const access: Access = {
+const access: RedisAuthenticator = {
   initial: null,
   login: async (user, password, remote) => {
     expect(remote).toBe('127.0.0.1')
@@ -142,7 +142,7 @@ describe('the words of Redis 7 for who may not', () => {
       const wire = await RedisWire.open(port)
       const replies: string[] = []
       for (const line of REQUESTS.trim().split('\n')) {
-        const words = (splitLine(line) ?? []).map((word) => (word === 'geheim' ? password : word))
+        const words = (splitInlineCommand(line) ?? []).map((word) => (word === 'geheim' ? password : word))
         wire.send(encodeRequest(words))
         replies.push(`${line} -> ${JSON.stringify(await wire.reply())}`)
       }

@@ -4,7 +4,7 @@
 import { connect, type Socket } from 'node:net'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { type Grant, grantFromText, type Principal } from '../../protocol/access.ts'
-import type { Access } from '../../redis/access/logins.ts'
+import type { RedisAuthenticator } from '../../redis/access/logins.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 const MIB = 1024 * 1024
@@ -66,7 +66,7 @@ test('one address cannot take all connections', async () => {
 
 describe('connections that never log in', () => {
   const ann: Principal = { name: 'ann', member: false, grants: [grantFromText('admin:') as Grant] }
-  const access: Access = {
+  const access: RedisAuthenticator = {
     initial: null,
     users: () => [ann],
     onChange: () => {},
@@ -112,7 +112,7 @@ describe('connections that never log in', () => {
 test('one user cannot take the connections of others', async () => {
   const named = (name: string): Principal => ({ name, member: false, grants: [] })
   const users = new Map(['ann', 'bob'].map((name) => [name, named(name)]))
-  const access: Access = {
+  const access: RedisAuthenticator = {
     initial: null,
     login: async (name) => users.get(name) ?? 'refused',
     users: () => [...users.values()],

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { ANYBODY, type Principal } from '../../protocol/access.ts'
+import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { asMillis, asSeq } from '../../protocol/ids.ts'
-import { effectsIn } from '../../protocol/programs.ts'
-import { Program } from '../../redis/programs/program.ts'
-import { messageBytes } from '../../redis/pubsub/channels.ts'
-import { commandOf } from '../../redis/registry.ts'
+import { decodeProgramEffects } from '../../protocol/programs.ts'
+import { RedisProgram } from '../../redis/programs/program.ts'
+import { encodePubSubMessage } from '../../redis/pubsub/channels.ts'
+import { lookUpCommand } from '../../redis/registry.ts'
 import { Args } from '../../redis/resp/request-reader.ts'
 import { host, runProgram } from '../support/program-host.ts'
 import { protocolOf } from '../support/protocols.ts'
@@ -58,7 +58,7 @@ describe('channels', () => {
     await one.ask('SUBSCRIBE', '\xffnews')
     const told: Uint8Array[] = []
     solo.listener.store.tellOthers = (payload) => void told.push(payload)
-    solo.listener.channels.publish(messageBytes('channels', '\xffnews', Buffer.from('one')))
+    solo.listener.channels.publish(encodePubSubMessage('channels', '\xffnews', Buffer.from('one')))
     expect(words(await one.reply())).toEqual(['message', '\xffnews', 'one'])
     for (const payload of told) solo.listener.channels.onTold(payload)
     expect(words(await one.reply())).toEqual(['message', '\xffnews', 'one'])
@@ -162,7 +162,7 @@ describe('messages of scripts', () => {
   test('reach the listener that has asked, also from the head of another server', () => {
     const args = Args.of(['EVAL', TELL, '1', 'k', 'news'])
     const run = (principal: Principal | null) => {
-      const program = new Program([{ command: commandOf(args), args }], {
+      const program = new RedisProgram([{ command: lookUpCommand(args), args }], {
         protocol: 2,
         principal,
         listener: { host, proxies: false },
@@ -171,10 +171,10 @@ describe('messages of scripts', () => {
       const state = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(0) }
       return runProgram({ type, keys, payload }, state).reply
     }
-    const message = messageBytes('channels', 'told', Buffer.from('news'))
-    expect(effectsIn(run(ANYBODY)).messages).toEqual([message])
+    const message = encodePubSubMessage('channels', 'told', Buffer.from('news'))
+    expect(decodeProgramEffects(run(UNRESTRICTED_PRINCIPAL)).messages).toEqual([message])
     // A native client has no channels, so its script gets an error.
-    expect(effectsIn(run(null)).messages).toEqual([])
+    expect(decodeProgramEffects(run(null)).messages).toEqual([])
     expect(Buffer.from(run(null)).toString()).toContain('only a client of Redis can publish')
   })
 })

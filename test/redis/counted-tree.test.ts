@@ -1,32 +1,37 @@
 /** Compares the tree of a sorted set with a sorted array. The nodes are tiny, so that the tree is deep. */
 import { expect, test } from 'vitest'
-import type { Scored } from '../../protocol/sorted-set-layout.ts'
-import { CountedTree, type NodeStore, type TreeLimits } from '../../redis/collections/sorted/counted-tree.ts'
-import { byScore } from '../../redis/collections/sorted/sorted-set.ts'
+import type { ScoredMember } from '../../protocol/sorted-set-layout.ts'
+import {
+  CountedBTree,
+  type TreeNodeSizeLimits,
+  type TreeNodeStore,
+} from '../../redis/collections/sorted/counted-tree.ts'
+import { compareByScore } from '../../redis/collections/sorted/sorted-set.ts'
 import { TreeNode } from '../../redis/collections/sorted/tree-node.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 
 const ROUNDS = Number(process.env['ROUNDS'] ?? 15)
 
-const isLess = (a: Scored, b: Scored) => a.score < b.score || (a.score === b.score && a.name < b.name)
+const isLess = (a: ScoredMember, b: ScoredMember) =>
+  a.score < b.score || (a.score === b.score && a.name < b.name)
 
 /** A tree that is stored and read again between its changes, as between two commands. */
 class Stored {
   readonly nodes = new Map<number, Uint8Array>()
-  readonly #limits: TreeLimits
-  tree: CountedTree
+  readonly #limits: TreeNodeSizeLimits
+  tree: CountedBTree
 
-  constructor(limits: TreeLimits) {
+  constructor(limits: TreeNodeSizeLimits) {
     this.#limits = limits
     this.tree = this.#open(TreeNode.empty(0).toBytes(), 0)
   }
 
-  #open(top: Uint8Array, lastId: number): CountedTree {
-    const store: NodeStore = {
+  #open(top: Uint8Array, lastId: number): CountedBTree {
+    const store: TreeNodeStore = {
       read: (id) => this.nodes.get(id) ?? expect.unreachable(`node ${id} is missing`),
       write: (id, bytes) => (bytes === null ? this.nodes.delete(id) : this.nodes.set(id, bytes)),
     }
-    return new CountedTree(store, this.#limits, new TreeNode(top), lastId)
+    return new CountedBTree(store, this.#limits, new TreeNode(top), lastId)
   }
 
   commit(): void {
@@ -35,14 +40,14 @@ class Stored {
   }
 
   /** Deletes a removed subtree. @returns its members. */
-  dismantle(id: number): Scored[] {
+  dismantle(id: number): ScoredMember[] {
     const node = this.tree.dismantle(id)
     return node.height === 0 ? node.slice() : node.slice().flatMap((_, i) => this.dismantle(node.child(i)))
   }
 
   /** Checks the shape of the committed tree, and that no node has leaked. @returns its members. */
-  checked(): Scored[] {
-    const members: Scored[] = []
+  checked(): ScoredMember[] {
+    const members: ScoredMember[] = []
     let reached = 0
     const check = (what: string, holds: boolean) => holds || expect.unreachable(what)
     const walk = (node: TreeNode, isTop: boolean): void => {
@@ -70,7 +75,7 @@ class Stored {
   }
 }
 
-function randomLimits(rng: Rng): TreeLimits {
+function randomLimits(rng: Rng): TreeNodeSizeLimits {
   const onlyLeaf = { bytesMax: 200, membersMax: rng.between(1, 8) }
   return { leafBytesMax: rng.pick([1, 40, 120]), innerBytesMax: rng.pick([1, 120, 250]), onlyLeaf }
 }
@@ -89,12 +94,13 @@ test(`the tree is like a sorted array, in ${ROUNDS} random runs`, { timeout: 20_
       name: rng.pick(prefixes) + String(rng.below(1000)).slice(0, -1),
       score: rng.pick(scores),
     })
-    const rankOf = (member: Scored) => model.filter((each) => isLess(each, member)).length
-    const has = ({ name, score }: Scored) => model.some((each) => each.name === name && each.score === score)
-    const model: Scored[] = []
+    const rankOf = (member: ScoredMember) => model.filter((each) => isLess(each, member)).length
+    const has = ({ name, score }: ScoredMember) =>
+      model.some((each) => each.name === name && each.score === score)
+    const model: ScoredMember[] = []
     for (let left = rng.below(200); left > 0; left--)
       for (const each of [draw()]) if (!has(each)) model.push(each)
-    stored.tree.fill(model.sort(byScore))
+    stored.tree.fill(model.sort(compareByScore))
     for (let step = 0; step < 60; step++) {
       const { tree } = stored
       for (let left = rng.scale(1, 100); left > 0; left--) {
@@ -111,7 +117,7 @@ test(`the tree is like a sorted array, in ${ROUNDS} random runs`, { timeout: 20_
         const from = rng.pick([0, 1, rng.below(model.length + 1)])
         const to = Math.min(model.length, rng.pick([Infinity, model.length - 1, from + rng.scale(1, 200)]))
         const { members, subtrees } = tree.removeRanks(from, to)
-        const removed = [...members, ...subtrees.flatMap((id) => stored.dismantle(id))].sort(byScore)
+        const removed = [...members, ...subtrees.flatMap((id) => stored.dismantle(id))].sort(compareByScore)
         expect(removed, `seed ${seed}`).toEqual(model.splice(from, to - from))
       }
       stored.commit()

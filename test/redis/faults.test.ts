@@ -6,13 +6,13 @@ import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
 import type { ProgramState } from '../../chain/programs/programs.ts'
 import { asMillis, asSeq } from '../../protocol/ids.ts'
 import { InvariantViolation } from '../../protocol/invariants.ts'
-import { decodeAnswer } from '../../protocol/programs.ts'
+import { decodeProgramAnswer } from '../../protocol/programs.ts'
 import type { SessionCommand } from '../../redis/connection/session.ts'
 import { nodeRedisPorts } from '../../redis/listener/node-ports.ts'
-import { countingTimer, type ScriptTimer } from '../../redis/lua/script-timer.ts'
-import { Program, runProgram } from '../../redis/programs/program.ts'
+import { deterministicScriptTimer, type ScriptTimer } from '../../redis/lua/script-timer.ts'
+import { RedisProgram, runProgram } from '../../redis/programs/program.ts'
 import { ProgramHost } from '../../redis/programs/program-host.ts'
-import { COMMANDS, commandOf } from '../../redis/registry.ts'
+import { COMMANDS, lookUpCommand } from '../../redis/registry.ts'
 import { Args } from '../../redis/resp/request-reader.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
@@ -83,12 +83,22 @@ const EMPTY: ProgramState = { newest: () => null, newestFrom: () => [], seq: asS
  * Runs Redis requests as one atomic batch (program). @returns the number of its writes, and its error if it
  * was refused.
  */
-function run(requests: readonly string[][], state = EMPTY, scriptTimer: ScriptTimer = countingTimer()) {
+function run(
+  requests: readonly string[][],
+  state = EMPTY,
+  scriptTimer: ScriptTimer = deterministicScriptTimer(),
+) {
   const host = new ProgramHost({ ...nodeRedisPorts, scriptTimer }, () => {})
-  const given = requests.map((words) => Args.of(words)).map((args) => ({ command: commandOf(args), args }))
-  const program = new Program(given, { protocol: 2, principal: null, listener: { host, proxies: false } })
+  const given = requests
+    .map((words) => Args.of(words))
+    .map((args) => ({ command: lookUpCommand(args), args }))
+  const program = new RedisProgram(given, {
+    protocol: 2,
+    principal: null,
+    listener: { host, proxies: false },
+  })
   const { writes, reply } = runProgram(program, state, host)
-  const answer = decodeAnswer(reply)
+  const answer = decodeProgramAnswer(reply)
   return { writes: writes.length, error: answer.type === 'refused' ? `${Buffer.from(answer.reason)}` : null }
 }
 
@@ -113,7 +123,7 @@ test('a script that the timer has interrupted on a busy machine gets a second ru
   const script = ['EVAL', "redis.call('append', KEYS[1], cjson.encode(('x'):rep(20000)))", '1', 'k']
   const starving = (times: number): ScriptTimer => {
     let left = times
-    return { ...countingTimer(), runFor: (_, work) => (left-- > 0 ? null : work()) }
+    return { ...deterministicScriptTimer(), runFor: (_, work) => (left-- > 0 ? null : work()) }
   }
   expect(run([script], EMPTY, starving(1))).toEqual({ writes: 1, error: null })
   expect(run([script], EMPTY, starving(2))).toEqual({ writes: 0, error: expect.stringContaining('stopped') })

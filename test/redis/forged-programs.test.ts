@@ -5,17 +5,22 @@
 
 import { expect, test } from 'vitest'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
-import { type Arguments, decodeAnswer, encodeProgram, type Watched } from '../../protocol/programs.ts'
-import { LIMITS } from '../../redis/listener/settings.ts'
+import {
+  decodeProgramAnswer,
+  encodeProgram,
+  type RedisArguments,
+  type WatchedVersions,
+} from '../../protocol/programs.ts'
+import { REDIS_LISTENER_LIMITS } from '../../redis/listener/settings.ts'
 import { Args } from '../../redis/resp/request-reader.ts'
 import { runProgram } from '../support/program-host.ts'
 
 const OWN = asKey('own')
 const EMPTY = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(1) }
 
-function refusalOf(request: Arguments, watched: Watched = new Map()): string | null {
+function refusalOf(request: RedisArguments, watched: WatchedVersions = new Map()): string | null {
   const call = encodeProgram([request], { keys: [OWN], protocol: 2, watched })
-  const answer = decodeAnswer(runProgram(call, EMPTY).reply)
+  const answer = decodeProgramAnswer(runProgram(call, EMPTY).reply)
   return answer.type === 'refused' ? Buffer.from(answer.reason).toString() : null
 }
 
@@ -50,14 +55,14 @@ test('an undeclared key needs a grant of the sender, and one of the user for who
 })
 
 test('a program that is larger than any transaction is refused before it is decoded', () => {
-  const refusalOfAll = (requests: readonly Arguments[]) => {
+  const refusalOfAll = (requests: readonly RedisArguments[]) => {
     const call = encodeProgram(requests, { keys: [], protocol: 2, watched: new Map() })
     return Buffer.from(runProgram(call, EMPTY).reply).toString()
   }
-  expect(refusalOfAll(Array(LIMITS.queuedMax + 1).fill(Args.of(['PING'])))).toContain(
+  expect(refusalOfAll(Array(REDIS_LISTENER_LIMITS.queuedMax + 1).fill(Args.of(['PING'])))).toContain(
     'more than 32768 requests',
   )
   const long = Args.of(['PING'])
-  while (long.count < 2 * LIMITS.argumentsMax) long.add(4, 4)
+  while (long.count < 2 * REDIS_LISTENER_LIMITS.argumentsMax) long.add(4, 4)
   expect(refusalOfAll([long])).toMatch(/more than \d+ items/)
 })

@@ -4,16 +4,16 @@
  */
 import { expect, test } from 'vitest'
 import type { FeedItem } from '../../client/chain-feed.ts'
-import { ANYBODY } from '../../protocol/access.ts'
+import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { asKey } from '../../protocol/ids.ts'
-import { ClientState } from '../../redis/connection/client-state.ts'
+import { RedisClientState } from '../../redis/connection/client-state.ts'
 import type { ChangeFollower } from '../../redis/pubsub/change-follower.ts'
-import { Tracking } from '../../redis/pubsub/tracking.ts'
+import { ClientCacheTracking } from '../../redis/pubsub/tracking.ts'
 import { ReplyWriter } from '../../redis/resp/reply-writer.ts'
 import { host } from '../support/program-host.ts'
 
-class Client extends ClientState {
-  principal = ANYBODY
+class Client extends RedisClientState {
+  principal = UNRESTRICTED_PRINCIPAL
   readonly closed = false
   readonly follows = false
   readonly heard = new ReplyWriter()
@@ -28,7 +28,7 @@ class Client extends ClientState {
 test('a second read of a key does not hide a change from the reply of the first', () => {
   const changes: Pick<ChangeFollower, 'begin' | 'hasPassed'> = { begin: () => {}, hasPassed: () => false }
   const listener = { changes: changes as ChangeFollower, ports: host.ports, proxies: false }
-  const tracking = new Tracking({ listener, find: () => null, bytesMax: 1024 })
+  const tracking = new ClientCacheTracking({ listener, find: () => null, bytesMax: 1024 })
   const client = new Client()
   const key = asKey('list')
   client.protocol = 3

@@ -3,10 +3,10 @@
  * The lengths of lists and items cross every threshold of the layout.
  */
 import { expect, test } from 'vitest'
-import { shownWrites } from '../../chain/changefeed/shown-writes.ts'
-import { partIn, RESERVED, TRIMS } from '../../protocol/collections.ts'
+import { writesForChangefeed } from '../../chain/changefeed/visible-writes.ts'
+import { decodePartKey, RESERVED_KEYS_START, TRIM_KEYS_START } from '../../protocol/collections.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { checkParts } from '../../sim/rules/parts.ts'
+import { checkNoLeakedCollectionParts } from '../../sim/rules/collection-parts.ts'
 import { RedisHead } from '../support/redis-head.ts'
 
 const SEEDS = Number(process.env['SEEDS'] ?? 5)
@@ -123,11 +123,11 @@ test.each(Array.from({ length: SEEDS }, (_, seed) => seed))('lists behave like a
   }
   head.finishBackgroundWork()
   expect(head.send(['LRANGE', 'a', '0', '-1'], ['LRANGE', 'b', '0', '-1'])).toEqual([lists['a'], lists['b']])
-  expect(head.keysIn(TRIMS)).toEqual([])
-  checkParts(head.store, 'the head')
+  expect(head.keysIn(TRIM_KEYS_START)).toEqual([])
+  checkNoLeakedCollectionParts(head.store, 'the head')
   head.send(['DEL', 'a', 'b'])
   head.finishBackgroundWork()
-  expect(head.keysIn(RESERVED)).toEqual([])
+  expect(head.keysIn(RESERVED_KEYS_START)).toEqual([])
 })
 
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => `${i}`)
@@ -136,13 +136,15 @@ const numbers = (count: number) => Array.from({ length: count }, (_, i) => `${i}
 const shownFrom = ({ entries }: RedisHead, from: number) =>
   entries
     .slice(from)
-    .flatMap(({ writes }) => shownWrites(writes))
-    .map(({ key, value }) => (partIn(key) === null ? key : value && Buffer.from(value).toString()))
+    .flatMap(({ writes }) => writesForChangefeed(writes))
+    .map(({ key, value }) => (decodePartKey(key) === null ? key : value && Buffer.from(value).toString()))
 
 test('watchers are shown only the pushed item when a list moves into chunks', () => {
   const head = new RedisHead()
   head.send(['RPUSH', 'a', 'x'.repeat(3000), 'y'])
-  expect(head.entries.flatMap(({ writes }) => writes.filter(({ key }) => partIn(key) !== null))).toEqual([])
+  expect(
+    head.entries.flatMap(({ writes }) => writes.filter(({ key }) => decodePartKey(key) !== null)),
+  ).toEqual([])
   head.send(['LPUSH', 'a', 'z'.repeat(3000)])
   expect(shownFrom(head, 1)).toEqual(['z'.repeat(3000)])
 })
@@ -155,5 +157,5 @@ test('a trim of 40,000 items writes little at once, and watchers are shown each 
   expect(head.entries[from]?.writes.length).toBeLessThan(300)
   head.finishBackgroundWork()
   expect(shownFrom(head, from)).toEqual(Array(40_000).fill(null))
-  expect(head.keysIn(RESERVED).length).toBeLessThanOrEqual(2)
+  expect(head.keysIn(RESERVED_KEYS_START).length).toBeLessThanOrEqual(2)
 })

@@ -5,10 +5,10 @@
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { asChainId } from '../../protocol/ids.ts'
-import { Program } from '../../redis/programs/program.ts'
-import { commandOf } from '../../redis/registry.ts'
+import { RedisProgram } from '../../redis/programs/program.ts'
+import { lookUpCommand } from '../../redis/registry.ts'
 import { Args } from '../../redis/resp/request-reader.ts'
-import { PIECE_MS_MAX } from '../../server/scheduler.ts'
+import { WORK_UNIT_MS_MAX } from '../../server/scheduler.ts'
 import { untimedPorts } from '../support/program-host.ts'
 import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
@@ -81,7 +81,7 @@ afterAll(async () => {
 function writeNow(...request: string[]): Promise<unknown> {
   const { listener, server } = solo
   const args = Args.of(request)
-  const program = new Program([{ command: commandOf(args), args }], {
+  const program = new RedisProgram([{ command: lookUpCommand(args), args }], {
     protocol: 2,
     principal: null,
     listener,
@@ -100,7 +100,7 @@ test.each([
   msPerItem = 0.05
   expect((await wire.ask(...request)) === whole).toBe(true)
   expect(pieces).toBeGreaterThan(2)
-  expect(longestMs).toBeLessThanOrEqual(PIECE_MS_MAX)
+  expect(longestMs).toBeLessThanOrEqual(WORK_UNIT_MS_MAX)
 })
 
 test('pipelines of two clients get their answers in order', async () => {
@@ -141,7 +141,7 @@ test('a read that cannot pause is refused when its time is up', async () => {
   wire.send(Buffer.concat(requests.map(encodeRequest)))
   for (let i = 1; i < requests.length; i++) await wire.reply()
   expect((await wire.reply()).slice(0, 100)).toContain(TOO_MUCH)
-  expect(longestMs).toBeLessThanOrEqual(PIECE_MS_MAX)
+  expect(longestMs).toBeLessThanOrEqual(WORK_UNIT_MS_MAX)
 })
 
 test('a write has less time than a read, because its entry has to be made, too', async () => {

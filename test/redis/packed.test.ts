@@ -1,7 +1,12 @@
 /** Small hashes and sets are packed into their root. Clients and watchers cannot tell the two forms apart. */
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { shownWrites } from '../../chain/changefeed/shown-writes.ts'
-import { PACKED_BYTES_MAX, PACKED_MEMBERS_MAX, partIn, RESERVED } from '../../protocol/collections.ts'
+import { writesForChangefeed } from '../../chain/changefeed/visible-writes.ts'
+import {
+  decodePartKey,
+  PACKED_BYTES_MAX,
+  PACKED_MEMBERS_MAX,
+  RESERVED_KEYS_START,
+} from '../../protocol/collections.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { PackedMembers } from '../../protocol/packed-members.ts'
 import { RedisHead } from '../support/redis-head.ts'
@@ -20,8 +25,8 @@ function withPackedHash(): RedisHead {
 
 /** Returns what watchers are shown of the last entry. `+` is a new value, and `-` a deletion. */
 const shown = (head: RedisHead): string =>
-  shownWrites(head.entries.at(-1)?.writes ?? [])
-    .map(({ key, value }) => (value === null ? '-' : '+') + (partIn(key)?.member ?? key.toUpperCase()))
+  writesForChangefeed(head.entries.at(-1)?.writes ?? [])
+    .map(({ key, value }) => (value === null ? '-' : '+') + (decodePartKey(key)?.member ?? key.toUpperCase()))
     .join(' ')
 
 test.each([
@@ -44,7 +49,7 @@ test.each([
   head.send(...requests.split('; ').map(words))
   expect(shown(head)).toBe(changes)
   head.finishBackgroundWork()
-  expect(head.keysIn(RESERVED)).toHaveLength(parts)
+  expect(head.keysIn(RESERVED_KEYS_START)).toHaveLength(parts)
 })
 
 test('the deletion of a packed collection is one write', () => {
@@ -67,7 +72,7 @@ test('a scan goes on where it was when its set is unpacked', () => {
   expect(packed.flatMap(([, found]) => found).sort()).toEqual(members.sort())
   head.send(['SADD', 's', 'one more'], ['SREM', 's', 'one more'])
   head.commit()
-  expect(head.keysIn(RESERVED)).toHaveLength(PACKED_MEMBERS_MAX)
+  expect(head.keysIn(RESERVED_KEYS_START)).toHaveLength(PACKED_MEMBERS_MAX)
   expect(pages()).toEqual(packed)
 })
 

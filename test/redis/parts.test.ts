@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest'
 import { decodeClientBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { asChainId, asKey } from '../../protocol/ids.ts'
-import { Pipeline } from '../../redis/connection/pipeline.ts'
+import { CommandPipeline } from '../../redis/connection/pipeline.ts'
 import type { RedisSession } from '../../redis/connection/session.ts'
-import { WritesOnWay } from '../../redis/connection/writes-in-flight.ts'
+import { InFlightWriteCounter } from '../../redis/connection/writes-in-flight.ts'
 import { matchesGlob } from '../../redis/keys/glob.ts'
-import { Program } from '../../redis/programs/program.ts'
-import { commandOf } from '../../redis/registry.ts'
+import { RedisProgram } from '../../redis/programs/program.ts'
+import { lookUpCommand } from '../../redis/registry.ts'
 import { addDecimals, toInt64 } from '../../redis/resp/numbers.ts'
-import { Args, RequestReader, splitLine } from '../../redis/resp/request-reader.ts'
+import { Args, RequestReader, splitInlineCommand } from '../../redis/resp/request-reader.ts'
 import { host } from '../support/program-host.ts'
 import { encodeRequest } from '../support/redis-wire.ts'
 
@@ -56,8 +56,8 @@ describe('requests', () => {
   })
 
   test('lines: quotes and escapes', () => {
-    expect(splitLine(String.raw`a "b\x41\n" 'c\'d' ""`)).toEqual(['a', 'bA\n', "c'd", ''])
-    expect(splitLine('a "b')).toBeNull()
+    expect(splitInlineCommand(String.raw`a "b\x41\n" 'c\'d' ""`)).toEqual(['a', 'bA\n', "c'd", ''])
+    expect(splitInlineCommand('a "b')).toBeNull()
   })
 })
 
@@ -96,7 +96,7 @@ test('numbers', () => {
 
 test('a program travels in a message with others, and is then encoded', () => {
   const args = Args.of(['HSET', 'k', 'field', 'value'])
-  const program = new Program([{ command: commandOf(args), args }], {
+  const program = new RedisProgram([{ command: lookUpCommand(args), args }], {
     protocol: 2,
     principal: null,
     listener: { host, proxies: false },
@@ -121,7 +121,7 @@ test('however many connections a user has, his writes leave room for those of ot
   const routeFor = () => ({ chain: asChainId('c0'), isHead: true })
   const listener = {
     store: { openLane: () => ({ mayFollow: () => true, write: () => {} }) },
-    writesOnWay: new WritesOnWay(),
+    writesOnWay: new InFlightWriteCounter(),
     wallMs: () => 0,
     routeFor,
   }
@@ -130,12 +130,12 @@ test('however many connections a user has, his writes leave room for those of ot
     const session = { listener, principal: { name, member: false, grants: [] }, tracking: null }
     let count = 0
     for (let i = 0; i < connections; i++) {
-      const pipeline = new Pipeline(
+      const pipeline = new CommandPipeline(
         session as unknown as RedisSession,
         { receivedBytes: 0, takenBytes: 0 },
         () => {},
       )
-      while (pipeline.add(commandOf(args), args)) count++
+      while (pipeline.add(lookUpCommand(args), args)) count++
     }
     return count
   }

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import type { Failure } from '../../protocol/commands.ts'
-import { Listener } from '../../redis/listener/listener.ts'
+import { RedisListenerCore } from '../../redis/listener/listener.ts'
 import { ReplyError } from '../../redis/resp/reply-error.ts'
 import { LocalStore } from '../../redis/routing/local-store.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
@@ -150,9 +150,9 @@ describe('pipelines', () => {
   })
 
   test('MOVED comes in its place, and does not keep the writes behind it waiting', async () => {
-    const { routeFor } = Listener.prototype
-    const listener = vi.spyOn(Listener.prototype, 'routeFor')
-    listener.mockImplementation(function (this: Listener, connection, command, keys) {
+    const { routeFor } = RedisListenerCore.prototype
+    const listener = vi.spyOn(RedisListenerCore.prototype, 'routeFor')
+    listener.mockImplementation(function (this: RedisListenerCore, connection, command, keys) {
       if (keys[0] === 'gone') throw new ReplyError('MOVED 1 h:1')
       return routeFor.call(this, connection, command, keys)
     })
@@ -188,7 +188,7 @@ describe('pipelines', () => {
   })
 
   test('WriteOrder: behind MOVED, the requests of that slot follow it, even if the slot is here by then', async () => {
-    const listener = vi.spyOn(Listener.prototype, 'routeFor')
+    const listener = vi.spyOn(RedisListenerCore.prototype, 'routeFor')
     listener.mockImplementationOnce(() => {
       throw new ReplyError('MOVED 1 h:1')
     })

@@ -2,13 +2,13 @@
 
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { ProgramState } from '../../chain/programs/programs.ts'
-import { rootToBytes } from '../../protocol/collections.ts'
+import { encodeCollectionRoot } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import type { SessionCommand } from '../../redis/connection/session.ts'
-import { LIMITS } from '../../redis/listener/settings.ts'
-import { threadTimeMs } from '../../redis/lua/thread-time.ts'
+import { REDIS_LISTENER_LIMITS } from '../../redis/listener/settings.ts'
+import { threadCpuTimeMs } from '../../redis/lua/thread-time.ts'
 import { ProgramHost } from '../../redis/programs/program-host.ts'
-import { Space } from '../../redis/programs/program-keyspace.ts'
+import { ProgramKeyspace } from '../../redis/programs/program-keyspace.ts'
 import { COMMANDS } from '../../redis/registry.ts'
 import { ReplyWriter } from '../../redis/resp/reply-writer.ts'
 import { Args } from '../../redis/resp/request-reader.ts'
@@ -89,7 +89,7 @@ test('the commands of a script do not count twice, as work and as time', () => {
   let nowMs = 0
   fakeClocks({ wallMs: () => nowMs, threadMs: () => nowMs })
   const state = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(1) }
-  const space = new Space(state, 0, null, host)
+  const space = new ProgramKeyspace(state, 0, null, host)
   for (; nowMs < 80; nowMs += 10) {
     space.scriptTime.check()
     space.spend(10_000)
@@ -108,7 +108,7 @@ test('a command with more arguments or findings than fit on the stack is refused
   const [MANY, born] = [130_000, asSeq(1)]
   const stored = (value: Uint8Array) => ({ value, version: born, expiresAtWallMs: asMillis(0) })
   const [root, chunk] = [
-    stored(rootToBytes({ type: 'list', born, counts: [4 * MANY, 0, 64], body: new Uint8Array(0) })),
+    stored(encodeCollectionRoot({ type: 'list', born, counts: [4 * MANY, 0, 64], body: new Uint8Array(0) })),
     stored(Buffer.from(`\0${'$1\r\nx\r\n'.repeat(64)}`)),
   ]
   // A fake store in which every part is a full chunk of matching items. Storing so many items for real would
@@ -122,7 +122,7 @@ test('a command with more arguments or findings than fit on the stack is refused
   }
   const run = (words: readonly string[]) => () => {
     const args = Args.of(words)
-    COMMANDS.get(args.text(0))?.run?.(new Space(state, 0, null, host), args, new ReplyWriter())
+    COMMANDS.get(args.text(0))?.run?.(new ProgramKeyspace(state, 0, null, host), args, new ReplyWriter())
   }
   expect(run(['bitop', 'OR', 'none', ...times(MANY, 'none')])).toThrow(TOO_MUCH)
   expect(run(['bitfield', 'none', ...times(MANY, 'GET', 'u1', '0')])).toThrow(TOO_MUCH)
@@ -137,9 +137,9 @@ test.each([
   ['a number', ['ZADD', '{k}zset', `${'1'.repeat(100_000)}x`, 'member']],
   ['an error', ['EVAL', "return #redis.error_reply('a' .. string.rep('\\n', 100000) .. 'b').err", '0']],
 ])('a long text in the place of %s does not take quadratic time', async (_, request) => {
-  const startedAtMs = threadTimeMs()
+  const startedAtMs = threadCpuTimeMs()
   await ask(...request)
-  expect(threadTimeMs() - startedAtMs).toBeLessThan(2000)
+  expect(threadCpuTimeMs() - startedAtMs).toBeLessThan(2000)
 })
 
 test('a transaction cannot load scripts without end', async () => {
@@ -172,7 +172,7 @@ test('slow pages end a walk, unless other replicas run the same program', () => 
   const timers = { ...host.ports.timers, nowMs: () => nowMs }
   const timed = new ProgramHost({ ...host.ports, timers, cpuMs: () => nowMs })
   const walk = (more: Partial<ProgramState>) => () => {
-    const space = new Space({ newestFrom: () => [], ...more } as ProgramState, 0, null, timed)
+    const space = new ProgramKeyspace({ newestFrom: () => [], ...more } as ProgramState, 0, null, timed)
     for (let i = 0; i < 20; i++, nowMs += 100) space.itemsFrom(asKey('k'), null, 1)
   }
   expect(walk({})).toThrow(TOO_MUCH)
@@ -180,7 +180,7 @@ test('slow pages end a walk, unless other replicas run the same program', () => 
 })
 
 test('the replies that the listener itself makes for a transaction have a bound', async () => {
-  const long = 'v'.repeat(LIMITS.outputBytesMax)
+  const long = 'v'.repeat(REDIS_LISTENER_LIMITS.outputBytesMax)
   // Fake a huge reply to PING. With the real COMMAND reply of about 20 KB, the test would need thousands of
   // requests.
   vi.spyOn(COMMANDS.get('ping') as Required<SessionCommand>, 'serve').mockImplementation((_, __, reply) =>

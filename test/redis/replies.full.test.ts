@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { splitLine } from '../../redis/resp/request-reader.ts'
+import { splitInlineCommand } from '../../redis/resp/request-reader.ts'
 import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
@@ -39,7 +39,7 @@ async function answers(port: number, protocol: string): Promise<string[]> {
   await wire.ask('HELLO', protocol)
   const replies: string[] = []
   for (const [i, line] of REQUESTS.entries()) {
-    wire.send(encodeRequest(splitLine(line) ?? []))
+    wire.send(encodeRequest(splitInlineCommand(line) ?? []))
     replies.push(`${i} ${line} -> ${JSON.stringify(settled(line, await wire.reply()))}`)
   }
   wire.close()

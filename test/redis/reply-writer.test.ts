@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { printNumber } from '../../redis/resp/numbers.ts'
+import { formatDouble } from '../../redis/resp/numbers.ts'
 import { ReplyWriter } from '../../redis/resp/reply-writer.ts'
 
 test('bulk strings of every short length are written whole, also while the buffer grows', () => {
@@ -34,5 +34,5 @@ test.each([
   [0.375, 2, '0.38'],
   [2 ** 50 + 0.25, 17, '1125899906842624.2'],
 ])('%d is printed with %d digits as %s, like printf does', (number, precision, text) => {
-  expect(printNumber(number, precision)).toBe(text)
+  expect(formatDouble(number, precision)).toBe(text)
 })

@@ -4,7 +4,7 @@
  */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { asChainId, asKey } from '../../protocol/ids.ts'
-import { slotOf } from '../../protocol/slots.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
 import { Args } from '../../redis/resp/request-reader.ts'
 import { MovingCluster, wordsOf } from '../support/moving-cluster.ts'
 import { encodeRequest, type RedisWire } from '../support/redis-wire.ts'
@@ -27,7 +27,7 @@ afterEach(() => cluster.close())
 
 async function fill(keys: readonly string[]): Promise<void> {
   const wire = await cluster.connect('n2')
-  const bySlot = [...keys].sort((a, b) => slotOf(asKey(a)) - slotOf(asKey(b)))
+  const bySlot = [...keys].sort((a, b) => slotOfKey(asKey(a)) - slotOfKey(asKey(b)))
   wire.send(Buffer.concat(bySlot.map((key) => encodeRequest(['SET', key, 'v']))))
   for (const _ of keys) expect(await wire.reply()).toBe('+OK\r\n')
 }
@@ -115,21 +115,21 @@ test.each(['FLUSHALL', 'FLUSHDB'])('%s deletes the keys that move while it runs'
 test('each master counts its own keys at once after a move', async () => {
   const [first, second] = [await cluster.connect('n1', 'cluster'), await cluster.connect('n2', 'cluster')]
   await cluster.move('c1', 'c0', [[8192, 12_000]])
-  const left = KEYS.filter((key) => slotOf(asKey(key)) > 12_000).length
+  const left = KEYS.filter((key) => slotOfKey(asKey(key)) > 12_000).length
   expect([await second.ask('DBSIZE'), await first.ask('DBSIZE')]).toEqual([
     `:${left}\r\n`,
     `:${200 - left}\r\n`,
   ])
   expect(await second.ask('INFO', 'keyspace')).toContain(`db0:keys=${left},`)
-  const moved = KEYS.find((key) => slotOf(asKey(key)) >= 8192 && slotOf(asKey(key)) <= 12_000) ?? ''
-  const slot = String(slotOf(asKey(moved)))
+  const moved = KEYS.find((key) => slotOfKey(asKey(key)) >= 8192 && slotOfKey(asKey(key)) <= 12_000) ?? ''
+  const slot = String(slotOfKey(asKey(moved)))
   expect(wordsOf(await first.ask('CLUSTER', 'GETKEYSINSLOT', slot, '9'))).toEqual([moved])
   expect(await second.ask('CLUSTER', 'COUNTKEYSINSLOT', slot)).toBe(':0\r\n')
 })
 
 test('the scan of a master follows its slots, or says that it cannot', async () => {
   const second = await cluster.connect('n2', 'cluster')
-  const ofSecond = KEYS.filter((key) => slotOf(asKey(key)) >= 8192)
+  const ofSecond = KEYS.filter((key) => slotOfKey(asKey(key)) >= 8192)
   expect(await scan(second, (page) => page === 0 && cluster.move('c1', 'c0', [[8192, 12_000]]))).toEqual(
     ofSecond,
   )
@@ -158,7 +158,7 @@ test('a cursor of another shard is refused, and works once the server leads that
   expect(await second.ask('SCAN', cursor)).toMatch(/^-ERR invalid cursor: it is of another shard/)
   cluster.dropMember('c0', 'n1')
   const [, ...rest] = wordsOf(await second.ask('SCAN', cursor, 'COUNT', '500'))
-  expect([...shown, ...rest]).toEqual(KEYS.filter((key) => slotOf(asKey(key)) < 8192))
+  expect([...shown, ...rest]).toEqual(KEYS.filter((key) => slotOfKey(asKey(key)) < 8192))
 })
 
 test('INFO keyspace shows each database of a proxy', async () => {

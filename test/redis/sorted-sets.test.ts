@@ -1,15 +1,20 @@
 /** Sorted sets at a head: large trims and their background work, what watchers are shown, and the limits. */
 import { expect, test } from 'vitest'
-import { shownWrites } from '../../chain/changefeed/shown-writes.ts'
-import { partIn, partsOf, RESERVED, rootOf } from '../../protocol/collections.ts'
+import { writesForChangefeed } from '../../chain/changefeed/visible-writes.ts'
+import {
+  decodeCollectionRoot,
+  decodePartKey,
+  partKeyPrefix,
+  RESERVED_KEYS_START,
+} from '../../protocol/collections.ts'
 import type { WriteResult } from '../../protocol/commands.ts'
 import { asKey } from '../../protocol/ids.ts'
-import { programAnswerOf } from '../../protocol/programs.ts'
+import { programAnswerFromResult } from '../../protocol/programs.ts'
 import { storedMembers } from '../../protocol/sorted-set-layout.ts'
-import { byScore } from '../../redis/collections/sorted/sorted-set.ts'
-import { Program } from '../../redis/programs/program.ts'
-import { commandOf } from '../../redis/registry.ts'
-import { textOf } from '../../redis/resp/numbers.ts'
+import { compareByScore } from '../../redis/collections/sorted/sorted-set.ts'
+import { RedisProgram } from '../../redis/programs/program.ts'
+import { lookUpCommand } from '../../redis/registry.ts'
+import { decodeLatin1 } from '../../redis/resp/numbers.ts'
 import { Args } from '../../redis/resp/request-reader.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { LoneHead } from '../support/lone-head.ts'
@@ -32,33 +37,33 @@ class Head extends LoneHead {
   ask(...requests: readonly Request[]): string[] {
     const all = requests.map((request) => Args.of(request.map(String)))
     this.write(
-      new Program(
-        all.map((args) => ({ command: commandOf(args), args })),
+      new RedisProgram(
+        all.map((args) => ({ command: lookUpCommand(args), args })),
         ASKER,
       ),
     )
     this.commit()
-    const answer = programAnswerOf(this.replies.pop() as WriteResult)
+    const answer = programAnswerFromResult(this.replies.pop() as WriteResult)
     if (answer.type !== 'replies') return expect.unreachable(JSON.stringify(answer))
     return answer.replies
-      .flatMap((reply) => textOf(reply).split('\r\n').slice(0, -1))
+      .flatMap((reply) => decodeLatin1(reply).split('\r\n').slice(0, -1))
       .filter((line) => !/^[*$]\d/.test(line))
   }
 
   /** Brings the mirror up to date. @returns what has been shown since the last call. */
   watch(): string[] {
-    const shown = this.entries.splice(0).flatMap(({ writes }) => shownWrites(writes))
+    const shown = this.entries.splice(0).flatMap(({ writes }) => writesForChangefeed(writes))
     return shown.map(({ key, value }) => {
-      const part = partIn(key)
+      const part = decodePartKey(key)
       if (key === 'z' && value === null) this.mirror.clear()
       if (part?.key === 'z' && value === null) this.mirror.delete(part.member)
-      else if (part?.key === 'z' && value !== null) this.mirror.set(part.member, Number(textOf(value)))
+      else if (part?.key === 'z' && value !== null) this.mirror.set(part.member, Number(decodeLatin1(value)))
       return `${value === null ? '-' : '+'}${part?.member ?? key}`
     })
   }
 
   get parts(): number {
-    return this.store.scan({ prefix: RESERVED, after: null, limit: Infinity }).length
+    return this.store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: Infinity }).length
   }
 
   /** Lets all background work finish. */
@@ -68,12 +73,12 @@ class Head extends LoneHead {
 
   /** Checks that the store has the nodes and score parts of `z`, and nothing else. */
   expectNoLeak(): void {
-    const root = rootOf(this.store.get(asKey('z'))?.value ?? new Uint8Array())
+    const root = decodeCollectionRoot(this.store.get(asKey('z'))?.value ?? new Uint8Array())
     if (root === null || root.isPacked) return expect(this.parts).toBe(0)
     let nodes = 0
     const members = storedMembers(root, (suffix) => {
       nodes++
-      return this.store.get(asKey(partsOf(asKey('z'), root.born) + suffix))?.value ?? null
+      return this.store.get(asKey(partKeyPrefix(asKey('z'), root.born) + suffix))?.value ?? null
     })
     expect([...members].length + nodes).toBe(this.parts)
   }
@@ -98,7 +103,7 @@ test(`commands agree with a model while trims are unfinished, up to seed ${ROUND
 }, () => {
   for (let seed = 1; seed <= ROUNDS; seed++) {
     const [rng, head, model] = [new Rng(seed), new Head(8), new Map<string, number>()]
-    const sorted = () => Array.from(model, ([name, score]) => ({ name, score })).sort(byScore)
+    const sorted = () => Array.from(model, ([name, score]) => ({ name, score })).sort(compareByScore)
     const randomName = () => `m${rng.below(3000)}`
     const scoreCount = rng.pick([1, 3, 1000])
     const change = (): Request => {
@@ -193,7 +198,7 @@ test('a scan returns each member once, while the set grows out of its root or sh
 test('names of the greatest length may have equal scores and differ only at their ends', () => {
   const head = new Head()
   const nameOf = (i: number) =>
-    String(i).padStart(4096 - partsOf(asKey('z'), head.replica.log.last).length - 5, '0')
+    String(i).padStart(4096 - partKeyPrefix(asKey('z'), head.replica.log.last).length - 5, '0')
   expect(head.ask(['ZADD', 'z', ...pairs(500, (i) => [0, nameOf((i * 7) % 500)])])).toEqual([':500'])
   expect(head.ask(['ZADD', 'z', 0, 'a', 0, `${nameOf(0)}x`], ['ZCARD', 'z'])).toEqual([
     expect.stringContaining('too long'),

@@ -3,8 +3,8 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { WriteCommand } from '../../protocol/commands.ts'
 import { asChainId, asKey, asSeq } from '../../protocol/ids.ts'
-import type { WriteDone } from '../../redis/routing/redis-store.ts'
-import { LocalLane, ProxyLane } from '../../redis/routing/write-lane.ts'
+import type { WriteCallback } from '../../redis/routing/redis-store.ts'
+import { LocalWriteLane, ProxyWriteLane } from '../../redis/routing/write-lane.ts'
 import { fakeChain } from '../support/fake-server.ts'
 
 const C0 = asChainId('c0')
@@ -12,19 +12,19 @@ const WRITTEN = { type: 'written', version: asSeq(1), number: null } as const
 const MOVED = { type: 'failure', code: 'WRONG_CHAIN', message: 'moved' } as const
 
 /**
- * A test setup for a `ProxyLane`, the queue that keeps the writes of one Redis connection in order. The proxy
- * runs on the server n1. A write goes either to the head on n1 or to another server, and the test fakes both
- * destinations.
+ * A test setup for a `ProxyWriteLane`, the queue that keeps the writes of one Redis connection in order. The
+ * proxy runs on the server n1. A write goes either to the head on n1 or to another server, and the test fakes
+ * both destinations.
  */
 class Rig {
   config: ChainConfig = fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })
   /** Whether the local head appends an entry for the next writes. */
   logs = true
   hasRoom = true
-  readonly local = new Map<string, WriteDone>()
-  readonly forwarded = new Map<string, WriteDone>()
-  readonly lane = new ProxyLane({
-    local: new LocalLane({
+  readonly local = new Map<string, WriteCallback>()
+  readonly forwarded = new Map<string, WriteCallback>()
+  readonly lane = new ProxyWriteLane({
+    local: new LocalWriteLane({
       write: (_, command, done) => {
         this.local.set(keyOf(command), done)
         return this.logs

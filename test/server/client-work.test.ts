@@ -4,7 +4,7 @@
  */
 
 import { expect, onTestFinished, test } from 'vitest'
-import { ANYBODY } from '../../protocol/access.ts'
+import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
 import { encodeClientPayloads } from '../../protocol/codec/client-codec.ts'
 import { STRONG_READ } from '../../protocol/commands.ts'
@@ -92,7 +92,8 @@ async function startServer() {
       .map(iterate)
       .filter(({ length }) => length > 0)
   const send = (client: string, messages: readonly ClientMessage[]) => {
-    for (const payload of encodeClientPayloads(messages)) server.incoming.onPayload(client, payload, ANYBODY)
+    for (const payload of encodeClientPayloads(messages))
+      server.incoming.onPayload(client, payload, UNRESTRICTED_PRINCIPAL)
   }
   await configure(1)
   iterate()
@@ -167,7 +168,7 @@ test('if a client cannot be held back, its link is broken before its requests fi
   send('a', [writing(0)])
   send('b', [writing(1)])
   const [payload = new Uint8Array(0)] = encodeClientPayloads([writing(2, 8 * 1024 * 1024)])
-  for (const _ of numbers(32)) server.incoming.onPayload('a', payload, ANYBODY)
+  for (const _ of numbers(32)) server.incoming.onPayload('a', payload, UNRESTRICTED_PRINCIPAL)
   expect(links).toContain('a refused')
   expect(iterateToEnd()).toEqual(oneInEach(2))
 })

@@ -2,13 +2,19 @@
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type Client, type ConnectOptions, connect } from '../../client/index.ts'
-import { ANYBODY, type Grant, grantFromText, MEMBER, type Principal } from '../../protocol/access.ts'
+import {
+  CLUSTER_PRINCIPAL,
+  type Grant,
+  grantFromText,
+  type Principal,
+  UNRESTRICTED_PRINCIPAL,
+} from '../../protocol/access.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import { asChainId, asKey, asMillis, asServerId } from '../../protocol/ids.ts'
 import { NO_CHAIN } from '../../protocol/peer-messages.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
-import { linkProof, memberCredentials } from '../../runtime/security/link-proof.ts'
-import { newRecord } from '../../runtime/security/passwords.ts'
+import { createLinkAuthentication, memberCredentials } from '../../runtime/security/link-authentication.ts'
+import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 import { replicaIn } from '../support/protocols.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
@@ -23,7 +29,7 @@ const bobs = { name: 'bob', member: false, grants: [{ role: 'read', prefix: asKe
 let solo: SoloServer
 const open: Client[] = []
 beforeAll(async () => {
-  const record = await newRecord(password)
+  const record = await newPasswordRecord(password)
   const users: UserDirectory = {
     find: (name) => {
       const principal = [ann, bobs].find((user) => user.name === name)
@@ -31,7 +37,7 @@ beforeAll(async () => {
     },
   }
   solo = await startSoloServer({
-    native: { cluster, proof: linkProof(secret, users), onProtocolError: () => {} },
+    native: { cluster, proof: createLinkAuthentication(secret, users), onProtocolError: () => {} },
   })
 })
 afterAll(async () => {
@@ -142,7 +148,7 @@ test('a user who writes as much as he can leaves room for the writes of others',
     solo.server.incoming.onBatch(
       'client-m',
       { type: 'client', messages: [put(1, `orders/${bytes}`, 1)] },
-      MEMBER,
+      CLUSTER_PRINCIPAL,
     )
     takeAllRequests()
     expect(replicaIn(solo.server, chain)?.log.isDirty(asKey(`orders/${bytes}`))).toBe(true)
@@ -196,7 +202,7 @@ test('replicas and listeners are heard from members only', () => {
   expect(solo.server.view.knows(asServerId('n1'))).toBe(true)
   expect(() => tell(ann)).toThrow(FrameError)
   expect(heard).toHaveLength(0)
-  tell(MEMBER)
-  tell(ANYBODY)
+  tell(CLUSTER_PRINCIPAL)
+  tell(UNRESTRICTED_PRINCIPAL)
   expect(heard).toHaveLength(2)
 })

@@ -3,9 +3,9 @@ import { describe, expect, test } from 'vitest'
 import type { HealthReport, LinkHealth } from '../../protocol/health.ts'
 import { asIncarnation, asServerId } from '../../protocol/ids.ts'
 import { DiskSensor } from '../../server/health/disk-sensor.ts'
+import { classifyHealthChange } from '../../server/health/health-change.ts'
 import { LinkSensor } from '../../server/health/link-sensor.ts'
-import { LoopSensor } from '../../server/health/loop-sensor.ts'
-import { newsIn } from '../../server/health/news.ts'
+import { EventLoopSensor } from '../../server/health/loop-sensor.ts'
 
 const incarnation = asIncarnation(1)
 
@@ -151,7 +151,7 @@ test.each([
   { cpuShare: 0.05, expected: { lagMs: 165, loadMs: 0, isBusy: false } },
   { cpuShare: 0.9, expected: { lagMs: 0, loadMs: 165, isBusy: true } },
 ])('timers that run every 200 ms with $cpuShare of a core give $expected', ({ cpuShare, expected }) => {
-  const loop = new LoopSensor()
+  const loop = new EventLoopSensor()
   const at = (nowMs: number) => ({ nowMs, cpuMs: nowMs * cpuShare })
   for (let nowMs = 0; nowMs < 3000; nowMs += 200)
     loop.onTimer(loop.onTick(nowMs) ?? 0, at(nowMs), at(nowMs + 200))
@@ -173,11 +173,11 @@ test('a report is news only if a state has changed, or a number has changed much
     ...own,
   })
   const published = reportOf()
-  expect(newsIn(published, null)).toBe('state')
-  expect(newsIn(reportOf({ syncMs: 9 }, { roundTripMs: 100 }), published)).toBe('nothing')
-  expect(newsIn(reportOf({ syncMs: 12 }), published)).toBe('numbers')
-  expect(newsIn(reportOf({ links: {} }), published)).toBe('numbers')
-  expect(newsIn(reportOf({}, { state: 'silent' }), published)).toBe('state')
-  expect(newsIn(reportOf({ isDiskHung: true }), published)).toBe('state')
-  expect(newsIn(reportOf({ incarnation: asIncarnation(2) }), published)).toBe('state')
+  expect(classifyHealthChange(published, null)).toBe('state')
+  expect(classifyHealthChange(reportOf({ syncMs: 9 }, { roundTripMs: 100 }), published)).toBe('nothing')
+  expect(classifyHealthChange(reportOf({ syncMs: 12 }), published)).toBe('numbers')
+  expect(classifyHealthChange(reportOf({ links: {} }), published)).toBe('numbers')
+  expect(classifyHealthChange(reportOf({}, { state: 'silent' }), published)).toBe('state')
+  expect(classifyHealthChange(reportOf({ isDiskHung: true }), published)).toBe('state')
+  expect(classifyHealthChange(reportOf({ incarnation: asIncarnation(2) }), published)).toBe('state')
 })

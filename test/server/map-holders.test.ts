@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { PROTOCOLS } from '../../protocol/replication.ts'
-import { MapHolders } from '../../server/clients/native-listener.ts'
+import { ClusterMapSubscribers } from '../../server/clients/native-listener.ts'
 import { ClusterView } from '../../server/cluster-view.ts'
 import { fakeChain } from '../support/fake-server.ts'
 
 test('clients that have asked for the map get it once more after a new server, some in each iteration', () => {
   const sent: string[] = []
   const outgoing = { toClient: (client: string) => sent.push(client) }
-  const holders = new MapHolders(new ClusterView(PROTOCOLS.craq, ''), outgoing, () => 0)
+  const holders = new ClusterMapSubscribers(new ClusterView(PROTOCOLS.craq, ''), outgoing, () => 0)
   const clients = Array.from({ length: 300 }, (_, i) => `client-${i}`)
   for (const client of clients) holders.answer(client, 1)
   expect([sent.splice(0), holders.sendNews()]).toEqual([clients, false])
@@ -23,7 +23,7 @@ test('a client that has asked lately gets the map when a chain has another head'
   const sent: string[] = []
   let nowMs = 0
   const view = new ClusterView(PROTOCOLS.craq, '')
-  const holders = new MapHolders(view, { toClient: (client) => sent.push(client) }, () => nowMs)
+  const holders = new ClusterMapSubscribers(view, { toClient: (client) => sent.push(client) }, () => nowMs)
   const toldOf = (epoch: number, ...servers: string[]) => {
     sent.length = 0
     view.learnConfig(fakeChain({ chain: 'c0', servers, epoch }))

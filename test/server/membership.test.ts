@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
-import { changeCluster, ensureFolders } from '../../coordinator/manager-process/cluster-znode.ts'
+import { changeClusterOptions, ensureParentZnodes } from '../../coordinator/manager-process/cluster-znode.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asIncarnation, asServerId } from '../../protocol/ids.ts'
 import type { Logger } from '../../runtime/logger.ts'
-import { nodeControlPorts } from '../../runtime/node-control-ports.ts'
+import { nodeControlEnvironment } from '../../runtime/node-control-environment.ts'
 import { Membership } from '../../server/membership/membership.ts'
 import type { MembershipServer } from '../../server/membership/membership-ports.ts'
 import { Ensemble, eventually } from '../coordinator/process/ensemble.ts'
@@ -59,7 +59,7 @@ function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
       dataId: 'd',
     },
     nextIncarnation: () => asIncarnation(2),
-    ports: { ...nodeControlPorts(logger), onBug: (error: unknown) => void bugs.push(error) },
+    ports: { ...nodeControlEnvironment(logger), onBug: (error: unknown) => void bugs.push(error) },
   })
   const leasesOfReader = () => {
     membership.noteReader(false)
@@ -72,7 +72,7 @@ test('a server whose registration the coordinators refuse says so, and registers
   const ensemble = await Ensemble.start(1)
   const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
   const client = coordinator({ servers })
-  await ensureFolders(client)
+  await ensureParentZnodes(client)
   await client.create('/catenary/cluster', JSON.stringify(CLUSTER))
   const quota = '/zookeeper/quota/catenary'
   await client.ensurePath(quota)
@@ -95,12 +95,12 @@ test('a server that asks for a longer session than it gets keeps its lease, and 
   const ensemble = await Ensemble.start(1, { maxSessionTimeoutMs: 1000 })
   const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
   const client = coordinator({ servers })
-  await ensureFolders(client)
+  await ensureParentZnodes(client)
   await client.create('/catenary/cluster', JSON.stringify(CLUSTER))
   const { membership, leases, memory } = memberOf(servers, 3_600_000)
   membership.start(asIncarnation(1))
   await eventually('it renews its lease again and again', () => leases() > 3)
-  await changeCluster(client, () => ({ replicationFactor: 5 }))
+  await changeClusterOptions(client, () => ({ replicationFactor: 5 }))
   await eventually('it knows what an operator has changed', () => memory.options?.replicationFactor === 5)
   await membership.stop()
   await client.close()

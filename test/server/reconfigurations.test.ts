@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asMillis, asSeq, asServerId } from '../../protocol/ids.ts'
-import { Reconfigurations } from '../../replication/chain/reconfigurations.ts'
+import { ReconfigurationLogger } from '../../replication/chain/reconfigurations.ts'
 
 const [chain, self] = [asChainId('c0'), asServerId('n1')]
 
@@ -27,7 +27,7 @@ function watched() {
     texts.push(text ?? '')
   }
   const log = { debug: () => {}, info, warn: () => {}, error: () => {} }
-  const stories = new Reconfigurations(self, log)
+  const stories = new ReconfigurationLogger(self, log)
   const look = (nowMs: number, of: ChainConfig, last: number, commit: number) =>
     stories.look({
       chain,

@@ -2,8 +2,8 @@ import { expect, test, vi } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { nodeTimers } from '../../client/node-timers.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
-import { reportPath, syncedPath } from '../../runtime/cluster-znodes.ts'
-import { Reports } from '../../server/membership/reports.ts'
+import { reportPath, reportsParentPath } from '../../runtime/cluster-znodes.ts'
+import { ReportPublisher } from '../../server/membership/reports.ts'
 import { Ensemble } from '../coordinator/process/ensemble.ts'
 
 const [chain, server] = [asChainId('c0'), asServerId('n1')]
@@ -13,11 +13,11 @@ test('a report takes one request, and ends in a znode of its own session whateve
   const ensemble = await Ensemble.start(1)
   const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
   const [client, other] = [coordinator({ servers }), coordinator({ servers })]
-  await other.ensurePath(syncedPath(chain))
+  await other.ensurePath(reportsParentPath(chain))
   const errors: unknown[] = []
   const onError = (error: unknown) => void errors.push(error)
   const ports = { timers: nodeTimers, onBug: onError }
-  const reports = new Reports({ client, server, ports, isCurrent: () => true, onError })
+  const reports = new ReportPublisher({ client, server, ports, isCurrent: () => true, onError })
   const report = async (epoch: number) => {
     const incarnation = asIncarnation(1)
     reports.send(chain, { server, incarnation, epoch: asEpoch(epoch), state: 'member', suspects: null })

@@ -1,14 +1,14 @@
 /** Tests a server that cannot decode a message from another server, or an entry of its own log. */
 import { afterEach, expect, test } from 'vitest'
-import { ANYBODY } from '../../protocol/access.ts'
+import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
 import { encodeEntries } from '../../protocol/codec/entry-codec.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId, NO_SEQ } from '../../protocol/ids.ts'
-import { unreadyReason } from '../../server/status/readiness.ts'
-import { storedRecords } from '../../server/storage/chain-records.ts'
+import { whyServerNotReady } from '../../server/status/readiness.ts'
+import { decodeWalRecord } from '../../server/storage/chain-records.ts'
 import { rawTime } from '../support/raw-payload.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
@@ -50,13 +50,13 @@ test('a server that cannot read its predecessor says of which chain and which en
   }
   const payload = spoiled(encodeChainBatch([{ chain: c0, message: append }]))
   for (let i = 0; i < 2; i++)
-    expect(() => server.incoming.onPayload(n0, payload, ANYBODY)).toThrow(FrameError)
+    expect(() => server.incoming.onPayload(n0, payload, UNRESTRICTED_PRINCIPAL)).toThrow(FrameError)
   const status = server.status()
   expect(status.replicas[0]?.unreadable?.seq).toBe(2)
-  expect(unreadyReason(status)).toMatch(/^c0: cannot read entry 2 of n0: .* expected a time$/)
+  expect(whyServerNotReady(status)).toMatch(/^c0: cannot read entry 2 of n0: .* expected a time$/)
   // An unknown sender sends the same corrupt payload, and is refused too. The server's status must still
   // report that the corrupt entry came from n0.
-  expect(() => server.incoming.onPayload('unknown', payload, ANYBODY)).toThrow(FrameError)
+  expect(() => server.incoming.onPayload('unknown', payload, UNRESTRICTED_PRINCIPAL)).toThrow(FrameError)
   expect(server.status().replicas[0]?.unreadable?.text).toMatch(/of n0/)
 })
 
@@ -66,7 +66,7 @@ test('the log gives back all that can be read, and says what cannot', () => {
     Buffer.from('c0'),
     spoiled(encodeEntries([entry(1), entry(2)])),
   ])
-  const records = [...storedRecords({ type: 1, payload: new Uint8Array(payload), position: 7 })]
+  const records = [...decodeWalRecord({ type: 1, payload: new Uint8Array(payload), position: 7 })]
   expect(records.map(({ record }) => record)).toEqual([
     { type: 'entry', entry: entry(1) },
     {

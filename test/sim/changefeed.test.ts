@@ -5,11 +5,11 @@ import { expect, test } from 'vitest'
 import type { OperationResult } from '../../client/core/events.ts'
 import { type Change, Watch } from '../../client/watch.ts'
 import type { ChangesResult, ReadResult } from '../../protocol/commands.ts'
-import { type Entry, versionOf } from '../../protocol/entry.ts'
+import { type Entry, entryVersion } from '../../protocol/entry.ts'
 import { asChainId, asKey, type ChainId } from '../../protocol/ids.ts'
 import { SimCluster } from '../../sim/cluster.ts'
 import type { ClusterShape } from '../../sim/cluster-shape.ts'
-import { finish } from '../../sim/finish.ts'
+import { finishSimulation } from '../../sim/finish.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 
 const C0 = asChainId('c0')
@@ -91,7 +91,7 @@ test.each([21, 22, 23])(
       victim?.boot()
       expect(await cluster.until(() => cluster.isWhole)).toBe(true)
     }
-    await finish(cluster)
+    await finishSimulation(cluster)
     await cluster.seconds(5)
     expect(cluster.failure).toBeNull()
     expect(all.state.error).toBeNull()
@@ -111,7 +111,7 @@ test('a snapshot, then what changes: together they are the state at any time', a
   await cluster.seconds(2)
   const { shown, state } = watcher(cluster, { snapshot: true })
   await cluster.seconds(2)
-  await finish(cluster)
+  await finishSimulation(cluster)
   await cluster.seconds(5)
   expect(state.error).toBeNull()
   expect(shown.filter(({ snapshot }) => snapshot).length).toBeGreaterThan(5)
@@ -155,7 +155,7 @@ test.each([26])(
       await cluster.seconds(1)
       expect(await cluster.until(() => cluster.slotsRest)).toBe(true)
     }
-    await finish(cluster)
+    await finishSimulation(cluster)
     await cluster.seconds(8)
     expect(cluster.failure).toBeNull()
     expect(all.state.error).toBeNull()
@@ -167,7 +167,7 @@ test.each([26])(
     const committed = cluster.chains.flatMap((chain) =>
       committedEntries(cluster, chain)
         .filter(({ copied }) => copied === undefined)
-        .flatMap((entry) => entry.writes.map((write) => text({ ...write, seq: versionOf(entry) })))
+        .flatMap((entry) => entry.writes.map((write) => text({ ...write, seq: entryVersion(entry) })))
         .filter((line) => !line.includes('catenary')),
     )
     expect(all.shown.length).toBeGreaterThan(100)

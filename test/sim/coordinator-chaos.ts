@@ -1,15 +1,15 @@
 import type { CoordinatorError } from '../../client/coordinator/errors.ts'
-import { votersChanged } from '../../coordinator/raft/membership.ts'
+import { countChangedVoters } from '../../coordinator/raft/membership.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { SimCoordinatorOptions } from '../../sim/coordinator/sim-coordinator.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
-import type { HarshModel } from '../../sim/kernel/transport.ts'
+import type { MessageFaultRates } from '../../sim/kernel/transport.ts'
 import { Ensemble, type Session } from './ensemble.ts'
 
 const CLIENTS = 3
 const PACE_MS = 30
 const EVENT_US = 10_000
-const PEACE: HarshModel = { lose: 0, duplicate: 0, late: 0, lateUs: 0 }
+const PEACE: MessageFaultRates = { lose: 0, duplicate: 0, late: 0, lateUs: 0 }
 
 /** The answers that clients received for their writes. */
 interface Outcomes {
@@ -31,7 +31,7 @@ export async function chaos(options: {
   /** Number of additional coordinators. Members are added, removed and replaced all the time. */
   readonly spares?: number
   /** The model of a bad network, which applies until the faults end. */
-  readonly harsh?: HarshModel
+  readonly harsh?: MessageFaultRates
   readonly verbose?: boolean
 }): Promise<{
   readonly hash: string
@@ -211,7 +211,7 @@ class Observer {
     if (this.#configurations.has(known)) return
     this.#configurations.add(known)
     const before = memberships.at(-2)
-    if (before !== undefined && votersChanged(before, newest.members) > 1)
+    if (before !== undefined && countChangedVoters(before, newest.members) > 1)
       throw new Error(`more than one voter changes with entry ${newest.index}`)
   }
 }

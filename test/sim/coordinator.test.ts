@@ -1,12 +1,16 @@
 import { describe, expect, test } from 'vitest'
-import { decodePayload, encodePayload, toWireArray } from '../../coordinator/process/peer-messages.ts'
+import {
+  decodeCoordinatorPayload,
+  encodeCoordinatorPayload,
+  toWireArray,
+} from '../../coordinator/process/peer-messages.ts'
 import type { PeerCodec } from '../../sim/coordinator/peers.ts'
 import { chaos } from './coordinator-chaos.ts'
 import { Ensemble, type Session } from './ensemble.ts'
 
 const CODEC: PeerCodec = {
-  encode: ({ ensembleId, messages }) => encodePayload(ensembleId, messages.map(toWireArray)),
-  decode: decodePayload,
+  encode: ({ ensembleId, messages }) => encodeCoordinatorPayload(ensembleId, messages.map(toWireArray)),
+  decode: decodeCoordinatorPayload,
 }
 
 const createMany = (session: Session, prefix: string, count: number) =>

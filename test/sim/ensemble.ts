@@ -5,7 +5,7 @@ import { SimCoordinator, type SimCoordinatorOptions } from '../../sim/coordinato
 import type { SimProcess } from '../../sim/kernel/process.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { Trace } from '../../sim/kernel/trace.ts'
-import { World } from '../../sim/kernel/world.ts'
+import { SimWorld } from '../../sim/kernel/world.ts'
 import { RaftObserver } from '../../sim/observer/raft-observer.ts'
 
 interface EnsembleOptions extends Partial<SimCoordinatorOptions> {
@@ -24,7 +24,7 @@ const namesOf = (from: number, count: number) =>
  * Simulated coordinators, spare ones that may join, and real client sessions. Raft's five properties are
  * checked after each step.
  */
-export class Ensemble extends World {
+export class Ensemble extends SimWorld {
   readonly lines: string[]
   readonly coordinators = new Map<string, SimCoordinator>()
   /** Names of all coordinators, whether they belong to the ensemble or not. */

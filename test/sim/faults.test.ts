@@ -1,21 +1,21 @@
 import { describe, expect, test } from 'vitest'
-import { type DrawOptions, drawFaults } from '../../sim/faults/draw.ts'
+import { generateElectionStorm } from '../../sim/faults/election-storm.ts'
+import { type FaultGeneratorOptions, generateFaultPlan } from '../../sim/faults/generate-plan.ts'
 import {
-  ALL_KINDS,
-  BEYOND_PROMISES,
-  DEFAULT_KINDS,
-  LOSSES_OF_THE_TREE,
+  ALL_FAULT_KINDS,
+  COORDINATOR_DATA_LOSS_KINDS,
+  DEFAULT_FAULT_KINDS,
   parseFaults,
+  UNTOLERATED_FAULT_KINDS,
 } from '../../sim/faults/kinds.ts'
 import { LinkFaults } from '../../sim/faults/link-faults.ts'
-import { describeAction, type FaultPlan, promisesOf } from '../../sim/faults/plan.ts'
+import { describeScheduledFault, type FaultPlan, guaranteesUnderPlan } from '../../sim/faults/plan.ts'
 import { planFromJson, planToJson } from '../../sim/faults/plan-json.ts'
-import { shrink } from '../../sim/faults/shrink.ts'
-import { drawStorm } from '../../sim/faults/storm.ts'
+import { shrinkFaultPlan } from '../../sim/faults/shrink.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { simulate } from '../../sim/simulate.ts'
 
-const OPTIONS: Omit<DrawOptions, 'seed'> = {
+const OPTIONS: Omit<FaultGeneratorOptions, 'seed'> = {
   durationMs: 60_000,
   coordinators: ['coordinator-1', 'coordinator-2', 'coordinator-3'],
   servers: ['n1', 'n2', 'n3'],
@@ -24,8 +24,8 @@ const OPTIONS: Omit<DrawOptions, 'seed'> = {
   clientsCache: true,
   sessionTimeoutMs: 2_000,
 }
-const draw = (seed: number, options: Partial<DrawOptions> = {}) =>
-  drawFaults(new Rng(seed).fork('faults'), { ...OPTIONS, seed, ...options })
+const draw = (seed: number, options: Partial<FaultGeneratorOptions> = {}) =>
+  generateFaultPlan(new Rng(seed).fork('faults'), { ...OPTIONS, seed, ...options })
 const plans = Array.from({ length: 300 }, (_, seed) => draw(seed))
 
 describe('what a seed draws', () => {
@@ -35,11 +35,11 @@ describe('what a seed draws', () => {
   })
 
   test('about half of the kinds are off, each one sometimes', () => {
-    for (const kind of DEFAULT_KINDS) {
+    for (const kind of DEFAULT_FAULT_KINDS) {
       const on = plans.filter(({ kinds }) => kinds.includes(kind)).length
       // Faults that destroy the coordinators' data must be enabled in fewer runs than other faults, because
       // such runs have to skip some checks of that data.
-      const [least, most] = LOSSES_OF_THE_TREE.includes(kind) ? [5, 40] : [90, 210]
+      const [least, most] = COORDINATOR_DATA_LOSS_KINDS.includes(kind) ? [5, 40] : [90, 210]
       expect(on).toBeGreaterThan(least)
       expect(on).toBeLessThan(most)
       expect(plans.some(({ actions }) => actions.some((action) => action.kind === kind))).toBe(true)
@@ -49,13 +49,13 @@ describe('what a seed draws', () => {
 
   test('nothing beyond what is promised, unless it is named', () => {
     for (const { kinds, actions } of plans) {
-      expect(kinds.filter((kind) => BEYOND_PROMISES.includes(kind))).toEqual([])
-      expect(actions.filter(({ kind }) => BEYOND_PROMISES.includes(kind))).toEqual([])
+      expect(kinds.filter((kind) => UNTOLERATED_FAULT_KINDS.includes(kind))).toEqual([])
+      expect(actions.filter(({ kind }) => UNTOLERATED_FAULT_KINDS.includes(kind))).toEqual([])
     }
     const beyond = draw(5, { kinds: ['drift-beyond'], everyKind: true })
     expect(beyond.actions.length).toBeGreaterThan(0)
-    expect(promisesOf(beyond)).toEqual({ leasesHold: false, writesStay: true, treeStays: true })
-    expect(promisesOf(draw(5))).toEqual({ leasesHold: true, writesStay: true, treeStays: true })
+    expect(guaranteesUnderPlan(beyond)).toEqual({ leasesHold: false, writesStay: true, treeStays: true })
+    expect(guaranteesUnderPlan(draw(5))).toEqual({ leasesHold: true, writesStay: true, treeStays: true })
   })
 
   test('no clock runs faster than another by more than the bound', () => {
@@ -84,7 +84,7 @@ describe('what a seed draws', () => {
 
 describe('a storm', () => {
   const storm = (seed: number) =>
-    drawStorm(new Rng(seed).fork('faults'), { ...OPTIONS, seed, servers: [], chains: [] })
+    generateElectionStorm(new Rng(seed).fork('faults'), { ...OPTIONS, seed, servers: [], chains: [] })
   const storms = Array.from({ length: 40 }, (_, seed) => storm(seed))
 
   test('is the same each time, comes back from its text, and is in order', () => {
@@ -113,10 +113,10 @@ describe('--faults', () => {
   test('picks by name, or takes away', () => {
     expect(parseFaults('pause, crash')).toEqual(['crash', 'pause'])
     expect(parseFaults('none')).toEqual([])
-    expect(parseFaults('all')).toEqual(DEFAULT_KINDS)
-    expect(parseFaults('-bit-rot')).toEqual(DEFAULT_KINDS.filter((kind) => kind !== 'bit-rot'))
+    expect(parseFaults('all')).toEqual(DEFAULT_FAULT_KINDS)
+    expect(parseFaults('-bit-rot')).toEqual(DEFAULT_FAULT_KINDS.filter((kind) => kind !== 'bit-rot'))
     expect(parseFaults('all,drift-beyond,-crash')).toEqual(
-      ALL_KINDS.filter((kind) => kind !== 'override' && kind !== 'crash'),
+      ALL_FAULT_KINDS.filter((kind) => kind !== 'override' && kind !== 'crash'),
     )
   })
 
@@ -134,14 +134,14 @@ describe('a plan as text', () => {
   })
 
   test('each action has a line for people', () => {
-    const lines = plans.flatMap(({ actions }) => actions.map(describeAction))
+    const lines = plans.flatMap(({ actions }) => actions.map(describeScheduledFault))
     expect(lines.every((line) => line.length > 3 && !line.includes('[object'))).toBe(true)
     const action = {
       kind: 'crash',
       atMs: 5,
       fault: { type: 'crash', targets: [{ role: 'head', chain: 'c0' }], downMs: [80] },
     } as const
-    expect(describeAction(action)).toBe('crash targets=head of c0 downMs=80')
+    expect(describeScheduledFault(action)).toBe('crash targets=head of c0 downMs=80')
   })
 
   const good = planToJson(draw(3, { kinds: ['crash'], everyKind: true }))
@@ -170,7 +170,7 @@ describe('shrinking', () => {
     const plan = big()
     const needed = [plan.actions[4], plan.actions[17]]
     const fails = async (one: FaultPlan) => needed.every((action) => action && one.actions.includes(action))
-    const { plan: small, smallest, runs } = await shrink(plan, fails)
+    const { plan: small, smallest, runs } = await shrinkFaultPlan(plan, fails)
     expect(small.actions).toEqual(needed)
     expect(small.clients).toBe(1)
     expect(small.durationMs).toBeLessThan((needed[1]?.atMs ?? 0) * 1.2 + 600)
@@ -179,7 +179,7 @@ describe('shrinking', () => {
   })
 
   test('a failure that needs no fault at all is found by one run', async () => {
-    const { plan, runs } = await shrink(big(), async () => true)
+    const { plan, runs } = await shrinkFaultPlan(big(), async () => true)
     expect([plan.actions, runs]).toEqual([[], 1])
   })
 
@@ -189,8 +189,8 @@ describe('shrinking', () => {
       one.actions.length === plan.actions.length &&
       one.durationMs === plan.durationMs &&
       one.clients === plan.clients
-    expect((await shrink(plan, same)).plan).toBe(plan)
-    const { runs, smallest } = await shrink(plan, same, { runsMax: 5 })
+    expect((await shrinkFaultPlan(plan, same)).plan).toBe(plan)
+    const { runs, smallest } = await shrinkFaultPlan(plan, same, { runsMax: 5 })
     expect([runs, smallest]).toEqual([5, false])
   })
 })

@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest'
 import { CLIENT_TICK_MS } from '../../client/core/limits.ts'
 import { asChainId, asKey, asMillis, type ChainId } from '../../protocol/ids.ts'
-import type { Replication } from '../../protocol/replication.ts'
-import { slotOf } from '../../protocol/slots.ts'
+import type { ReplicationName } from '../../protocol/replication.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
 import { SimClient } from '../../sim/client/sim-client.ts'
 import { SimCluster } from '../../sim/cluster.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
@@ -12,7 +12,7 @@ import type { SimDataServer } from '../../sim/server/sim-data-server.ts'
 const [QUIET, BUSY] = [asChainId('c0'), asChainId('c1')]
 const KEYS = Array.from({ length: 20 }, (_, i) => asKey(`key ${i}`))
 
-async function begin(replication: Replication) {
+async function begin(replication: ReplicationName) {
   const shape = { replication, chains: 2, clients: 0, codec: true, logLagBytes: 2000 }
   const cluster = new SimCluster({ rng: new Rng(1), shape })
   expect(await cluster.begin()).toBe(true)
@@ -31,7 +31,7 @@ async function begin(replication: Replication) {
     const key = KEYS.find((one) => client.chainOf(one) === chain) ?? asKey('first')
     const expiry = { type: 'set', atWallMs: asMillis(0) } as const
     const command = { type: 'put', key, value: new Uint8Array(300), expiry, condition: null } as const
-    const destination = { type: 'slot', slot: slotOf(key) } as const
+    const destination = { type: 'slot', slot: slotOfKey(key) } as const
     const waiter = { done: () => {}, failed: () => {} }
     client.process.run(() =>
       client.submit({ type: 'write', command, destination, timeoutMs: 400, bytes: 300 }, waiter),

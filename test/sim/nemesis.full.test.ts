@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { SimCluster } from '../../sim/cluster.ts'
-import { faultTargetOf } from '../../sim/cluster-faults.ts'
-import { drawFaults } from '../../sim/faults/draw.ts'
-import { DEFAULT_KINDS, type FaultKind } from '../../sim/faults/kinds.ts'
+import { createClusterFaultControls } from '../../sim/cluster-faults.ts'
+import { generateFaultPlan } from '../../sim/faults/generate-plan.ts'
+import { DEFAULT_FAULT_KINDS, type FaultKind } from '../../sim/faults/kinds.ts'
 import { Nemesis } from '../../sim/faults/nemesis.ts'
-import { type Fault, type FaultPlan, promisesOf } from '../../sim/faults/plan.ts'
+import { type Fault, type FaultPlan, guaranteesUnderPlan } from '../../sim/faults/plan.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { Trace } from '../../sim/kernel/trace.ts'
 
@@ -19,21 +19,21 @@ async function struck(plan: FaultPlan) {
   const cluster = new SimCluster({
     rng: new Rng(plan.seed),
     environment: plan.environment,
-    leasesHold: promisesOf(plan).leasesHold,
+    leasesHold: guaranteesUnderPlan(plan).leasesHold,
     trace: new Trace((_, who, what) => {
       if (who === 'nemesis') faults.push(what)
     }),
     shape: { coordinators: 3, servers: 4, clients: plan.clients, sessionTimeoutMs: SESSION_TIMEOUT_MS },
   })
   expect(await cluster.begin()).toBe(true)
-  const nemesis = new Nemesis(faultTargetOf(cluster), plan)
+  const nemesis = new Nemesis(createClusterFaultControls(cluster), plan)
   nemesis.begin()
   return { cluster, nemesis, faults }
 }
 
 /** Builds a plan from the first faults of one kind that a seed draws, one every two seconds. */
 function planOf(kind: FaultKind, seed = 4): FaultPlan {
-  const plan = drawFaults(new Rng(seed).fork('faults'), {
+  const plan = generateFaultPlan(new Rng(seed).fork('faults'), {
     seed,
     durationMs: 400_000,
     coordinators: COORDINATORS,
@@ -55,19 +55,26 @@ const withFaults = (plan: FaultPlan, ...faults: [number, Fault][]): FaultPlan =>
 })
 
 describe('each kind of fault', () => {
-  test.each(DEFAULT_KINDS)('%s: strikes, breaks no promise, and is gone after healing', async (kind) => {
-    const plan = planOf(kind)
-    const { cluster, nemesis, faults } = await struck(plan)
-    await cluster.seconds(plan.durationMs / 1000)
-    expect(cluster.failure).toBeNull()
-    expect(faults.length).toBeGreaterThanOrEqual(plan.actions.length)
-    nemesis.heal()
-    expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
-    cluster.observer.check()
-    for (const name of [...COORDINATORS, ...SERVERS, 'client-1'])
-      expect([name, cluster.process(name)?.alive, cluster.process(name)?.paused]).toEqual([name, true, false])
-    expect(cluster.observer.chains.committed('c0').last).toBeGreaterThan(0)
-  })
+  test.each(DEFAULT_FAULT_KINDS)(
+    '%s: strikes, breaks no promise, and is gone after healing',
+    async (kind) => {
+      const plan = planOf(kind)
+      const { cluster, nemesis, faults } = await struck(plan)
+      await cluster.seconds(plan.durationMs / 1000)
+      expect(cluster.failure).toBeNull()
+      expect(faults.length).toBeGreaterThanOrEqual(plan.actions.length)
+      nemesis.heal()
+      expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
+      cluster.observer.check()
+      for (const name of [...COORDINATORS, ...SERVERS, 'client-1'])
+        expect([name, cluster.process(name)?.alive, cluster.process(name)?.paused]).toEqual([
+          name,
+          true,
+          false,
+        ])
+      expect(cluster.observer.chains.committed('c0').last).toBeGreaterThan(0)
+    },
+  )
 })
 
 describe('faults that overlap', () => {

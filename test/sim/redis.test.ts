@@ -5,12 +5,19 @@
 import { describe, expect, test } from 'vitest'
 import { COMMANDS } from '../../redis/registry.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { checkGroup } from '../../sim/redis/check-group.ts'
-import { RedisGroups } from '../../sim/redis/key-groups.ts'
+import { checkKeyGroupHistory } from '../../sim/redis/check-group.ts'
+import { RedisKeyGroups } from '../../sim/redis/key-groups.ts'
 import { RedisModel } from '../../sim/redis/model.ts'
 import type { RedisOperation } from '../../sim/redis/operation.ts'
-import { isError, type Reply } from '../../sim/redis/resp.ts'
-import { BY_TYPE, COMMON, GENERIC, KEYLESS, OF_CLUSTER, REFUSED } from '../../sim/redis/templates.ts'
+import { isErrorReply, type RespReply } from '../../sim/redis/resp.ts'
+import {
+  ANY_KEY_TYPE_TEMPLATES,
+  CLUSTER_ONLY_TEMPLATES,
+  FREQUENT_TEMPLATES,
+  KEYLESS_TEMPLATES,
+  TEMPLATES_BY_KEY_TYPE,
+  UNSUPPORTED_TEMPLATES,
+} from '../../sim/redis/templates.ts'
 import { simulate } from '../../sim/simulate.ts'
 import { host } from '../support/program-host.ts'
 
@@ -27,7 +34,14 @@ const OF_ROLES = {
 }
 
 test('every command of the table is drawn', () => {
-  const templates = [...Object.values(BY_TYPE), COMMON, GENERIC, KEYLESS, OF_CLUSTER, REFUSED].flat()
+  const templates = [
+    ...Object.values(TEMPLATES_BY_KEY_TYPE),
+    FREQUENT_TEMPLATES,
+    ANY_KEY_TYPE_TEMPLATES,
+    KEYLESS_TEMPLATES,
+    CLUSTER_ONLY_TEMPLATES,
+    UNSUPPORTED_TEMPLATES,
+  ].flat()
   const drawn = [
     ...templates.map((each) => each.split(' ')[0]),
     ...Object.values(OF_ROLES).join(' ').split(' '),
@@ -38,16 +52,20 @@ test('every command of the table is drawn', () => {
 test('every template makes a command that the model carries out', () => {
   const model = new RedisModel(host.ports)
   const rng = new Rng(1)
-  const groups = new RedisGroups(rng, model.dumpOf('restored'))
-  const errors = new Set<Reply>()
-  for (const template of [...Object.values(BY_TYPE), COMMON, GENERIC].flat())
+  const groups = new RedisKeyGroups(rng, model.dumpOf('restored'))
+  const errors = new Set<RespReply>()
+  for (const template of [
+    ...Object.values(TEMPLATES_BY_KEY_TYPE),
+    FREQUENT_TEMPLATES,
+    ANY_KEY_TYPE_TEMPLATES,
+  ].flat())
     for (let i = 0; i < 5; i++) {
       const commands = [groups.draw(rng, template, { database: 0, tags: ['{t}'] })]
       const { replies } = model.run(
         { commands, area: '', protocol: 2 },
         { newest: () => null, newestFrom: () => [] },
       )
-      for (const reply of replies.filter(isError)) errors.add(reply.slice(0, 16))
+      for (const reply of replies.filter(isErrorReply)) errors.add(reply.slice(0, 16))
     }
   expect(errors).toEqual(new Set(['-ERR no such key', '-WRONGTYPE Opera']))
 })
@@ -67,14 +85,14 @@ test('Redis clients are refused where their checks do not apply', async () => {
 
 describe('the check of a group of keys', () => {
   const model = new RedisModel(host.ports)
-  const groups = new RedisGroups(new Rng(1), '')
+  const groups = new RedisKeyGroups(new Rng(1), '')
   const [one, other] = [{}, {}]
   type Row = readonly [
     connection: object,
     fromMs: number,
     toMs: number,
     template: string,
-    reply: Reply | null,
+    reply: RespReply | null,
   ]
 
   const outcomeOf = (...rows: Row[]) => {
@@ -93,7 +111,7 @@ describe('the check of a group of keys', () => {
         replies: reply === null ? [] : [reply],
       }
     })
-    return checkGroup(model, history, 0).outcome
+    return checkKeyGroupHistory(model, history, 0).outcome
   }
 
   test('refuses a stale read of a collection, and accepts it while the write is under way', () => {
@@ -112,7 +130,7 @@ describe('the check of a group of keys', () => {
 
   test('lets a key expire at its time, and never come back', () => {
     const set: Row = [one, 0, 10, 'set $s x PX $ms', '+OK']
-    const read = (atMs: number, reply: Reply): Row => [other, atMs, atMs + 1, 'get $s', reply]
+    const read = (atMs: number, reply: RespReply): Row => [other, atMs, atMs + 1, 'get $s', reply]
     expect(outcomeOf(set, read(105, '$x'), read(107, '_'))).toBe('linearizable')
     expect(outcomeOf(set, read(50, '_'))).toBe('not-linearizable')
     expect(outcomeOf(set, read(120, '$x'))).toBe('not-linearizable')

@@ -3,7 +3,7 @@ import { asServerId } from '../../protocol/ids.ts'
 import { registrationFromJson, serverPath } from '../../runtime/cluster-znodes.ts'
 import { SimCluster } from '../../sim/cluster.ts'
 import type { ClusterShape } from '../../sim/cluster-shape.ts'
-import { checkStore, finish } from '../../sim/finish.ts'
+import { checkStoreClients, finishSimulation } from '../../sim/finish.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 
 async function begun(seed: number, shape: Partial<ClusterShape> = {}): Promise<SimCluster> {
@@ -18,8 +18,8 @@ async function expectWhole(cluster: SimCluster): Promise<void> {
 
 /** Checks that no observer reported a violation, and that the clients' history passes the checker. */
 async function expectWell(cluster: SimCluster): Promise<void> {
-  await finish(cluster)
-  checkStore(cluster)
+  await finishSimulation(cluster)
+  checkStoreClients(cluster)
   expect(cluster.failure).toBeNull()
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import type { LinkEvents, SessionPlatform } from '../../client/coordinator/platform.ts'
-import type { Request, Response } from '../../protocol/zookeeper/ops.ts'
+import type { CoordinatorSocketEvents, SessionPlatform } from '../../client/coordinator/platform.ts'
+import type { ZkRequest, ZkResponse } from '../../protocol/zookeeper/ops.ts'
 import { EVENT_TYPES } from '../../protocol/zookeeper/ops.ts'
 import {
   encodeConnectRequest,
@@ -34,7 +34,7 @@ class Story {
   readonly changes: Record<string, number[]> = {}
   committed = 0
   readonly observer = new SessionObserver('shell', this.#tree())
-  #member: LinkEvents | null = null
+  #member: CoordinatorSocketEvents | null = null
   #link: { write(bytes: Uint8Array): void } | null = null
   readonly #platform: SessionPlatform = this.observer.watching({
     timers: { nowMs: () => 0, after: () => ({ cancel: () => {} }), every: () => ({ cancel: () => {} }) },
@@ -71,12 +71,12 @@ class Story {
     return this
   }
 
-  asks(xid: number, request: Request): this {
+  asks(xid: number, request: ZkRequest): this {
     this.#link?.write(encodeRequest(xid, request))
     return this
   }
 
-  answers(xid: number, zxid: number, response: Response | null, err = 0): this {
+  answers(xid: number, zxid: number, response: ZkResponse | null, err = 0): this {
     this.#member?.onData(encodeReply({ xid, zxid, err }, response))
     return this
   }
@@ -165,7 +165,7 @@ describe('what a session sees', () => {
   })
 
   test('SessionFifo: writes take effect in another order', () => {
-    const write = (path: string): Request => ({ type: 'setData', path, data: null, version: -1 })
+    const write = (path: string): ZkRequest => ({ type: 'setData', path, data: null, version: -1 })
     const story = new Story().connect().asks(1, write('/a')).asks(2, write('/b'))
     story.answers(1, 9, { type: 'setData', stat: stat(9) })
     expect(() => story.answers(2, 9, { type: 'setData', stat: stat(8) })).toThrow(

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { Entry } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
-import type { StoredRecord } from '../../server/ports.ts'
+import type { StoredRecord } from '../../server/environment.ts'
 import { CommittedHistory, WeakReadChecker, WeakReadViolation } from '../../sim/client/weak-reads.ts'
 import { SimDisk, SimLog } from '../../sim/kernel/disk.ts'
 import { SimProcess } from '../../sim/kernel/process.ts'
@@ -9,7 +9,7 @@ import { Rng } from '../../sim/kernel/rng.ts'
 import { Scheduler } from '../../sim/kernel/scheduler.ts'
 import { Trace } from '../../sim/kernel/trace.ts'
 import { SimStore } from '../../sim/server/sim-store.ts'
-import { DurableIndex, SimWal } from '../../sim/server/sim-wal.ts'
+import { DurableEntryIndex, SimWal } from '../../sim/server/sim-wal.ts'
 
 const C0 = asChainId('c0')
 const KEY = asKey('k')
@@ -134,7 +134,7 @@ describe('a simulated log', () => {
       })
       return opened as unknown as SimWal
     }
-    return { disk, process, scheduler, log, events, failures, open, index: new DurableIndex(log) }
+    return { disk, process, scheduler, log, events, failures, open, index: new DurableEntryIndex(log) }
   }
 
   test('syncs as its policy says', async () => {

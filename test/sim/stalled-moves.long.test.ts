@@ -1,10 +1,10 @@
 /** Slot moves from c0 to c1 in a simulated cluster, while the coordinators, a head or a link fail. */
 import { describe, expect, test } from 'vitest'
-import { newestGiven } from '../../chain/slots/slot-owner.ts'
+import { newestHandover } from '../../chain/slots/slot-owner.ts'
 import { SimCluster } from '../../sim/cluster.ts'
-import { checkStore, finish } from '../../sim/finish.ts'
+import { checkStoreClients, finishSimulation } from '../../sim/finish.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { demandProgress } from '../../sim/progress.ts'
+import { checkLiveness } from '../../sim/liveness.ts'
 
 async function begin(coordinators = 1) {
   const cluster = new SimCluster({
@@ -20,7 +20,7 @@ async function begin(coordinators = 1) {
   const manager = () => [...cluster.managers.values()].map((one) => one.status()).find(({ leads }) => leads)
   const isGivenUp = () => {
     const head = replicaAt('c0')
-    return head !== undefined && newestGiven(head) !== null
+    return head !== undefined && newestHandover(head) !== null
   }
   const stages = {
     'the copy begins': () => cluster.config('c0')?.moving !== undefined,
@@ -44,8 +44,8 @@ async function begin(coordinators = 1) {
     },
     async examine() {
       expect(await cluster.until(() => cluster.slotsRest)).toBe(true)
-      await finish(cluster)
-      checkStore(cluster)
+      await finishSimulation(cluster)
+      checkStoreClients(cluster)
       expect(cluster.failure).toBeNull()
     },
   }
@@ -159,7 +159,7 @@ test.each([
     await reach('the slots are given up')
     cluster.cut(headOf('c0'), headOf('c1'))
     if (!hasManager) for (const manager of cluster.managers.values()) manager.stop()
-    await demandProgress(cluster)
+    await checkLiveness(cluster)
     expect(cluster.failure?.what).toEqual(what)
   },
 )

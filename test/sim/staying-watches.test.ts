@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
-import { coordinatorOver } from '../../client/coordinator/session-client.ts'
+import { openCoordinatorClient } from '../../client/coordinator/session-client.ts'
 import { StateMachine } from '../../coordinator/process/state-machine.ts'
 import { asLogIndex } from '../../coordinator/raft/ids.ts'
-import { sessionPlatform } from '../../sim/control/session-platform.ts'
+import { simSessionPlatform } from '../../sim/control/session-platform.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { type CommittedChange, checkTranscript, WatchTranscript } from '../models/staying-watches.ts'
 import { Ensemble, Session } from './ensemble.ts'
@@ -16,8 +16,8 @@ function watcher(world: Ensemble, transcript: WatchTranscript): Session {
   const process = world.addProcess('watcher')
   let client: CoordinatorClient | null = null
   process.start(() => {
-    const platform = transcript.over(sessionPlatform({ process, network: world.network }))
-    client = coordinatorOver(
+    const platform = transcript.over(simSessionPlatform({ process, network: world.network }))
+    client = openCoordinatorClient(
       { servers: world.members, sessionTimeoutMs: 10_000, renewExpired: true },
       platform,
     )

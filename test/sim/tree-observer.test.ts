@@ -2,15 +2,15 @@ import { describe, expect, test } from 'vitest'
 import { StateMachine } from '../../coordinator/process/state-machine.ts'
 import type { LogEntry } from '../../coordinator/raft/entry.ts'
 import { asLogIndex, asTerm } from '../../coordinator/raft/ids.ts'
-import { type Command, type CommandOp, encodeCommand } from '../../coordinator/znodes/command.ts'
-import { newZnode, type Owner, type ZnodeTree } from '../../coordinator/znodes/tree.ts'
+import { type CommandOp, encodeCommand, type ZnodeCommand } from '../../coordinator/znodes/command.ts'
+import { newZnode, type SessionOwner, type ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import { type ChainConfig, configToJson } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
-import { checkOwners, TreeObserver } from '../../sim/observer/tree-observer.ts'
+import { checkEphemeralOwners, TreeObserver } from '../../sim/observer/tree-observer.ts'
 import type { CoordinatorView } from '../../sim/observer/view.ts'
-import { checkSuccession } from '../../sim/rules/configurations.ts'
+import { checkConfigTransition } from '../../sim/rules/configurations.ts'
 
-const OWNER: Owner = { member: 1, connection: 1 }
+const OWNER: SessionOwner = { member: 1, connection: 1 }
 const ACL = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }]
 
 /**
@@ -49,7 +49,7 @@ class Log {
 
   entry(session: bigint, op: CommandOp): LogEntry {
     const own = op.type !== 'expire-session' && op.type !== 'create-session'
-    const command: Command = {
+    const command: ZnodeCommand = {
       timeWallMs: 1,
       session,
       owner: op.type === 'expire-session' ? null : OWNER,
@@ -64,7 +64,7 @@ class Log {
     this.observer.commit(this.entry(session, op), 'coordinator-1')
   }
 
-  commitAs(command: Command): void {
+  commitAs(command: ZnodeCommand): void {
     const entry = { index: asLogIndex(++this.#index), term: asTerm(1), command: encodeCommand(command) }
     this.observer.commit(entry, 'coordinator-1')
   }
@@ -152,9 +152,9 @@ describe('the committed tree', () => {
     const session = log.begin()
     log.create(session, '/mine', '', 1)
     const { tree } = log.observer
-    expect(() => checkOwners(tree, 'coordinator-1')).not.toThrow()
+    expect(() => checkEphemeralOwners(tree, 'coordinator-1')).not.toThrow()
     tree.nodes.set('/ghost', newZnode({ ephemeralOwner: 77n }))
-    expect(() => checkOwners(tree, 'coordinator-1')).toThrow(/EphemeralOwner.*\/ghost.*4d/)
+    expect(() => checkEphemeralOwners(tree, 'coordinator-1')).toThrow(/EphemeralOwner.*\/ghost.*4d/)
   })
 
   test('StateMachineSafety: a member whose tree is another one at the same zxid, or ahead of the log', () => {
@@ -189,7 +189,7 @@ describe('configurations that follow each other', () => {
     [config(1, 'n1 n2-'), config(2, 'n1')],
     [config(7, 'n1 n2'), config(8, 'n2/2')],
   ])('%j may be followed by %j', (before, after) => {
-    expect(() => checkSuccession(before, after)).not.toThrow()
+    expect(() => checkConfigTransition(before, after)).not.toThrow()
   })
 
   test.each([
@@ -202,11 +202,11 @@ describe('configurations that follow each other', () => {
     ['HandoffBeforeServing', config(1, 'n1 n2'), config(2, 'n1 n2/2')],
     ['UpdatePropagation', config(1, 'n1 n2'), config(2, 'n2 n1')],
   ])('%s: %j may not be followed by %j', (invariant, before, after) => {
-    expect(() => checkSuccession(before, after)).toThrow(new RegExp(`^${invariant}`))
+    expect(() => checkConfigTransition(before, after)).toThrow(new RegExp(`^${invariant}`))
   })
 
   test('an operator’s override may jump and seed anew, and nobody else', () => {
-    expect(() => checkSuccession(config(3, 'n1'), config(9, 'n4'), true)).not.toThrow()
-    expect(() => checkSuccession(config(3, 'n1'), config(9, 'n4*'), true)).toThrow(/ServingNeverEmpty/)
+    expect(() => checkConfigTransition(config(3, 'n1'), config(9, 'n4'), true)).not.toThrow()
+    expect(() => checkConfigTransition(config(3, 'n1'), config(9, 'n4*'), true)).toThrow(/ServingNeverEmpty/)
   })
 })

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { check } from '../../sim/checker/check.ts'
+import { checkLinearizability } from '../../sim/checker/check.ts'
 import type { HistoryEvent, ZnodeInput } from '../../sim/checker/operations.ts'
-import { operationsOf } from '../../sim/client/history.ts'
+import { eventsToOperations } from '../../sim/client/history.ts'
 import { simulate } from '../../sim/simulate.ts'
-import { noReadings } from '../../sim/znode-client/ready-file.ts'
+import { emptyConfigReadCounts } from '../../sim/znode-client/ready-znode.ts'
 
 const FAST = { znodeClients: 3, znodeThinkMs: [1, 30] } as const
 const namesOf = (history: readonly HistoryEvent[]) =>
@@ -23,7 +23,7 @@ describe('clients of the znode tree', () => {
   })
 
   test('each story of the ready file is told: a configuration used whole, a reader that was warned in time', async () => {
-    const total = noReadings()
+    const total = emptyConfigReadCounts()
     for (let seed = 1; seed <= 3; seed++) {
       const result = await simulate({ seed, clients: 1, faults: ['pause'], faultSeconds: 15, shape: FAST })
       expect(result.failure).toBeNull()
@@ -43,7 +43,7 @@ describe('clients of the znode tree', () => {
       shape: FAST,
     })
     const checked = (history: readonly HistoryEvent[]) =>
-      check(operationsOf(history), { model: 'znodes' }).conclusion
+      checkLinearizability(eventsToOperations(history), { model: 'znodes' }).conclusion
     expect(checked(znodeHistory)).toBe('linearizable')
     const set = znodeHistory.findIndex(
       (event) => event.type === 'ok' && 'version' in event.output && (event.output.version ?? 0) > 0,

@@ -3,8 +3,8 @@ import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { startMembers } from '../../compare/systems/peer-system.ts'
-import { modeOf, zookeeperPeer } from '../../compare/systems/zookeeper.ts'
+import { startForeignServers } from '../../compare/systems/foreign-store.ts'
+import { fetchZooKeeperMode, zookeeperStore } from '../../compare/systems/zookeeper.ts'
 
 const SMALL_HEAP = ['-Xms16m', '-Xmx64m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xshare:auto']
 
@@ -22,11 +22,15 @@ export async function withApacheZooKeeper(
   { tickMs }: { readonly tickMs: number },
   story: (zookeeper: ApacheZooKeeper) => Promise<void>,
 ): Promise<void> {
-  const peer = zookeeperPeer({ heap: SMALL_HEAP, tickMs })
+  const peer = zookeeperStore({ heap: SMALL_HEAP, tickMs })
   const missing = await peer.missing()
   if (missing !== null) throw new Error(missing)
   const directory = mkdtempSync(join(tmpdir(), 'catenary-zookeeper-'))
-  const { group, members } = await startMembers(peer, { directory, durability: 'durable', replicas: 3 })
+  const { group, members } = await startForeignServers(peer, {
+    directory,
+    durability: 'durable',
+    replicas: 3,
+  })
   const nameAt = (index: number) => members[index]?.name ?? ''
   try {
     await story({
@@ -34,7 +38,7 @@ export async function withApacheZooKeeper(
       tickMs,
       leader: async () => {
         for (const [index, { ports }] of members.entries())
-          if ((await modeOf(ports[0]).catch(() => null)) === 'leader') return index
+          if ((await fetchZooKeeperMode(ports[0]).catch(() => null)) === 'leader') return index
         throw new Error('Apache ZooKeeper has no leader')
       },
       kill: (index) => group.kill(nameAt(index)),

@@ -14,12 +14,12 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { ChangesResult, Failure, ReadResult, WriteResult } from '../../protocol/commands.ts'
 import { asIncarnation, asMillis, type RequestId, type ServerId } from '../../protocol/ids.ts'
-import { ChainLog } from '../../sim/server/chain-log.ts'
+import { ManualSyncWal } from '../../sim/server/manual-sync-wal.ts'
 
-export const FOREVER = asMillis(1e15)
+export const FAR_FUTURE_MS = asMillis(1e15)
 
 /** A replication protocol at one server: its replica state, and its step function. */
-export interface Core {
+export interface ProtocolCore {
   readonly replica: Replica
   step(event: ReplicaEvent, out: Outbox): void
 }
@@ -27,12 +27,12 @@ export interface Core {
 interface BareOptions<Store> extends Pick<ReplicaOptions, 'chain' | 'self' | 'limits'> {
   readonly store: Store
   /** Creates the replication protocol's state and step function at each start. Default: chain replication. */
-  readonly core?: ((options: ReplicaOptions) => Core) | undefined
+  readonly core?: ((options: ReplicaOptions) => ProtocolCore) | undefined
 }
 
-export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
+export abstract class StandaloneReplica<Store extends MemoryStore> implements Outbox {
   readonly id: ServerId
-  readonly log = new ChainLog()
+  readonly log = new ManualSyncWal()
   readonly store: Store
   incarnation = asIncarnation(0)
   /**
@@ -41,7 +41,7 @@ export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
    */
   flushes = 0
   readonly #options: BareOptions<Store>
-  #core: Core | null = null
+  #core: ProtocolCore | null = null
 
   constructor(options: BareOptions<Store>) {
     this.id = options.self
@@ -80,7 +80,7 @@ export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
     const core = makeCore({ ...options, incarnation: this.incarnation })
     restoreReplica(core.replica, this.log.records, this)
     this.#core = core
-    this.iterate([{ type: 'lease', untilMs: FOREVER }])
+    this.iterate([{ type: 'lease', untilMs: FAR_FUTURE_MS }])
   }
 
   /** Crashes the process. The caller decides what the log and the store lose. */
@@ -114,7 +114,7 @@ export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
   }
 }
 
-function chainCore(options: ReplicaOptions): Core {
+function chainCore(options: ReplicaOptions): ProtocolCore {
   const replica = createReplica(options)
   return { replica, step: (event, out) => step(replica, event, out) }
 }

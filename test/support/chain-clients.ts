@@ -1,5 +1,5 @@
 import type { ReplicaEvent } from '../../chain/events.ts'
-import { OPERATORS } from '../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import type {
   Condition,
   Consistency,
@@ -9,7 +9,7 @@ import type {
   ReadCommand,
   ReadOptions,
   ReadResult,
-  Versioned,
+  VersionedValue,
   WriteCommand,
   WriteResult,
 } from '../../protocol/commands.ts'
@@ -26,7 +26,7 @@ import {
   type SessionId,
 } from '../../protocol/ids.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
-import { checkSurvives } from '../../sim/rules/committed-entries.ts'
+import { checkEntrySurvivesPowerCut } from '../../sim/rules/committed-entries.ts'
 import { SequentialStore } from '../models/sequential-store.ts'
 import { type ChainServer, type ChainWorld, Violation, type Watcher } from './chain-world.ts'
 
@@ -184,7 +184,7 @@ export class Clients implements Watcher {
       session === null || number === null
         ? null
         : { session, requestNumber: asRequestNumber(number), answeredBelow }
-    return { type: 'write', request, owner: OPERATORS, identity, command }
+    return { type: 'write', request, owner: OPERATOR_SESSION_OWNER, identity, command }
   }
 
   #read(client: Client, weak: boolean): ReplicaEvent {
@@ -313,7 +313,7 @@ export class Clients implements Watcher {
   #checkDurable(tail: ChainServer, entry: Entry): void {
     const epoch = tail.replica?.config?.epoch
     const config = this.#world.configs.find((one) => one.epoch === epoch) ?? null
-    checkSurvives(entry, tail.id, config, (member) => {
+    checkEntrySurvivesPowerCut(entry, tail.id, config, (member) => {
       const { log, store, incarnation } = this.#world.server(member.server)
       if (incarnation !== member.incarnation) return true
       const held = log.surviving.holds(entry)
@@ -453,7 +453,7 @@ export class Clients implements Watcher {
     server: ChainServer,
     op: ReadOp,
     keys: readonly Key[],
-    values: readonly (Versioned | null)[],
+    values: readonly (VersionedValue | null)[],
     what: () => string,
   ): void {
     keys.forEach((key, i) => {
@@ -476,7 +476,7 @@ export class Clients implements Watcher {
   }
 }
 
-const sameVersion = (a: Versioned | null, b: Versioned | null): boolean =>
+const sameVersion = (a: VersionedValue | null, b: VersionedValue | null): boolean =>
   a === null || b === null ? a === b : a.version === b.version && String(a.value) === String(b.value)
 
 function sameResult(a: WriteResult, b: WriteResult): boolean {

@@ -1,4 +1,4 @@
-import type { Holder, LogRecord, ReplicaEvent } from '../../chain/events.ts'
+import type { DelegationHolder, LogRecord, ReplicaEvent } from '../../chain/events.ts'
 import type { ReplicaOptions } from '../../chain/extensions.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -18,8 +18,8 @@ import {
 } from '../../protocol/ids.ts'
 import { deepFreeze } from '../../sim/deep-freeze.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { checkLinks } from '../../sim/rules/neighbours.ts'
-import { BareReplica, type Core, FOREVER } from './bare-replica.ts'
+import { checkNeighbourInvariants } from '../../sim/rules/neighbours.ts'
+import { FAR_FUTURE_MS, type ProtocolCore, StandaloneReplica } from './bare-replica.ts'
 import { IterationStore } from './iteration-store.ts'
 
 export const CHAIN = asChainId('c0')
@@ -37,7 +37,7 @@ export interface WorldOptions {
   /** An rng to use instead of the one from the seed. */
   readonly rng?: Rng
   /** Creates the replica's core. Default: the CRAQ core. */
-  readonly core?: (options: ReplicaOptions) => Core
+  readonly core?: (options: ReplicaOptions) => ProtocolCore
   /**
    * True if replicas receive entries in parallel, as backups do. The checks between neighbours in the chain
    * are then skipped.
@@ -55,7 +55,7 @@ export type Effect =
       readonly result: WriteResult | ReadResult | Failure
     }
   | { readonly type: 'report'; readonly report: ReplicaReport }
-  | { readonly type: 'recall'; readonly holder: Holder; readonly key: Key }
+  | { readonly type: 'recall'; readonly holder: DelegationHolder; readonly key: Key }
   | { readonly type: 'flush-store' }
 
 /** The messages in flight from one server to another, in order. */
@@ -77,7 +77,7 @@ export interface Watcher {
 }
 
 /** One server: a replica whose effects the world observes, and the coordinator's view of that server. */
-export class ChainServer extends BareReplica<IterationStore> {
+export class ChainServer extends StandaloneReplica<IterationStore> {
   leased = false
   /** Whether the coordinator has expired this incarnation's session. The server may not know it yet. */
   expired = false
@@ -147,7 +147,7 @@ export class ChainServer extends BareReplica<IterationStore> {
     this.#show({ type: 'report', report }, () => `reports ${report.state} in epoch ${report.epoch}`)
   }
 
-  recall(holder: Holder, key: Key): void {
+  recall(holder: DelegationHolder, key: Key): void {
     this.#show({ type: 'recall', holder, key }, () => `asks ${holder.client} to return ${key}`)
   }
 
@@ -232,7 +232,7 @@ export class ChainWorld {
   afterIteration(server: ChainServer): void {
     const { replica } = server
     if (replica !== null && !this.#siblings)
-      checkLinks(replica, (name) => this.server(asServerId(name)).replica)
+      checkNeighbourInvariants(replica, (name) => this.server(asServerId(name)).replica)
     this.onIteration?.(server)
   }
 
@@ -344,7 +344,7 @@ export class ChainWorld {
   renewLease(server: ChainServer): void {
     if (server.leased || server.expired || !server.up) return
     server.leased = true
-    server.iterate([{ type: 'lease', untilMs: FOREVER }])
+    server.iterate([{ type: 'lease', untilMs: FAR_FUTURE_MS }])
   }
 
   /**
@@ -371,7 +371,7 @@ export class ChainWorld {
     server.leased = true
     server.iterate([
       { type: 'incarnation', incarnation: server.incarnation },
-      { type: 'lease', untilMs: FOREVER },
+      { type: 'lease', untilMs: FAR_FUTURE_MS },
     ])
   }
 

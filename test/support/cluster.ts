@@ -14,8 +14,8 @@ import {
   type LocalClusterOptions,
   startLocalCluster,
 } from '../../launcher/local-cluster.ts'
-import { memberCredentials } from '../../runtime/security/link-proof.ts'
-import { treeAccess } from '../../runtime/security/tree-access.ts'
+import { memberCredentials } from '../../runtime/security/link-authentication.ts'
+import { deriveZnodeAccess } from '../../runtime/security/znode-access.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 const ENTRY = join(ROOT, 'dist', 'cli', 'main.js')
@@ -102,7 +102,7 @@ export async function startTestCluster(
       return client
     },
     coordinator() {
-      const client = coordinator({ servers: cluster.coordinatorAddresses, ...treeAccess(secret) })
+      const client = coordinator({ servers: cluster.coordinatorAddresses, ...deriveZnodeAccess(secret) })
       open.push(client)
       return client
     },

@@ -8,11 +8,11 @@ import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
-import { nodePlatformOver } from '../../client/coordinator/node-platform.ts'
+import { createNodePlatform } from '../../client/coordinator/node-platform.ts'
 import type { SessionPlatform } from '../../client/coordinator/platform.ts'
-import { coordinatorOver } from '../../client/coordinator/session-client.ts'
-import { freePorts } from '../../launcher/free-ports.ts'
-import { LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
+import { openCoordinatorClient } from '../../client/coordinator/session-client.ts'
+import { findFreePorts } from '../../launcher/free-ports.ts'
+import { LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
 import { LocalProcess } from '../../launcher/local-process.ts'
 import { builtEntry, checkLogs, until } from './cluster.ts'
 
@@ -35,7 +35,8 @@ export interface LocatedClient {
 }
 
 /**
- * @param options.joining - the names of further coordinators. They are not members yet. The story starts each of
+ * @param options.joining - the names of further coordinators. They are not members yet. The story starts each
+ *   of
  * them, and adds it to the ensemble.
  */
 export async function withCoordinators(
@@ -43,7 +44,7 @@ export async function withCoordinators(
   { joining = [] }: { readonly joining?: readonly string[] } = {},
 ): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-coordinators-'))
-  const founders = await layOutCluster({ directory, entry: builtEntry(), servers: 0 })
+  const founders = await prepareLocalCluster({ directory, entry: builtEntry(), servers: 0 })
   const cluster = await withJoining(founders, joining)
   const clients: CoordinatorClient[] = []
   const nameOfPort = new Map(cluster.coordinators.map(({ name }) => [cluster.port(name), name]))
@@ -68,14 +69,14 @@ export async function withCoordinators(
       if (first !== undefined) servers.unshift(...servers.splice(servers.indexOf(cluster.address(first)), 1))
       let dialed = 0
       const platform: SessionPlatform = {
-        ...nodePlatformOver(null),
+        ...createNodePlatform(null),
         random: () => (first === undefined ? Math.random() : 0),
         dial: (address, events) => {
           dialed = address.port
-          return nodePlatformOver(null).dial(address, events)
+          return createNodePlatform(null).dial(address, events)
         },
       }
-      const client = coordinatorOver({ servers, sessionTimeoutMs }, platform)
+      const client = openCoordinatorClient({ servers, sessionTimeoutMs }, platform)
       clients.push(client)
       return { client, member: () => nameOfPort.get(dialed) ?? '' }
     },
@@ -119,7 +120,7 @@ async function withJoining(founders: LocalCluster, names: readonly string[]): Pr
     ]),
   )
   const coordinators = [...founders.coordinators]
-  const free = await freePorts(3 * names.length)
+  const free = await findFreePorts(3 * names.length)
   for (const name of names) {
     const [main = 0, http = 0, peer = 0] = free.splice(0, 3)
     ports.set(name, { main, http, peer, redis: 0 })

@@ -5,7 +5,7 @@ import { decodeServerBatch, encodeClientBatch } from '../../protocol/codec/clien
 import type { Consistency, ReadResult } from '../../protocol/commands.ts'
 import { asChainId, asKey, asMillis, NO_SEQ } from '../../protocol/ids.ts'
 import type { Transport } from '../../protocol/transport.ts'
-import { memberCredentials } from '../../runtime/security/link-proof.ts'
+import { memberCredentials } from '../../runtime/security/link-authentication.ts'
 import { openClientTransport } from '../../transport/open-client.ts'
 
 /** Omits `call` from each member of the union. A plain `Omit` would keep only their common fields. */

@@ -1,11 +1,11 @@
 /** Clusters of real processes in several sites, with delayed links between the sites. It needs no root. */
-import { Links } from '../../compare/links/links.ts'
-import type { LocalCluster, LocalSite } from '../../launcher/local-cluster.ts'
+import { NetworkEmulator } from '../../compare/links/network-emulator.ts'
+import type { LocalCluster, ProcessHost } from '../../launcher/local-cluster.ts'
 
 export class DistantSites {
   readonly #homes: Readonly<Record<string, string>>
   readonly #placement: string
-  readonly #links = new Links()
+  readonly #links = new NetworkEmulator()
 
   /** @param options.homes - the site of each process, by its name. */
   constructor(options: { homes: Readonly<Record<string, string>>; placement: string }) {
@@ -20,7 +20,7 @@ export class DistantSites {
   siteOf = (name: string): string => this.#homes[name] ?? ''
 
   /** Tells `LocalCluster` how to start a process in its site. */
-  hostOf = (name: string): LocalSite => {
+  hostOf = (name: string): ProcessHost => {
     const { host, launcher } = this.#links.siteOf(name)
     const setting = name.startsWith('n')
       ? `CATENARY_SITE=${this.siteOf(name)}`

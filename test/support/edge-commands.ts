@@ -6,7 +6,7 @@
 import { ENDPOINTS } from '../../cli/nats-gateway/requests.ts'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
-import { EDGES, type Edges } from '../../sim/edges.ts'
+import { type BoundaryValues, FIELD_BOUNDARIES } from '../../sim/boundary-values.ts'
 import type { RedisWire } from './redis-wire.ts'
 
 export interface Listeners {
@@ -22,9 +22,9 @@ const ZNODE_EDGES = {
   /** A request to the coordinators has at most 1 MiB - 1 bytes, including the path and the ACL. */
   dataBytes: { least: 0, greatest: 1_000_000, beyond: 1_048_576 },
   ttlMs: { least: 1, greatest: 2 ** 40 - 1, beyond: 2 ** 40 },
-} as const satisfies Record<string, Edges>
+} as const satisfies Record<string, BoundaryValues>
 
-const FIELDS = { ...EDGES, ...ZNODE_EDGES }
+const FIELDS = { ...FIELD_BOUNDARIES, ...ZNODE_EDGES }
 type Field = keyof typeof FIELDS
 type Numbers = Readonly<Record<Field, number>>
 
@@ -67,7 +67,8 @@ class Keys {
 
   many({ keysPerCommand, keyBytes }: Numbers): Buffer[] {
     // The total size of a command's keys is limited, so use short keys when there are very many.
-    const bytes = keysPerCommand < EDGES.keysPerCommand.greatest ? keyBytes : Math.min(keyBytes, 128)
+    const bytes =
+      keysPerCommand < FIELD_BOUNDARIES.keysPerCommand.greatest ? keyBytes : Math.min(keyBytes, 128)
     return Array.from({ length: keysPerCommand }, (_, keyIndex) => this.of(bytes, keyIndex))
   }
 
@@ -301,7 +302,8 @@ export function casesOf(command: Command): EdgeCase[] {
       largeKey: isLarge ? keys.of(numbers.keyBytes) : null,
     }
   }
-  const all = (edge: keyof Edges) => Object.fromEntries(fields.map((field) => [field, FIELDS[field][edge]]))
+  const all = (edge: keyof BoundaryValues) =>
+    Object.fromEntries(fields.map((field) => [field, FIELDS[field][edge]]))
   const single = fields.flatMap((field) => {
     const { least, greatest, beyond } = FIELDS[field]
     // The largest value is sent only once, in the case with all fields at their maximum.

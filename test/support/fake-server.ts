@@ -1,4 +1,4 @@
-import { refuseUnlessLogged } from '../../chain/sessions/write-order.ts'
+import { validateEarlierWritesLogged } from '../../chain/sessions/write-order.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
 import type { ClusterMap } from '../../protocol/cluster.ts'
@@ -11,7 +11,7 @@ import type {
   Expiry,
   ReadCommand,
   ReadResult,
-  Versioned,
+  VersionedValue,
   WriteCommand,
   WriteResult,
 } from '../../protocol/commands.ts'
@@ -91,7 +91,7 @@ export class FakeCluster {
   readonly received: { readonly server: string; readonly message: ClientMessage }[] = []
   /** How many payloads those messages came in. */
   payloads = 0
-  readonly #values = new Map<Key, Versioned>()
+  readonly #values = new Map<Key, VersionedValue>()
   readonly #results = new Map<string, WriteResult>()
   readonly #changes: ChangeRecord[] = []
   readonly #sessions = new Set<string>()
@@ -173,7 +173,8 @@ export class FakeCluster {
     const first = name === null ? undefined : this.#results.get(name)
     const resultOf = (earlier: number) =>
       this.#results.get(`${chain} ${identity?.session} ${earlier}`) ?? null
-    const failure = identity === null || first !== undefined ? null : refuseUnlessLogged(identity, resultOf)
+    const failure =
+      identity === null || first !== undefined ? null : validateEarlierWritesLogged(identity, resultOf)
     if (failure !== null) return { type: 'failed', call, failure, map: null }
     const never = { type: 'refused', code: 'WRONG_CHAIN', message: 'it never took effect' } as const
     const result = first ?? (command.type === 'settle' ? never : this.#apply(command))
@@ -292,7 +293,7 @@ export class FakeCluster {
   }
 }
 
-function holds(condition: Condition, current: Versioned | null): boolean {
+function holds(condition: Condition, current: VersionedValue | null): boolean {
   switch (condition.type) {
     case 'absent':
       return current === null

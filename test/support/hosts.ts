@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { type Heal, Network } from '../torture/network.ts'
+import { NamespaceNetwork, type UndoFault } from '../torture/network.ts'
 import { builtEntry } from './cluster.ts'
 import { HOSTS } from './examples.ts'
 
@@ -57,17 +57,17 @@ export class Job {
 export class Hosts {
   /** Contains the home directory and the log of each host. */
   readonly directory = mkdtempSync(join(tmpdir(), 'catenary-hosts-'))
-  readonly #network: Network
+  readonly #network: NamespaceNetwork
   readonly #jobs: Job[] = []
   readonly #killAll = () => Promise.all(this.#jobs.map((job) => job.end('SIGKILL')))
 
-  private constructor(network: Network) {
+  private constructor(network: NamespaceNetwork) {
     this.#network = network
     process.on('exit', this.#killAll)
   }
 
   static async open(): Promise<Hosts> {
-    const network = await Network.open(HOSTS)
+    const network = await NamespaceNetwork.open(HOSTS)
     for (const address of HOSTS) await network.assign(address, address)
     const hosts = new Hosts(network)
     hosts.#install()
@@ -127,8 +127,8 @@ export class Hosts {
    *
    * @returns a function that connects the host again. It starts no process.
    */
-  async powerOff(host: string): Promise<Heal> {
-    const heals: Heal[] = []
+  async powerOff(host: string): Promise<UndoFault> {
+    const heals: UndoFault[] = []
     for (const other of HOSTS.filter((address) => address !== host))
       heals.push(await this.#network.cut(host, other), await this.#network.cut(other, host))
     await Promise.all(this.jobsOn(host).map((job) => job.end('SIGKILL')))

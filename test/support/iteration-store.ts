@@ -1,12 +1,12 @@
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
-import { ForgetfulStore, type StoreWrite } from '../../sim/server/forgetful-store.ts'
+import { CrashableStore, type StoreWrite } from '../../sim/server/crashable-store.ts'
 
 /**
  * A store that writes one batch at the end of each iteration of the event loop. It remembers its state after
  * every batch, so that a simulated crash can return to an earlier one.
  */
-export class IterationStore extends ForgetfulStore {
+export class IterationStore extends CrashableStore {
   #writes: StoreWrite[] = []
   /** The length of `#writes` at the end of each iteration of the event loop. */
   #states: number[] = [0]

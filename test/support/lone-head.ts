@@ -6,7 +6,7 @@ import type { Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import type { ScanOptions, StoredItem } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { OPERATORS } from '../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { type ReadCommand, STRONG_READ, type WriteCommand } from '../../protocol/commands.ts'
@@ -154,6 +154,12 @@ export class LoneHead {
   }
 
   write(command: WriteCommand): void {
-    this.run({ type: 'write', request: asRequestId(2), owner: OPERATORS, identity: null, command })
+    this.run({
+      type: 'write',
+      request: asRequestId(2),
+      owner: OPERATOR_SESSION_OWNER,
+      identity: null,
+      command,
+    })
   }
 }

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import type { LocalProcess } from '../../launcher/local-process.ts'
-import { slowDown } from '../../sim/local-cluster/slow-down.ts'
+import { throttleProcess } from '../../sim/local-cluster/throttle-process.ts'
 
 /** A delay that lasts until `heal`: the disk hangs, or the link is cut. */
 export const FOR_EVER_MS = 1e9
@@ -54,7 +54,7 @@ export class MemberFaults {
   /** Lets one process run only for `runMs` of every `everyMs`. */
   throttle(process: LocalProcess, times: { readonly runMs: number; readonly everyMs: number }): void {
     const { runMs, everyMs } = times
-    if (process.pid !== null) this.#cure = slowDown(process.pid, { times: everyMs / runMs, runMs })
+    if (process.pid !== null) this.#cure = throttleProcess(process.pid, { times: everyMs / runMs, runMs })
   }
 
   heal(): void {

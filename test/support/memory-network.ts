@@ -1,8 +1,8 @@
-import { ANYBODY } from '../../protocol/access.ts'
+import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import type { Transport, TransportEvents, TransportLimits } from '../../protocol/transport.ts'
 import { checkNodeName, TRANSPORT_LIMITS } from '../../protocol/transport.ts'
-import { VERSIONS } from '../../protocol/versions.ts'
+import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 
 /**
  * After this many consecutive rounds of message delivery, the next round waits for a timer, so that two busy
@@ -82,7 +82,7 @@ class Network implements MemoryNetwork {
       self,
       send: (to, payload) => node.open && this.#send(self, to, payload),
       waitingBytes: (to) => this.#pair(self, to).queuedBytes.get(self) ?? 0,
-      versionOf: () => VERSIONS.newest,
+      versionOf: () => PROTOCOL_VERSIONS.newest,
       flush: () => {},
       setAddress: () => {},
       close: async () => {
@@ -130,7 +130,7 @@ class Network implements MemoryNetwork {
       if (pair.incarnation !== incarnation) return
       pair.queuedBytes.set(from, (pair.queuedBytes.get(from) ?? 0) - payload.length)
       try {
-        to.events.onPayload(from, payload, ANYBODY)
+        to.events.onPayload(from, payload, UNRESTRICTED_PRINCIPAL)
       } catch (error) {
         if (!(error instanceof FrameError)) throw error
         to.events.onProtocolError?.(from, error.message)

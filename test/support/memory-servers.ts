@@ -2,10 +2,10 @@ import type { ChainLimits } from '../../chain/limits.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { WriteCommand } from '../../protocol/commands.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId, type ChainId, type Key } from '../../protocol/ids.ts'
-import { evenSlotRanges, slotOf } from '../../protocol/slots.ts'
+import { evenSlotRanges, slotOfKey } from '../../protocol/slots.ts'
 import type { TransportLimits } from '../../protocol/transport.ts'
 import { DataServer } from '../../server/data-server.ts'
-import { carrierOver } from '../../server/network/outgoing.ts'
+import { createMessageSender } from '../../server/network/outgoing.ts'
 import { createMemoryNetwork, type MemoryNetwork } from './memory-network.ts'
 import { runProgram } from './program-host.ts'
 import { CRAQ } from './protocols.ts'
@@ -63,7 +63,7 @@ export async function startMemoryServers(options: {
       },
     })
     const notSent = (to: string, reason: string) => void broken.push(`${id} to ${to}: ${reason}`)
-    server.listen(carrierOver(transport, { messages: 0, payloads: 0, bytes: 0 }, notSent), null)
+    server.listen(createMessageSender(transport, { messages: 0, payloads: 0, bytes: 0 }, notSent), null)
     server.renewLease(Number.MAX_SAFE_INTEGER)
     return server
   })
@@ -84,7 +84,7 @@ export async function startMemoryServers(options: {
   for (const config of configs) for (const server of servers) await server.learnConfig(config)
   const write = (key: Key, command: WriteCommand) => {
     const config = configs.find(({ slots }) =>
-      slots.some(([from, to]) => slotOf(key) >= from && slotOf(key) <= to),
+      slots.some(([from, to]) => slotOfKey(key) >= from && slotOfKey(key) <= to),
     )
     const head = servers.find(({ id }) => id === config?.members[0]?.server)
     if (head === undefined || config === undefined) throw new Error(`no chain has ${key}`)

@@ -4,18 +4,18 @@
  */
 
 import { vi } from 'vitest'
-import { type ChainConfig, lastMoveOf } from '../../protocol/chain-config.ts'
+import { type ChainConfig, lastMoveNumber } from '../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId, type ChainId } from '../../protocol/ids.ts'
-import { joinRanges, rangesWithout, type SlotRange } from '../../protocol/slots.ts'
-import { type NodeListener, openRedisListener } from '../../redis/listener/node-listener.ts'
-import { programRunnerOf } from '../../redis/programs/program.ts'
+import { mergeRanges, type SlotRange, subtractRanges } from '../../protocol/slots.ts'
+import { openRedisListener, type TcpRedisListener } from '../../redis/listener/node-listener.ts'
+import { createProgramRunner } from '../../redis/programs/program.ts'
 import { ProgramHost } from '../../redis/programs/program-host.ts'
 import { LocalStore } from '../../redis/routing/local-store.ts'
 import { ProxyStore } from '../../redis/routing/proxy-store.ts'
 import type { RedisStore } from '../../redis/routing/redis-store.ts'
 import { DataServer } from '../../server/data-server.ts'
-import { carrierOver } from '../../server/network/outgoing.ts'
+import { createMessageSender } from '../../server/network/outgoing.ts'
 import { createMemoryNetwork } from './memory-network.ts'
 import { untimedPorts } from './program-host.ts'
 import { CRAQ } from './protocols.ts'
@@ -28,7 +28,7 @@ const IDS = ['n1', 'n2', 'n3']
 
 interface Node {
   readonly server: DataServer
-  readonly listeners: Readonly<Record<'proxy' | 'cluster', NodeListener>>
+  readonly listeners: Readonly<Record<'proxy' | 'cluster', TcpRedisListener>>
 }
 
 export class MovingCluster {
@@ -76,7 +76,7 @@ export class MovingCluster {
         incarnation: INCARNATION,
         clusterId: 'memory',
         fsync: 'never',
-        programRunner: programRunnerOf(programs),
+        programRunner: createProgramRunner(programs),
         protocol: CRAQ,
         onReport: (chain, report) => this.#reports.set(`${chain} ${id}`, report),
         onStorageFailed: onBug,
@@ -84,7 +84,10 @@ export class MovingCluster {
       portsWithoutDisk(onBug),
     )
     const events = { onPayload: server.incoming.onPayload, onDown: (peer: string) => server.onDown(peer) }
-    server.listen(carrierOver(this.network.open(id, events), { messages: 0, payloads: 0, bytes: 0 }), null)
+    server.listen(
+      createMessageSender(this.network.open(id, events), { messages: 0, payloads: 0, bytes: 0 }),
+      null,
+    )
     server.renewLease(Number.MAX_SAFE_INTEGER)
     const open = (store: RedisStore, proxies: boolean) =>
       openRedisListener({
@@ -173,7 +176,7 @@ export class MovingCluster {
     slots: readonly SlotRange[],
     whenCopied = async () => {},
   ): Promise<void> {
-    const number = 1 + Math.max(...[...this.#configs.values()].map(lastMoveOf))
+    const number = 1 + Math.max(...[...this.#configs.values()].map(lastMoveNumber))
     const moving = { number, from: asChainId(from), to: asChainId(to), slots }
     const [source, target] = [this.#config(from), this.#config(to)]
     this.#publish({ ...source, moving }, { ...target, moving })
@@ -188,8 +191,8 @@ export class MovingCluster {
     await whenCopied()
     const moved = (other: ChainId) => ({ number, with: other })
     this.#publish(
-      { ...source, slots: rangesWithout(source.slots, slots), moved: moved(target.chain), givenUpTo },
-      { ...target, slots: joinRanges([...target.slots, ...slots]), moved: moved(source.chain) },
+      { ...source, slots: subtractRanges(source.slots, slots), moved: moved(target.chain), givenUpTo },
+      { ...target, slots: mergeRanges([...target.slots, ...slots]), moved: moved(source.chain) },
     )
   }
 

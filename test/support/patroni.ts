@@ -16,9 +16,9 @@ import {
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { outputOf } from '../../compare/systems/installed.ts'
-import { PeerProcess } from '../../compare/systems/peer-process.ts'
-import { freePorts } from '../../launcher/free-ports.ts'
+import { ForeignServerProcess } from '../../compare/systems/foreign-server-process.ts'
+import { cachedProgramOutput } from '../../compare/systems/installed.ts'
+import { findFreePorts } from '../../launcher/free-ports.ts'
 import { startTcpProxy, type TcpProxy } from './tcp-proxy.ts'
 
 const HOST = '127.0.0.1'
@@ -39,7 +39,7 @@ const binaries = (): string | null => {
 
 /** Returns why Patroni cannot run on this machine, or null if it can. */
 export function missingForPatroni(): string | null {
-  if (outputOf('patroni', ['--version']) === null) return `Patroni is not installed: ${ADVICE}`
+  if (cachedProgramOutput('patroni', ['--version']) === null) return `Patroni is not installed: ${ADVICE}`
   return binaries() === null ? `PostgreSQL's server is not installed: ${ADVICE}` : null
 }
 
@@ -60,7 +60,7 @@ export class PatroniNode {
    * node's own machine.
    */
   readonly written: Written[] = []
-  readonly #daemon: PeerProcess
+  readonly #daemon: ForeignServerProcess
   readonly #cables: readonly TcpProxy[]
   readonly #port: number
   readonly #data: string
@@ -71,7 +71,7 @@ export class PatroniNode {
 
   constructor(options: {
     name: string
-    daemon: PeerProcess
+    daemon: ForeignServerProcess
     cables: readonly TcpProxy[]
     port: number
     data: string
@@ -182,7 +182,7 @@ export async function startPatroni(options: {
   if (ca !== undefined) copyFileSync(ca, cacert)
   const nodes: PatroniNode[] = []
   for (const name of names) {
-    const [postgres = 0, rest = 0] = await freePorts(2)
+    const [postgres = 0, rest = 0] = await findFreePorts(2)
     const [postgresCable, restCable, ...coordinators] = await Promise.all(
       [postgres, rest, ...coordinatorPorts].map(startTcpProxy),
     )
@@ -220,11 +220,13 @@ export async function startPatroni(options: {
     }
     writeFileSync(file, JSON.stringify(configuration)) // JSON is YAML, too
     if (isRoot) {
-      const [uid = 0, gid = 0] = ['-u', '-g'].map((which) => Number(outputOf('id', [which, 'postgres'])))
+      const [uid = 0, gid = 0] = ['-u', '-g'].map((which) =>
+        Number(cachedProgramOutput('id', [which, 'postgres'])),
+      )
       for (const path of [home, file]) chownSync(path, uid, gid)
     }
     const [program = '', ...args] = [...(isRoot ? AS_POSTGRES : []), 'patroni', file]
-    const daemon = new PeerProcess({ name, program, args, directory: home, ports: [postgres, rest] })
+    const daemon = new ForeignServerProcess({ name, program, args, directory: home, ports: [postgres, rest] })
     const cables = [postgresCable, restCable, ...coordinators]
     nodes.push(new PatroniNode({ name, daemon, cables, port: postgres, data, configuration: file }))
   }

@@ -1,5 +1,5 @@
 import { nodeRedisPorts } from '../../redis/listener/node-ports.ts'
-import { programRunnerOf } from '../../redis/programs/program.ts'
+import { createProgramRunner } from '../../redis/programs/program.ts'
 import { ProgramHost } from '../../redis/programs/program-host.ts'
 
 /**
@@ -12,4 +12,4 @@ export const untimedPorts = { ...nodeRedisPorts, cpuMs: () => 0 }
  * A shared runner of Redis commands and scripts, for tests that do not care which scripts are in its cache.
  */
 export const host = new ProgramHost(untimedPorts)
-export const runProgram = programRunnerOf(host)
+export const runProgram = createProgramRunner(host)

@@ -1,11 +1,11 @@
 import type { ChainLimits } from '../../chain/limits.ts'
-import { TOMBSTONES, TRIMS } from '../../protocol/collections.ts'
+import { TOMBSTONE_KEYS_START, TRIM_KEYS_START } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { decodeAnswer, encodeProgram } from '../../protocol/programs.ts'
-import { keysOf } from '../../redis/command.ts'
-import { commandOf } from '../../redis/registry.ts'
+import { decodeProgramAnswer, encodeProgram } from '../../protocol/programs.ts'
+import { extractCommandKeys } from '../../redis/command.ts'
+import { lookUpCommand } from '../../redis/registry.ts'
 import { Args } from '../../redis/resp/request-reader.ts'
-import { type Reply, readReply } from '../../sim/redis/resp.ts'
+import { type RespReply, readReply } from '../../sim/redis/resp.ts'
 import { LoneHead } from './lone-head.ts'
 import { runProgram } from './program-host.ts'
 
@@ -30,9 +30,9 @@ export class RedisHead extends LoneHead {
   /** Runs requests as one write. @returns their replies at once, although the write has not committed. */
   send(...requests: readonly (readonly string[])[]): unknown[] {
     const all = requests.map((words) => Args.of(words))
-    const keys = [...new Set(all.flatMap((args) => keysOf(commandOf(args), args)))]
+    const keys = [...new Set(all.flatMap((args) => extractCommandKeys(lookUpCommand(args), args)))]
     this.write(encodeProgram(all, { keys, protocol: 2, watched: new Map() }))
-    const answer = decodeAnswer(this.#answers.pop() ?? new Uint8Array())
+    const answer = decodeProgramAnswer(this.#answers.pop() ?? new Uint8Array())
     if (answer.type !== 'replies') throw new Error(`${requests[0]?.[0]} was refused`)
     return answer.replies.map((bytes) =>
       plain(readReply(Buffer.from(bytes).toString('latin1'), 0)?.reply ?? ''),
@@ -46,12 +46,16 @@ export class RedisHead extends LoneHead {
   /** Commits all entries, and delivers ticks until no tombstone and no trim record is left, or 100 times. */
   finishBackgroundWork(): void {
     this.commit()
-    for (let i = 0; i < 100 && this.keysIn(TOMBSTONES).length + this.keysIn(TRIMS).length > 0; i++)
+    for (
+      let i = 0;
+      i < 100 && this.keysIn(TOMBSTONE_KEYS_START).length + this.keysIn(TRIM_KEYS_START).length > 0;
+      i++
+    )
       this.tick()
   }
 }
 
-function plain(reply: Reply): unknown {
+function plain(reply: RespReply): unknown {
   if (typeof reply !== 'string') return reply.map(plain)
   if (reply === '_') return null
   return reply.startsWith(':') ? Number(reply.slice(1)) : reply.slice(1)

@@ -5,7 +5,7 @@ import { connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { freePorts } from '../../launcher/free-ports.ts'
+import { findFreePorts } from '../../launcher/free-ports.ts'
 
 /** Returns the end of the reply that begins at `start`, or -1 if the reply is incomplete. */
 export function replyEnd(text: string, start = 0): number {
@@ -116,7 +116,7 @@ export interface RealRedis {
 export async function startRealRedis({ cluster = true } = {}): Promise<RealRedis> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-redis-'))
   // Redis Cluster also uses the port that is 10,000 higher, for its bus.
-  const port = (await freePorts(30)).find((free) => free <= 65_535 - 10_000) ?? 0
+  const port = (await findFreePorts(30)).find((free) => free <= 65_535 - 10_000) ?? 0
   const options = ['--port', String(port), '--dir', directory, '--save', '', '--appendonly', 'no']
   const child = spawn('redis-server', [...options, '--cluster-enabled', cluster ? 'yes' : 'no'], {
     stdio: 'ignore',

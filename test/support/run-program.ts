@@ -1,4 +1,4 @@
-import { usageErrorOf } from '../../cli/options/parse-values.ts'
+import { usageErrorMessage } from '../../cli/options/parse-values.ts'
 
 /**
  * Runs a program of the developers, and sets the exit status that it returns. A wrong command line prints
@@ -10,7 +10,7 @@ export async function runProgram(help: string, main: () => Promise<number>): Pro
     process.exitCode = await main()
   } catch (error) {
     const isUsage =
-      usageErrorOf(error) !== null || (error as NodeJS.ErrnoException).code?.startsWith('ERR_PARSE_ARGS')
+      usageErrorMessage(error) !== null || (error as NodeJS.ErrnoException).code?.startsWith('ERR_PARSE_ARGS')
     if (!isUsage) throw error
     console.error(`${(error as Error).message}\n\n${help}`)
     process.exitCode = 2

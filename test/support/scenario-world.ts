@@ -1,8 +1,8 @@
-import type { Holder, LogRecord, ReplicaEvent } from '../../chain/events.ts'
+import type { DelegationHolder, LogRecord, ReplicaEvent } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import { durableOf } from '../../chain/state.ts'
-import { OPERATORS } from '../../protocol/access.ts'
-import { type ChainConfig, memberOf } from '../../protocol/chain-config.ts'
+import { localDurableSeq } from '../../chain/state.ts'
+import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
+import { type ChainConfig, findMember } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type {
   Condition,
@@ -11,7 +11,7 @@ import type {
   Failure,
   Mutation,
   ReadResult,
-  Versioned,
+  VersionedValue,
   WriteCommand,
   WriteResult,
 } from '../../protocol/commands.ts'
@@ -268,7 +268,7 @@ export class ScenarioWorld {
     const words = [...given]
     const request = this.#request(words)
     const ofAt = words.indexOf('of')
-    const [, owner = OPERATORS] = ofAt < 0 ? [] : words.splice(ofAt, 2)
+    const [, owner = OPERATOR_SESSION_OWNER] = ofAt < 0 ? [] : words.splice(ofAt, 2)
     const at = words.indexOf('from')
     const [session = 0, number = 0, below = 1, ...after] =
       at < 0 ? [] : (words[at + 1] ?? '').split('/').map(Number)
@@ -398,7 +398,7 @@ export class ScenarioWorld {
   }
 }
 
-function holderOf(word: string): Holder {
+function holderOf(word: string): DelegationHolder {
   const [client = '', call] = word.split('/')
   return { client, call: Number(call) }
 }
@@ -414,7 +414,7 @@ function conditionOf(words: readonly string[]): Condition | null {
 }
 
 const showPosition = ({ epoch, seq }: Position) => `${epoch}/${seq}`
-const showVersion = (value: Versioned | null) =>
+const showVersion = (value: VersionedValue | null) =>
   value === null ? 'none' : `${text(value.value)}@${value.version}`
 
 function showEntry({ epoch, seq, writes, origin, sessions }: Entry): string {
@@ -501,12 +501,12 @@ function describeResult(result: WriteResult | ReadResult | Failure): string {
 function showServer({ id, replica }: ChainServer): string {
   if (replica === null) return `${id} is down`
   const { config, log, serving } = replica
-  const member = config === null ? null : memberOf(config, id)
+  const member = config === null ? null : findMember(config, id)
   const role =
     member?.incarnation === replica.incarnation
       ? 'member'
       : config?.joining?.server === id
         ? 'joiner'
         : 'outsider'
-  return `${id} ${role} epoch=${config?.epoch ?? 0}${serving ? ' serving' : ''} last=${showPosition(log.lastPosition)} durable=${durableOf(replica)} commit=${log.commit.seq} keys=${replica.store.keyCount}`
+  return `${id} ${role} epoch=${config?.epoch ?? 0}${serving ? ' serving' : ''} last=${showPosition(log.lastPosition)} durable=${localDurableSeq(replica)} commit=${log.commit.seq} keys=${replica.store.keyCount}`
 }

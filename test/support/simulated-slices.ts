@@ -1,13 +1,13 @@
 import { parseDescription } from '../../compare/description/description.ts'
-import { experimentOf } from '../../compare/description/experiment.ts'
-import type { Recorder, Slice } from '../../compare/results.ts'
-import { simulate } from '../../compare/simulate/simulate.ts'
+import { buildExperiment } from '../../compare/description/experiment.ts'
+import type { ResultsRecorder, TimeSliceResult } from '../../compare/results.ts'
+import { simulateExperiment } from '../../compare/simulate/simulate.ts'
 
 /** Simulates one start of a description. @throws {Error} something could not be measured. */
 export async function simulatedSlices(description: object, signal = new AbortController().signal) {
-  const experiment = experimentOf(parseDescription({ ...description, simulate: true, starts: 1 }))
-  const slices: Slice[] = []
-  const recorder: Recorder = {
+  const experiment = buildExperiment(parseDescription({ ...description, simulate: true, starts: 1 }))
+  const slices: TimeSliceResult[] = []
+  const recorder: ResultsRecorder = {
     system: () => {},
     progress: () => {},
     slice: (slice) => slices.push(slice),
@@ -15,8 +15,8 @@ export async function simulatedSlices(description: object, signal = new AbortCon
       throw new Error(`${contender}: ${what}`)
     },
   }
-  await simulate(experiment, { recorder, signal })
-  const of = (contender: string, point = 0): Slice => {
+  await simulateExperiment(experiment, { recorder, signal })
+  const of = (contender: string, point = 0): TimeSliceResult => {
     const found = slices.find((one) => one.contender === contender && one.point === point && !one.isControl)
     if (found === undefined) throw new Error(`${contender} has no slice at point ${point}`)
     return found

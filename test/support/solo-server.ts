@@ -14,23 +14,23 @@ import {
   type Position,
   type ServerId,
 } from '../../protocol/ids.ts'
-import { SleepWatch } from '../../protocol/sleep-watch.ts'
 import { evenSlotRanges } from '../../protocol/slots.ts'
-import type { Access } from '../../redis/access/logins.ts'
+import { SuspendDetector } from '../../protocol/suspend-detector.ts'
+import type { RedisAuthenticator } from '../../redis/access/logins.ts'
 import {
-  type NodeListener,
   openRedisListener,
   type RedisListenerOptions,
+  type TcpRedisListener,
 } from '../../redis/listener/node-listener.ts'
 import type { RedisPorts } from '../../redis/listener/ports.ts'
-import { programRunnerOf } from '../../redis/programs/program.ts'
+import { createProgramRunner } from '../../redis/programs/program.ts'
 import { ProgramHost } from '../../redis/programs/program-host.ts'
 import { LocalStore } from '../../redis/routing/local-store.ts'
-import type { LinkProof } from '../../runtime/security/link-proof.ts'
+import type { LinkAuthentication } from '../../runtime/security/link-authentication.ts'
 import { DataServer } from '../../server/data-server.ts'
+import type { DataServerEnvironment } from '../../server/environment.ts'
 import type { ReplicationProtocol } from '../../server/hosting/replica-host.ts'
-import { carrierOver } from '../../server/network/outgoing.ts'
-import type { DataServerPorts } from '../../server/ports.ts'
+import { createMessageSender } from '../../server/network/outgoing.ts'
 import type { DurableStore } from '../../server/storage/durable-store.ts'
 import { openTcp } from '../../transport/tcp.ts'
 import { untimedPorts } from './program-host.ts'
@@ -38,7 +38,7 @@ import { CRAQ } from './protocols.ts'
 
 export interface SoloServer {
   readonly server: DataServer
-  readonly listener: NodeListener
+  readonly listener: TcpRedisListener
   /** Bugs and warnings since the start. */
   readonly bugs: readonly unknown[]
   readonly protocolErrors: { count: number }
@@ -67,7 +67,7 @@ interface SoloOptions {
   readonly native?: {
     readonly cluster: string
     /** The authentication that a new connection needs. Default: none. */
-    readonly proof?: LinkProof | null
+    readonly proof?: LinkAuthentication | null
     onProtocolError(remote: string, reason: string): void
   }
   /** Another server that is the head of the chains. This server is then its successor. */
@@ -77,9 +77,9 @@ interface SoloOptions {
   /** The random numbers of Redis commands. Default: `Math.random`. */
   readonly rng?: RedisPorts['rng']
   /** Replaces some ports of the data server. */
-  readonly ports?: Partial<DataServerPorts>
+  readonly ports?: Partial<DataServerEnvironment>
   /** Decides which users may connect. Default: everybody. */
-  readonly access?: Access
+  readonly access?: RedisAuthenticator
 }
 
 const ID = asServerId('n1')
@@ -97,11 +97,11 @@ export class VolatileStore extends MemoryStore {
 }
 
 /** In-memory versions of all ports (external dependencies) of a data server. */
-export function portsWithoutDisk(onBug: (error: unknown) => void): DataServerPorts {
+export function portsWithoutDisk(onBug: (error: unknown) => void): DataServerEnvironment {
   const logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
   let position = 0
   return {
-    clock: new SleepWatch({ monotonicMs: () => performance.now(), wallMs: () => Date.now() }),
+    clock: new SuspendDetector({ monotonicMs: () => performance.now(), wallMs: () => Date.now() }),
     timers: nodeTimers,
     logger,
     atIterationEnd: setImmediate,
@@ -150,7 +150,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
       incarnation: asIncarnation(1),
       clusterId: 'solo',
       fsync: 'never',
-      programRunner: programRunnerOf(programs),
+      programRunner: createProgramRunner(programs),
       onReport: () => {},
       onStorageFailed: onBug,
       protocol: options.protocol ?? CRAQ,
@@ -214,7 +214,7 @@ async function listenOverTcp(
       onProtocolError,
     },
   })
-  server.listen(carrierOver(transport, { messages: 0, payloads: 0, bytes: 0 }), transport.address)
+  server.listen(createMessageSender(transport, { messages: 0, payloads: 0, bytes: 0 }), transport.address)
 }
 
 function configOf(number: number, slots: ChainConfig['slots'][number], head: ServerId | null): ChainConfig {

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { startCoordinator } from '../../coordinator/process/coordinator.ts'
 import { openHttpListener } from '../../runtime/http/listener.ts'
-import { linkProof } from '../../runtime/security/link-proof.ts'
+import { createLinkAuthentication } from '../../runtime/security/link-authentication.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 import { ClosedReasons } from '../fuzz/closed-reasons.ts'
@@ -22,7 +22,8 @@ const COORDINATOR = 'coordinator-1'
 const SESSION_TIMEOUT_MS = 4000
 
 export async function startSoloTarget({ secret }: { readonly secret: string | null }): Promise<Target> {
-  const proof = secret === null ? null : linkProof(new ClusterSecret(Buffer.from(secret)), null)
+  const proof =
+    secret === null ? null : createLinkAuthentication(new ClusterSecret(Buffer.from(secret)), null)
   const reasons = new ClosedReasons()
   const failures: Error[] = []
   const solo = await startSoloServer({

@@ -5,9 +5,9 @@
 import { expect, vi } from 'vitest'
 import type { CoordinatorClient, Stop } from '../../client/coordinator/api.ts'
 import { coordinator } from '../../client/coordinator/client.ts'
-import { nodePlatformOver } from '../../client/coordinator/node-platform.ts'
-import type { Link } from '../../client/coordinator/platform.ts'
-import { coordinatorOver } from '../../client/coordinator/session-client.ts'
+import { createNodePlatform } from '../../client/coordinator/node-platform.ts'
+import type { CoordinatorSocket } from '../../client/coordinator/platform.ts'
+import { openCoordinatorClient } from '../../client/coordinator/session-client.ts'
 
 const KINDS = ['recursive', 'persistent', 'data', 'child'] as const
 type Kind = (typeof KINDS)[number]
@@ -70,13 +70,13 @@ class Watched {
 
 /** Creates a client whose connection the test can cut. The client then reconnects. */
 function cuttable(servers: readonly string[]): { client: CoordinatorClient; cut(): Promise<void> } {
-  const links = new Set<Link>()
-  const client = coordinatorOver(
+  const links = new Set<CoordinatorSocket>()
+  const client = openCoordinatorClient(
     { servers, sessionTimeoutMs: 10_000 },
     {
-      ...nodePlatformOver(null),
+      ...createNodePlatform(null),
       dial: (address, events) => {
-        const link = nodePlatformOver(null).dial(address, events)
+        const link = createNodePlatform(null).dial(address, events)
         links.add(link)
         return link
       },

@@ -9,7 +9,7 @@
 import { randomUUID } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { systemCommand } from './system-command.ts'
+import { runSystemCommand } from './system-command.ts'
 
 const BOOT_ID = '/proc/sys/kernel/random/boot_id'
 /**
@@ -37,7 +37,7 @@ export class BootIds {
     for (const name of disks.keys()) ids.reboot(name)
     const [name = ''] = disks.keys()
     const [program = '', ...words] = [...ids.launcher(name), 'cat', BOOT_ID]
-    await systemCommand(program, words)
+    await runSystemCommand(program, words)
     return ids
   }
 

@@ -1,10 +1,10 @@
 /** Gives the recorded history to the checker, one group of keys after the other. */
 import { setImmediate as nextIteration } from 'node:timers/promises'
-import { check } from '../../sim/checker/check.ts'
+import { checkLinearizability } from '../../sim/checker/check.ts'
 import { keyValueModel } from '../../sim/checker/models/key-value.ts'
 import type { HistoryEvent } from '../../sim/checker/operations.ts'
-import { allOf, type Verdict } from '../../sim/checker/verdict.ts'
-import { operationsOf } from '../../sim/client/history.ts'
+import { combineVerdicts, type Verdict } from '../../sim/checker/verdict.ts'
+import { eventsToOperations } from '../../sim/client/history.ts'
 
 /**
  * Greatest number of search states that the linearizability checker may visit for one group of keys. If it is
@@ -17,19 +17,19 @@ export async function checkHistory(
   events: readonly HistoryEvent[],
   { signal, progress }: { signal: AbortSignal; progress: (checked: number, all: number) => void },
 ): Promise<Verdict> {
-  const groups = keyValueModel.partition(operationsOf(events))
+  const groups = keyValueModel.partition(eventsToOperations(events))
   const verdicts: Verdict[] = []
   for (const { operations } of groups) {
     signal.throwIfAborted()
     const deadline = performance.now() + GROUP_SECONDS_MAX * 1000
     const limits = { configurationsMax: CONFIGURATIONS_MAX, expired: () => performance.now() > deadline }
-    verdicts.push(check(operations, { model: 'transactions', limits }))
+    verdicts.push(checkLinearizability(operations, { model: 'transactions', limits }))
     progress(verdicts.length, groups.length)
     await nextIteration()
   }
-  return allOf('transactions', verdicts)
+  return combineVerdicts('transactions', verdicts)
 }
 
 /** The parts that are not linearizable, or whose result is unknown. */
-export const doubtfulIn = ({ parts }: Verdict) =>
+export const failedOrUnknownPartitions = ({ parts }: Verdict) =>
   parts.filter(({ conclusion }) => conclusion !== 'linearizable')

@@ -12,29 +12,29 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { Disk } from './disk.ts'
+import { FaultableDisk } from './disk.ts'
 
 const BYTES = 64 * 1024 ** 2
 
 let directory = ''
 /** The test disk, or the reason why this machine cannot create one. */
-let disk: Disk | string = ''
+let disk: FaultableDisk | string = ''
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'catenary-disk-test-'))
-  disk = await Disk.open(join(directory, 'mounted'), join(directory, 'image'), BYTES).catch(
+  disk = await FaultableDisk.open(join(directory, 'mounted'), join(directory, 'image'), BYTES).catch(
     (error: Error) => error.message,
   )
 })
 
 afterEach(async () => {
-  if (disk instanceof Disk) await disk.close()
+  if (disk instanceof FaultableDisk) await disk.close()
   rmSync(directory, { recursive: true, force: true })
 })
 
 /** Runs a test with a disk. If this machine cannot create one, it only checks the reported reason. */
-async function withDisk(story: (disk: Disk, file: string) => Promise<void> | void): Promise<void> {
-  if (disk instanceof Disk) await story(disk, join(disk.path, 'file'))
+async function withDisk(story: (disk: FaultableDisk, file: string) => Promise<void> | void): Promise<void> {
+  if (disk instanceof FaultableDisk) await story(disk, join(disk.path, 'file'))
   else expect(disk).toMatch(/root|mkfs|mount|perl|loop/)
 }
 

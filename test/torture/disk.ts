@@ -20,7 +20,7 @@ import {
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Rng } from '../../sim/kernel/rng.ts'
-import { systemCommand } from './system-command.ts'
+import { runSystemCommand } from './system-command.ts'
 
 /** The file is sparse: it takes only the space that is written to. */
 const DISK_BYTES = 1024 ** 3
@@ -55,7 +55,7 @@ function syncFile(file: string): void {
   closeSync(fd)
 }
 
-export class Disk {
+export class FaultableDisk {
   /** Path at which the disk is mounted. */
   readonly path: string
   readonly #image: string
@@ -73,21 +73,21 @@ export class Disk {
    *
    * @throws if this machine does not allow that. The message has the reason.
    */
-  static async open(path: string, image: string, bytes = DISK_BYTES): Promise<Disk> {
+  static async open(path: string, image: string, bytes = DISK_BYTES): Promise<FaultableDisk> {
     if (process.platform !== 'linux') throw new Error('loop devices are Linux')
     if (process.getuid?.() !== 0) throw new Error('only root may mount')
     mkdirSync(path, { recursive: true })
     closeSync(openSync(image, 'wx'))
     truncateSync(image, bytes)
-    await systemCommand('mkfs.ext4', ['-q', '-F', '-m', '0', '-J', 'size=8', image])
-    const disk = new Disk(path, image)
+    await runSystemCommand('mkfs.ext4', ['-q', '-F', '-m', '0', '-J', 'size=8', image])
+    const disk = new FaultableDisk(path, image)
     await disk.#mount()
     process.on('exit', disk.#cleanUp)
     return disk
   }
 
   async #mount(): Promise<void> {
-    await systemCommand('mount', ['-o', 'loop', this.#image, this.path])
+    await runSystemCommand('mount', ['-o', 'loop', this.#image, this.path])
   }
 
   /** Makes the disk full, by writing a filler file that takes all free blocks. */
@@ -98,7 +98,7 @@ export class Disk {
     let bytes = 0
     for (let tries = 0; blocks > 0 && tries < 64; tries++) {
       const wanted = bytes + blocks * bsize
-      const took = await systemCommand('fallocate', ['-l', String(wanted), ballast]).then(
+      const took = await runSystemCommand('fallocate', ['-l', String(wanted), ballast]).then(
         () => true,
         () => false,
       )
@@ -124,14 +124,14 @@ export class Disk {
    */
   async cutPower(rng: Rng | null = null): Promise<void> {
     if (rng !== null) await this.#writeSome(rng)
-    await systemCommand('perl', ['-e', SHUT_DOWN, this.path])
-    await systemCommand('umount', [this.path])
+    await runSystemCommand('perl', ['-e', SHUT_DOWN, this.path])
+    await runSystemCommand('umount', [this.path])
     for (let tries = 0; ; tries++) {
       await this.#mount()
       if (this.#isWell() || tries >= REMOUNTS_MAX) return
       // Linux has mounted the old, shut-down instance of the file system again, because it was still in use.
       // Any process that is just starting can cause that for some milliseconds. So unmount and try again.
-      await systemCommand('umount', [this.path])
+      await runSystemCommand('umount', [this.path])
       await sleep(50)
     }
   }
@@ -157,14 +157,14 @@ export class Disk {
       for (let block = 0; block < Math.min(blocks, RANGES_MAX); block++)
         if (rng.chance(share)) ranges.push(path, String(block * RANGE_BYTES))
     }
-    await systemCommand('perl', ['-e', WRITE_RANGES, String(number), ...ranges])
+    await runSystemCommand('perl', ['-e', WRITE_RANGES, String(number), ...ranges])
     // Half of the time, force a commit of ext4's journal, so that the names and lengths of all files survive.
     if (rng.chance(0.5)) syncFile(join(this.path, PROBE))
   }
 
   async close(): Promise<void> {
     process.off('exit', this.#cleanUp)
-    await systemCommand('umount', [this.path]).catch(() => this.#cleanUp())
+    await runSystemCommand('umount', [this.path]).catch(() => this.#cleanUp())
     unlinkSync(this.#image)
   }
 }

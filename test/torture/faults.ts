@@ -14,17 +14,17 @@
  * - `rebalance`: members and heads move.
  * - `kill-manager`: the manager is killed while slots move.
  */
-export const FAULT_KINDS = [
+export const TORTURE_FAULT_KINDS = [
   ...(['kill', 'pause', 'partition', 'slow', 'disk-full', 'power-cut'] as const),
   ...(['scale', 'chains', 'move', 'rebalance', 'kill-manager'] as const),
 ] as const
-export type FaultKind = (typeof FAULT_KINDS)[number]
+export type TortureFaultKind = (typeof TORTURE_FAULT_KINDS)[number]
 
 /**
  * The target of a fault. Roles are looked up when the fault strikes, because they depend on what happened
  * before.
  */
-export type Target =
+export type TortureFaultTarget =
   | { readonly type: 'member'; readonly chain: number; readonly position: 'head' | 'middle' | 'tail' }
   | { readonly type: 'server'; readonly index: number }
   | { readonly type: 'leader' }
@@ -42,37 +42,37 @@ export type Target =
  * Which processes the victim of a partition cannot reach. `processes` means all except the clients, so
  * clients can still query the isolated server.
  */
-export type Side = 'peers' | 'coordinators' | 'servers' | 'clients' | 'processes' | 'everyone'
+export type UnreachableGroup = 'peers' | 'coordinators' | 'servers' | 'clients' | 'processes' | 'everyone'
 /** `in`: packets to the victim vanish. `out`: packets from it vanish. */
-export type Way = 'both' | 'in' | 'out'
+export type PartitionDirection = 'both' | 'in' | 'out'
 
 export interface PlannedFault {
-  readonly kind: FaultKind
+  readonly kind: TortureFaultKind
   /** Time after the beginning of the torture. */
   readonly atMs: number
   readonly lastsMs: number
-  readonly target: Target
+  readonly target: TortureFaultTarget
   /**
    * For a partition, the processes from which the victim is cut off, and the direction. Null for other
    * faults.
    */
-  readonly cut: { readonly side: Side; readonly way: Way } | null
+  readonly cut: { readonly side: UnreachableGroup; readonly way: PartitionDirection } | null
 }
 
 /** Whether a fault hits so many processes that no part of the cluster can make progress. */
-export const takesMany = ({ target }: PlannedFault) =>
+export const haltsWholeCluster = ({ target }: PlannedFault) =>
   target.type === 'everything' || target.type === 'all-servers' || target.type === 'all-coordinators'
 
 /** A fault that was injected. Its times are on the history recorder's clock. */
-export interface InflictedFault {
-  readonly kind: FaultKind
+export interface InjectedFault {
+  readonly kind: TortureFaultKind
   readonly what: string
   readonly fromUs: number
   /** The time at which the fault ended. The cluster may need longer to recover. */
   readonly toUs: number
 }
 
-const targetText = (target: Target): string => {
+const targetText = (target: TortureFaultTarget): string => {
   switch (target.type) {
     case 'member':
       return `${target.position} of c${target.chain}`

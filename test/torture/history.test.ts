@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { readHistory } from '../../sim/checker/formats/read-history.ts'
 import type { HistoryEvent } from '../../sim/checker/operations.ts'
-import { HistoryRecorder, operationsOf } from '../../sim/client/history.ts'
+import { eventsToOperations, HistoryRecorder } from '../../sim/client/history.ts'
 import { writeHistory } from '../../sim/write-history.ts'
-import { checkHistory, doubtfulIn } from './checker.ts'
-import { faultFigures } from './figures.ts'
-import { eventsOf, writePage } from './history-file.ts'
+import { checkHistory, failedOrUnknownPartitions } from './checker.ts'
+import { computeFaultImpact } from './fault-impact.ts'
+import { eventsForOperations, writeVerdictPage } from './history-file.ts'
 
 const verdictOf = (events: readonly HistoryEvent[]) =>
   checkHistory(events, { signal: new AbortController().signal, progress: () => {} })
@@ -35,7 +35,7 @@ describe('the recorder', () => {
     )
     recorder.fail(a ?? 0, 'OVERLOADED')
     recorder.info(b ?? 0, 'TIMEOUT')
-    expect(operationsOf(recorder.events).map(({ process, return: end }) => [process, end])).toEqual([
+    expect(eventsToOperations(recorder.events).map(({ process, return: end }) => [process, end])).toEqual([
       ['b', Number.POSITIVE_INFINITY],
       ['c', Number.POSITIVE_INFINITY],
     ])
@@ -64,7 +64,7 @@ describe('the verdict', () => {
     const verdict = await verdictOf(recorder.events)
     expect(verdict).toMatchObject({ conclusion: 'linearizable', operations: 3 })
     expect(verdict.parts.map(({ name }) => name)).toEqual(['x', '{g}a, {g}b'])
-    expect(doubtfulIn(verdict)).toEqual([])
+    expect(failedOrUnknownPartitions(verdict)).toEqual([])
   })
 
   test('finds a stale read, and draws it', async () => {
@@ -73,10 +73,10 @@ describe('the verdict', () => {
     recorder.ok(recorder.invoke('b', { f: 'get', key: 'x' }), { found: null })
     recorder.ok(recorder.invoke('b', { f: 'get', key: 'y' }), { found: null })
     const verdict = await verdictOf(recorder.events)
-    const [wrong, ...others] = doubtfulIn(verdict)
+    const [wrong, ...others] = failedOrUnknownPartitions(verdict)
     expect([wrong?.name, others]).toEqual(['x', []])
-    expect(eventsOf(recorder.events, wrong?.operations ?? [])).toHaveLength(4)
-    writePage(join(directory, 'page.html'), verdict, { command: 'torture --seed 7' })
+    expect(eventsForOperations(recorder.events, wrong?.operations ?? [])).toHaveLength(4)
+    writeVerdictPage(join(directory, 'page.html'), verdict, { command: 'torture --seed 7' })
     expect(readFileSync(join(directory, 'page.html'), 'utf8')).toContain('torture --seed 7')
   })
 })
@@ -101,7 +101,7 @@ describe('figures', () => {
       { type: 'info', op: 4, time: 5500, reason: 'TIMEOUT' },
     ]
     const fault = { kind: 'kill', what: '', fromUs: 4000, toUs: 6000 } as const
-    const [kill, whole] = faultFigures(all, [fault], { fromUs: 0, toUs: 10_000 })
+    const [kill, whole] = computeFaultImpact(all, [fault], { fromUs: 0, toUs: 10_000 })
     expect(kill).toEqual({
       kind: 'kill',
       count: 1,

@@ -1,11 +1,11 @@
 /** The program that runs a cluster of real processes under faults, and checks it (docs/TORTURE.md). */
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { numberWithin, wholeWithin } from '../../cli/options/number-ranges.ts'
+import { requireIntegerInRange, requireNumberInRange } from '../../cli/options/number-ranges.ts'
 import { UsageError } from '../../cli/options/parse-values.ts'
 import { checkTransport } from '../../transport/open-client.ts'
 import { runProgram } from '../support/run-program.ts'
-import { FAULT_KINDS, type FaultKind } from './faults.ts'
+import { TORTURE_FAULT_KINDS, type TortureFaultKind } from './faults.ts'
 import { runTorture } from './run-torture.ts'
 
 const PROGRAM = 'node dist/test/torture/main.js'
@@ -16,7 +16,7 @@ Runs a cluster on this machine under all kinds of faults, and checks the answers
 
   --minutes N      how long the faults last. Default: 2.
   --seed N         the seed of the faults. Default: a random one, which is printed.
-  --faults A,B     ${FAULT_KINDS.join(', ')}.
+  --faults A,B     ${TORTURE_FAULT_KINDS.join(', ')}.
                    Default: all that this machine allows.
   --clients N      half of them have sessions. Default: 8.
   --transport URL  tcp, or nats://host:port. Default: tcp.
@@ -33,10 +33,10 @@ await runProgram(HELP, () => {
   checkTransport(transport)
   return runTorture({
     entry: fileURLToPath(new URL('../../cli/main.js', import.meta.url)),
-    durationMs: 60_000 * numberWithin(Number(minutes), '--minutes', 0.1, 10_000),
-    seed: wholeWithin(Number(seed), '--seed', 0, 2 ** 32 - 1),
+    durationMs: 60_000 * requireNumberInRange(Number(minutes), '--minutes', 0.1, 10_000),
+    seed: requireIntegerInRange(Number(seed), '--seed', 0, 2 ** 32 - 1),
     faults: faults === undefined ? null : parseFaults(faults),
-    clients: wholeWithin(Number(clients), '--clients', 1, 64),
+    clients: requireIntegerInRange(Number(clients), '--clients', 1, 64),
     coordinators: 3,
     servers: 3,
     chains: 2,
@@ -48,12 +48,12 @@ await runProgram(HELP, () => {
 // Exit now, without waiting for timers or sockets that a client may have left open.
 process.exit()
 
-function parseFaults(text: string): FaultKind[] {
+function parseFaults(text: string): TortureFaultKind[] {
   const words = text.split(',').map((word) => word.trim())
   return words.map((word, index) => {
-    const kind = FAULT_KINDS.find((known) => known === word)
+    const kind = TORTURE_FAULT_KINDS.find((known) => known === word)
     if (kind === undefined)
-      throw new UsageError(`--faults: ${JSON.stringify(word)} is none of ${FAULT_KINDS.join(', ')}`)
+      throw new UsageError(`--faults: ${JSON.stringify(word)} is none of ${TORTURE_FAULT_KINDS.join(', ')}`)
     if (words.indexOf(word) !== index) throw new UsageError(`--faults: ${kind} is named twice`)
     return kind
   })

@@ -8,13 +8,13 @@ import type { Rng } from '../../sim/kernel/rng.ts'
 import type { LocalOperator } from '../../sim/local-cluster/local-operator.ts'
 import {
   describeFault,
-  type InflictedFault,
+  haltsWholeCluster,
+  type InjectedFault,
+  type PartitionDirection,
   type PlannedFault,
-  type Target,
-  takesMany,
-  type Way,
+  type TortureFaultTarget,
 } from './faults.ts'
-import type { Heal } from './network.ts'
+import type { UndoFault } from './network.ts'
 import type { Testbed } from './testbed.ts'
 
 interface NemesisOptions {
@@ -32,9 +32,9 @@ const WATCH_MS = 500
 const MOVE_BEGINS_MS_MAX = 3000
 const UP_MS_MAX = 20_000
 
-export class Nemesis {
+export class TortureNemesis {
   readonly #options: NemesisOptions
-  readonly #inflicted: InflictedFault[] = []
+  readonly #inflicted: InjectedFault[] = []
   readonly #stumbles: string[] = []
   /** Processes that a fault currently affects. */
   readonly #busy = new Set<string>()
@@ -50,7 +50,7 @@ export class Nemesis {
     this.#options = options
   }
 
-  get inflicted(): readonly InflictedFault[] {
+  get inflicted(): readonly InjectedFault[] {
     return this.#inflicted
   }
 
@@ -84,11 +84,11 @@ export class Nemesis {
       for (const fault of plan) {
         await sleep(Math.max(0, fault.atMs - (performance.now() - began)), undefined, { signal })
         if (performance.now() + fault.lastsMs > endsAt) break
-        if (takesMany(fault)) await Promise.all(this.#active)
+        if (haltsWholeCluster(fault)) await Promise.all(this.#active)
         const suffering = this.#suffer(fault, signal).catch((error: unknown) => this.#failures.push(error))
         this.#active.add(suffering)
         suffering.then(() => this.#active.delete(suffering))
-        if (takesMany(fault)) {
+        if (haltsWholeCluster(fault)) {
           await suffering
           began += await this.#untilUp(signal)
         }
@@ -142,7 +142,7 @@ export class Nemesis {
     }
   }
 
-  #inflict(fault: PlannedFault, victims: readonly string[]): Promise<Heal> {
+  #inflict(fault: PlannedFault, victims: readonly string[]): Promise<UndoFault> {
     const { cluster, operator } = this.#options
     const { replication = 3, chains = 1 } = cluster.options
     const { target } = fault
@@ -179,23 +179,26 @@ export class Nemesis {
     return this.#options.cluster.process(name)
   }
 
-  async #kill(victims: readonly string[]): Promise<Heal> {
+  async #kill(victims: readonly string[]): Promise<UndoFault> {
     await Promise.all(victims.map((name) => this.#process(name).kill()))
     return async () => {
       for (const name of victims) this.#process(name).start()
     }
   }
 
-  async #pause(victims: readonly string[]): Promise<Heal> {
+  async #pause(victims: readonly string[]): Promise<UndoFault> {
     for (const name of victims) this.#process(name).signal('SIGSTOP')
     return async () => {
       for (const name of victims) this.#process(name).signal('SIGCONT')
     }
   }
 
-  async #cutOff(victims: readonly string[], { side, way }: NonNullable<PlannedFault['cut']>): Promise<Heal> {
+  async #cutOff(
+    victims: readonly string[],
+    { side, way }: NonNullable<PlannedFault['cut']>,
+  ): Promise<UndoFault> {
     const { network } = this.#options.testbed
-    const heals: Heal[] = []
+    const heals: UndoFault[] = []
     for (const victim of victims) {
       for (const other of this.#othersOf(victim, side))
         for (const [from, to] of directions(victim, other, way))
@@ -224,7 +227,7 @@ export class Nemesis {
     }
   }
 
-  async #slow(victims: readonly string[]): Promise<Heal> {
+  async #slow(victims: readonly string[]): Promise<UndoFault> {
     const { network } = this.#options.testbed
     return all(network === null ? [] : await Promise.all(victims.map((name) => network.slow(name))))
   }
@@ -233,7 +236,7 @@ export class Nemesis {
    * Fills the victims' disks. A server with a full disk leaves its chains until it restarts, so the returned
    * function frees the space and restarts the server.
    */
-  async #fillDisks(victims: readonly string[]): Promise<Heal> {
+  async #fillDisks(victims: readonly string[]): Promise<UndoFault> {
     const { disks } = this.#options.testbed
     for (const name of victims) this.#metFullDisks.add(name)
     await Promise.all(victims.map((name) => disks.get(name)?.fill()))
@@ -246,7 +249,7 @@ export class Nemesis {
     }
   }
 
-  async #cutPower(victims: readonly string[]): Promise<Heal> {
+  async #cutPower(victims: readonly string[]): Promise<UndoFault> {
     const { rng, testbed } = this.#options
     const { disks, bootIds } = testbed
     await Promise.all(victims.map((name) => this.#process(name).kill()))
@@ -262,7 +265,7 @@ export class Nemesis {
    * because the next fault may delay it. The returned function waits for the order, and then undoes it with
    * `takeBack`.
    */
-  async #order(order: Promise<unknown>, takeBack: Heal = async () => {}): Promise<Heal> {
+  async #order(order: Promise<unknown>, takeBack: UndoFault = async () => {}): Promise<UndoFault> {
     order.catch(() => {}) // the error is reported when the fault is healed
     return () => order.then(takeBack)
   }
@@ -278,7 +281,7 @@ export class Nemesis {
     await operator.moveSlots({ to, slots: [[Math.ceil((first + last) / 2), last]] })
   }
 
-  async #killInMove(victims: readonly string[]): Promise<Heal> {
+  async #killInMove(victims: readonly string[]): Promise<UndoFault> {
     const { cluster, say } = this.#options
     const ordered = await this.#order(this.#moveSlots())
     const isMoving = async () => (await cluster.configurations()).some(({ moving }) => moving !== undefined)
@@ -293,7 +296,7 @@ export class Nemesis {
     return all([restart, ordered])
   }
 
-  async #victims(target: Target): Promise<string[]> {
+  async #victims(target: TortureFaultTarget): Promise<string[]> {
     const { cluster, rng } = this.#options
     const servers = cluster.servers.map(({ name }) => name)
     const coordinators = cluster.coordinators.map(({ name }) => name)
@@ -343,14 +346,14 @@ export class Nemesis {
   }
 }
 
-function directions(victim: string, other: string, way: Way): [from: string, to: string][] {
+function directions(victim: string, other: string, way: PartitionDirection): [from: string, to: string][] {
   const hears: [string, string] = [other, victim]
   const speaks: [string, string] = [victim, other]
   return way === 'both' ? [hears, speaks] : way === 'in' ? [hears] : [speaks]
 }
 
 const all =
-  (heals: readonly Heal[]): Heal =>
+  (heals: readonly UndoFault[]): UndoFault =>
   async () => {
     for (const heal of heals) await heal()
   }

@@ -5,8 +5,8 @@
  */
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
-import type { LocalSite } from '../../launcher/local-cluster.ts'
-import { systemCommand } from './system-command.ts'
+import type { ProcessHost } from '../../launcher/local-cluster.ts'
+import { runSystemCommand } from './system-command.ts'
 
 /** Addresses that are reserved for tests of networks (RFC 2544). */
 const PREFIX = '198.18'
@@ -15,12 +15,12 @@ const PROCESSES_MAX = 60
 /** Matches the names of our namespaces. The number is the pid of the process that created the namespace. */
 const NAME = /^catenary-(\d+)-/
 
-const ip = (...args: string[]) => systemCommand('ip', args)
+const ip = (...args: string[]) => runSystemCommand('ip', args)
 
 /** Undoes a change. Calling it more than once does no harm. */
-export type Heal = () => Promise<void>
+export type UndoFault = () => Promise<void>
 
-export class Network {
+export class NamespaceNetwork {
   readonly #id = process.pid
   readonly #subnet: number
   readonly #names: readonly string[]
@@ -39,7 +39,7 @@ export class Network {
    * @param names - names of the processes. The calling process has the name `clients`.
    * @throws if this machine does not allow that. The message has the reason.
    */
-  static async open(names: readonly string[]): Promise<Network> {
+  static async open(names: readonly string[]): Promise<NamespaceNetwork> {
     if (process.platform !== 'linux') throw new Error('network namespaces are Linux')
     if (process.getuid?.() !== 0) throw new Error('only root may make network namespaces')
     if (names.length > PROCESSES_MAX)
@@ -51,11 +51,11 @@ export class Network {
       (number) => !taken.has(`${PREFIX}.${number}.0`),
     )
     if (subnet === undefined) throw new Error(`all networks below ${PREFIX}.0.0/16 are in use`)
-    const network = new Network(names, subnet)
+    const network = new NamespaceNetwork(names, subnet)
     process.on('exit', network.#cleanUp)
     try {
       await network.#build()
-      await systemCommand('nsenter', ['--version'])
+      await runSystemCommand('nsenter', ['--version'])
       return network
     } catch (error) {
       network.close()
@@ -121,7 +121,7 @@ export class Network {
    * `nsenter`, because `ip netns exec` would also create a mount namespace, which would keep every disk
    * mounted during a power cut.
    */
-  site(name: string): LocalSite {
+  site(name: string): ProcessHost {
     const launcher = ['nsenter', `--net=${NAMESPACES}/${this.#namespace(name)}`]
     return { host: this.#addressOf(name), launcher }
   }
@@ -142,7 +142,7 @@ export class Network {
   /**
    * From now on packets from one process to the other vanish in the router. The other direction stays open.
    */
-  async cut(from: string, to: string): Promise<Heal> {
+  async cut(from: string, to: string): Promise<UndoFault> {
     const rule = ['from', `${this.#addressOf(from)}/32`, 'to', `${this.#addressOf(to)}/32`, 'blackhole']
     await ip('-n', this.#hub, 'rule', 'add', ...rule)
     return once(() => ip('-n', this.#hub, 'rule', 'del', ...rule))
@@ -152,15 +152,23 @@ export class Network {
    * Slows packets to a process down: with a delay if the kernel has netem, otherwise with a bandwidth limit
    * (tbf).
    */
-  async slow(name: string): Promise<Heal> {
+  async slow(name: string): Promise<UndoFault> {
     const device = ['-n', this.#hub, 'qdisc', 'add', 'dev', `v${this.#names.indexOf(name)}`, 'root']
     try {
-      await systemCommand('tc', [...device, 'netem', 'delay', '100ms', '80ms', 'loss', '1%'])
+      await runSystemCommand('tc', [...device, 'netem', 'delay', '100ms', '80ms', 'loss', '1%'])
     } catch {
-      await systemCommand('tc', [...device, 'tbf', 'rate', '128kbit', 'burst', '4kb', 'latency', '800ms'])
+      await runSystemCommand('tc', [...device, 'tbf', 'rate', '128kbit', 'burst', '4kb', 'latency', '800ms'])
     }
     return once(() =>
-      systemCommand('tc', ['-n', this.#hub, 'qdisc', 'del', 'dev', `v${this.#names.indexOf(name)}`, 'root']),
+      runSystemCommand('tc', [
+        '-n',
+        this.#hub,
+        'qdisc',
+        'del',
+        'dev',
+        `v${this.#names.indexOf(name)}`,
+        'root',
+      ]),
     )
   }
 
@@ -177,7 +185,7 @@ export class Network {
   }
 }
 
-function once(act: () => Promise<unknown>): Heal {
+function once(act: () => Promise<unknown>): UndoFault {
   let acting: Promise<unknown> | null = null
   return async () => {
     acting ??= act()

@@ -9,11 +9,11 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ServerMessage } from '../../protocol/client-messages.ts'
 import { decodeServerBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { NO_SEQ } from '../../protocol/ids.ts'
-import { rangesHave, slotOf } from '../../protocol/slots.ts'
+import { rangesContain, slotOfKey } from '../../protocol/slots.ts'
 import type { Transport } from '../../protocol/transport.ts'
 import type { HistoryRecorder } from '../../sim/client/history.ts'
 import type { KeyGroup, KeyGroups } from '../../sim/client/key-groups.ts'
-import { shownOf } from '../../sim/client/kv-operations.ts'
+import { toCheckerValue } from '../../sim/client/kv-operations.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { openClientTransport } from '../../transport/open-client.ts'
 
@@ -109,13 +109,13 @@ export class PinnedReader {
     group.operations++
     const op = history.invoke(`pinned-${this.#server}`, { f: 'multi-get', keys })
     const reply = await this.#ask(group)
-    if (reply?.type === 'read-reply') history.ok(op, { values: reply.result.values.map(shownOf) })
+    if (reply?.type === 'read-reply') history.ok(op, { values: reply.result.values.map(toCheckerValue) })
     else history.fail(op, reply?.type === 'failed' ? reply.failure.code : 'NO_REPLY')
     return reply?.type === 'read-reply'
   }
 
   #ask({ chain: first, registers, counter }: KeyGroup): Promise<ServerMessage | null> {
-    const chain = this.#chains.find(({ slots }) => rangesHave(slots, slotOf(counter)))?.chain ?? first
+    const chain = this.#chains.find(({ slots }) => rangesContain(slots, slotOfKey(counter)))?.chain ?? first
     const call = this.#nextCall++
     return new Promise((resolve) => {
       const timer = setTimeout(() => this.onDown(), PATIENCE_MS)

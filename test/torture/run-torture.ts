@@ -2,10 +2,15 @@
 
 import { clearLine, cursorTo } from 'node:readline'
 import { UsageError } from '../../cli/options/parse-values.ts'
-import { abortOnSignal, INTERRUPTED, msText, table } from '../../cli/output/print.ts'
+import {
+  abortOnSignal,
+  EXIT_CODE_INTERRUPTED,
+  formatShortDuration,
+  formatTable,
+} from '../../cli/output/print.ts'
 import { cutLongWords } from '../../sim/checker/explain/text.ts'
-import { doubtfulIn } from './checker.ts'
-import { type TortureOptions, TortureRefusal, type TortureResult, torture } from './torture.ts'
+import { failedOrUnknownPartitions } from './checker.ts'
+import { runTortureTest, type TortureOptions, TortureRefusal, type TortureResult } from './torture.ts'
 
 const UNKNOWN = 3
 /** Time between progress lines if the output is not a terminal. */
@@ -16,7 +21,7 @@ export async function runTorture(options: TortureOptions): Promise<number> {
   const signal = abortOnSignal()
   const screen = new Screen()
   try {
-    const result = await torture(options, {
+    const result = await runTortureTest(options, {
       say: (text) => screen.say(text),
       progress: (text) => screen.progress(text),
       signal,
@@ -27,7 +32,7 @@ export async function runTorture(options: TortureOptions): Promise<number> {
     screen.clear()
     if (signal.aborted) {
       screen.say('stopped; every process has ended')
-      return INTERRUPTED
+      return EXIT_CODE_INTERRUPTED
     }
     throw error instanceof TortureRefusal ? new UsageError(error.message) : error
   }
@@ -38,7 +43,7 @@ function report({ figures, checked, problems, out }: TortureResult, { command }:
   for (const problem of problems) console.log(`\nPROBLEM: ${problem}`)
   if (out !== null) {
     console.log(`\nHistory and logs: ${out}\nCheck it again:   catenary check ${out}/history.ndjson`)
-    for (const [i, { conclusion, name }] of doubtfulIn(checked).entries())
+    for (const [i, { conclusion, name }] of failedOrUnknownPartitions(checked).entries())
       console.log(`${conclusion}: ${cutLongWords(name)}: catenary check ${out}/part-${i + 1}.ndjson`)
   }
   const isWrong = checked.conclusion === 'not-linearizable' || problems.length > 0
@@ -56,9 +61,9 @@ function faultTable(figures: TortureResult['figures']): string {
     ok,
     failed,
     indefinite,
-    ...[readStallMs, writeStallMs].map(msText),
+    ...[readStallMs, writeStallMs].map(formatShortDuration),
   ])
-  return `${table(head, rows, (column) => column > 0)}
+  return `${formatTable(head, rows, (column) => column > 0)}
   Operations that ended while a fault of the kind lasted; faults overlap. all: the whole time.
   failed: did not happen, or was a read. indefinite: a write without an answer; it may have happened.
   stalled: the longest time in which not one read (write) of any client was answered.`
@@ -66,7 +71,7 @@ function faultTable(figures: TortureResult['figures']): string {
 
 function verdictTable({ conclusion, operations, parts }: TortureResult['checked']): string {
   const count = (wanted: typeof conclusion) => parts.filter((part) => part.conclusion === wanted).length
-  return table(
+  return formatTable(
     ['groups of keys', 'operations', 'not linearizable', 'unknown', 'verdict'],
     [[parts.length, operations, count('not-linearizable'), count('unknown'), conclusion]],
   )

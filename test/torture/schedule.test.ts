@@ -1,17 +1,23 @@
 import { describe, expect, test } from 'vitest'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { describeFault, FAULT_KINDS, type FaultKind, type PlannedFault, takesMany } from './faults.ts'
+import {
+  describeFault,
+  haltsWholeCluster,
+  type PlannedFault,
+  TORTURE_FAULT_KINDS,
+  type TortureFaultKind,
+} from './faults.ts'
 import { planFaults } from './schedule.ts'
 
 const OPTIONS = {
   durationMs: 120_000,
-  faults: FAULT_KINDS,
+  faults: TORTURE_FAULT_KINDS,
   servers: 3,
   coordinators: 3,
   chains: 2,
   sessionTimeoutMs: 2000,
 }
-const planOf = (seed: number, more: { faults?: readonly FaultKind[] } = {}) =>
+const planOf = (seed: number, more: { faults?: readonly TortureFaultKind[] } = {}) =>
   planFaults({ ...OPTIONS, ...more, rng: new Rng(seed) })
 
 describe('a plan of faults', () => {
@@ -31,8 +37,8 @@ describe('a plan of faults', () => {
 
   test('has every kind once before it has any twice', () => {
     for (let seed = 0; seed < 50; seed++) {
-      const first = planOf(seed).slice(0, FAULT_KINDS.length)
-      expect(first.map(({ kind }) => kind).sort()).toEqual([...FAULT_KINDS].sort())
+      const first = planOf(seed).slice(0, TORTURE_FAULT_KINDS.length)
+      expect(first.map(({ kind }) => kind).sort()).toEqual([...TORTURE_FAULT_KINDS].sort())
     }
   })
 
@@ -53,7 +59,7 @@ describe('a plan of faults', () => {
     for (let seed = 0; seed < 100; seed++) {
       const plan = planOf(seed)
       for (const [index, fault] of plan.entries())
-        if (takesMany(fault))
+        if (haltsWholeCluster(fault))
           expect(plan[index + 1]?.atMs ?? Number.POSITIVE_INFINITY).toBeGreaterThan(
             fault.atMs + fault.lastsMs,
           )

@@ -3,12 +3,19 @@
  * is real.
  */
 import type { Rng } from '../../sim/kernel/rng.ts'
-import { type FaultKind, type PlannedFault, type Side, type Target, takesMany, type Way } from './faults.ts'
+import {
+  haltsWholeCluster,
+  type PartitionDirection,
+  type PlannedFault,
+  type TortureFaultKind,
+  type TortureFaultTarget,
+  type UnreachableGroup,
+} from './faults.ts'
 
 interface ScheduleOptions {
   readonly rng: Rng
   readonly durationMs: number
-  readonly faults: readonly FaultKind[]
+  readonly faults: readonly TortureFaultKind[]
   readonly servers: number
   readonly coordinators: number
   readonly chains: number
@@ -24,15 +31,15 @@ const OVERLAP = 0.35
 export function planFaults(options: ScheduleOptions): PlannedFault[] {
   const { rng, durationMs, faults } = options
   const plan: PlannedFault[] = []
-  let deck: FaultKind[] = []
+  let deck: TortureFaultKind[] = []
   for (let atMs = CALM_MS; faults.length > 0; ) {
     if (deck.length === 0) deck = shuffled(faults, rng)
     const kind = deck.pop() ?? 'kill'
     const fault = draw(kind, atMs, options)
     if (atMs + fault.lastsMs > durationMs) break
     plan.push(fault)
-    const overlaps = !takesMany(fault) && rng.chance(OVERLAP)
-    const restMs = takesMany(fault) ? rng.between(2000, 6000) : rng.between(500, 4000)
+    const overlaps = !haltsWholeCluster(fault) && rng.chance(OVERLAP)
+    const restMs = haltsWholeCluster(fault) ? rng.between(2000, 6000) : rng.between(500, 4000)
     atMs += overlaps ? Math.round(fault.lastsMs * rng.fraction()) : fault.lastsMs + restMs
   }
   return plan
@@ -43,7 +50,7 @@ function shuffled<T>(items: readonly T[], rng: Rng): T[] {
   return items.map(() => rest.splice(rng.below(rest.length), 1)[0] as T)
 }
 
-function draw(kind: FaultKind, atMs: number, options: ScheduleOptions): PlannedFault {
+function draw(kind: TortureFaultKind, atMs: number, options: ScheduleOptions): PlannedFault {
   const { rng, sessionTimeoutMs } = options
   const short = rng.chance(0.4)
   const lastsMs = short
@@ -55,14 +62,18 @@ function draw(kind: FaultKind, atMs: number, options: ScheduleOptions): PlannedF
   return { kind, atMs, lastsMs: Math.round(lastsMs), target, cut }
 }
 
-const drawMany = (rng: Rng): Target =>
-  rng.pick<Target>([{ type: 'all-servers' }, { type: 'all-coordinators' }, { type: 'everything' }])
+const drawMany = (rng: Rng): TortureFaultTarget =>
+  rng.pick<TortureFaultTarget>([
+    { type: 'all-servers' },
+    { type: 'all-coordinators' },
+    { type: 'everything' },
+  ])
 
 /**
  * Functions that draw the target of a fault, for the faults that are operator commands, such as changing the
  * number of chains.
  */
-const ORDERS: Partial<Record<FaultKind, (options: ScheduleOptions) => Target>> = {
+const ORDERS: Partial<Record<TortureFaultKind, (options: ScheduleOptions) => TortureFaultTarget>> = {
   scale: ({ rng, servers }) => ({ type: 'chains', replicas: rng.between(1, servers) }),
   chains: ({ rng, chains }) => ({ type: 'cluster', chains: 1 + rng.below(chains + 2) }),
   move: () => ({ type: 'slots' }),
@@ -74,7 +85,7 @@ const ORDERS: Partial<Record<FaultKind, (options: ScheduleOptions) => Target>> =
  * Draws one target. It usually draws a role, such as head or tail, because the protocol's rules depend on
  * roles.
  */
-function drawOne({ rng, servers, coordinators, chains }: ScheduleOptions): Target {
+function drawOne({ rng, servers, coordinators, chains }: ScheduleOptions): TortureFaultTarget {
   const fraction = rng.fraction()
   if (fraction < 0.55)
     return {
@@ -87,11 +98,11 @@ function drawOne({ rng, servers, coordinators, chains }: ScheduleOptions): Targe
   return { type: 'coordinator', index: rng.below(coordinators) }
 }
 
-function drawSide(rng: Rng, target: Target): Side {
+function drawSide(rng: Rng, target: TortureFaultTarget): UnreachableGroup {
   const isServer = target.type === 'member' || target.type === 'server'
   return isServer
-    ? rng.pick<Side>(['peers', 'coordinators', 'clients', 'processes', 'processes', 'everyone'])
-    : rng.pick<Side>(['peers', 'peers', 'servers', 'processes'])
+    ? rng.pick<UnreachableGroup>(['peers', 'coordinators', 'clients', 'processes', 'processes', 'everyone'])
+    : rng.pick<UnreachableGroup>(['peers', 'peers', 'servers', 'processes'])
 }
 
-const drawWay = (rng: Rng): Way => rng.pick<Way>(['both', 'both', 'in', 'out'])
+const drawWay = (rng: Rng): PartitionDirection => rng.pick<PartitionDirection>(['both', 'both', 'in', 'out'])

@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process'
  * @returns its output.
  * @throws if the program fails. The message includes its error output.
  */
-export function systemCommand(program: string, args: readonly string[]): Promise<string> {
+export function runSystemCommand(program: string, args: readonly string[]): Promise<string> {
   return new Promise((resolve, reject) => {
     execFile(program, args, { encoding: 'utf8', timeout: 20_000 }, (error, stdout, stderr) => {
       if (error === null) return resolve(stdout)

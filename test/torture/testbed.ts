@@ -3,27 +3,27 @@ import { mkdirSync, mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { LocalSite } from '../../launcher/local-cluster.ts'
+import type { ProcessHost } from '../../launcher/local-cluster.ts'
 import { BootIds } from './boot-ids.ts'
-import { Disk } from './disk.ts'
-import type { FaultKind } from './faults.ts'
-import { Network } from './network.ts'
+import { FaultableDisk } from './disk.ts'
+import type { TortureFaultKind } from './faults.ts'
+import { NamespaceNetwork } from './network.ts'
 
 export interface Testbed {
   /** Faults that this machine does not allow, with the reasons. */
-  readonly refused: ReadonlyMap<FaultKind, string>
-  readonly network: Network | null
-  readonly disks: ReadonlyMap<string, Disk>
+  readonly refused: ReadonlyMap<TortureFaultKind, string>
+  readonly network: NamespaceNetwork | null
+  readonly disks: ReadonlyMap<string, FaultableDisk>
   readonly bootIds: BootIds | null
   /** Where each process runs. */
-  site(name: string): LocalSite
+  site(name: string): ProcessHost
   close(): Promise<void>
 }
 
 interface TestbedOptions {
   readonly directory: string
   readonly names: readonly string[]
-  readonly faults: readonly FaultKind[]
+  readonly faults: readonly TortureFaultKind[]
   readonly transport: string
 }
 
@@ -32,9 +32,9 @@ interface TestbedOptions {
  * allow a fault, but lists that fault in `refused`.
  */
 export async function prepareTestbed(options: TestbedOptions): Promise<Testbed> {
-  const refused = new Map<FaultKind, string>()
+  const refused = new Map<TortureFaultKind, string>()
   const tryFor = async <Made>(
-    kinds: readonly FaultKind[],
+    kinds: readonly TortureFaultKind[],
     make: () => Promise<Made>,
   ): Promise<Made | null> => {
     if (!options.faults.some((fault) => kinds.includes(fault))) return null
@@ -47,7 +47,7 @@ export async function prepareTestbed(options: TestbedOptions): Promise<Testbed> 
   }
   const network = await tryFor(['partition', 'slow'], () => openNetwork(options))
   const machines = await tryFor(['disk-full', 'power-cut'], () => openDisks(options))
-  const { disks, bootIds } = machines ?? { disks: new Map<string, Disk>(), bootIds: null }
+  const { disks, bootIds } = machines ?? { disks: new Map<string, FaultableDisk>(), bootIds: null }
   return {
     refused,
     network,
@@ -64,8 +64,8 @@ export async function prepareTestbed(options: TestbedOptions): Promise<Testbed> 
   }
 }
 
-function openNetwork({ names, transport }: TestbedOptions): Promise<Network> {
-  if (transport === 'tcp') return Network.open(names)
+function openNetwork({ names, transport }: TestbedOptions): Promise<NamespaceNetwork> {
+  if (transport === 'tcp') return NamespaceNetwork.open(names)
   throw new Error(`over ${transport} the links between processes are the broker's`)
 }
 
@@ -75,8 +75,9 @@ async function openDisks({ directory, names }: TestbedOptions) {
   await tryOneDisk()
   const paths = new Map(names.map((name) => [name, join(directory, name)]))
   const bootIds = await BootIds.open(join(images, 'boot-ids'), paths)
-  const disks = new Map<string, Disk>()
-  for (const [name, path] of paths) disks.set(name, await Disk.open(path, join(images, `${name}.img`)))
+  const disks = new Map<string, FaultableDisk>()
+  for (const [name, path] of paths)
+    disks.set(name, await FaultableDisk.open(path, join(images, `${name}.img`)))
   return { disks, bootIds }
 }
 
@@ -87,7 +88,11 @@ async function openDisks({ directory, names }: TestbedOptions) {
 async function tryOneDisk(): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-disk-'))
   try {
-    const disk = await Disk.open(join(directory, 'mounted'), join(directory, 'image'), 64 * 1024 ** 2)
+    const disk = await FaultableDisk.open(
+      join(directory, 'mounted'),
+      join(directory, 'image'),
+      64 * 1024 ** 2,
+    )
     await disk.cutPower().finally(() => disk.close())
   } finally {
     await rm(directory, { recursive: true, force: true })

@@ -6,21 +6,21 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
+import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
 import type { Verdict } from '../../sim/checker/verdict.ts'
 import { HistoryRecorder } from '../../sim/client/history.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { LocalOperator } from '../../sim/local-cluster/local-operator.ts'
 import { writeHistory } from '../../sim/write-history.ts'
-import { checkHistory, doubtfulIn } from './checker.ts'
-import { FAULT_KINDS, type FaultKind } from './faults.ts'
-import { type FaultFigures, faultFigures } from './figures.ts'
-import { eventsOf, writePage } from './history-file.ts'
-import { Load } from './load.ts'
-import { Nemesis } from './nemesis.ts'
+import { checkHistory, failedOrUnknownPartitions } from './checker.ts'
+import { computeFaultImpact, type FaultImpactStats } from './fault-impact.ts'
+import { TORTURE_FAULT_KINDS, type TortureFaultKind } from './faults.ts'
+import { eventsForOperations, writeVerdictPage } from './history-file.ts'
+import { TortureNemesis } from './nemesis.ts'
+import { findBugsInProcessOutput } from './process-output.ts'
 import { planFaults } from './schedule.ts'
-import { findStumbles } from './stumbles.ts'
 import { prepareTestbed, type Testbed } from './testbed.ts'
+import { TortureWorkload } from './workload.ts'
 
 export interface TortureOptions {
   /** The `catenary` program. */
@@ -31,7 +31,7 @@ export interface TortureOptions {
    * The faults to inject, or null for all that this machine allows. It is an error to name a fault that the
    * machine does not allow.
    */
-  readonly faults: readonly FaultKind[] | null
+  readonly faults: readonly TortureFaultKind[] | null
   readonly clients: number
   readonly coordinators: number
   readonly servers: number
@@ -54,7 +54,7 @@ interface TortureTalk {
 }
 
 export interface TortureResult {
-  readonly figures: readonly FaultFigures[]
+  readonly figures: readonly FaultImpactStats[]
   readonly checked: Verdict
   /**
    * Problems besides the history: processes that ended unexpectedly, keys that cannot be read, a cluster that
@@ -80,7 +80,7 @@ const PROGRESS_MS = 500
 /** How long the clients keep working after the last fault has ended. */
 const AFTERMATH_MS = 1500
 
-export async function torture(options: TortureOptions, talk: TortureTalk): Promise<TortureResult> {
+export async function runTortureTest(options: TortureOptions, talk: TortureTalk): Promise<TortureResult> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-torture-'))
   let testbed: Testbed | null = null
   const remove = () => rmSync(directory, { recursive: true, force: true, maxRetries: 10 })
@@ -88,7 +88,7 @@ export async function torture(options: TortureOptions, talk: TortureTalk): Promi
     testbed = await prepareTestbed({
       directory,
       names: namesOf(options),
-      faults: options.faults ?? FAULT_KINDS,
+      faults: options.faults ?? TORTURE_FAULT_KINDS,
       transport: options.transport,
     })
     process.on('exit', remove) // registered last, so the disks are unmounted before it runs
@@ -102,29 +102,33 @@ export async function torture(options: TortureOptions, talk: TortureTalk): Promi
   }
 }
 
-/** Names of the processes, as `layOutCluster` gives them. */
+/** Names of the processes, as `prepareLocalCluster` gives them. */
 const namesOf = ({ coordinators, servers }: TortureOptions) => [
   ...Array.from({ length: coordinators }, (_, i) => `coordinator-${i + 1}`),
   ...Array.from({ length: servers }, (_, i) => `n${i + 1}`),
 ]
 
-function allowedFaults({ faults }: TortureOptions, { refused }: Testbed, { say }: TortureTalk): FaultKind[] {
+function allowedFaults(
+  { faults }: TortureOptions,
+  { refused }: Testbed,
+  { say }: TortureTalk,
+): TortureFaultKind[] {
   for (const [kind, reason] of refused) {
     if (faults?.includes(kind)) throw new TortureRefusal(`--faults ${kind}: not here: ${reason}`)
     if (faults === null) say(`without ${kind}: ${reason}`)
   }
-  return (faults ?? FAULT_KINDS).filter((kind) => !refused.has(kind))
+  return (faults ?? TORTURE_FAULT_KINDS).filter((kind) => !refused.has(kind))
 }
 
 interface Stage {
   readonly directory: string
   readonly testbed: Testbed
-  readonly faults: readonly FaultKind[]
+  readonly faults: readonly TortureFaultKind[]
 }
 
 async function onTestbed(options: TortureOptions, stage: Stage, talk: TortureTalk): Promise<TortureResult> {
   const { chains, servers, coordinators, transport, entry } = options
-  const cluster = await layOutCluster({
+  const cluster = await prepareLocalCluster({
     directory: stage.directory,
     entry,
     coordinators,
@@ -160,7 +164,7 @@ async function onTestbed(options: TortureOptions, stage: Stage, talk: TortureTal
 
 interface Suffered {
   readonly history: HistoryRecorder
-  readonly nemesis: Nemesis
+  readonly nemesis: TortureNemesis
   readonly problems: string[]
   readonly whole: { readonly fromUs: number; readonly toUs: number }
 }
@@ -192,10 +196,17 @@ async function suffered(
     chains,
     sessionTimeoutMs: SESSION_TIMEOUT_MS,
   })
-  const load = await Load.start(cluster, { history, rng: rng.fork('load'), clients, durationMs })
+  const load = await TortureWorkload.start(cluster, { history, rng: rng.fork('load'), clients, durationMs })
   const operator = new LocalOperator(cluster)
   talk.signal.addEventListener('abort', () => void operator.close())
-  const nemesis = new Nemesis({ cluster, operator, testbed, rng: rng.fork('victims'), timeUs, say: talk.say })
+  const nemesis = new TortureNemesis({
+    cluster,
+    operator,
+    testbed,
+    rng: rng.fork('victims'),
+    timeUs,
+    say: talk.say,
+  })
   const problems: string[] = []
   const fromUs = timeUs()
   const endsAt = performance.now() + durationMs
@@ -218,7 +229,7 @@ async function suffered(
     const toUs = timeUs()
     if (!(await load.readBack(talk.signal))) problems.push('not every key can be read at the end')
     await load.readBackAtServers(talk.signal)
-    problems.push(...nemesis.stumbles, ...findStumbles(cluster, nemesis.metFullDisks))
+    problems.push(...nemesis.stumbles, ...findBugsInProcessOutput(cluster, nemesis.metFullDisks))
     return { history, nemesis, problems, whole: { fromUs, toUs } }
   } finally {
     clearInterval(ticker)
@@ -256,12 +267,12 @@ async function checked(
   if (out !== null) {
     mkdirSync(out, { recursive: true })
     const about = { seed: options.seed, command: options.command }
-    const doubtful = doubtfulIn(verdict)
+    const doubtful = failedOrUnknownPartitions(verdict)
     writeHistory(join(out, 'history.ndjson'), events, about)
     for (const [i, { operations }] of doubtful.entries())
-      writeHistory(join(out, `part-${i + 1}.ndjson`), eventsOf(events, operations), about)
-    if (doubtful.length > 0) writePage(join(out, 'page.html'), verdict, options)
+      writeHistory(join(out, `part-${i + 1}.ndjson`), eventsForOperations(events, operations), about)
+    if (doubtful.length > 0) writeVerdictPage(join(out, 'page.html'), verdict, options)
     cpSync(cluster.logDirectory, join(out, 'logs'), { recursive: true })
   }
-  return { figures: faultFigures(events, nemesis.inflicted, whole), checked: verdict, problems, out }
+  return { figures: computeFaultImpact(events, nemesis.inflicted, whole), checked: verdict, problems, out }
 }

@@ -1,5 +1,5 @@
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { ANYBODY, type Principal } from '../../protocol/access.ts'
+import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import type { Address, Transport, TransportEvents, TransportLimits } from '../../protocol/transport.ts'
 import { openNats } from '../../transport/nats.ts'
 import { type ListeningTransport, openTcp } from '../../transport/tcp.ts'
@@ -34,7 +34,7 @@ export class Ear implements TransportEvents {
   readonly errors: { remote: string; reason: string }[] = []
   #waiters: { holds: () => boolean; resolve: () => void }[] = []
 
-  onPayload(from: string, payload: Uint8Array, principal = ANYBODY): void {
+  onPayload(from: string, payload: Uint8Array, principal = UNRESTRICTED_PRINCIPAL): void {
     this.payloads.push({ from, payload, principal })
     this.#wake()
   }

@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { ANYBODY } from '../../protocol/access.ts'
+import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { encodeFrame, encodeHello } from '../../protocol/frame.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
-import { VERSIONS } from '../../protocol/versions.ts'
+import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { IterationFlusher } from '../../transport/iteration-flusher.ts'
 import { TcpConnection } from '../../transport/tcp-connection.ts'
 
@@ -29,7 +29,14 @@ async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: numbe
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
   onTestFinished(() => clock.mockRestore())
   const hello = encodeFrame(
-    encodeHello({ from: 'n1', to: 'n2', cluster: 'test', listens, auth: 'none', versions: VERSIONS }),
+    encodeHello({
+      from: 'n1',
+      to: 'n2',
+      cluster: 'test',
+      listens,
+      auth: 'none',
+      versions: PROTOCOL_VERSIONS,
+    }),
   )
   const payload = encodeFrame(new Uint8Array(CHUNK_BYTES - 4))
   const count = 64
@@ -48,7 +55,7 @@ async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: numbe
         },
       },
       events: {
-        onHello: () => connection.accept('n1', ANYBODY),
+        onHello: () => connection.accept('n1', UNRESTRICTED_PRINCIPAL),
         onProof: () => {},
         onProtocolError: (reason) => expect.unreachable(reason),
         onClosed: () => {},

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
-import { freePorts } from '../../launcher/free-ports.ts'
+import { findFreePorts } from '../../launcher/free-ports.ts'
 import { openNats } from '../../transport/nats.ts'
 import { makeCertificates, makeNkey, makeOperator } from '../support/nats-credentials.ts'
 import { startNatsProxy } from '../support/nats-proxy.ts'
@@ -110,7 +110,7 @@ test('TLS: the broker’s certificate is checked, ours is shown, and without TLS
 })
 
 test('a leaf node and its hub are one fabric', async () => {
-  const [leafPort = 0] = await freePorts(1)
+  const [leafPort = 0] = await findFreePorts(1)
   const hub = await broker('hub', `leafnodes { listen: "127.0.0.1:${leafPort}" }`)
   const leaf = await broker(
     'leaf',
@@ -126,7 +126,7 @@ test('a leaf node and its hub are one fabric', async () => {
 })
 
 test('a cluster of three brokers: the one that a node uses dies, and the node goes on at another', async () => {
-  const ports = await freePorts(3)
+  const ports = await findFreePorts(3)
   const routes = ports.map((port) => `nats://127.0.0.1:${port}`).join(',')
   const brokers = await Promise.all(
     ports.map((port, i) =>

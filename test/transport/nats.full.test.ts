@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from 'nats'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { VERSIONS } from '../../protocol/versions.ts'
+import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { openNats } from '../../transport/nats.ts'
 import { connectNats } from '../../transport/nats-connect.ts'
-import { encodeBye, encodeMessage } from '../../transport/nats-envelope.ts'
+import { encodeBye, splitIntoEnvelopes } from '../../transport/nats-envelope.ts'
 import { NatsInbox } from '../../transport/nats-inbox.ts'
 import { parseNatsUrl } from '../../transport/nats-url.ts'
 import { type NatsServer, startNatsServer } from '../support/nats-server.ts'
@@ -20,7 +20,7 @@ import { Ear, numbered } from './fabrics.ts'
  */
 function listen(frameBytesMax = 1000) {
   const said: string[] = []
-  const inbox = new NatsInbox(frameBytesMax, VERSIONS, {
+  const inbox = new NatsInbox(frameBytesMax, PROTOCOL_VERSIONS, {
     onIncompatible: ({ from }) => said.push(`${from} is incompatible`),
     onPayload: (from, payload) => said.push(`${from} payload ${Buffer.from(payload)}`),
     onUp: (from) => said.push(`${from} up`),
@@ -36,7 +36,11 @@ function listen(frameBytesMax = 1000) {
 }
 
 const message = (from: string, incarnation: number, id: number, text: string, payloadBytesMax = 1000) =>
-  encodeMessage({ from, versions: VERSIONS, incarnation, id }, Buffer.from(text), payloadBytesMax)
+  splitIntoEnvelopes(
+    { from, versions: PROTOCOL_VERSIONS, incarnation, id },
+    Buffer.from(text),
+    payloadBytesMax,
+  )
 
 describe('NatsInbox', () => {
   test('a loss is told before what follows it; late and repeated messages are dropped', () => {
@@ -73,7 +77,7 @@ describe('NatsInbox', () => {
   test('a sender without a common version is not heard, and each of its messages is reported once', () => {
     const { accept } = listen()
     const head = { from: 'a', versions: { oldest: 200, newest: 201 }, incarnation: 1, id: 0 }
-    expect(accept(...encodeMessage(head, Buffer.from('abcdef'), 31))).toEqual(['a is incompatible'])
+    expect(accept(...splitIntoEnvelopes(head, Buffer.from('abcdef'), 31))).toEqual(['a is incompatible'])
   })
 
   test('half a message is given up when its rest does not come', () => {
@@ -90,7 +94,7 @@ describe('NatsInbox', () => {
     accept(...message('a', 1, 0, 'x'))
     expect(inbox.interrupt()).toEqual(['a'])
     expect(accept(...message('a', 1, 5, 'y'))).toEqual(['a up', 'a payload y'])
-    expect(accept(encodeBye({ from: 'a', versions: VERSIONS, incarnation: 1, id: 6 }))).toEqual([
+    expect(accept(encodeBye({ from: 'a', versions: PROTOCOL_VERSIONS, incarnation: 1, id: 6 }))).toEqual([
       'a down: it has left',
     ])
   })

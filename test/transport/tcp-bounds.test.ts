@@ -6,7 +6,7 @@
 import { connect, type Socket } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
 import { encodeFrame, encodeHello } from '../../protocol/frame.ts'
-import { VERSIONS } from '../../protocol/versions.ts'
+import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { type ListeningTransport, openTcp, type TcpListenOptions } from '../../transport/tcp.ts'
 import { Ear } from './fabrics.ts'
 
@@ -34,7 +34,14 @@ function dial(to: ListeningTransport): { socket: Socket; closed: Promise<void> }
 
 const hello = (from: string) =>
   encodeFrame(
-    encodeHello({ from, to: 'n1', cluster: 'test', listens: false, auth: 'none', versions: VERSIONS }),
+    encodeHello({
+      from,
+      to: 'n1',
+      cluster: 'test',
+      listens: false,
+      auth: 'none',
+      versions: PROTOCOL_VERSIONS,
+    }),
   )
 const KIB = 1024
 

@@ -5,13 +5,17 @@
 
 import { connect, type Socket } from 'node:net'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { MEMBER, type Principal } from '../../protocol/access.ts'
+import { CLUSTER_PRINCIPAL, type Principal } from '../../protocol/access.ts'
 import { encodeFrame, encodeHello, type Hello } from '../../protocol/frame.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
 import type { Transport } from '../../protocol/transport.ts'
-import { VERSIONS } from '../../protocol/versions.ts'
-import { type LinkProof, linkProof, memberCredentials } from '../../runtime/security/link-proof.ts'
-import { newRecord } from '../../runtime/security/passwords.ts'
+import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import {
+  createLinkAuthentication,
+  type LinkAuthentication,
+  memberCredentials,
+} from '../../runtime/security/link-authentication.ts'
+import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 import type { Credentials } from '../../transport/node-scram.ts'
 import { type ListeningTransport, openTcp, type TcpListenOptions } from '../../transport/tcp.ts'
@@ -36,7 +40,7 @@ const RECORDS = new Map(
     [ANNS, BOBS].map(async (who) => {
       const { user = '', password = '' } = who ?? {}
       const principal: Principal = { name: user, member: false, grants: [] }
-      return [user, { ...(await newRecord(password)), principal }] as const
+      return [user, { ...(await newPasswordRecord(password)), principal }] as const
     }),
   ),
 )
@@ -65,8 +69,8 @@ let people: People
 let ear: Ear
 let n1: ListeningTransport
 
-function proofOf(secret = SECRET): LinkProof {
-  const proof = linkProof(secret, people)
+function proofOf(secret = SECRET): LinkAuthentication {
+  const proof = createLinkAuthentication(secret, people)
   return { ...proof, gate: { ...proof.gate, refusalMs: REFUSAL_MS } }
 }
 
@@ -111,7 +115,7 @@ function unauthenticated(hello: Partial<Hello>, ...payloads: readonly Uint8Array
     cluster: 'test',
     listens: false,
     auth: 'scram',
-    versions: VERSIONS,
+    versions: PROTOCOL_VERSIONS,
     ...hello,
   }
   socket.write(Buffer.concat([encodeHello(said), ...payloads].map(encodeFrame)))
@@ -129,7 +133,7 @@ describe('who proves who he is comes in', () => {
     n1.send('client-1', numbered(2))
     await ann.ear.until('the answer', () => ann.ear.payloads.length === 1)
     expect(ann.ear.payloads.map(({ payload, principal }) => [numberOf(payload), principal])).toEqual([
-      [2, MEMBER],
+      [2, CLUSTER_PRINCIPAL],
     ])
     expect(ear.errors).toEqual([])
   })
@@ -143,7 +147,10 @@ describe('who proves who he is comes in', () => {
     n2.send('n1', numbered(2))
     await ear.until('n2 is heard', () => heard('n2'))
     await other.until('n1 is heard', () => other.payloads.length === 1)
-    expect([ear.payloads[0]?.principal, other.payloads[0]?.principal]).toEqual([MEMBER, MEMBER])
+    expect([ear.payloads[0]?.principal, other.payloads[0]?.principal]).toEqual([
+      CLUSTER_PRINCIPAL,
+      CLUSTER_PRINCIPAL,
+    ])
   })
 })
 
@@ -157,7 +164,9 @@ test('users cannot take the connection slots of members, from whatever address',
   await own.until('one is refused', () => own.errors.length > 0)
   expect(own.errors[0]?.reason).toBe('its address has too many connections')
   dial('operator', MEMBERS, small)
-  await own.until('a member is heard', () => own.payloads.some(({ principal }) => principal === MEMBER))
+  await own.until('a member is heard', () =>
+    own.payloads.some(({ principal }) => principal === CLUSTER_PRINCIPAL),
+  )
 })
 
 test('one user cannot take the connection slots of others', async () => {
@@ -210,7 +219,7 @@ describe('who does not is refused', () => {
   test.each([4096, 99_999, 2_000_001, 1_000_000_000])(
     'a false server that asks for a proof at %i iterations gets none, and the client goes on elsewhere',
     async (iterations) => {
-      const kept = { ...(await newRecord('unknown', 4096)), iterations, principal: MEMBER }
+      const kept = { ...(await newPasswordRecord('unknown', 4096)), iterations, principal: CLUSTER_PRINCIPAL }
       const gate = { ...proofOf().gate, users: { find: () => kept } }
       const ears = { false: new Ear(), client: new Ear() }
       const impostor = await listen('n1', ears.false, { gate })

@@ -2,7 +2,7 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { encodeFrame, encodeHello, FrameSplitter } from '../../protocol/frame.ts'
 import type { Transport } from '../../protocol/transport.ts'
-import { VERSIONS } from '../../protocol/versions.ts'
+import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { backoffMs } from '../../transport/backoff.ts'
 import { type ListeningTransport, openTcp, type TcpListenOptions } from '../../transport/tcp.ts'
 import { openTcpDial } from '../../transport/tcp-dial.ts'
@@ -40,7 +40,7 @@ function attack(to: ListeningTransport): { socket: Socket; ended: Promise<void> 
 }
 
 const helloFrame = (from: string, to = 'n1', cluster = 'test') =>
-  encodeFrame(encodeHello({ from, to, cluster, listens: false, auth: 'none', versions: VERSIONS }))
+  encodeFrame(encodeHello({ from, to, cluster, listens: false, auth: 'none', versions: PROTOCOL_VERSIONS }))
 
 describe('an unauthenticated client at the listener of tcp', () => {
   let ear: Ear
@@ -69,7 +69,14 @@ describe('an unauthenticated client at the listener of tcp', () => {
     'a short frame that is no hello': { bytes: encodeFrame(numbered(7)), reason: /not a hello/ },
     'another version': {
       bytes: encodeFrame(
-        encodeHello({ from: 'x', to: '', cluster: 'test', listens: false, auth: 'none', versions: VERSIONS })
+        encodeHello({
+          from: 'x',
+          to: '',
+          cluster: 'test',
+          listens: false,
+          auth: 'none',
+          versions: PROTOCOL_VERSIONS,
+        })
           .with(4, 4)
           .with(-1, 4),
       ),
@@ -268,7 +275,14 @@ async function countingServer() {
   const address = await silentServer((socket) => {
     socket.write(
       encodeFrame(
-        encodeHello({ from: 'n1', to: '', cluster: 'test', listens: true, auth: 'none', versions: VERSIONS }),
+        encodeHello({
+          from: 'n1',
+          to: '',
+          cluster: 'test',
+          listens: true,
+          auth: 'none',
+          versions: PROTOCOL_VERSIONS,
+        }),
       ),
     )
     socket.on('data', (chunk) => reads.push(chunk.length))

@@ -8,9 +8,9 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { type TLSSocket, connect as tlsConnect } from 'node:tls'
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { MEMBER as PROVED } from '../../protocol/access.ts'
+import { CLUSTER_PRINCIPAL } from '../../protocol/access.ts'
 import type { Transport } from '../../protocol/transport.ts'
-import { linkProof } from '../../runtime/security/link-proof.ts'
+import { createLinkAuthentication } from '../../runtime/security/link-authentication.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 import { NodeTls, type TlsFiles } from '../../runtime/security/tls.ts'
 import { type ListeningTransport, openTcp } from '../../transport/tcp.ts'
@@ -105,7 +105,7 @@ describe('links over TLS', () => {
   })
 
   test('two servers prove inside TLS that they are of the cluster', async () => {
-    const proof = linkProof(new ClusterSecret(Buffer.from('a secret of sixteen bytes')), null)
+    const proof = createLinkAuthentication(new ClusterSecret(Buffer.from('a secret of sixteen bytes')), null)
     const ears = { n1: new Ear(), n2: new Ear() }
     const [n1, n2] = await Promise.all(
       (['n1', 'n2'] as const).map(async (self) => {
@@ -123,8 +123,8 @@ describe('links over TLS', () => {
     n2.send('n1', numbered(2))
     await ears.n1.until('a payload', () => ears.n1.payloads.length === 1)
     await ears.n2.until('a payload', () => ears.n2.payloads.length === 1)
-    expect(ears.n1.payloads[0]).toMatchObject({ from: 'n2', principal: PROVED })
-    expect(ears.n2.payloads[0]).toMatchObject({ from: 'n1', principal: PROVED })
+    expect(ears.n1.payloads[0]).toMatchObject({ from: 'n2', principal: CLUSTER_PRINCIPAL })
+    expect(ears.n2.payloads[0]).toMatchObject({ from: 'n1', principal: CLUSTER_PRINCIPAL })
   })
 
   test.each([

@@ -1,29 +1,35 @@
 import type { InferredOptionTypes } from 'yargs'
 import { parseServers } from '../../../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
-import { targetOf as fileOf, keysIn } from '../../backup/backup-file.ts'
-import { clusterOfServers } from '../../backup/cluster-of-servers.ts'
-import { readZnodes, type SavedTree } from '../../backup/saved-znodes.ts'
-import { type BackedUp, type TakenBackup, takeBackup } from '../../backup/take-backup.ts'
-import { readClusterTree } from '../../cluster/cluster-tree.ts'
-import { command } from '../../command.ts'
-import { lookAtMembers } from '../../coordinators/member-states.ts'
+import { countBackupKeys, resolveBackupPath } from '../../backup/backup-file.ts'
+import { readClusterFromServers } from '../../backup/read-cluster-from-servers.ts'
+import { type BackupClusterInfo, type BackupResult, takeBackup } from '../../backup/take-backup.ts'
+import { readZnodes, type ZnodeBackup } from '../../backup/znode-backup.ts'
+import { readClusterMetadata } from '../../cluster/cluster-tree.ts'
+import { defineCommand } from '../../command.ts'
+import { probeCoordinators } from '../../coordinators/member-states.ts'
 import { znodeOptions } from '../../coordinators/znodes.ts'
-import { required } from '../../options/option-kinds.ts'
-import { exitAfter, interrupted, note, say, sayJson } from '../../output/print.ts'
-import { Progress } from '../../records/progress.ts'
-import { withSession } from '../../target/connect-coordinators.ts'
-import { httpAccessOf, type Located, locate } from '../../target/locate.ts'
-import { targetOf } from '../../target/target.ts'
-import { chainsTable } from './verify.ts'
+import { requiredString } from '../../options/option-kinds.ts'
+import {
+  exitWithSignalStatus,
+  printJson,
+  printToStderr,
+  printToStdout,
+  waitForInterrupt,
+} from '../../output/print.ts'
+import { ProgressIndicator } from '../../records/progress.ts'
+import { withCoordinatorSession } from '../../target/connect-coordinators.ts'
+import { type DiscoveredTarget, discoverCluster, toHttpCredentials } from '../../target/discover-cluster.ts'
+import { resolveClusterTarget } from '../../target/target.ts'
+import { formatBackupChainTable } from './verify.ts'
 
 const positionals = {
-  path: required('File to write, or a directory for it'),
+  path: requiredString('File to write, or a directory for it'),
 } as const
 
 type Arguments = InferredOptionTypes<typeof znodeOptions & typeof positionals>
 
-export const takeBackupCommand = command({
+export const takeBackupCommand = defineCommand({
   command: 'take <path>',
   aliases: ['$0'],
   describe: 'Copy everything into one file while the cluster serves',
@@ -40,36 +46,38 @@ export const takeBackupCommand = command({
     'While no coordinator answers, the data servers are asked for the chains, and the backup has no znodes.',
   ].join(' '),
   handler: async (args) => {
-    const target = await locate(targetOf(args))
+    const target = await discoverCluster(resolveClusterTarget(args))
     if (target.servers.length === 0 || target.silence !== null) return throughCoordinators(args, target)
     const obstacle = await obstacleToTree(target)
     if (obstacle === null) return throughCoordinators(args, target)
-    note(`catenary: users and znodes are left out: ${obstacle}`)
-    show(args, await take(args, target, () => clusterOfServers(target), null))
+    printToStderr(`catenary: users and znodes are left out: ${obstacle}`)
+    show(args, await take(args, target, () => readClusterFromServers(target), null))
   },
 })
 
-async function savedTree(client: CoordinatorClient): Promise<SavedTree> {
+async function savedTree(client: CoordinatorClient): Promise<ZnodeBackup> {
   const znodes = await readZnodes(client)
-  for (const path of znodes.refused) note(`catenary: ${path} is left out: name who may read it, by --auth`)
+  for (const path of znodes.refused)
+    printToStderr(`catenary: ${path} is left out: name who may read it, by --auth`)
   return znodes
 }
 
-async function throughCoordinators(args: Arguments, target: Located): Promise<void> {
-  const taken = await withSession(target, { ...args, endless: true }, async (client) =>
-    take(args, target, () => readClusterTree(client), await savedTree(client)),
+async function throughCoordinators(args: Arguments, target: DiscoveredTarget): Promise<void> {
+  const taken = await withCoordinatorSession(target, { ...args, endless: true }, async (client) =>
+    take(args, target, () => readClusterMetadata(client), await savedTree(client)),
   )
   show(args, taken)
 }
 
 /** Returns why the coordinators cannot tell us about this cluster, or null if they can. */
-async function obstacleToTree(target: Located): Promise<string | null> {
+async function obstacleToTree(target: DiscoveredTarget): Promise<string | null> {
   const { coordinators, tls } = target
-  const seen = coordinators.length === 0 ? [] : await lookAtMembers(parseServers(coordinators).addresses, tls)
+  const seen =
+    coordinators.length === 0 ? [] : await probeCoordinators(parseServers(coordinators).addresses, tls)
   if (!seen.some(({ serves }) => serves))
     return `none of the coordinators ${coordinators.join(',')} serves the tree of this cluster`
-  const clusterId = target.clusterId ?? (await clusterOfServers(target)).options.clusterId
-  return withSession({ ...target, clusterId }, {}, readClusterTree).then(
+  const clusterId = target.clusterId ?? (await readClusterFromServers(target)).options.clusterId
+  return withCoordinatorSession({ ...target, clusterId }, {}, readClusterMetadata).then(
     () => null,
     (error: Error) => error.message,
   )
@@ -77,28 +85,28 @@ async function obstacleToTree(target: Located): Promise<string | null> {
 
 async function take(
   args: Arguments,
-  target: Located,
-  look: () => Promise<BackedUp>,
-  znodes: SavedTree | null,
-): Promise<TakenBackup> {
-  const access = httpAccessOf(target)
-  const progress = new Progress('copying', null)
+  target: DiscoveredTarget,
+  look: () => Promise<BackupClusterInfo>,
+  znodes: ZnodeBackup | null,
+): Promise<BackupResult> {
+  const access = toHttpCredentials(target)
+  const progress = new ProgressIndicator('copying', null)
   // The incomplete file is removed when the process ends.
-  interrupted().then(exitAfter)
-  return takeBackup(fileOf(args.path, new Date()), look, {
+  waitForInterrupt().then(exitWithSignalStatus)
+  return takeBackup(resolveBackupPath(args.path, new Date()), look, {
     ...access,
     znodes,
     told: {
       onKeys: (count) => progress.addRecords(count),
-      onTrouble: (text) => note(`catenary: ${text}; trying again`),
+      onTrouble: (text) => printToStderr(`catenary: ${text}; trying again`),
     },
   }).finally(progress.stop)
 }
 
-function show({ json }: Arguments, taken: TakenBackup): void {
-  if (json) return sayJson(taken)
-  say(chainsTable(taken.chains))
-  say(
-    `${taken.path}: ${keysIn(taken.chains)} keys, ${taken.znodes} znodes, ${taken.bytes} bytes, sha256 ${taken.end.sha256}`,
+function show({ json }: Arguments, taken: BackupResult): void {
+  if (json) return printJson(taken)
+  printToStdout(formatBackupChainTable(taken.chains))
+  printToStdout(
+    `${taken.path}: ${countBackupKeys(taken.chains)} keys, ${taken.znodes} znodes, ${taken.bytes} bytes, sha256 ${taken.end.sha256}`,
   )
 }

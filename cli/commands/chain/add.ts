@@ -1,25 +1,25 @@
 import { drainPath } from '../../../runtime/cluster-znodes.ts'
-import { membersText } from '../../cluster/cluster-status.ts'
+import { formatChainMembers } from '../../cluster/cluster-status.ts'
 import {
-  type ClusterTree,
-  chainsWith,
+  type ClusterMetadata,
+  chainsWithServer,
+  describeRegisteredServers,
   incompleteChains,
-  knownServers,
-  readClusterTree,
+  readClusterMetadata,
 } from '../../cluster/cluster-tree.ts'
-import { waitFor } from '../../cluster/wait-for.ts'
-import { command } from '../../command.ts'
-import { unlessAbsent } from '../../coordinators/znodes.ts'
-import { flagOn, several } from '../../options/option-kinds.ts'
-import { say } from '../../output/print.ts'
+import { waitForClusterState } from '../../cluster/wait-for.ts'
+import { defineCommand } from '../../command.ts'
+import { nullIfNoNode } from '../../coordinators/znodes.ts'
+import { flagOptionDefaultOn, requiredStringList } from '../../options/option-kinds.ts'
+import { printToStdout } from '../../output/print.ts'
 import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
 
-export const addCommand = command({
+export const chainAddCommand = defineCommand({
   command: 'add <ids..>',
   describe: 'Use drained servers again, and wait until they are members',
-  positionals: { ids: several('Ids of data servers, such as n1') },
+  positionals: { ids: requiredStringList('Ids of data servers, such as n1') },
   options: {
-    wait: flagOn('Wait until each server is a member, or no chain needs it'),
+    wait: flagOptionDefaultOn('Wait until each server is a member, or no chain needs it'),
     ...ensembleOptions,
   },
   examples: {
@@ -34,25 +34,29 @@ export const addCommand = command({
   handler: async (args) => {
     const { ids: servers, wait } = args
     await withEnsemble({ ...args, endless: wait }, async (client) => {
-      const tree = await readClusterTree(client)
+      const tree = await readClusterMetadata(client)
       const unknown: string[] = []
       for (const server of servers) {
-        const wasDrained = (await unlessAbsent(client.delete(drainPath(server)))) !== null
-        if (wasDrained) say(`${server} is no longer drained`)
+        const wasDrained = (await nullIfNoNode(client.delete(drainPath(server)))) !== null
+        if (wasDrained) printToStdout(`${server} is no longer drained`)
         // Refuse a server that is not registered. The exception is a server that was drained (removed from
         // its chains) earlier: it may be restarting.
         if (!tree.servers.has(server) && !wasDrained) unknown.push(server)
       }
       if (unknown.length > 0) {
         throw new Error(
-          `${unknown.join(', ')} not running (${knownServers(tree)}): start it with catenary server --id ${unknown[0]} --data DIRECTORY; the manager then adds it by itself`,
+          `${unknown.join(', ')} not running (${describeRegisteredServers(tree)}): start it with catenary server --id ${unknown[0]} --data DIRECTORY; the manager then adds it by itself`,
         )
       }
       if (!wait) return
       for (const server of servers) {
-        await waitFor(client, (now) => notYetMember(now, server), 'The manager goes on by itself')
-        const chains = chainsWith(await readClusterTree(client), server).map(({ chain }) => chain)
-        say(
+        await waitForClusterState(
+          client,
+          (now) => describePendingJoin(now, server),
+          'The manager goes on by itself',
+        )
+        const chains = chainsWithServer(await readClusterMetadata(client), server).map(({ chain }) => chain)
+        printToStdout(
           chains.length > 0
             ? `${server} is a member of ${chains.join(', ')}`
             : `${server} stands by: every chain has all its members`,
@@ -66,16 +70,18 @@ export const addCommand = command({
  * Returns the reason why `catenary chain add` must still wait for this server, or null if the command is
  * done.
  */
-export function notYetMember(tree: ClusterTree, server: string): string | null {
+export function describePendingJoin(tree: ClusterMetadata, server: string): string | null {
   if (!tree.servers.has(server)) return `${server} is not registered: is it running?`
-  const chains = chainsWith(tree, server)
+  const chains = chainsWithServer(tree, server)
   const serves = chains.some(({ members }) =>
     members.some((member) => member.server === server && member.serving),
   )
   if (serves) return null
   const incomplete = incompleteChains(tree)
   if (chains.length === 0 && incomplete.length === 0) return null
-  const stories = chains.map(({ chain, members, joining }) => `${chain}: ${membersText(members, joining)}`)
+  const stories = chains.map(
+    ({ chain, members, joining }) => `${chain}: ${formatChainMembers(members, joining)}`,
+  )
   if (stories.length > 0) return stories.join('; ')
   const why = tree.notes.filter(({ chain }) => incomplete.includes(chain)).map(({ reason }) => `; ${reason}`)
   return `${server} is in no chain yet; members are missing in ${incomplete.join(', ')}${why.join('')}`

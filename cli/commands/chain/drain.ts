@@ -1,26 +1,28 @@
 import { hasFixedMembers } from '../../../protocol/replication.ts'
 import { drainPath, drainToData, PATHS } from '../../../runtime/cluster-znodes.ts'
 import {
-  type ClusterTree,
-  chainStory,
-  chainsWith,
-  knownServers,
-  readClusterTree,
+  type ClusterMetadata,
+  chainsWithServer,
+  describeChainProgress,
+  describeRegisteredServers,
+  readClusterMetadata,
 } from '../../cluster/cluster-tree.ts'
-import { writeOrder } from '../../cluster/manager-orders.ts'
-import { waitFor } from '../../cluster/wait-for.ts'
-import { command } from '../../command.ts'
-import { flag, flagOn, required } from '../../options/option-kinds.ts'
-import { say } from '../../output/print.ts'
+import { submitManagerOrder } from '../../cluster/manager-orders.ts'
+import { waitForClusterState } from '../../cluster/wait-for.ts'
+import { defineCommand } from '../../command.ts'
+import { flagOption, flagOptionDefaultOn, requiredString } from '../../options/option-kinds.ts'
+import { printToStdout } from '../../output/print.ts'
 import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
 
-export const drainCommand = command({
+export const drainCommand = defineCommand({
   command: 'drain <server>',
   describe: 'Remove a server from each of its chains as soon as its replacement serves',
-  positionals: { server: required('Id of a data server, such as n1') },
+  positionals: { server: requiredString('Id of a data server, such as n1') },
   options: {
-    force: flag('Leave each chain at once, even without a replacement; the last serving member always stays'),
-    wait: flagOn('Wait until the server is in no chain; --no-wait only sets the marker'),
+    force: flagOption(
+      'Leave each chain at once, even without a replacement; the last serving member always stays',
+    ),
+    wait: flagOptionDefaultOn('Wait until the server is in no chain; --no-wait only sets the marker'),
     ...ensembleOptions,
   },
   examples: {
@@ -34,28 +36,28 @@ export const drainCommand = command({
   handler: async (args) => {
     const { server, force, wait } = args
     await withEnsemble({ ...args, endless: wait }, async (client) => {
-      const tree = await readClusterTree(client)
-      if (!tree.servers.has(server) && chainsWith(tree, server).length === 0) {
-        throw new Error(`no server ${server} is registered or in a chain; ${knownServers(tree)}`)
+      const tree = await readClusterMetadata(client)
+      if (!tree.servers.has(server) && chainsWithServer(tree, server).length === 0) {
+        throw new Error(`no server ${server} is registered or in a chain; ${describeRegisteredServers(tree)}`)
       }
-      if (hasFixedMembers(tree.options.replication) && chainsWith(tree, server).length > 0)
+      if (hasFixedMembers(tree.options.replication) && chainsWithServer(tree, server).length > 0)
         throw new Error(`the members of a quorum never change, so ${server} cannot be drained`)
       await client.ensurePath(PATHS.drain)
-      await writeOrder(client, drainPath(server), drainToData(force ? 'at-once' : 'once-replaced'))
-      if (!wait) return say(`${server} is marked to be drained`)
-      await waitFor(
+      await submitManagerOrder(client, drainPath(server), drainToData(force ? 'at-once' : 'once-replaced'))
+      if (!wait) return printToStdout(`${server} is marked to be drained`)
+      await waitForClusterState(
         client,
-        (now) => stillIn(now, server),
+        (now) => describeRemainingChains(now, server),
         `${server} is still marked; \`catenary chain add ${server}\` takes that back`,
       )
-      say(`${server} is in no chain`)
+      printToStdout(`${server} is in no chain`)
     })
   },
 })
 
 /** Describes which chains the server is still in, or returns null if it is in none. */
-export function stillIn(tree: ClusterTree, server: string): string | null {
-  const chains = chainsWith(tree, server)
+export function describeRemainingChains(tree: ClusterMetadata, server: string): string | null {
+  const chains = chainsWithServer(tree, server)
   if (chains.length === 0) return null
-  return `${server} is in ${chains.map((config) => chainStory(tree, config)).join('; ')}`
+  return `${server} is in ${chains.map((config) => describeChainProgress(tree, config)).join('; ')}`
 }

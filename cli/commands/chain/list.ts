@@ -1,15 +1,15 @@
 import type { ChainZnode } from '../../../coordinator/manager-process/chain-znode.ts'
-import { addressText } from '../../../protocol/address.ts'
+import { formatAddress } from '../../../protocol/address.ts'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
-import { membersWanted } from '../../../protocol/cluster.ts'
-import { membersText, noteLines } from '../../cluster/cluster-status.ts'
-import { type ClusterTree, chainsWith, readClusterTree } from '../../cluster/cluster-tree.ts'
-import { command } from '../../command.ts'
-import { say, sayJson, table } from '../../output/print.ts'
+import { wantedMemberCount } from '../../../protocol/cluster.ts'
+import { formatChainMembers, formatManagerNotes } from '../../cluster/cluster-status.ts'
+import { type ClusterMetadata, chainsWithServer, readClusterMetadata } from '../../cluster/cluster-tree.ts'
+import { defineCommand } from '../../command.ts'
+import { formatTable, printJson, printToStdout } from '../../output/print.ts'
 import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
 import { jsonOption } from '../../target/connect-store.ts'
 
-export const listCommand = command({
+export const listChainsCommand = defineCommand({
   command: 'list',
   describe: 'List chains and servers as the coordinators know them',
   options: { ...jsonOption, ...ensembleOptions },
@@ -18,13 +18,13 @@ export const listCommand = command({
     '$0 chain list --json': 'for other programs',
   },
   handler: async (args) => {
-    const tree = await withEnsemble(args, readClusterTree)
-    if (args.json) sayJson(treeJson(tree))
-    else say([chainTable(tree), ...noteLines(tree.notes), serverTable(tree)].join('\n'))
+    const tree = await withEnsemble(args, readClusterMetadata)
+    if (args.json) printJson(treeJson(tree))
+    else printToStdout([chainTable(tree), ...formatManagerNotes(tree.notes), serverTable(tree)].join('\n'))
   },
 })
 
-function chainTable({ chains, servers, options }: ClusterTree): string {
+function chainTable({ chains, servers, options }: ClusterMetadata): string {
   const rows = chains.map(({ chain, config }) => {
     if (config === null) return [chain, '', 'its znode holds no configuration', '', '']
     const serving = config.members.filter(
@@ -33,12 +33,12 @@ function chainTable({ chains, servers, options }: ClusterTree): string {
     return [
       chain,
       config.epoch,
-      membersText(config.members, config.joining),
-      `${serving} of ${membersWanted(options, config.chain)}${serving === 0 ? ': down' : ''}`,
+      formatChainMembers(config.members, config.joining),
+      `${serving} of ${wantedMemberCount(options, config.chain)}${serving === 0 ? ': down' : ''}`,
       slotsText(config),
     ]
   })
-  return table(['chain', 'epoch', 'members, head -> tail', 'serving', 'slots'], rows)
+  return formatTable(['chain', 'epoch', 'members, head -> tail', 'serving', 'slots'], rows)
 }
 
 const slotsText = ({ slots }: NonNullable<ChainZnode['config']>) =>
@@ -47,13 +47,13 @@ const slotsText = ({ slots }: NonNullable<ChainZnode['config']>) =>
 const zoneText = ({ site, zone }: ServerRegistration) =>
   site === undefined ? zone : `${zone} in site ${site}`.trim()
 
-function serverTable(tree: ClusterTree): string {
+function serverTable(tree: ClusterMetadata): string {
   const gone = tree.chains
     .flatMap(({ config }) => config?.members.map((member) => member.server as string) ?? [])
     .filter((server) => !tree.servers.has(server))
   const rows = [...tree.servers.values()].map((server) => [
     server.server,
-    addressText(server),
+    formatAddress(server),
     zoneText(server),
     chainsText(tree, server.server),
     tree.drains.includes(server.server) ? 'is being drained' : '',
@@ -65,15 +65,15 @@ function serverTable(tree: ClusterTree): string {
     chainsText(tree, server),
     'not registered',
   ])
-  return table(['server', 'address', 'zone', 'chains', 'remarks'], [...rows, ...goneRows])
+  return formatTable(['server', 'address', 'zone', 'chains', 'remarks'], [...rows, ...goneRows])
 }
 
-const chainsText = (tree: ClusterTree, server: string) =>
-  chainsWith(tree, server)
+const chainsText = (tree: ClusterMetadata, server: string) =>
+  chainsWithServer(tree, server)
     .map(({ chain }) => chain)
     .join(' ')
 
-const treeJson = ({ options: cluster, chains, servers, drains, notes }: ClusterTree) => ({
+const treeJson = ({ options: cluster, chains, servers, drains, notes }: ClusterMetadata) => ({
   cluster,
   chains: chains.map(({ chain, config }) => config ?? { chain, error: 'its znode holds no configuration' }),
   servers: [...servers.values()],

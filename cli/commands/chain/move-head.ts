@@ -1,25 +1,30 @@
-import { whyNotHead } from '../../../coordinator/manager/shape-rules.ts'
+import { whyCannotBeHead } from '../../../coordinator/manager/shape-rules.ts'
 import { headOf } from '../../../protocol/chain-config.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
 import { hasFixedMembers } from '../../../protocol/replication.ts'
 import { headOrderPath, PATHS } from '../../../runtime/cluster-znodes.ts'
-import { membersText } from '../../cluster/cluster-status.ts'
-import { type ClusterTree, chainNamed, chainStory, readClusterTree } from '../../cluster/cluster-tree.ts'
-import { writeOrder } from '../../cluster/manager-orders.ts'
-import { managerView } from '../../cluster/manager-view.ts'
-import { waitFor } from '../../cluster/wait-for.ts'
-import { command } from '../../command.ts'
-import { flagOn, required } from '../../options/option-kinds.ts'
-import { say } from '../../output/print.ts'
+import { formatChainMembers } from '../../cluster/cluster-status.ts'
+import {
+  type ClusterMetadata,
+  describeChainProgress,
+  readClusterMetadata,
+  requireChainByName,
+} from '../../cluster/cluster-tree.ts'
+import { submitManagerOrder } from '../../cluster/manager-orders.ts'
+import { buildManagerView } from '../../cluster/manager-view.ts'
+import { waitForClusterState } from '../../cluster/wait-for.ts'
+import { defineCommand } from '../../command.ts'
+import { flagOptionDefaultOn, requiredString } from '../../options/option-kinds.ts'
+import { printToStdout } from '../../output/print.ts'
 import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
 
-export const moveHeadCommand = command({
+export const moveHeadCommand = defineCommand({
   command: 'move-head <chain>',
   describe: 'Make another member the head of a chain, which takes its writes',
-  positionals: { chain: required('The chain, such as c0') },
+  positionals: { chain: requiredString('The chain, such as c0') },
   options: {
-    to: { ...required('The member that becomes the head'), requiresArg: true },
-    wait: flagOn('Wait until it is the head; --no-wait only gives the order'),
+    to: { ...requiredString('The member that becomes the head'), requiresArg: true },
+    wait: flagOptionDefaultOn('Wait until it is the head; --no-wait only gives the order'),
     ...ensembleOptions,
   },
   examples: {
@@ -33,22 +38,22 @@ export const moveHeadCommand = command({
   handler: async (args) => {
     const { chain, to, wait } = args
     await withEnsemble({ ...args, endless: wait }, async (client) => {
-      const tree = await readClusterTree(client)
-      const { config } = chainNamed(tree, chain)
+      const tree = await readClusterMetadata(client)
+      const { config } = requireChainByName(tree, chain)
       if (hasFixedMembers(tree.options.replication))
         throw new Error('the members of a quorum elect their leader themselves: nothing was changed')
       if (config === null) throw new Error(`the znode of ${chain} holds no configuration`)
-      if (headOf(config)?.server === to) return say(`${to} is the head of ${chain} already`)
-      const refusal = whyNotHead(managerView(tree), config, asServerId(to))
+      if (headOf(config)?.server === to) return printToStdout(`${to} is the head of ${chain} already`)
+      const refusal = whyCannotBeHead(buildManagerView(tree), config, asServerId(to))
       if (refusal !== null) throw new Error(refusal)
       await client.ensurePath(PATHS.orders)
-      await writeOrder(client, headOrderPath(chain), to)
-      if (!wait) return say(`${to} is to be the head of ${chain}`)
-      await waitFor(client, (now) => stillMoving(now, chain, to), 'The manager goes on by itself')
-      const { config: after } = chainNamed(await readClusterTree(client), chain)
+      await submitManagerOrder(client, headOrderPath(chain), to)
+      if (!wait) return printToStdout(`${to} is to be the head of ${chain}`)
+      await waitForClusterState(client, (now) => stillMoving(now, chain, to), 'The manager goes on by itself')
+      const { config: after } = requireChainByName(await readClusterMetadata(client), chain)
       if (after === null || headOf(after)?.server !== to)
         throw new Error(`${to} could not become the head of ${chain}: the manager's log says why`)
-      say(`${chain}, epoch ${after.epoch}: ${membersText(after.members, after.joining)}`)
+      printToStdout(`${chain}, epoch ${after.epoch}: ${formatChainMembers(after.members, after.joining)}`)
     })
   },
 })
@@ -57,8 +62,8 @@ export const moveHeadCommand = command({
  * Returns a progress message while the request to make `to` the head is pending, or null once the chain
  * manager has finished with it.
  */
-function stillMoving(tree: ClusterTree, chain: string, to: string): string | null {
+function stillMoving(tree: ClusterMetadata, chain: string, to: string): string | null {
   if (!tree.orders.heads.has(asChainId(chain))) return null
-  const { config } = chainNamed(tree, chain)
-  return `${to} is not the head yet${config === null ? '' : `; ${chainStory(tree, config)}`}`
+  const { config } = requireChainByName(tree, chain)
+  return `${to} is not the head yet${config === null ? '' : `; ${describeChainProgress(tree, config)}`}`
 }

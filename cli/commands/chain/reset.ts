@@ -3,27 +3,32 @@ import { createInterface } from 'node:readline/promises'
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { resetChain } from '../../../coordinator/manager/reset.ts'
 import { type ChainZnode, readChain } from '../../../coordinator/manager-process/chain-znode.ts'
-import { memberOf } from '../../../protocol/chain-config.ts'
+import { findMember } from '../../../protocol/chain-config.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
 import type { ResetOrder } from '../../../protocol/orders.ts'
 import { resetPath } from '../../../runtime/cluster-znodes.ts'
-import { membersText } from '../../cluster/cluster-status.ts'
-import { type ClusterTree, chainNamed, knownServers, readClusterTree } from '../../cluster/cluster-tree.ts'
-import { writeOrder } from '../../cluster/manager-orders.ts'
-import { managerView } from '../../cluster/manager-view.ts'
-import { command } from '../../command.ts'
-import { flag, required } from '../../options/option-kinds.ts'
+import { formatChainMembers } from '../../cluster/cluster-status.ts'
+import {
+  type ClusterMetadata,
+  describeRegisteredServers,
+  readClusterMetadata,
+  requireChainByName,
+} from '../../cluster/cluster-tree.ts'
+import { submitManagerOrder } from '../../cluster/manager-orders.ts'
+import { buildManagerView } from '../../cluster/manager-view.ts'
+import { defineCommand } from '../../command.ts'
+import { flagOption, requiredString } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
-import { interrupted, note, say, table } from '../../output/print.ts'
+import { formatTable, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
 import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
 
-export const resetCommand = command({
+export const resetChainCommand = defineCommand({
   command: 'reset <chain>',
   describe: 'GIVE UP data: let a chain whose members are lost continue with the data of one server',
-  positionals: { chain: required('The chain, such as c0') },
+  positionals: { chain: requiredString('The chain, such as c0') },
   options: {
-    to: { ...required('The server whose data the chain will continue with'), requiresArg: true },
-    yes: flag('Do not ask for confirmation'),
+    to: { ...requiredString('The server whose data the chain will continue with'), requiresArg: true },
+    yes: flagOption('Do not ask for confirmation'),
     ...ensembleOptions,
   },
   examples: {
@@ -38,24 +43,28 @@ export const resetCommand = command({
   handler: async (args) => {
     const { chain, to, yes } = args
     await withEnsemble({ ...args, endless: true }, async (client) => {
-      const tree = await readClusterTree(client)
-      const znode = chainNamed(tree, chain)
+      const tree = await readClusterMetadata(client)
+      const znode = requireChainByName(tree, chain)
       const seed = tree.servers.get(to)
-      note(candidatesText(tree, znode))
+      printToStderr(formatResetCandidates(tree, znode))
       if (seed === undefined)
-        throw new Error(`${to} is not registered (${knownServers(tree)}): start it first`)
+        throw new Error(`${to} is not registered (${describeRegisteredServers(tree)}): start it first`)
       const order: ResetOrder = { server: asServerId(to), incarnation: seed.incarnation }
-      const outcome = foresee(tree, znode, order)
+      const outcome = predictChainReset(tree, znode, order)
       if ('refused' in outcome) throw new Error(outcome.refused)
-      note(`\nACKNOWLEDGED WRITES MAY BE LOST.\n${outcome.reason}.\n`)
+      printToStderr(`\nACKNOWLEDGED WRITES MAY BE LOST.\n${outcome.reason}.\n`)
       if (!yes) await confirm(chain)
-      await writeOrder(client, resetPath(chain), JSON.stringify(order))
+      await submitManagerOrder(client, resetPath(chain), JSON.stringify(order))
       await untilTaken(client, chain)
       const { config = null } = (await readChain(client, chain)) ?? {}
-      if (config === null || config.epoch < outcome.config.epoch || memberOf(config, order.server) === null) {
+      if (
+        config === null ||
+        config.epoch < outcome.config.epoch ||
+        findMember(config, order.server) === null
+      ) {
         throw new Error(`the manager has refused: its log says why; ${chain} is as it was`)
       }
-      say(`${chain}, epoch ${config.epoch}: ${membersText(config.members, config.joining)}`)
+      printToStdout(`${chain}, epoch ${config.epoch}: ${formatChainMembers(config.members, config.joining)}`)
     })
   },
 })
@@ -66,11 +75,11 @@ export const resetCommand = command({
  */
 async function untilTaken(client: CoordinatorClient, chain: string): Promise<void> {
   const path = resetPath(chain)
-  interrupted().then(() => {
-    note(`The order stands; catenary znode delete ${path} takes it back`)
+  waitForInterrupt().then(() => {
+    printToStderr(`The order stands; catenary znode delete ${path} takes it back`)
     process.exit(130)
   })
-  note('The order is given; waiting for the manager.')
+  printToStderr('The order is given; waiting for the manager.')
   await new Promise<void>((resolve) => {
     const stop = client.watchData(path, (znode) => {
       if (znode !== null) return
@@ -81,7 +90,7 @@ async function untilTaken(client: CoordinatorClient, chain: string): Promise<voi
 }
 
 /** Lists all servers with the data that they have of the chain, the most complete first. */
-export function candidatesText(tree: ClusterTree, { chain, config }: ChainZnode): string {
+export function formatResetCandidates(tree: ClusterMetadata, { chain, config }: ChainZnode): string {
   const rows = [...tree.servers.values()].map((server) => {
     const held = server.holds[asChainId(chain)]
     const member = config?.members.find((other) => other.server === server.server)
@@ -113,8 +122,8 @@ export function candidatesText(tree: ClusterTree, { chain, config }: ChainZnode)
     ]),
   ]
   return [
-    `${chain}${config === null ? ': no configuration' : `, epoch ${config.epoch}: ${membersText(config.members, config.joining)}`}`,
-    table(['server', 'last', 'of epoch', 'commit', 'in the chain'], cells),
+    `${chain}${config === null ? ': no configuration' : `, epoch ${config.epoch}: ${formatChainMembers(config.members, config.joining)}`}`,
+    formatTable(['server', 'last', 'of epoch', 'commit', 'in the chain'], cells),
   ].join('\n')
 }
 
@@ -127,10 +136,14 @@ const roleText = (role: string, unreadable?: number) =>
  * Predicts the result of resetting a chain, by running the chain manager's own code on a copy of the
  * cluster's state.
  */
-export function foresee(tree: ClusterTree, { chain, config, dataVersion }: ChainZnode, order: ResetOrder) {
+export function predictChainReset(
+  tree: ClusterMetadata,
+  { chain, config, dataVersion }: ChainZnode,
+  order: ResetOrder,
+) {
   const index = tree.chains.findIndex((other) => other.chain === chain)
   const chainView = { config, dataVersion, reports: [], reset: order }
-  return resetChain(managerView(tree), asChainId(chain), chainView, index)
+  return resetChain(buildManagerView(tree), asChainId(chain), chainView, index)
 }
 
 async function confirm(chain: string): Promise<void> {

@@ -1,65 +1,67 @@
 /** Commands that change which coordinators form the ensemble (their Raft group). */
 import type { Reconfiguration } from '../../../client/coordinator/api.ts'
-import { configOf } from '../../../coordinator/znodes/ensemble-rows.ts'
-import { command } from '../../command.ts'
+import { parseEnsembleConfig } from '../../../coordinator/znodes/ensemble-rows.ts'
+import { defineCommand } from '../../command.ts'
 import {
-  configJson,
-  configText,
-  joiningText,
-  memberOptions,
-  numberOf,
+  ensembleConfigToJson,
+  ensembleMemberOptions,
+  formatEnsembleConfig,
+  formatReconfigMember,
+  parseCoordinatorNumber,
 } from '../../coordinators/ensemble-members.ts'
-import { flag, required } from '../../options/option-kinds.ts'
-import { say, sayJson } from '../../output/print.ts'
+import { flagOption, requiredString } from '../../options/option-kinds.ts'
+import { printJson, printToStdout } from '../../output/print.ts'
 import { type EnsembleArguments, withEnsemble } from '../../target/connect-coordinators.ts'
 
-export const addCoordinatorCommand = command({
+export const addCoordinatorCommand = defineCommand({
   command: 'add <member>',
   describe: 'Add a member to the ensemble: it gets the log, and its vote once it has caught up',
   positionals: {
-    member: required('The new member, which already runs with --join: id=host:peerPort:clientPort'),
+    member: requiredString('The new member, which already runs with --join: id=host:peerPort:clientPort'),
   },
   options: {
-    observer: flag('Add it as an observer, which serves clients but never votes'),
-    ...memberOptions,
+    observer: flagOption('Add it as an observer, which serves clients but never votes'),
+    ...ensembleMemberOptions,
   },
   examples: {
     '$0 coordinator add coordinator-4=127.0.0.1:2884:2184': 'after that one was started',
   },
   handler: (args) =>
-    changeEnsemble(args, { joining: joiningText(args.member, args.observer ? 'observer' : 'participant') }),
+    changeEnsemble(args, {
+      joining: formatReconfigMember(args.member, args.observer ? 'observer' : 'participant'),
+    }),
 })
 
-export const removeCoordinatorCommand = command({
+export const removeCoordinatorCommand = defineCommand({
   command: 'remove <member>',
   describe: 'Remove a member from the ensemble, dead or alive; stop its process afterwards',
   positionals: {
-    member: required('Id or number of the member, as in coordinator-3'),
+    member: requiredString('Id or number of the member, as in coordinator-3'),
   },
-  options: memberOptions,
+  options: ensembleMemberOptions,
   examples: {
     '$0 coordinator remove coordinator-3': 'the others go on without it',
   },
-  handler: (args) => changeEnsemble(args, { leaving: String(numberOf(args.member)) }),
+  handler: (args) => changeEnsemble(args, { leaving: String(parseCoordinatorNumber(args.member)) }),
 })
 
-export const replaceCoordinatorCommand = command({
+export const replaceCoordinatorCommand = defineCommand({
   command: 'replace <member> <by>',
   describe: 'Replace a member; the new one votes before the old one leaves',
   positionals: {
-    member: required('Id or number of the old member'),
-    by: required(
+    member: requiredString('Id or number of the old member'),
+    by: requiredString(
       'The new member, with another number, which already runs with --join: id=host:peerPort:clientPort',
     ),
   },
-  options: memberOptions,
+  options: ensembleMemberOptions,
   examples: {
     '$0 coordinator replace coordinator-3 coordinator-4=127.0.0.1:2884:2184': '',
   },
   handler: (args) =>
     changeEnsemble(args, {
-      joining: joiningText(args.by, 'participant'),
-      leaving: String(numberOf(args.member)),
+      joining: formatReconfigMember(args.by, 'participant'),
+      leaving: String(parseCoordinatorNumber(args.member)),
     }),
 })
 
@@ -69,9 +71,9 @@ type ChangeArguments = EnsembleArguments & { readonly json: boolean }
 function changeEnsemble(args: ChangeArguments, change: Reconfiguration): Promise<void> {
   return withEnsemble(args, async (client) => {
     const { data } = await client.reconfig(change)
-    const config = configOf(new TextDecoder().decode(data))
+    const config = parseEnsembleConfig(new TextDecoder().decode(data))
     if (config === null) throw new Error('the coordinators answered with no configuration')
-    if (args.json) sayJson(configJson(config))
-    else say(configText(config))
+    if (args.json) printJson(ensembleConfigToJson(config))
+    else printToStdout(formatEnsembleConfig(config))
   })
 }

@@ -1,45 +1,45 @@
 import { parseServers } from '../../../client/coordinator/addresses.ts'
 import type { EnsembleConfig } from '../../../coordinator/znodes/ensemble-rows.ts'
-import { addressText } from '../../../protocol/address.ts'
-import { command } from '../../command.ts'
+import { formatAddress } from '../../../protocol/address.ts'
+import { defineCommand } from '../../command.ts'
 import {
-  clientAddressesOf,
-  configJson,
-  configText,
-  memberOptions,
-  readConfig,
+  ensembleClientAddresses,
+  ensembleConfigToJson,
+  ensembleMemberOptions,
+  formatEnsembleConfig,
+  readEnsembleConfig,
 } from '../../coordinators/ensemble-members.ts'
-import { lookAtMembers, type SeenMember } from '../../coordinators/member-states.ts'
-import { fail, say, sayJson, table } from '../../output/print.ts'
-import { coordinatorsOf, withSession } from '../../target/connect-coordinators.ts'
-import { type Located, locate } from '../../target/locate.ts'
-import { targetOf } from '../../target/target.ts'
+import { type CoordinatorProbeResult, probeCoordinators } from '../../coordinators/member-states.ts'
+import { formatTable, printJson, printToStdout, reportFailure } from '../../output/print.ts'
+import { requireCoordinatorAddresses, withCoordinatorSession } from '../../target/connect-coordinators.ts'
+import { type DiscoveredTarget, discoverCluster } from '../../target/discover-cluster.ts'
+import { resolveClusterTarget } from '../../target/target.ts'
 
-export const listCoordinatorsCommand = command({
+export const listCoordinatorsCommand = defineCommand({
   command: 'list',
   describe: 'Show the members of the ensemble, and which of them answer',
-  options: memberOptions,
+  options: ensembleMemberOptions,
   examples: {
     '$0 coordinator list': '',
     '$0 coordinator list --coordinator 10.0.0.1:2181': 'while no data server answers',
   },
   handler: async (args) => {
-    const target = await locate(targetOf(args))
+    const target = await discoverCluster(resolveClusterTarget(args))
     const { tls } = target
-    const named = await lookAtMembers(parseServers(coordinatorsOf(target)).addresses, tls)
+    const named = await probeCoordinators(parseServers(requireCoordinatorAddresses(target)).addresses, tls)
     if (!named.some(({ serves }) => serves)) return showWithoutMajority(named, args.json)
-    const config = await withSession(target, args, readConfig)
-    const others = clientAddressesOf(config).filter(
-      (address) => !named.some(({ client }) => client === addressText(address)),
+    const config = await withCoordinatorSession(target, args, readEnsembleConfig)
+    const others = ensembleClientAddresses(config).filter(
+      (address) => !named.some(({ client }) => client === formatAddress(address)),
     )
-    const seen = [...named, ...(await lookAtMembers(others, tls))]
+    const seen = [...named, ...(await probeCoordinators(others, tls))]
     show(config, seen, args.json)
     await warnOfOthers(target, config, seen)
   },
 })
 
 const ANSWER_MS = 3000
-const rowsOf = (config: EnsembleConfig) => JSON.stringify(configJson(config).members)
+const rowsOf = (config: EnsembleConfig) => JSON.stringify(ensembleConfigToJson(config).members)
 
 /**
  * Warns if the coordinators that we know belong to more than one ensemble (Raft group). That can
@@ -47,18 +47,18 @@ const rowsOf = (config: EnsembleConfig) => JSON.stringify(configJson(config).mem
  * other clients could connect to either.
  */
 async function warnOfOthers(
-  target: Located,
+  target: DiscoveredTarget,
   config: EnsembleConfig,
-  seen: readonly SeenMember[],
+  seen: readonly CoordinatorProbeResult[],
 ): Promise<void> {
   const serving = seen.filter(({ serves }) => serves)
   // Ask each one whatever its cluster is, because a foreign one is what we look for.
   const { clusterId: _, ...anyCluster } = target
-  const ask = ({ client }: SeenMember) =>
-    withSession(
+  const ask = ({ client }: CoordinatorProbeResult) =>
+    withCoordinatorSession(
       { ...anyCluster, ticket: null, coordinators: [client], timeoutMs: ANSWER_MS },
       {},
-      readConfig,
+      readEnsembleConfig,
     ).catch(() => null)
   const configs = await Promise.all(serving.map(ask))
   const foreign = serving.filter((_, i) => {
@@ -66,7 +66,7 @@ async function warnOfOthers(
     return other != null && rowsOf(other) !== rowsOf(config)
   })
   if (foreign.length === 0) return
-  fail(
+  reportFailure(
     `there are several ensembles: ${foreign.map(({ client }) => client).join(', ')} ${foreign.length > 1 ? 'belong' : 'belongs'} to another one than is shown here. \`catenary chain list --coordinator ...\` tells which serves the cluster. Stop the members of the other one, empty their directories, and add them with --join`,
   )
 }
@@ -75,21 +75,21 @@ async function warnOfOthers(
  * Prints only the coordinators that an option or a data server names. The full list of coordinators cannot be
  * read while they have no leader.
  */
-function showWithoutMajority(members: readonly SeenMember[], json: boolean): void {
+function showWithoutMajority(members: readonly CoordinatorProbeResult[], json: boolean): void {
   const rows = members.map(({ client, state }) => [client, state])
-  if (json) sayJson({ majority: false, members })
-  else say(table(['clients', 'state'], rows))
+  if (json) printJson({ majority: false, members })
+  else printToStdout(formatTable(['clients', 'state'], rows))
   const count = members.filter(({ answers }) => answers).length
-  fail(
+  reportFailure(
     `no majority: ${count} of the ${members.length} known coordinators answer, and none has a leader. Start the others. If they are lost for good, \`catenary coordinator recover --help\``,
   )
 }
 
-function show(config: EnsembleConfig, seen: readonly SeenMember[], json: boolean): void {
+function show(config: EnsembleConfig, seen: readonly CoordinatorProbeResult[], json: boolean): void {
   const stateOf = (address: string) => seen.find(({ client }) => client === address)?.state ?? 'was not asked'
-  if (!json) return say(configText(config, stateOf))
-  const { version, members } = configJson(config)
-  sayJson({
+  if (!json) return printToStdout(formatEnsembleConfig(config, stateOf))
+  const { version, members } = ensembleConfigToJson(config)
+  printJson({
     version,
     majority: true,
     members: members.map((one) => ({ ...one, state: stateOf(one.client) })),

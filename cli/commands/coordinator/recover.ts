@@ -1,22 +1,26 @@
 import type { InferredOptionTypes } from 'yargs'
-import { describe } from '../../../chain/configuration.ts'
-import { readOldTree, writeTree } from '../../../coordinator/manager-process/write-tree.ts'
-import { addressesOf } from '../../../coordinator/process/member-addresses.ts'
-import { foundNewEnsemble } from '../../../coordinator/process/new-ensemble.ts'
-import { addressText } from '../../../protocol/address.ts'
-import { command } from '../../command.ts'
-import { flag, text } from '../../options/option-kinds.ts'
+import { chainConfigSummary } from '../../../chain/configuration.ts'
+import { readOldTree, writeRecoveredTree } from '../../../coordinator/manager-process/write-tree.ts'
+import { parseMemberAddresses } from '../../../coordinator/process/member-addresses.ts'
+import { createNewEnsemble } from '../../../coordinator/process/new-ensemble.ts'
+import { formatAddress } from '../../../protocol/address.ts'
+import { defineCommand } from '../../command.ts'
+import { flagOption, stringOption } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
 import { coordinatorOption } from '../../options/shared-options.ts'
 import { refuseOptions } from '../../options/unused-options.ts'
-import { say, sayJson, table } from '../../output/print.ts'
-import { actAsOwnerOf } from '../../recover/directory-owner.ts'
-import { hearServers, hearUnled, newestOf } from '../../recover/from-servers.ts'
-import { reviseTree } from '../../recover/kept-tree.ts'
+import { formatTable, printJson, printToStdout } from '../../output/print.ts'
+import { actAsDirectoryOwner } from '../../recover/directory-owner.ts'
+import {
+  chooseNewestClusterState,
+  surveyServers,
+  waitUntilServersLoseCoordinators,
+} from '../../recover/from-servers.ts'
+import { updateSurvivingTree } from '../../recover/surviving-tree.ts'
 import { withEnsemble } from '../../target/connect-coordinators.ts'
 import { jsonOption } from '../../target/connect-store.ts'
 import { targetOptions } from '../../target/options.ts'
-import { targetOf } from '../../target/target.ts'
+import { resolveClusterTarget } from '../../target/target.ts'
 
 /** A recovery finds nothing by itself: the operator names the servers and the new coordinators. */
 const { url: _url, servers: _servers, 'cluster-id': _clusterId, ...loginOptions } = targetOptions
@@ -30,13 +34,15 @@ const options = {
     describe:
       'If ALL coordinators are lost: native addresses of the data servers, comma-separated. New, empty coordinators get the state that these servers know',
   },
-  'force-new-cluster': flag(
+  'force-new-cluster': flagOption(
     'If MOST coordinators are lost: turn a remaining, stopped one (--id and --data) into an ensemble of one',
   ),
-  id: text('With --force-new-cluster: name of that coordinator'),
-  data: text('With --force-new-cluster: its data directory'),
-  force: flag('Go on even if a silent data server may have acknowledged writes that no other has'),
-  overwrite: flag('With --from-servers: replace the tree of another cluster that uses these coordinators'),
+  id: stringOption('With --force-new-cluster: name of that coordinator'),
+  data: stringOption('With --force-new-cluster: its data directory'),
+  force: flagOption('Go on even if a silent data server may have acknowledged writes that no other has'),
+  overwrite: flagOption(
+    'With --from-servers: replace the tree of another cluster that uses these coordinators',
+  ),
   ...jsonOption,
   ...coordinatorOption,
   ...loginOptions,
@@ -44,7 +50,7 @@ const options = {
 
 type Arguments = InferredOptionTypes<typeof options>
 
-export const recoverCoordinatorsCommand = command({
+export const recoverCoordinatorsCommand = defineCommand({
   command: 'recover',
   describe: 'Recover the coordinators after most or all of them were lost for good',
   options,
@@ -71,29 +77,29 @@ async function fromServers(args: Arguments): Promise<void> {
     { ...args, servers, endless: true },
     async (client, target) => {
       const old = await readOldTree(client)
-      let heard = await hearServers(target)
+      let heard = await surveyServers(target)
       const there = old.cluster?.options ?? null
       const isTheirs = heard.statuses.some(({ clusterId }) => clusterId === there?.clusterId)
       if (there !== null && !isTheirs && old.chains.length > 0 && !args.overwrite)
         throw new Error(
           `the coordinators serve another cluster (${there.clusterId}), which has chains: nothing was changed. Name others with --coordinator; or add --overwrite, if nothing of that cluster is needed`,
         )
-      if (!isTheirs) heard = await hearUnled(target)
+      if (!isTheirs) heard = await waitUntilServersLoseCoordinators(target)
       const configurations = old.chains.flatMap(({ config }) => (config === null ? [] : [config]))
       const kept = there === null || !isTheirs ? null : { options: there, configurations }
-      const newest = newestOf(heard, kept, args.force)
-      return { recovered: newest, written: await writeTree(client, old, newest) }
+      const newest = chooseNewestClusterState(heard, kept, args.force)
+      return { recovered: newest, written: await writeRecoveredTree(client, old, newest) }
     },
   )
-  if (args.json) return sayJson({ ...recovered, written: written.map(({ chain }) => chain) })
+  if (args.json) return printJson({ ...recovered, written: written.map(({ chain }) => chain) })
   const rows = recovered.configurations.map((config) => [
     config.chain,
     config.epoch,
-    describe(config),
+    chainConfigSummary(config),
     written.includes(config) ? 'recovered' : 'was there',
   ])
-  say(table(['chain', 'epoch', 'members', ''], rows))
-  say(
+  printToStdout(formatTable(['chain', 'epoch', 'members', ''], rows))
+  printToStdout(
     `the coordinators have the tree of the cluster ${recovered.options.clusterId}. \`catenary chain list\` shows how its chains come back, and \`catenary restore FILE --tree\` brings back users from a backup`,
   )
 }
@@ -106,24 +112,24 @@ async function forceNewCluster(args: Arguments): Promise<void> {
   // If we run as root, act as the owner of the coordinator's directory, so that the coordinator can read the
   // files that we write. We switch back to root to read secrets and keys, because the owner may not be
   // allowed to read them.
-  let restoreRights = actAsOwnerOf(dataPath)
-  const founded = await foundNewEnsemble({
+  let restoreRights = actAsDirectoryOwner(dataPath)
+  const founded = await createNewEnsemble({
     id,
     dataPath,
     revise: async (tree) => {
       restoreRights()
-      await reviseTree(tree, targetOf({ ...args, servers }), args.force)
-      restoreRights = actAsOwnerOf(dataPath)
+      await updateSurvivingTree(tree, resolveClusterTarget({ ...args, servers }), args.force)
+      restoreRights = actAsDirectoryOwner(dataPath)
     },
   }).finally(() => restoreRights())
-  if (args.json) return sayJson(founded)
+  if (args.json) return printJson(founded)
   const { member, left, znodes } = founded
-  const client = addressesOf(member)?.client
-  say(
-    `${id} is an ensemble of its own now, with ${znodes} znodes. Start it as before; \`catenary coordinator add\` lets it grow again${client ? `, by --coordinator ${addressText(client)}` : ''}`,
+  const client = parseMemberAddresses(member)?.client
+  printToStdout(
+    `${id} is an ensemble of its own now, with ${znodes} znodes. Start it as before; \`catenary coordinator add\` lets it grow again${client ? `, by --coordinator ${formatAddress(client)}` : ''}`,
   )
   if (left.length > 0)
-    say(
+    printToStdout(
       `${left.join(' and ')} no longer ${left.length > 1 ? 'belong' : 'belongs'} to it: never start ${left.length > 1 ? 'them' : 'it'} again with the old ${left.length > 1 ? 'directories' : 'directory'}`,
     )
 }

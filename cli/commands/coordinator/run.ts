@@ -1,72 +1,93 @@
 import type { InferredOptionTypes } from 'yargs'
 import { PLANNER_LIMITS } from '../../../coordinator/manager/limits.ts'
-import { sessionBounds } from '../../../coordinator/process/listener-limits.ts'
+import { sessionTimeoutBounds } from '../../../coordinator/process/listener-limits.ts'
 import type { ListenerSettings } from '../../../coordinator/process/options.ts'
-import { DEFAULT_WORDS, FOUR_LETTER_WORDS } from '../../../coordinator/zookeeper/four-letter-words.ts'
-import { PACKET_BYTES_MOST } from '../../../protocol/zookeeper/frames.ts'
-import { command } from '../../command.ts'
-import { parseMembers } from '../../coordinators/ensemble-members.ts'
-import { wholeWithin } from '../../options/number-ranges.ts'
-import { insecureOption, refuseOpenBind } from '../../options/open-binds.ts'
-import { flagOn, number, numberOr, required, text, textOr } from '../../options/option-kinds.ts'
-import { formerSecretOf, formerSecretOption, secretOf, secretOption } from '../../options/secret-option.ts'
+import {
+  DEFAULT_FOUR_LETTER_WORDS,
+  FOUR_LETTER_WORDS,
+} from '../../../coordinator/zookeeper/four-letter-words.ts'
+import { PACKET_BYTES_CEILING } from '../../../protocol/zookeeper/frames.ts'
+import { defineCommand } from '../../command.ts'
+import { parseEnsembleMembers } from '../../coordinators/ensemble-members.ts'
+import { requireIntegerInRange } from '../../options/number-ranges.ts'
+import { insecureOption, refuseInsecureBind } from '../../options/open-binds.ts'
+import {
+  flagOptionDefaultOn,
+  numberOption,
+  numberOptionWithDefault,
+  requiredString,
+  stringOption,
+  stringOptionWithDefault,
+} from '../../options/option-kinds.ts'
+import {
+  formerSecretOption,
+  readFormerSecretOption,
+  readSecretOption,
+  secretOption,
+} from '../../options/secret-option.ts'
 import {
   clusterOption,
-  clusterShapeOf,
-  clusterShapeOptions,
   logOption,
-  splitList,
+  newClusterOptions,
+  parseNewClusterOptions,
+  splitCommaList,
   transportOption,
 } from '../../options/shared-options.ts'
-import { serverTlsOptions, tlsFilesOf } from '../../options/tls-options.ts'
+import { parseTlsFileOptions, serverTlsOptions } from '../../options/tls-options.ts'
 import { refuseOptions } from '../../options/unused-options.ts'
 import { runUntilSignal } from '../../run-until-signal.ts'
 
 const options = {
-  id: required('Name of this member; ends in its number, for example coordinator-1'),
-  data: required('Data directory, which no other process uses'),
-  members: required(
+  id: requiredString('Name of this member; ends in its number, for example coordinator-1'),
+  data: requiredString('Data directory, which no other process uses'),
+  members: requiredString(
     'All members, the same list at each: id=host:peerPort:clientPort, comma-separated. With --join: only this one. A member that is alone takes a free port for 0',
   ),
-  join: text(
+  join: stringOption(
     'Client addresses of an existing ensemble. This member waits until `catenary coordinator add` adds it',
   ),
-  'http-port': numberOr(9001, 'Port of /healthz, /readyz, /metrics and /status; 0 takes a free one'),
-  'tick-time': numberOr(500, 'ZooKeeper’s tickTime in milliseconds. A session timeout has at least 2 ticks'),
-  'min-session-timeout': number('Shortest session timeout in milliseconds [default: 2 ticks]'),
-  'max-session-timeout': number(
+  'http-port': numberOptionWithDefault(
+    9001,
+    'Port of /healthz, /readyz, /metrics and /status; 0 takes a free one',
+  ),
+  'tick-time': numberOptionWithDefault(
+    500,
+    'ZooKeeper’s tickTime in milliseconds. A session timeout has at least 2 ticks',
+  ),
+  'min-session-timeout': numberOption('Shortest session timeout in milliseconds [default: 2 ticks]'),
+  'max-session-timeout': numberOption(
     'Longest session timeout in milliseconds [default: 20 ticks, and at least 40000]',
   ),
-  'max-client-connections': numberOr(
+  'max-client-connections': numberOptionWithDefault(
     60,
     'ZooKeeper’s maxClientCnxns: connections of one address; 0 means any number',
   ),
-  'jute-max-buffer': numberOr(
+  'jute-max-buffer': numberOptionWithDefault(
     1_048_575,
     'ZooKeeper’s jute.maxbuffer: longest packet of a client in bytes, at most 16777216. It must be the same at all members',
   ),
-  'four-letter-words': textOr(
-    DEFAULT_WORDS.join(','),
+  'four-letter-words': stringOptionWithDefault(
+    DEFAULT_FOUR_LETTER_WORDS.join(','),
     'ZooKeeper’s 4lw.commands.whitelist: answered words, comma-separated; * means all',
   ),
-  'super-digest': text(
+  'super-digest': stringOption(
     'ZooKeeper’s superDigest: user:digest of an administrator who may do everything [default: nobody]',
   ),
-  'extended-types': flagOn('ZooKeeper’s extendedTypesEnabled: clients may create TTL znodes'),
-  'container-check-interval': numberOr(
+  'extended-types': flagOptionDefaultOn('ZooKeeper’s extendedTypesEnabled: clients may create TTL znodes'),
+  'container-check-interval': numberOptionWithDefault(
     60_000,
     'ZooKeeper’s znode.container.checkIntervalMs: interval for deleting unused containers and TTL znodes',
   ),
-  'max-tree-bytes': numberOr(
+  'max-tree-bytes': numberOptionWithDefault(
     536_870_912,
     'Memory limit for all znodes in bytes. Beyond it, only the cluster itself can add data',
   ),
-  manager: flagOn('Take part in the election of the manager'),
-  'gather-time': numberOr(
+  manager: flagOptionDefaultOn('Take part in the election of the manager'),
+  'gather-time': numberOptionWithDefault(
     PLANNER_LIMITS.gatherMs,
     'For a new cluster: milliseconds for which the manager waits for more servers before it creates the chains',
   ),
-  ...clusterShapeOptions,
+  ...newClusterOptions,
   ...clusterOption,
   ...transportOption,
   ...secretOption,
@@ -76,7 +97,7 @@ const options = {
   ...logOption,
 } as const
 
-export const runCoordinatorCommand = command({
+export const runCoordinatorCommand = defineCommand({
   command: 'run',
   aliases: ['$0'],
   describe: 'Run a member of the coordinator ensemble: Raft, znodes, ZooKeeper’s client protocol',
@@ -92,13 +113,13 @@ export const runCoordinatorCommand = command({
   handler: async (args) => {
     if (!args.manager)
       refuseOptions(
-        [...Object.keys(clusterShapeOptions), 'gather-time'],
+        [...Object.keys(newClusterOptions), 'gather-time'],
         'is for the manager, and does nothing beside --no-manager',
       )
-    const manager = args.manager ? clusterShapeOf(args) : null
-    const members = parseMembers(args.members, '--members')
+    const manager = args.manager ? parseNewClusterOptions(args) : null
+    const members = parseEnsembleMembers(args.members, '--members')
     const host = members.find((member) => member.id === args.id)?.host ?? '127.0.0.1'
-    await refuseOpenBind(args, host, '--members: the host of this one,')
+    await refuseInsecureBind(args, host, '--members: the host of this one,')
     return runUntilSignal(args['log-level'], async (logger) => {
       const { startCoordinatorProcess } = await import('../../../coordinator/process/coordinator-process.ts')
       return startCoordinatorProcess({
@@ -110,10 +131,10 @@ export const runCoordinatorCommand = command({
         clusterName: args.cluster,
         transport: args.transport,
         limits: limitsOf(args),
-        secret: secretOf(args),
-        tls: tlsFilesOf(args),
-        formerSecret: formerSecretOf(args),
-        join: args.join === undefined ? null : splitList(args.join),
+        secret: readSecretOption(args),
+        tls: parseTlsFileOptions(args),
+        formerSecret: readFormerSecretOption(args),
+        join: args.join === undefined ? null : splitCommaList(args.join),
         manager,
         gatherMs: args['gather-time'],
         logger,
@@ -130,9 +151,9 @@ const INT32_MAX = 0x7fffffff
  */
 function limitsOf(args: InferredOptionTypes<typeof options>): ListenerSettings {
   const whole = (name: keyof typeof args, min = 1, max = INT32_MAX) =>
-    wholeWithin(Number(args[name]), `--${name}`, min, max)
+    requireIntegerInRange(Number(args[name]), `--${name}`, min, max)
   const tickMs = whole('tick-time')
-  const { minMs, maxMs } = sessionBounds({
+  const { minMs, maxMs } = sessionTimeoutBounds({
     zookeeperTickMs: tickMs,
     ...(args['min-session-timeout'] !== undefined && { minSessionTimeoutMs: whole('min-session-timeout') }),
     ...(args['max-session-timeout'] !== undefined && { maxSessionTimeoutMs: whole('max-session-timeout') }),
@@ -141,7 +162,7 @@ function limitsOf(args: InferredOptionTypes<typeof options>): ListenerSettings {
     throw new Error(
       `--min-session-timeout ${minMs} is above --max-session-timeout ${maxMs}: lower the one or raise the other`,
     )
-  const words = splitList(args['four-letter-words'])
+  const words = splitCommaList(args['four-letter-words'])
   const unknown = words.find((word) => word !== '*' && !FOUR_LETTER_WORDS.includes(word))
   if (unknown !== undefined)
     throw new Error(
@@ -157,7 +178,7 @@ function limitsOf(args: InferredOptionTypes<typeof options>): ListenerSettings {
     minSessionTimeoutMs: minMs,
     maxSessionTimeoutMs: maxMs,
     maxClientConnections: whole('max-client-connections', 0),
-    packetBytesMax: whole('jute-max-buffer', 1024, PACKET_BYTES_MOST),
+    packetBytesMax: whole('jute-max-buffer', 1024, PACKET_BYTES_CEILING),
     treeBytesMax: whole('max-tree-bytes', 1, Number.MAX_SAFE_INTEGER),
     fourLetterWords: words,
     ...(superDigest === undefined ? {} : { superDigest }),

@@ -1,38 +1,47 @@
 import { accessSync, constants } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { DEFAULT_PORTS, type NodePorts, PORT_NAMES } from '../../../launcher/node/node-directory.ts'
-import { command } from '../../command.ts'
-import { wholeWithin } from '../../options/number-ranges.ts'
-import { number, required, text, textOr } from '../../options/option-kinds.ts'
+import { defineCommand } from '../../command.ts'
+import { requireIntegerInRange } from '../../options/number-ranges.ts'
+import {
+  numberOption,
+  requiredString,
+  stringOption,
+  stringOptionWithDefault,
+} from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
 import { logOption } from '../../options/shared-options.ts'
-import { serverTlsOptions, tlsFilesOf } from '../../options/tls-options.ts'
-import { say } from '../../output/print.ts'
-import { readableLog } from '../../output/readable-log.ts'
+import { parseTlsFileOptions, serverTlsOptions } from '../../options/tls-options.ts'
+import { printToStdout } from '../../output/print.ts'
+import { createPrettyLogStream } from '../../output/readable-log.ts'
 import { runUntilSignal } from '../../run-until-signal.ts'
 
 const port = (name: keyof NodePorts, describe: string) =>
-  ({ ...number(describe), requiresArg: true, defaultDescription: String(DEFAULT_PORTS[name]) }) as const
+  ({ ...numberOption(describe), requiresArg: true, defaultDescription: String(DEFAULT_PORTS[name]) }) as const
 
-export const runNodeCommand = command({
+export const runNodeCommand = defineCommand({
   command: 'run',
   aliases: ['$0'],
   describe: 'Found a cluster, join one, or start a node again',
   options: {
-    data: required('Data directory: empty for a new node'),
-    host: required('Address or name under which other machines reach this one; it cannot change later'),
-    join: text('Token of the cluster to join. A restart does not need it'),
-    'join-file': text('File with that token. The node waits until the file exists and the cluster answers'),
-    'token-file': text('File in which this node keeps a valid token, for the --join-file of others'),
-    zone: textOr('', 'Failure domain: a chain is spread over zones'),
-    site: text('Data centre or region: a chain keeps the members of one site next to each other'),
+    data: requiredString('Data directory: empty for a new node'),
+    host: requiredString('Address or name under which other machines reach this one; it cannot change later'),
+    join: stringOption('Token of the cluster to join. A restart does not need it'),
+    'join-file': stringOption(
+      'File with that token. The node waits until the file exists and the cluster answers',
+    ),
+    'token-file': stringOption('File in which this node keeps a valid token, for the --join-file of others'),
+    zone: stringOptionWithDefault('', 'Failure domain: a chain is spread over zones'),
+    site: stringOption('Data centre or region: a chain keeps the members of one site next to each other'),
     port: port('port', 'Port for clients and for the other servers'),
     'http-port': port('http-port', 'Port of /readyz, /metrics and /status, and for nodes that join'),
     'redis-port': port('redis-port', 'Port for clients of Redis'),
     'coordinator-port': port('coordinator-port', 'Port for clients of the coordinator'),
     'peer-port': port('peer-port', 'Port for the other coordinators'),
     'coordinator-http-port': port('coordinator-http-port', 'Port of the coordinator’s /metrics and /status'),
-    'former-secret-file': text('After cluster.secret in --data was replaced: file with the previous secret'),
+    'former-secret-file': stringOption(
+      'After cluster.secret in --data was replaced: file with the previous secret',
+    ),
     ...serverTlsOptions,
     'log-level': {
       choices: logOption['log-level'].choices,
@@ -49,10 +58,10 @@ export const runNodeCommand = command({
     if (token !== undefined && file !== undefined)
       throw new UsageError('give --join or --join-file, not both')
     if (args.data === '') throw new UsageError('--data: name a directory')
-    for (const name of PORT_NAMES) wholeWithin(args[name] ?? 0, `--${name}`, 0, 65_535)
+    for (const name of PORT_NAMES) requireIntegerInRange(args[name] ?? 0, `--${name}`, 0, 65_535)
     if (tokenFile !== null) checkWritable(tokenFile, args.data)
-    const tls = tlsFilesOf(args)
-    const log = level === undefined ? readableLog() : process.stderr
+    const tls = parseTlsFileOptions(args)
+    const log = level === undefined ? createPrettyLogStream() : process.stderr
     const fromFile = file === undefined ? null : { file }
     const start: Parameters<typeof runUntilSignal>[1] = async (logger) => {
       const { startNode } = await import('../../../launcher/node/start-node.ts')
@@ -69,7 +78,7 @@ export const runNodeCommand = command({
         program: process.argv[1] ?? '',
         logger,
         log,
-        say,
+        say: printToStdout,
       })
     }
     return runUntilSignal(level ?? 'warn', start, log)

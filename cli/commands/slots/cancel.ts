@@ -1,35 +1,39 @@
 import { cancelSlotOrders } from '../../../coordinator/manager-process/chain-orders.ts'
-import { rangesText } from '../../../protocol/slots.ts'
-import { type ClusterTree, readClusterTree } from '../../cluster/cluster-tree.ts'
-import { waitFor } from '../../cluster/wait-for.ts'
-import { command } from '../../command.ts'
-import { flag } from '../../options/option-kinds.ts'
-import { say } from '../../output/print.ts'
+import { formatSlotRanges } from '../../../protocol/slots.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../cluster/cluster-tree.ts'
+import { waitForClusterState } from '../../cluster/wait-for.ts'
+import { defineCommand } from '../../command.ts'
+import { flagOption } from '../../options/option-kinds.ts'
+import { printToStdout } from '../../output/print.ts'
 import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
 
-export const cancelCommand = command({
+export const cancelSlotMoveCommand = defineCommand({
   command: 'cancel',
   describe: 'Take back the move of slots that is under way, and all orders to move slots',
-  options: { wait: flag('Wait until no slots move any more'), ...ensembleOptions },
+  options: { wait: flagOption('Wait until no slots move any more'), ...ensembleOptions },
   examples: { '$0 slots cancel --wait': 'returns once the old chain serves the slots again' },
   epilogue:
     'Slots that have already arrived stay with their new chain. A chain that is being removed, and still has slots, stays in the cluster. The manager takes the move back, so this needs the coordinators.',
   handler: async (args) => {
     await withEnsemble({ ...args, endless: args.wait }, async (client) => {
-      const { slotOrders } = await readClusterTree(client)
+      const { slotOrders } = await readClusterMetadata(client)
       const { orders, kept } = await cancelSlotOrders(client)
       for (const { name, to, slots } of slotOrders)
-        if (orders.includes(name)) say(`${name} is cancelled: ${to} was to get ${rangesText(slots)}`)
-      for (const chain of kept) say(`${chain} is no longer being removed, because it still has slots`)
-      if (orders.length + kept.length === 0) say('there is no order to move slots')
+        if (orders.includes(name))
+          printToStdout(`${name} is cancelled: ${to} was to get ${formatSlotRanges(slots)}`)
+      for (const chain of kept)
+        printToStdout(`${chain} is no longer being removed, because it still has slots`)
+      if (orders.length + kept.length === 0) printToStdout('there is no order to move slots')
       if (!args.wait) return
-      await waitFor(client, stillMoving, 'the manager still takes the move back')
-      say('no slots move; catenary slots list shows which chain has which')
+      await waitForClusterState(client, stillMoving, 'the manager still takes the move back')
+      printToStdout('no slots move; catenary slots list shows which chain has which')
     })
   },
 })
 
-function stillMoving({ chains }: ClusterTree): string | null {
+function stillMoving({ chains }: ClusterMetadata): string | null {
   const [move] = chains.flatMap(({ config }) => config?.moving ?? [])
-  return move === undefined ? null : `slots ${rangesText(move.slots)} are still on their way to ${move.to}`
+  return move === undefined
+    ? null
+    : `slots ${formatSlotRanges(move.slots)} are still on their way to ${move.to}`
 }

@@ -1,25 +1,25 @@
-import { slotOrderStep } from '../../../coordinator/manager-process/chain-orders.ts'
-import { isWanted } from '../../../protocol/cluster.ts'
+import { createSlotOrderStep } from '../../../coordinator/manager-process/chain-orders.ts'
+import { isChainWanted } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
-import { rangesText, rangesWithout, SLOT_COUNT, type SlotRange } from '../../../protocol/slots.ts'
+import { formatSlotRanges, SLOT_COUNT, type SlotRange, subtractRanges } from '../../../protocol/slots.ts'
 import { PATHS } from '../../../runtime/cluster-znodes.ts'
-import { type ClusterTree, readClusterTree } from '../../cluster/cluster-tree.ts'
-import { waitFor } from '../../cluster/wait-for.ts'
-import { command } from '../../command.ts'
-import { flag, required } from '../../options/option-kinds.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../cluster/cluster-tree.ts'
+import { waitForClusterState } from '../../cluster/wait-for.ts'
+import { defineCommand } from '../../command.ts'
+import { flagOption, requiredString } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
-import { say } from '../../output/print.ts'
+import { printToStdout } from '../../output/print.ts'
 import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
 
-export const moveCommand = command({
+export const moveSlotsCommand = defineCommand({
   command: 'move <slots>',
   describe: 'Move slots, and their keys, to another chain while the cluster serves',
   positionals: {
-    slots: required('Slots from 0 to 16383: ranges and numbers with commas, such as 0-4095,9000'),
+    slots: requiredString('Slots from 0 to 16383: ranges and numbers with commas, such as 0-4095,9000'),
   },
   options: {
-    to: required('The chain that is to have the slots, such as c3'),
-    wait: flag('Wait until the chain has them'),
+    to: requiredString('The chain that is to have the slots, such as c3'),
+    wait: flagOption('Wait until the chain has them'),
     ...ensembleOptions,
   },
   examples: {
@@ -32,18 +32,20 @@ export const moveCommand = command({
     const { to, wait } = args
     await withEnsemble({ ...args, endless: wait }, async (client) => {
       const slots = rangesIn(args.slots)
-      const tree = await readClusterTree(client)
+      const tree = await readClusterMetadata(client)
       const known = tree.chains.map(({ chain }) => chain)
       if (!known.includes(asChainId(to)))
         throw new Error(`there is no chain ${to}; known are ${known.join(', ')}`)
-      if (!isWanted(tree.options, asChainId(to)))
+      if (!isChainWanted(tree.options, asChainId(to)))
         throw new Error(`${to} is being removed, and takes no slots`)
       await client.ensurePath(PATHS.slotOrders)
-      await client.multi([slotOrderStep({ to: asChainId(to), slots })])
+      await client.multi([createSlotOrderStep({ to: asChainId(to), slots })])
       if (!wait)
-        return say(`slots ${rangesText(slots)} will move to ${to}; catenary slots list shows how far it is`)
-      await waitFor(client, (now) => missing(now, to, slots), 'the cluster goes on with the move')
-      say(`${to} has slots ${rangesText(slots)}`)
+        return printToStdout(
+          `slots ${formatSlotRanges(slots)} will move to ${to}; catenary slots list shows how far it is`,
+        )
+      await waitForClusterState(client, (now) => missing(now, to, slots), 'the cluster goes on with the move')
+      printToStdout(`${to} has slots ${formatSlotRanges(slots)}`)
     })
   },
 })
@@ -52,15 +54,15 @@ export const moveCommand = command({
  * Describes the slots that the chain still lacks, or returns null if it has them all.
  * @throws if the order was cancelled.
  */
-function missing(tree: ClusterTree, to: string, slots: readonly SlotRange[]): string | null {
+function missing(tree: ClusterMetadata, to: string, slots: readonly SlotRange[]): string | null {
   const { chains, notes, slotOrders } = tree
   const own = chains.find(({ chain }) => chain === to)?.config?.slots ?? []
-  const left = rangesWithout(slots, own)
+  const left = subtractRanges(slots, own)
   if (left.length === 0) return null
   if (!slotOrders.some((order) => order.to === to))
-    throw new Error(`the order was cancelled: ${to} lacks slots ${rangesText(left)}`)
+    throw new Error(`the order was cancelled: ${to} lacks slots ${formatSlotRanges(left)}`)
   const why = notes.filter(({ chain }) => chain === to).map(({ reason }) => `; ${reason}`)
-  return `${to} lacks slots ${rangesText(left)}${why.join('')}`
+  return `${to} lacks slots ${formatSlotRanges(left)}${why.join('')}`
 }
 
 /** @throws {UsageError} if the text is not a list of slots. */

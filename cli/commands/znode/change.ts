@@ -1,26 +1,26 @@
 /** Commands that change znodes. */
 
-import { EVERYBODY } from '../../../client/coordinator/new-znodes.ts'
-import { isInTree } from '../../../runtime/cluster-znodes.ts'
-import { command } from '../../command.ts'
-import { aclText, permsText, toAcl } from '../../coordinators/acl-text.ts'
+import { OPEN_ACL_UNSAFE } from '../../../client/coordinator/new-znodes.ts'
+import { isClusterPath } from '../../../runtime/cluster-znodes.ts'
+import { defineCommand } from '../../command.ts'
+import { formatAcl, formatPermissions, parseAclText } from '../../coordinators/acl-text.ts'
 import {
-  descendants,
-  freshen,
-  localOption,
+  listDescendants,
+  localReadOption,
+  nullIfNoNode,
+  parseVersionOption,
+  parseZnodePath,
   pathPositional,
-  statJson,
-  toPath,
-  toVersion,
-  unlessAbsent,
+  statToJson,
+  syncUnlessLocal,
   znodeOptions,
 } from '../../coordinators/znodes.ts'
-import { flag, required, text } from '../../options/option-kinds.ts'
-import { toDuration, UsageError } from '../../options/parse-values.ts'
-import { interrupted, note, say, sayJson } from '../../output/print.ts'
+import { flagOption, requiredString, stringOption } from '../../options/option-kinds.ts'
+import { parseDurationMs, UsageError } from '../../options/parse-values.ts'
+import { printJson, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
 import { withEnsemble } from '../../target/connect-coordinators.ts'
 
-export const createZnodeCommand = command({
+export const createZnodeCommand = defineCommand({
   command: 'create <path> [data]',
   describe: 'Create a znode and print its path',
   positionals: {
@@ -28,12 +28,12 @@ export const createZnodeCommand = command({
     data: { type: 'string', describe: 'Data to store', defaultDescription: 'nothing' },
   },
   options: {
-    sequential: flag('Append a number that grows with every child of the parent'),
-    parents: flag('Also create missing parents'),
-    ephemeral: flag('Delete it with the session of this command, which lasts until Ctrl-C'),
-    container: flag('Delete it some time after its last child'),
-    ttl: text('Delete it after this time without children and writes'),
-    acl: text('Access list, such as world:anyone:r,auth::cdrwa'),
+    sequential: flagOption('Append a number that grows with every child of the parent'),
+    parents: flagOption('Also create missing parents'),
+    ephemeral: flagOption('Delete it with the session of this command, which lasts until Ctrl-C'),
+    container: flagOption('Delete it some time after its last child'),
+    ttl: stringOption('Delete it after this time without children and writes'),
+    acl: stringOption('Access list, such as world:anyone:r,auth::cdrwa'),
     ...znodeOptions,
   },
   examples: {
@@ -42,13 +42,17 @@ export const createZnodeCommand = command({
     '$0 znode create /app/here --ephemeral': 'there until Ctrl-C',
   },
   handler: async (args) => {
-    const path = toPath(args.path)
+    const path = parseZnodePath(args.path)
     const { sequential, ephemeral, container } = args
     const more = {
-      ...(args.ttl !== undefined && { ttlMs: toDuration(args.ttl, '--ttl') }),
+      ...(args.ttl !== undefined && { ttlMs: parseDurationMs(args.ttl, '--ttl') }),
       // Choose the access list (ACL). Without `--acl`, a znode below Catenary's own path is protected by the
       // cluster's secret, and any other znode is open to everybody.
-      ...(args.acl !== undefined ? { acl: toAcl(args.acl) } : isInTree(path) ? {} : { acl: EVERYBODY }),
+      ...(args.acl !== undefined
+        ? { acl: parseAclText(args.acl) }
+        : isClusterPath(path)
+          ? {}
+          : { acl: OPEN_ACL_UNSAFE }),
     }
     return withEnsemble({ ...args, endless: ephemeral }, async (client) => {
       if (args.parents) await client.ensurePath(path.slice(0, path.lastIndexOf('/')))
@@ -58,29 +62,29 @@ export const createZnodeCommand = command({
         container,
         ...more,
       })
-      if (args.json) sayJson({ path: created })
-      else say(created)
+      if (args.json) printJson({ path: created })
+      else printToStdout(created)
       if (!ephemeral) return
-      note('It is there until Ctrl-C.')
+      printToStderr('It is there until Ctrl-C.')
       const expired = new Promise<never>((_, reject) => {
         client.onState((state) => {
           if (state === 'expired') reject(new Error(`the session expired, and ${created} is gone`))
         })
       })
-      await Promise.race([interrupted(), expired])
+      await Promise.race([waitForInterrupt(), expired])
     })
   },
 })
 
-export const setZnodeCommand = command({
+export const setZnodeCommand = defineCommand({
   command: 'set <path> <data>',
   describe: 'Replace the data of a znode',
   positionals: {
     ...pathPositional,
-    data: required('Data to store'),
+    data: requiredString('Data to store'),
   },
   options: {
-    version: text('Only if this is its dataVersion'),
+    version: stringOption('Only if this is its dataVersion'),
     ...znodeOptions,
   },
   examples: {
@@ -89,23 +93,23 @@ export const setZnodeCommand = command({
   },
   epilogue: 'The manager alone writes below /catenary/chains: to change a chain, see catenary chain.',
   handler: async (args) => {
-    const path = toPath(args.path)
-    const version = toVersion(args.version)
+    const path = parseZnodePath(args.path)
+    const version = parseVersionOption(args.version)
     return withEnsemble(args, async (client) => {
       const stat = await client.setData(path, args.data, version)
-      if (args.json) sayJson({ path, ...statJson(stat) })
-      else say(`set, dataVersion ${stat.version}`)
+      if (args.json) printJson({ path, ...statToJson(stat) })
+      else printToStdout(`set, dataVersion ${stat.version}`)
     })
   },
 })
 
-export const deleteZnodeCommand = command({
+export const deleteZnodeCommand = defineCommand({
   command: 'delete <path>',
   describe: 'Delete a znode',
   positionals: pathPositional,
   options: {
-    recursive: { ...flag('Also delete everything below it'), alias: 'R' },
-    version: text('Only if this is its dataVersion'),
+    recursive: { ...flagOption('Also delete everything below it'), alias: 'R' },
+    version: stringOption('Only if this is its dataVersion'),
     ...znodeOptions,
   },
   examples: {
@@ -113,25 +117,25 @@ export const deleteZnodeCommand = command({
     '$0 znode delete /app --recursive': 'with all below, one by one: not one transaction',
   },
   handler: async (args) => {
-    const path = toPath(args.path)
+    const path = parseZnodePath(args.path)
     if (path === '/') throw new UsageError('the root cannot be deleted')
     if (args.recursive && args.version !== undefined)
       throw new UsageError('use --recursive or --version, not both')
-    const version = toVersion(args.version)
+    const version = parseVersionOption(args.version)
     return withEnsemble(args, async (client) => {
       const below: string[] = []
-      if (args.recursive) for await (const found of descendants(client, path)) below.push(found)
+      if (args.recursive) for await (const found of listDescendants(client, path)) below.push(found)
       // Delete children before their parents. Ignore a znode that another client has deleted meanwhile.
-      for (const found of below.reverse()) await unlessAbsent(client.delete(found))
+      for (const found of below.reverse()) await nullIfNoNode(client.delete(found))
       const count = below.length
       await client.delete(path, version)
-      if (args.json) sayJson({ path, deleted: count + 1 })
-      else say(count === 0 ? `deleted ${path}` : `deleted ${path} and ${count} below it`)
+      if (args.json) printJson({ path, deleted: count + 1 })
+      else printToStdout(count === 0 ? `deleted ${path}` : `deleted ${path} and ${count} below it`)
     })
   },
 })
 
-export const aclZnodeCommand = command({
+export const aclZnodeCommand = defineCommand({
   command: 'acl <path> [acl]',
   describe: 'Print or change the access list of a znode',
   positionals: {
@@ -139,8 +143,8 @@ export const aclZnodeCommand = command({
     acl: { type: 'string', describe: 'The new list: scheme:id:permissions, comma-separated' },
   },
   options: {
-    version: text('Change it only if this is its aclVersion'),
-    ...localOption,
+    version: stringOption('Change it only if this is its aclVersion'),
+    ...localReadOption,
     ...znodeOptions,
   },
   examples: {
@@ -150,16 +154,16 @@ export const aclZnodeCommand = command({
   epilogue:
     'Permissions: c and d create and delete children, r reads, w writes, a changes this list. It is not inherited.',
   handler: async (args) => {
-    const path = toPath(args.path)
-    const version = toVersion(args.version)
-    const next = args.acl === undefined ? null : toAcl(args.acl)
+    const path = parseZnodePath(args.path)
+    const version = parseVersionOption(args.version)
+    const next = args.acl === undefined ? null : parseAclText(args.acl)
     return withEnsemble(args, async (client) => {
       if (next !== null) await client.setAcl(path, next, version)
-      else await freshen(client, args.local, path)
+      else await syncUnlessLocal(client, args.local, path)
       const { acl, stat } = await client.getAcl(path)
-      const entries = acl.map(({ perms, id }) => ({ ...id, permissions: permsText(perms) }))
-      if (args.json) sayJson({ path, aclVersion: stat.aversion, acl: entries })
-      else say(aclText(acl))
+      const entries = acl.map(({ perms, id }) => ({ ...id, permissions: formatPermissions(perms) }))
+      if (args.json) printJson({ path, aclVersion: stat.aversion, acl: entries })
+      else printToStdout(formatAcl(acl))
     })
   },
 })

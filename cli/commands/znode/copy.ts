@@ -1,18 +1,18 @@
-import { command } from '../../command.ts'
-import { authOption, toPath } from '../../coordinators/znodes.ts'
-import { ZnodeCopy } from '../../migration/copy-znodes.ts'
-import { complainOf } from '../../migration/left-out.ts'
-import { required, textOr } from '../../options/option-kinds.ts'
-import { note } from '../../output/print.ts'
-import { Progress } from '../../records/progress.ts'
+import { defineCommand } from '../../command.ts'
+import { authOption, parseZnodePath } from '../../coordinators/znodes.ts'
+import { ZnodeCopier } from '../../migration/copy-znodes.ts'
+import { throwIfItemsSkipped } from '../../migration/skipped-items.ts'
+import { requiredString, stringOptionWithDefault } from '../../options/option-kinds.ts'
+import { printToStderr } from '../../output/print.ts'
+import { ProgressIndicator } from '../../records/progress.ts'
 import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
 
-export const copyZnodeCommand = command({
+export const copyZnodeCommand = defineCommand({
   command: 'copy <from> [path]',
   describe: 'Copy znodes from another ensemble, such as Apache ZooKeeper, to the coordinators',
   positionals: {
-    from: required('Members of the other ensemble, such as old1:2181,old2:2181'),
-    path: textOr('/', 'Path of the znode to copy, with all below it'),
+    from: requiredString('Members of the other ensemble, such as old1:2181,old2:2181'),
+    path: stringOptionWithDefault('/', 'Path of the znode to copy, with all below it'),
   },
   options: { ...authOption, ...ensembleOptions },
   examples: {
@@ -25,17 +25,17 @@ export const copyZnodeCommand = command({
     '/catenary. --auth logs in at both; the other ensemble is asked without TLS.',
   ].join(' '),
   handler: async (args) => {
-    const path = toPath(args.path)
+    const path = parseZnodePath(args.path)
     const other = { coordinator: args.from, timeout: args.timeout, auth: args.auth, endless: true }
-    const progress = new Progress('copying', null)
+    const progress = new ProgressIndicator('copying', null)
     const { ephemerals, leftOut } = await withEnsemble(other, (from) =>
       withEnsemble({ ...args, endless: true }, async (to) => {
-        const copy = new ZnodeCopy(from, to, () => progress.addRecords(1))
+        const copy = new ZnodeCopier(from, to, () => progress.addRecords(1))
         await copy.all(path)
         return copy
       }),
     ).finally(progress.stop)
-    note(`copied ${progress.summary}; ephemeral znodes left out: ${ephemerals}`)
-    complainOf(leftOut)
+    printToStderr(`copied ${progress.summary}; ephemeral znodes left out: ${ephemerals}`)
+    throwIfItemsSkipped(leftOut)
   },
 })

@@ -1,30 +1,30 @@
 import type { CoordinatorClient, Znode } from '../../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
-import { command } from '../../command.ts'
+import { defineCommand } from '../../command.ts'
 import {
   childPath,
-  freshen,
-  localOption,
-  toPath,
-  znodeJson,
+  localReadOption,
+  parseZnodePath,
+  syncUnlessLocal,
   znodeOptions,
+  znodeToJson,
 } from '../../coordinators/znodes.ts'
-import { text, textOr } from '../../options/option-kinds.ts'
-import { toWhole } from '../../options/parse-values.ts'
-import { showLine } from '../../output/bytes-as-text.ts'
-import { Lines } from '../../output/print.ts'
+import { stringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
+import { parseWholeNumber } from '../../options/parse-values.ts'
+import { escapeToOneLine } from '../../output/bytes-as-text.ts'
+import { BufferedLineWriter } from '../../output/print.ts'
 import { withEnsemble } from '../../target/connect-coordinators.ts'
 
-export const treeZnodeCommand = command({
+export const treeZnodeCommand = defineCommand({
   command: 'tree [path]',
   describe: 'Draw a znode and all below it, with the start of their data',
   positionals: {
-    path: textOr('/', 'Path of the znode to begin with'),
+    path: stringOptionWithDefault('/', 'Path of the znode to begin with'),
   },
   options: {
-    depth: { ...text('Number of levels to show'), defaultDescription: 'all' },
-    width: textOr('60', 'Characters of data to show of each; 0 shows none'),
-    ...localOption,
+    depth: { ...stringOption('Number of levels to show'), defaultDescription: 'all' },
+    width: stringOptionWithDefault('60', 'Characters of data to show of each; 0 shows none'),
+    ...localReadOption,
     ...znodeOptions,
   },
   examples: {
@@ -32,16 +32,17 @@ export const treeZnodeCommand = command({
     '$0 znode tree / --depth 1': 'what there is at all',
   },
   handler: async (args) => {
-    const path = toPath(args.path)
-    const depth = args.depth === undefined ? Number.POSITIVE_INFINITY : toWhole(args.depth, '--depth', 0)
-    const width = toWhole(args.width, '--width', 0)
+    const path = parseZnodePath(args.path)
+    const depth =
+      args.depth === undefined ? Number.POSITIVE_INFINITY : parseWholeNumber(args.depth, '--depth', 0)
+    const width = parseWholeNumber(args.width, '--width', 0)
     return withEnsemble(args, async (client) => {
-      await freshen(client, args.local, path)
-      const lines = new Lines()
-      for await (const branch of branches(client, path, depth)) {
+      await syncUnlessLocal(client, args.local, path)
+      const lines = new BufferedLineWriter()
+      for await (const branch of walkZnodeTree(client, path, depth)) {
         const { znode } = branch
         await lines.line(
-          args.json ? JSON.stringify(znodeJson(branch.path, znode)) : branchText(branch, width),
+          args.json ? JSON.stringify(znodeToJson(branch.path, znode)) : formatTreeLine(branch, width),
         )
       }
       await lines.flush()
@@ -59,7 +60,7 @@ interface Branch {
 /**
  * Lists a znode and all below it in byte order, parents first. Those that are deleted meanwhile are left out.
  */
-export async function* branches(
+export async function* walkZnodeTree(
   client: CoordinatorClient,
   path: string,
   depth: number,
@@ -73,16 +74,16 @@ export async function* branches(
     if (last.length === 0 || !isCoordinatorError(error, 'NO_NODE')) throw error
   }
   for (const [i, name] of names.entries())
-    yield* branches(client, childPath(path, name), depth, [...last, i === names.length - 1])
+    yield* walkZnodeTree(client, childPath(path, name), depth, [...last, i === names.length - 1])
 }
 
 /** One line of the tree: `│  └─ n1*  {"server":"n1"...` */
-export function branchText({ path, znode, last }: Branch, width: number): string {
+export function formatTreeLine({ path, znode, last }: Branch, width: number): string {
   const stems = last.slice(0, -1).map((isLast) => (isLast ? '   ' : '│  '))
   const fork = last.length === 0 ? '' : last.at(-1) ? '└─ ' : '├─ '
   const name = last.length === 0 ? path : path.slice(path.lastIndexOf('/') + 1)
   const mark = znode.stat.ephemeralOwner === 0n ? '' : '*'
-  const data = showLine(znode.data)
+  const data = escapeToOneLine(znode.data)
   const shown = data.length > width ? `${data.slice(0, Math.max(0, width - 3))}...` : data
   const tail = width === 0 || shown === '' ? '' : `  ${shown}`
   return `${stems.join('')}${fork}${name}${mark}${tail}`

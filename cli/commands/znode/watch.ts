@@ -1,18 +1,18 @@
 import type { CoordinatorClient, WatchEvent, Znode } from '../../../client/coordinator/client.ts'
-import { command } from '../../command.ts'
-import { pathPositional, toPath, znodeOptions } from '../../coordinators/znodes.ts'
-import { flag } from '../../options/option-kinds.ts'
-import { showLine } from '../../output/bytes-as-text.ts'
-import { interrupted, note, say, sayJson } from '../../output/print.ts'
-import { jsonBytes } from '../../records/json-records.ts'
+import { defineCommand } from '../../command.ts'
+import { parseZnodePath, pathPositional, znodeOptions } from '../../coordinators/znodes.ts'
+import { flagOption } from '../../options/option-kinds.ts'
+import { escapeToOneLine } from '../../output/bytes-as-text.ts'
+import { printJson, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
+import { bytesToJsonField } from '../../records/json-records.ts'
 import { withEnsemble } from '../../target/connect-coordinators.ts'
 
-export const watchZnodeCommand = command({
+export const watchZnodeCommand = defineCommand({
   command: 'watch <path>',
   describe: 'Print what happens to a znode and its children, until Ctrl-C',
   positionals: pathPositional,
   options: {
-    recursive: { ...flag('Also show changes below it, at any depth'), alias: 'R' },
+    recursive: { ...flagOption('Also show changes below it, at any depth'), alias: 'R' },
     ...znodeOptions,
   },
   examples: {
@@ -23,7 +23,7 @@ export const watchZnodeCommand = command({
   epilogue:
     'It first shows the present state. If changes follow each other fast, some may be skipped, but never the last.',
   handler: async (args) => {
-    const path = toPath(args.path)
+    const path = parseZnodePath(args.path)
     const follow = args.recursive ? watchBelow : watch
     return withEnsemble({ ...args, endless: true }, (client) => follow(client, path, args.json))
   },
@@ -38,17 +38,17 @@ type ZnodeEvent =
 async function watch(client: CoordinatorClient, path: string, json: boolean): Promise<void> {
   const tell = (event: ZnodeEvent) => {
     const time = new Date().toISOString()
-    if (json) sayJson({ time, path, ...eventJson(event) })
-    else say(`${time}  ${path}  ${eventText(event)}`)
+    if (json) printJson({ time, path, ...eventJson(event) })
+    else printToStdout(`${time}  ${path}  ${eventText(event)}`)
   }
-  const data = new DataStory()
-  const children = new ChildrenStory()
+  const data = new DataChangeDescriber()
+  const children = new ChildrenChangeDescriber()
   const stops = [
     client.watchData(path, (znode) => data.next(znode).forEach(tell)),
     client.watchChildren(path, (names) => children.next(names).forEach(tell)),
-    client.onState((state) => note(`${new Date().toISOString()}  coordinators: ${state}`)),
+    client.onState((state) => printToStderr(`${new Date().toISOString()}  coordinators: ${state}`)),
   ]
-  await interrupted()
+  await waitForInterrupt()
   for (const stop of stops) stop()
 }
 
@@ -61,8 +61,8 @@ async function watchBelow(client: CoordinatorClient, path: string, json: boolean
     const time = new Date().toISOString()
     const found: ZnodeEvent = { type: event.type, znode } as ZnodeEvent
     if (json)
-      sayJson({ time, path: event.path, ...(znode === null ? { type: event.type } : eventJson(found)) })
-    else say(`${time}  ${event.path}  ${znode === null ? event.type : eventText(found)}`)
+      printJson({ time, path: event.path, ...(znode === null ? { type: event.type } : eventJson(found)) })
+    else printToStdout(`${time}  ${event.path}  ${znode === null ? event.type : eventText(found)}`)
   }
   // Print the events one after the other, in their order.
   let told = Promise.resolve()
@@ -73,7 +73,7 @@ async function watchBelow(client: CoordinatorClient, path: string, json: boolean
   const set = () => client.addWatch(path, deliver, { recursive: true })
   let isNew = false
   const stopListening = client.onState((state) => {
-    note(`${new Date().toISOString()}  coordinators: ${state}`)
+    printToStderr(`${new Date().toISOString()}  coordinators: ${state}`)
     if (state === 'expired') isNew = true
     // The old session has expired, and its watches with it. Set the watch again in the new session.
     if (state === 'connected' && isNew) {
@@ -84,14 +84,14 @@ async function watchBelow(client: CoordinatorClient, path: string, json: boolean
     }
   })
   const stop = await set()
-  note(`Watching ${path} and everything below it. Ctrl-C stops this.`)
-  await interrupted()
+  printToStderr(`Watching ${path} and everything below it. Ctrl-C stops this.`)
+  await waitForInterrupt()
   stopListening()
   stop()
 }
 
 /** Describes the changes of a znode's data between two reads. */
-export class DataStory {
+export class DataChangeDescriber {
   #last: Znode | null | undefined
 
   next(znode: Znode | null): ZnodeEvent[] {
@@ -106,7 +106,7 @@ export class DataStory {
 }
 
 /** Describes the changes of a znode's children between two reads. */
-export class ChildrenStory {
+export class ChildrenChangeDescriber {
   #last: readonly string[] | null = null
 
   next(names: readonly string[] | null): ZnodeEvent[] {
@@ -127,7 +127,7 @@ export class ChildrenStory {
 
 function eventText(event: ZnodeEvent): string {
   if ('znode' in event)
-    return `${event.type}  dataVersion ${event.znode.stat.version}  ${showLine(event.znode.data)}`
+    return `${event.type}  dataVersion ${event.znode.stat.version}  ${escapeToOneLine(event.znode.data)}`
   if ('children' in event) return `children  ${event.children.join(' ')}`
   return 'child' in event ? `${event.type}  ${event.child}` : event.type
 }
@@ -135,5 +135,10 @@ function eventText(event: ZnodeEvent): string {
 function eventJson(event: ZnodeEvent): Record<string, unknown> {
   if (!('znode' in event)) return event
   const { type, znode } = event
-  return { type, dataVersion: znode.stat.version, zxid: znode.stat.mzxid, ...jsonBytes('data', znode.data) }
+  return {
+    type,
+    dataVersion: znode.stat.version,
+    zxid: znode.stat.mzxid,
+    ...bytesToJsonField('data', znode.data),
+  }
 }

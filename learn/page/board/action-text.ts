@@ -1,7 +1,7 @@
 /** Describes the visitor's actions in words, for the timeline and for buttons. */
-import type { Action, ClientOperation, ZnodeOperation } from './action.ts'
+import type { ClientOperation, VisitorAction, ZnodeOperation } from './action.ts'
 
-export function operationText(operation: ClientOperation): string {
+export function describeClientOperation(operation: ClientOperation): string {
   const { type, key } = operation
   switch (operation.type) {
     case 'put':
@@ -31,10 +31,10 @@ function znodeText(operation: ZnodeOperation): string {
   return operation.type === 'get' && operation.watch === true ? `get ${path} and watch` : `${type} ${path}`
 }
 
-export function actionText(action: Action): string {
+export function describeVisitorAction(action: VisitorAction): string {
   switch (action.type) {
     case 'client':
-      return `${action.client}: ${operationText(action.op)}`
+      return `${action.client}: ${describeClientOperation(action.op)}`
     case 'znode':
       return `visitor: ${znodeText(action.op)}`
     case 'slow':

@@ -7,7 +7,7 @@ import type { Parsed } from '../../../protocol/json.ts'
 import { firstError, matching, number, whole } from './field-schemas.ts'
 
 /** The highest event number or message number that an action may name. */
-export const EVENTS_MAX = 1e9
+export const EVENT_NUMBER_MAX = 1e9
 
 const node = matching(
   /^(n|coordinator-|client-)[1-9][0-9]?$/,
@@ -77,7 +77,7 @@ const ACTION = v.variant('type', [
   kind('heal-all', {}),
   kind('slow-link', { ...LINK, factor: number(1, 1_000) }),
   kind('message', {
-    id: whole(1, EVENTS_MAX),
+    id: whole(1, EVENT_NUMBER_MAX),
     /**
      * Links are FIFO. So `deliver` also delivers the earlier messages of the link, and `hold` and `delay`
      * also block the later ones.
@@ -97,11 +97,11 @@ const ACTION = v.variant('type', [
 
 export type ClientOperation = Parsed<typeof CLIENT_OPERATION>
 export type ZnodeOperation = Parsed<typeof ZNODE_OPERATION>
-export type Action = Parsed<typeof ACTION>
+export type VisitorAction = Parsed<typeof ACTION>
 export type ReadConsistency = NonNullable<Extract<ClientOperation, { type: 'get' }>['consistency']>
 
 /** Validates an action. Returns an error message, or null if the action is valid. */
-export const wrongAction = (action: unknown): string | null => firstError(ACTION, action)
+export const validateAction = (action: unknown): string | null => firstError(ACTION, action)
 
 export interface TimedAction {
   /** Virtual ms since the run began. */
@@ -111,5 +111,5 @@ export interface TimedAction {
    * the action runs after all events up to `atMs`.
    */
   readonly after?: number
-  readonly action: Action
+  readonly action: VisitorAction
 }

@@ -1,6 +1,6 @@
-import type { ParcelView } from '../../../sim/kernel/parcel.ts'
-import type { MessageWords } from './message-words.ts'
-import type { ArrowView } from './view.ts'
+import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.ts'
+import type { MessageDescription } from './message-descriptions.ts'
+import type { MessageArrowView } from './view.ts'
 
 const ARROWS_MAX = 40_000
 /** The longest time that a message is in flight, unless the page's visitor holds it back. */
@@ -10,8 +10,8 @@ const LONGEST_MS = 30_000
  * The arrows of the space-time diagram: one for each message, except routine ones such as heartbeats. In a
  * long run the oldest arrows are dropped.
  */
-export class Arrows {
-  #arrows: ArrowView[] = []
+export class MessageArrowLog {
+  #arrows: MessageArrowView[] = []
   #forgotten = 0
   /**
    * Maps the id of each message in flight to the index of its arrow. The index counts from the first arrow of
@@ -19,7 +19,7 @@ export class Arrows {
    */
   readonly #indexById = new Map<number, number>()
 
-  sent({ id, from, to }: ParcelView, words: MessageWords, sentMs: number): void {
+  sent({ id, from, to }: InFlightMessageView, words: MessageDescription, sentMs: number): void {
     if (words.routine) return
     if (this.#arrows.length >= ARROWS_MAX) this.#forget()
     const { plane, kind, label, routine } = words
@@ -35,7 +35,7 @@ export class Arrows {
     this.#change(id, { receivedMs, lost: true })
   }
 
-  #change(id: number, what: Partial<ArrowView>): void {
+  #change(id: number, what: Partial<MessageArrowView>): void {
     const index = this.#indexById.get(id)
     if (index === undefined) return
     this.#indexById.delete(id)
@@ -50,8 +50,8 @@ export class Arrows {
   }
 
   /** Returns the arrows that overlap this time span, oldest first. */
-  between(fromMs: number, toMs: number): readonly ArrowView[] {
-    const found: ArrowView[] = []
+  between(fromMs: number, toMs: number): readonly MessageArrowView[] {
+    const found: MessageArrowView[] = []
     for (let i = this.#firstFrom(fromMs - LONGEST_MS); i < this.#arrows.length; i++) {
       const arrow = this.#arrows[i]
       if (arrow === undefined || arrow.sentMs > toMs) break

@@ -1,18 +1,31 @@
-import { type Action, type TimedAction, wrongAction } from './action.ts'
-import { type Frame, Frames } from './frames.ts'
-import { decodeLink, encodeLink, type Recording } from './link.ts'
-import { Looker } from './look.ts'
+import { type TimedAction, type VisitorAction, validateAction } from './action.ts'
+import { type RecordedFrame, RecordedFrames } from './frames.ts'
 import type { BoardOptions } from './options.ts'
-import { type Breathe, Run } from './run.ts'
-import { scenarioText } from './scenario-text.ts'
-import { ACTIONS_MAX, checkActions, checkOptions, isWrong, RUN_MS_MAX, type Wrong } from './validate.ts'
-import type { ArrowView, BoardHistory, BoardVerdict, BoardView, MarkKind } from './view.ts'
+import { BoardSimulation, type YieldToBrowser } from './run.ts'
+import { serializeScenario } from './scenario-text.ts'
+import { decodeShareLink, encodeShareLink, type RunRecording } from './share-link.ts'
+import {
+  ACTIONS_MAX,
+  checkActions,
+  checkOptions,
+  isValidationFailure,
+  RUN_MS_MAX,
+  type ValidationFailure,
+} from './validate.ts'
+import type { BoardTimeline, BoardVerdict, BoardView, MessageArrowView, TimelineMarkKind } from './view.ts'
+import { BoardViewBuilder } from './view-builder.ts'
 
 /**
  * Events that `runUntil` can wait for. `violation` includes a history that is not linearizable. `answer`
  * means that a client receives the result of an operation.
  */
-export type Interesting = 'reconfiguration' | 'dirty-read' | 'election' | 'crash' | 'violation' | 'answer'
+export type NotableEventKind =
+  | 'reconfiguration'
+  | 'dirty-read'
+  | 'election'
+  | 'crash'
+  | 'violation'
+  | 'answer'
 
 const STEP_AT_MOST_MS = 60_000
 
@@ -26,17 +39,17 @@ const STEP_AT_MOST_MS = 60_000
  * await board.runFor(500)
  * board.view.clients[0]?.operations // put x=5: ok
  */
-export class Board {
+export class SimulationBoard {
   readonly options: BoardOptions
-  #run: Run
-  #looker: Looker
-  #frames = new Frames()
+  #run: BoardSimulation
+  #looker: BoardViewBuilder
+  #frames = new RecordedFrames()
   #actions: TimedAction[] = []
   /** The past moment that is displayed after a call of `seek`, or null if the present is displayed. */
-  #shown: Frame | null = null
+  #shown: RecordedFrame | null = null
   /** Serializes calls: a second call waits until the first has finished. */
   #busy: Promise<unknown> = Promise.resolve()
-  readonly #breathe: Breathe | null
+  readonly #breathe: YieldToBrowser | null
   /**
    * True if the time slider still needs a snapshot of the view after the visitor's last action. The snapshot
    * is taken only when time advances, because several actions may happen at the same moment.
@@ -44,11 +57,11 @@ export class Board {
   #recordDue = false
   #told = false
 
-  private constructor(options: BoardOptions, breathe: Breathe | null) {
+  private constructor(options: BoardOptions, breathe: YieldToBrowser | null) {
     this.options = options
     this.#breathe = breathe
-    this.#run = new Run(options, breathe)
-    this.#looker = new Looker(this.#run)
+    this.#run = new BoardSimulation(options, breathe)
+    this.#looker = new BoardViewBuilder(this.#run)
   }
 
   /**
@@ -69,21 +82,21 @@ export class Board {
       untilMs = 0,
       breathe = null,
       told = false,
-    }: { readonly untilMs?: number; readonly told?: boolean; readonly breathe?: Breathe | null } = {},
-  ): Promise<Board> {
+    }: { readonly untilMs?: number; readonly told?: boolean; readonly breathe?: YieldToBrowser | null } = {},
+  ): Promise<SimulationBoard> {
     const options = checkOptions(said)
-    if (isWrong(options)) throw new RangeError(options.error)
+    if (isValidationFailure(options)) throw new RangeError(options.error)
     const checked = checkActions(actions)
-    if (isWrong(checked)) throw new RangeError(checked.error)
-    const board = new Board(options, breathe)
+    if (isValidationFailure(checked)) throw new RangeError(checked.error)
+    const board = new SimulationBoard(options, breathe)
     board.#told = told
     board.quiet = told
     await board.#replay(checked, untilMs)
     return board
   }
 
-  static fromLink(text: string): Recording | Wrong {
-    return decodeLink(text)
+  static fromLink(text: string): RunRecording | ValidationFailure {
+    return decodeShareLink(text)
   }
 
   // The state that the page displays.
@@ -108,7 +121,7 @@ export class Board {
     return this.#shown === null
   }
 
-  get history(): BoardHistory {
+  get history(): BoardTimeline {
     return { spanMs: this.#run.atMs, marks: this.#run.marks }
   }
 
@@ -126,7 +139,7 @@ export class Board {
   }
 
   /** Returns the arrows of the space-time diagram that overlap this time span, oldest first. */
-  arrows(fromMs: number, toMs: number): readonly ArrowView[] {
+  arrows(fromMs: number, toMs: number): readonly MessageArrowView[] {
     return this.#run.arrows.between(fromMs, toMs)
   }
 
@@ -189,13 +202,13 @@ export class Board {
   /**
    * Runs until just after the next event of the given kind. @returns false if none came within `atMostMs`.
    */
-  async runUntil(what: Interesting, atMostMs: number): Promise<boolean> {
+  async runUntil(what: NotableEventKind, atMostMs: number): Promise<boolean> {
     let found = false
     await this.#alone(async () => {
       const run = this.#run
       const { answers } = run
       const seen = run.marks.at(-1) ?? null
-      const wanted: readonly MarkKind[] =
+      const wanted: readonly TimelineMarkKind[] =
         what === 'violation' ? ['violation', 'not-linearizable'] : what === 'answer' ? [] : [what]
       const ms = Math.max(0, Math.min(atMostMs, RUN_MS_MAX - run.atMs))
       found = await this.#advance(Math.round(run.cluster.scheduler.nowUs + ms * 1000), () => {
@@ -212,11 +225,11 @@ export class Board {
    * Performs an action now and records it. @returns null on success, or else an error message for the
    * visitor. After an error nothing has changed.
    */
-  act(action: Action): string | null {
+  act(action: VisitorAction): string | null {
     if (!this.isLive) return 'This moment is in the past. Continue from here first.'
     if (this.#actions.length >= ACTIONS_MAX) return `This run has ${ACTIONS_MAX} actions, which is the limit.`
     const run = this.#run
-    const refusal = wrongAction(action) ?? run.act(action)
+    const refusal = validateAction(action) ?? run.act(action)
     if (refusal !== null) return refusal
     this.#actions.push({ atMs: run.atMs, after: run.events, action })
     this.#recordDue = true
@@ -246,10 +259,10 @@ export class Board {
         const frames = this.#frames
         // Do not record views for the time slider during the replay, because the original run has recorded
         // them.
-        this.#frames = new Frames({ records: false })
-        this.#run = new Run(this.options, this.#breathe)
+        this.#frames = new RecordedFrames({ records: false })
+        this.#run = new BoardSimulation(this.options, this.#breathe)
         this.quiet = this.#told
-        this.#looker = new Looker(this.#run)
+        this.#looker = new BoardViewBuilder(this.#run)
         this.#actions = []
         await this.#replay(actions, 0)
         await this.#reach(atMs, events)
@@ -264,12 +277,12 @@ export class Board {
 
   // Exporting the run.
 
-  get recording(): Recording {
+  get recording(): RunRecording {
     return { options: this.options, actions: this.#actions, untilMs: this.#run.atMs }
   }
 
   toLink(): string {
-    return encodeLink(this.recording)
+    return encodeShareLink(this.recording)
   }
 
   /**
@@ -277,7 +290,7 @@ export class Board {
    * reproduce.
    */
   toScenario(): string {
-    return scenarioText(this.recording, { verdict: this.#run.verdict, hash: this.hash })
+    return serializeScenario(this.recording, { verdict: this.#run.verdict, hash: this.hash })
   }
 
   // Private parts.

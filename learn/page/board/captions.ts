@@ -2,7 +2,7 @@
  * Names the function that handles each message, its file, and what the papers say about it. A test checks
  * that the functions exist.
  */
-import type { Plane } from './view.ts'
+import type { ProtocolLayer } from './view.ts'
 
 interface Handler {
   readonly handler: string
@@ -18,7 +18,7 @@ const READS = 'chain/read-path.ts'
 const BARRIER = 'chain/barrier.ts'
 const ELECTION = 'coordinator/raft/election.ts'
 
-export const HANDLERS: Readonly<Record<Plane, Readonly<Record<string, Handler>>>> = {
+export const MESSAGE_HANDLER_CAPTIONS: Readonly<Record<ProtocolLayer, Readonly<Record<string, Handler>>>> = {
   chain: {
     'link-request': of('onLinkRequest', DOWN, 'CRAQ §2.2, Chain Replication §3.3'),
     'link-accept': of('onLinkAccept', UP, 'Chain Replication §3.3'),
@@ -31,18 +31,18 @@ export const HANDLERS: Readonly<Record<Plane, Readonly<Record<string, Handler>>>
     barrier: of('onBarrier', BARRIER, 'docs/architecture/leases.md'),
     'barrier-reply': of('onBarrierReply', BARRIER, 'docs/architecture/leases.md'),
     config: of('onConfig', 'chain/configuration.ts', 'Chain Replication §3'),
-    'config-request': of('passesFence', 'chain/step.ts', 'docs/architecture/failover.md'),
+    'config-request': of('passesEpochFence', 'chain/step.ts', 'docs/architecture/failover.md'),
   },
   client: {
     write: of('onWrite', 'chain/write-path.ts', 'CRAQ §2.3'),
     read: of('onRead', READS, 'CRAQ §2.3'),
     'map-request': of('onMessage', 'server/clients/native-listener.ts'),
     'status-request': of('onMessage', 'server/clients/native-listener.ts'),
-    'write-reply': of('complete', 'client/core/tries.ts'),
-    'read-reply': of('complete', 'client/core/tries.ts'),
-    failed: of('wait', 'client/core/tries.ts'),
-    'map-reply': of('adoptMap', 'client/core/map-refresh.ts'),
-    'status-reply': of('complete', 'client/core/tries.ts'),
+    'write-reply': of('complete', 'client/core/attempts.ts'),
+    'read-reply': of('complete', 'client/core/attempts.ts'),
+    failed: of('wait', 'client/core/attempts.ts'),
+    'map-reply': of('mergeClusterMap', 'client/core/map-refresh.ts'),
+    'status-reply': of('complete', 'client/core/attempts.ts'),
   },
   raft: {
     'pre-vote-request': of('onPreVoteRequest', ELECTION, 'Raft thesis §9.6'),
@@ -71,13 +71,14 @@ const REPLIES = ['connected', 'reply', 'pong', 'watch-event']
 /**
  * The functions that the caption names when an event comes from a timer or a disk, and not from a message.
  */
-export const TIMERS = {
-  disk: of('learnDurable', 'chain/commit.ts', 'CRAQ §2.3, docs/architecture/chain.md'),
+export const TIMER_HANDLER_CAPTIONS = {
+  disk: of('recordDurablePosition', 'chain/commit.ts', 'CRAQ §2.3, docs/architecture/chain.md'),
   server: of('onTick', 'chain/step.ts', 'docs/architecture/chain.md'),
   coordinator: of('onElectionTick', ELECTION, 'Raft §5.2'),
 } as const
 
-export function handlerOf(plane: Plane, kind: string): Handler | null {
-  if (plane === 'zookeeper') return HANDLERS.zookeeper[REPLIES.includes(kind) ? 'reply' : 'request'] ?? null
-  return HANDLERS[plane][kind] ?? null
+export function findHandlerCaption(plane: ProtocolLayer, kind: string): Handler | null {
+  if (plane === 'zookeeper')
+    return MESSAGE_HANDLER_CAPTIONS.zookeeper[REPLIES.includes(kind) ? 'reply' : 'request'] ?? null
+  return MESSAGE_HANDLER_CAPTIONS[plane][kind] ?? null
 }

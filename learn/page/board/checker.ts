@@ -1,8 +1,8 @@
-import { check } from '../../../sim/checker/check.ts'
+import { checkLinearizability } from '../../../sim/checker/check.ts'
 import { keyValueModel } from '../../../sim/checker/models/key-value.ts'
 import type { HistoryEvent, Operation } from '../../../sim/checker/operations.ts'
-import type { PartVerdict } from '../../../sim/checker/verdict.ts'
-import { operationsOf } from '../../../sim/client/history.ts'
+import type { PartitionVerdict } from '../../../sim/checker/verdict.ts'
+import { eventsToOperations } from '../../../sim/client/history.ts'
 import type { BoardVerdict, ViolationView } from './view.ts'
 
 /**
@@ -11,13 +11,13 @@ import type { BoardVerdict, ViolationView } from './view.ts'
 const CONFIGURATIONS_MAX = 100_000
 
 /** Checks the clients' history as it grows. Keys whose history has not changed keep their verdict. */
-export class Checker {
+export class IncrementalHistoryChecker {
   readonly #events: readonly HistoryEvent[]
   /**
    * The cached linearizability result of each key. `mark` holds the key's numbers of started and finished
    * operations at the time of the check. If they are unchanged, the cached result is still valid.
    */
-  readonly #parts = new Map<string, { readonly mark: string; readonly part: PartVerdict }>()
+  readonly #parts = new Map<string, { readonly mark: string; readonly part: PartitionVerdict }>()
   #checked = -1
   #verdict: BoardVerdict = {
     conclusion: 'linearizable',
@@ -38,7 +38,7 @@ export class Checker {
   verdict(violations: readonly ViolationView[], startUs: number): BoardVerdict {
     if (this.#checked !== this.#events.length) {
       this.#checked = this.#events.length
-      this.#verdict = { ...this.#check(operationsOf(this.#events), startUs), violations }
+      this.#verdict = { ...this.#check(eventsToOperations(this.#events), startUs), violations }
     } else if (this.#verdict.violations !== violations) this.#verdict = { ...this.#verdict, violations }
     return this.#verdict
   }
@@ -56,13 +56,13 @@ export class Checker {
     }
   }
 
-  #partOf(name: string, operations: readonly Operation[]): PartVerdict {
+  #partOf(name: string, operations: readonly Operation[]): PartitionVerdict {
     const ended = operations.filter((operation) => operation.return !== Number.POSITIVE_INFINITY).length
     const mark = `${operations.length} ${ended}`
     const known = this.#parts.get(name)
     if (known?.mark === mark) return known.part
     const limits = { configurationsMax: CONFIGURATIONS_MAX }
-    const { parts } = check(operations, { model: 'key-value', limits })
+    const { parts } = checkLinearizability(operations, { model: 'key-value', limits })
     const part = parts.find(({ conclusion }) => conclusion !== 'linearizable') ?? parts[0]
     if (part === undefined) throw new Error(`key ${name}: nothing to check`)
     this.#parts.set(name, { mark, part })
@@ -72,7 +72,7 @@ export class Checker {
 
 const WHO_AND_WHEN = /\(process ([^,()]+), (from )?([\d.]+)(?: to ([\d.]+))?\)/g
 
-function culpritsOf({ reason, smallest }: PartVerdict): readonly number[] {
+function culpritsOf({ reason, smallest }: PartitionVerdict): readonly number[] {
   const mentions = [...(reason ?? '').matchAll(WHO_AND_WHEN)]
   const all = smallest ?? []
   const named = all.filter(({ process, call }) =>

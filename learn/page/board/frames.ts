@@ -3,7 +3,7 @@ import type { BoardVerdict, BoardView } from './view.ts'
 /**
  * One recorded moment of a run: what the page displays, and how many of the visitor's actions came before it.
  */
-export interface Frame {
+export interface RecordedFrame {
   readonly view: BoardView
   readonly actions: number
   /**
@@ -20,10 +20,10 @@ const FRAMES_MAX = 8_000
  * Recorded views for the time slider: one for every tenth of a second, and one for each action. Whenever
  * there are too many, every second frame is dropped.
  */
-export class Frames {
+export class RecordedFrames {
   /** False if the frames will not be needed, and are therefore not recorded. */
   readonly records: boolean
-  #frames: Frame[] = []
+  #frames: RecordedFrame[] = []
   #everyMs = EVERY_MS
   #dueMs = 0
 
@@ -31,7 +31,7 @@ export class Frames {
     this.records = records
   }
 
-  get last(): Frame | null {
+  get last(): RecordedFrame | null {
     return this.#frames.at(-1) ?? null
   }
 
@@ -43,7 +43,7 @@ export class Frames {
     return this.records && atMs >= this.#dueMs
   }
 
-  add(frame: Frame): void {
+  add(frame: RecordedFrame): void {
     const last = this.last
     if (last?.view === frame.view && last.actions === frame.actions) return
     this.#frames.push(frame)
@@ -54,13 +54,13 @@ export class Frames {
   }
 
   /** Discards the frames after this one. */
-  cutAfter(frame: Frame): void {
+  cutAfter(frame: RecordedFrame): void {
     this.#frames = this.#frames.slice(0, this.#frames.indexOf(frame) + 1)
     this.#dueMs = frame.view.atMs + this.#everyMs
   }
 
   /** The newest frame that is not after this moment, or the first one. */
-  at(atMs: number): Frame | null {
+  at(atMs: number): RecordedFrame | null {
     let [low, high] = [0, this.#frames.length - 1]
     while (low < high) {
       const middle = (low + high + 1) >> 1

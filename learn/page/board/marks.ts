@@ -1,14 +1,14 @@
 import type { SimCluster } from '../../../sim/cluster.ts'
-import type { MarkKind } from './view.ts'
+import type { TimelineMarkKind } from './view.ts'
 
 /** Receives each new mark on the timeline, with a description of its event. */
-export type Tell = (kind: MarkKind, text: string) => void
+export type TimelineMarkListener = (kind: TimelineMarkKind, text: string) => void
 
 /**
  * The process whose state has changed. `by` is `disk` if the cause was its disk, rather than a timer or a
  * message.
  */
-export interface Changed {
+export interface ChangedProcess {
   readonly who: string
   readonly by: 'server' | 'disk' | 'coordinator'
 }
@@ -17,9 +17,9 @@ export interface Changed {
  * Detects the events that a visitor may want to jump to. It runs after each event and compares only a few
  * numbers, so that a long run stays fast.
  */
-export class MarkWatch {
+export class NotableEventDetector {
   readonly #cluster: SimCluster
-  readonly #tell: Tell
+  readonly #tell: TimelineMarkListener
   readonly #wasAlive = new Map<string, boolean>()
   readonly #terms = new Map<string, number>()
   readonly #epochs = new Map<string, number>()
@@ -30,14 +30,14 @@ export class MarkWatch {
   readonly #sums = new Map<string, number>()
   readonly #asked = new Map<string, number>()
 
-  constructor(cluster: SimCluster, tell: Tell) {
+  constructor(cluster: SimCluster, tell: TimelineMarkListener) {
     this.#cluster = cluster
     this.#tell = tell
   }
 
   /** @returns the process that has changed since the last call, or null if none has. */
-  look(): Changed | null {
-    let changed: Changed | null = null
+  look(): ChangedProcess | null {
+    let changed: ChangedProcess | null = null
     for (const coordinator of this.#cluster.coordinators) {
       const { name, raft } = coordinator
       this.#alive(name)

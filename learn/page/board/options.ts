@@ -4,7 +4,7 @@ import type { Parsed } from '../../../protocol/json.ts'
 import { number, whole } from './field-schemas.ts'
 import { isMutant, type MutantName } from './mutants.ts'
 
-export const OPTIONS = v.strictObject({
+export const BOARD_OPTION_SCHEMAS = v.strictObject({
   /** The seed of all random numbers. */
   seed: whole(0, 2 ** 32 - 1),
   servers: whole(1, 7),
@@ -36,9 +36,9 @@ export const OPTIONS = v.strictObject({
   mutant: v.nullable(v.custom<MutantName>(isMutant, 'is no rule that can be left out')),
 })
 
-export type BoardOptions = Parsed<typeof OPTIONS>
+export type BoardOptions = Parsed<typeof BOARD_OPTION_SCHEMAS>
 
-export const DEFAULT_OPTIONS: BoardOptions = {
+export const DEFAULT_BOARD_OPTIONS: BoardOptions = {
   seed: 1,
   servers: 3,
   coordinators: 3,

@@ -1,20 +1,20 @@
 /** Carries out the visitor's actions. */
 import type { Key } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
-import { rangesHave, slotOf } from '../../../protocol/slots.ts'
+import { rangesContain, slotOfKey } from '../../../protocol/slots.ts'
 import type { SimCluster } from '../../../sim/cluster.ts'
-import type { ParcelFault } from '../../../sim/kernel/parcel.ts'
+import type { MessageFault } from '../../../sim/kernel/in-flight-message.ts'
 import type { SimProcess } from '../../../sim/kernel/process.ts'
-import type { Action } from './action.ts'
-import { actionText } from './action-text.ts'
+import type { VisitorAction } from './action.ts'
+import { describeVisitorAction } from './action-text.ts'
 import type { VisitorClient } from './visitor-client.ts'
-import type { VisitorSession } from './visitor-session.ts'
+import type { VisitorCoordinatorSession } from './visitor-session.ts'
 
 /** The parts of a run that actions can affect. */
 interface Reach {
   readonly cluster: SimCluster
   readonly visitors: ReadonlyMap<string, VisitorClient>
-  readonly session: VisitorSession
+  readonly session: VisitorCoordinatorSession
   /** Starts a client, or restarts it as a new incarnation. */
   startClient(name: string): void
 }
@@ -22,7 +22,7 @@ interface Reach {
 const DELAY_MS = 100
 
 /** @returns null on success, or else an error message. After an error nothing has changed. */
-export function perform(reach: Reach, action: Action): string | null {
+export function performVisitorAction(reach: Reach, action: VisitorAction): string | null {
   const { cluster } = reach
   switch (action.type) {
     case 'client': {
@@ -30,7 +30,7 @@ export function perform(reach: Reach, action: Action): string | null {
       return visitor === undefined ? `there is no ${action.client}` : visitor.do(action.op)
     }
     case 'znode':
-      reach.session.do(action.op, actionText(action))
+      reach.session.do(action.op, describeVisitorAction(action))
       return null
     case 'crash':
     case 'power-cut':
@@ -71,7 +71,7 @@ export function perform(reach: Reach, action: Action): string | null {
       return null
     }
     case 'move-slot':
-      return moveSlot(cluster, slotOf(action.key as Key))
+      return moveSlot(cluster, slotOfKey(action.key as Key))
     case 'add-server': {
       if (cluster.servers.length >= cluster.shape.serversMax)
         return `there are ${cluster.servers.length} servers, which is as many as fit`
@@ -85,7 +85,7 @@ export function perform(reach: Reach, action: Action): string | null {
 
 function moveSlot(cluster: SimCluster, slot: number): string | null {
   const { chains } = cluster
-  const owner = chains.findIndex((chain) => rangesHave(cluster.config(chain)?.slots ?? [], slot))
+  const owner = chains.findIndex((chain) => rangesContain(cluster.config(chain)?.slots ?? [], slot))
   const to = chains[(owner + 1) % chains.length]
   if (to === undefined || chains.length === 1) return 'a slot can move only in a run with several chains'
   cluster.operator.moveSlots(to, [[slot, slot]])
@@ -143,7 +143,7 @@ function changeIncarnation(reach: Reach, found: SimProcess | null, change: Incar
 
 function changeLink(
   cluster: SimCluster,
-  action: Extract<Action, { type: 'cut' | 'heal' | 'slow-link' }>,
+  action: Extract<VisitorAction, { type: 'cut' | 'heal' | 'slow-link' }>,
 ): string | null {
   const { from, to } = action
   if (from === to) return 'a process has no link to itself that could be cut'
@@ -171,8 +171,11 @@ function isolate(cluster: SimCluster, node: string, away: boolean): null {
   return null
 }
 
-function changeMessage(cluster: SimCluster, action: Extract<Action, { type: 'message' }>): string | null {
-  const fault: ParcelFault =
+function changeMessage(
+  cluster: SimCluster,
+  action: Extract<VisitorAction, { type: 'message' }>,
+): string | null {
+  const fault: MessageFault =
     action.do === 'delay' ? { type: 'delay', byUs: (action.byMs ?? DELAY_MS) * 1000 } : { type: action.do }
   // A byte stream such as TCP cannot skip a message, so dropping one breaks the connection.
   if (fault.type === 'drop' && isOfStream(cluster, action.id))

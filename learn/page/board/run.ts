@@ -1,42 +1,42 @@
-import type { PeerMessage, PeerPayload } from '../../../coordinator/process/peer-messages.ts'
+import type { CoordinatorMessage, CoordinatorPayload } from '../../../coordinator/process/peer-messages.ts'
 import type { BrokenRule } from '../../../sim/broken/rule.ts'
 import { BROKEN_RULES } from '../../../sim/broken/rules.ts'
 import type { SimCluster } from '../../../sim/cluster.ts'
 import { PEER_LISTENER } from '../../../sim/coordinator/sim-coordinator.ts'
-import type { ParcelView } from '../../../sim/kernel/parcel.ts'
+import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.ts'
 import { SimProcess } from '../../../sim/kernel/process.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import type { SimulationFailure } from '../../../sim/result.ts'
-import type { Action } from './action.ts'
-import { actionText } from './action-text.ts'
-import { Arrows } from './arrows.ts'
-import { handlerOf, TIMERS } from './captions.ts'
-import { Checker } from './checker.ts'
-import { type Changed, MarkWatch } from './marks.ts'
-import { MessageTeller, type MessageWords } from './message-words.ts'
+import type { VisitorAction } from './action.ts'
+import { describeVisitorAction } from './action-text.ts'
+import { MessageArrowLog } from './arrows.ts'
+import { findHandlerCaption, TIMER_HANDLER_CAPTIONS } from './captions.ts'
+import { IncrementalHistoryChecker } from './checker.ts'
+import { createBoardCluster } from './create-cluster.ts'
+import { type ChangedProcess, NotableEventDetector } from './marks.ts'
+import { MessageDescriber, type MessageDescription } from './message-descriptions.ts'
 import type { BoardOptions } from './options.ts'
-import { perform } from './perform.ts'
+import { performVisitorAction } from './perform.ts'
 import {
   type BoardVerdict,
   type CaptionView,
-  isCoordinating,
-  type MarkKind,
-  type MarkView,
+  isCoordinatorMessage,
+  type TimelineMarkKind,
+  type TimelineMarkView,
   type ViolationView,
 } from './view.ts'
 import { VisitorClient } from './visitor-client.ts'
-import { VisitorSession } from './visitor-session.ts'
-import { makeWorld } from './world.ts'
+import { VisitorCoordinatorSession } from './visitor-session.ts'
 
 /**
  * A pause between the events of a long run, in which the page can draw. The function must not resolve or
  * reject any promise of the simulated cluster.
  */
-export type Breathe = () => Promise<void>
+export type YieldToBrowser = () => Promise<void>
 
 interface Handled {
-  readonly parcel: ParcelView
-  readonly words: MessageWords
+  readonly parcel: InFlightMessageView
+  readonly words: MessageDescription
 }
 
 const WHOLE_WITHIN_US = 120_000_000
@@ -56,18 +56,18 @@ const ANSWERS = 50
  * One simulated run, which only moves forward in time. It is deterministic: the same options, and the same
  * actions between the same events, give the same run on every machine.
  */
-export class Run {
+export class BoardSimulation {
   readonly options: BoardOptions
   readonly cluster: SimCluster
-  readonly arrows = new Arrows()
+  readonly arrows = new MessageArrowLog()
   /** Each change creates a new array, so that `===` detects the change. */
-  marks: readonly MarkView[] = []
+  marks: readonly TimelineMarkView[] = []
   violations: readonly ViolationView[] = []
   readonly visitors = new Map<string, VisitorClient>()
-  readonly session: VisitorSession
-  readonly checker: Checker
+  readonly session: VisitorCoordinatorSession
+  readonly checker: IncrementalHistoryChecker
   /** Descriptions of the messages in flight, by message id. */
-  readonly words = new Map<number, MessageWords>()
+  readonly words = new Map<number, MessageDescription>()
   /** The virtual time at which the cluster was formed. The page displays it as 0. */
   startUs = 0
   startCount = 0
@@ -76,21 +76,21 @@ export class Run {
   caption: CaptionView | null = null
   /** If true, stepping does not stop at events of the coordinators, and no caption describes them. */
   quiet = false
-  readonly #breathe: Breathe | null
-  readonly #teller = new MessageTeller()
-  readonly #watch: MarkWatch
+  readonly #breathe: YieldToBrowser | null
+  readonly #teller = new MessageDescriber()
+  readonly #watch: NotableEventDetector
   #weakReads = 0
   #begun = false
   #mattered = false
   #handled: Handled | null = null
   #wrong = false
 
-  constructor(options: BoardOptions, breathe: Breathe | null) {
+  constructor(options: BoardOptions, breathe: YieldToBrowser | null) {
     this.options = options
     this.#breathe = breathe
-    this.cluster = makeWorld(options, (failure) => this.#onFailure(failure))
-    this.checker = new Checker(this.cluster.history.events)
-    this.#watch = new MarkWatch(this.cluster, (kind, text) => this.mark(kind, text))
+    this.cluster = createBoardCluster(options, (failure) => this.#onFailure(failure))
+    this.checker = new IncrementalHistoryChecker(this.cluster.history.events)
+    this.#watch = new NotableEventDetector(this.cluster, (kind, text) => this.mark(kind, text))
     this.cluster.network.watcher = {
       sent: (parcel) => this.#sent(parcel),
       handles: (parcel) => this.#handles(parcel),
@@ -114,9 +114,9 @@ export class Run {
     this.session = this.#makeSession()
   }
 
-  #makeSession(): VisitorSession {
+  #makeSession(): VisitorCoordinatorSession {
     const { kernel } = this.cluster.operator.process
-    return new VisitorSession({
+    return new VisitorCoordinatorSession({
       process: new SimProcess(kernel, 'visitor', new Rng(this.options.seed).fork('visitor')),
       network: this.cluster.network,
       coordinators: this.cluster.coordinators.map(({ name }) => name),
@@ -207,12 +207,12 @@ export class Run {
   }
 
   /** @returns why the action cannot be done, or null. */
-  act(action: Action): string | null {
+  act(action: VisitorAction): string | null {
     const { cluster } = this
-    const refusal = perform(this, action)
+    const refusal = performVisitorAction(this, action)
     if (refusal !== null) return refusal
     this.actions++
-    const text = actionText(action)
+    const text = describeVisitorAction(action)
     cluster.trace.add(cluster.scheduler.nowUs, 'visitor', text)
     this.mark('action', text)
     this.#look()
@@ -221,7 +221,7 @@ export class Run {
 
   // The state that the page displays.
 
-  mark(kind: MarkKind, text: string): void {
+  mark(kind: TimelineMarkKind, text: string): void {
     if (!this.#begun) return
     this.#mattered = true
     const kept = this.marks.length >= MARKS_MAX ? this.marks.slice(MARKS_MAX / 4) : this.marks
@@ -233,7 +233,9 @@ export class Run {
     const handled = this.#handled
     this.#handled = null
     const isOfCoordinators =
-      changed === null ? handled !== null && isCoordinating(handled.words) : changed.by === 'coordinator'
+      changed === null
+        ? handled !== null && isCoordinatorMessage(handled.words)
+        : changed.by === 'coordinator'
     if (!this.quiet || !isOfCoordinators) this.#notice(changed, handled)
     const { counts } = this.cluster.history
     if (this.options.workload) {
@@ -245,22 +247,22 @@ export class Run {
     }
   }
 
-  #notice(changed: Changed | null, handled: Handled | null): void {
+  #notice(changed: ChangedProcess | null, handled: Handled | null): void {
     if (handled !== null && (changed !== null || !handled.words.routine)) this.caption = captionOf(handled)
     else if (changed !== null) this.caption = captionOfChange(changed)
     else return
     this.#mattered = true
   }
 
-  #sent(parcel: ParcelView): void {
+  #sent(parcel: InFlightMessageView): void {
     const words = this.#teller.tell(parcel)
     if (this.words.size >= WORDS_MAX) this.#forgetWords()
     this.words.set(parcel.id, words)
-    if (this.quiet && !words.routine && !isCoordinating(words)) this.#mattered = true
+    if (this.quiet && !words.routine && !isCoordinatorMessage(words)) this.#mattered = true
     if (this.#begun) this.arrows.sent(parcel, words, this.atMs)
   }
 
-  #handles(parcel: ParcelView): unknown {
+  #handles(parcel: InFlightMessageView): unknown {
     const words = this.words.get(parcel.id) ?? this.#teller.tell(parcel)
     this.words.delete(parcel.id)
     this.arrows.received(parcel.id, this.atMs)
@@ -272,14 +274,14 @@ export class Run {
    * Returns a message as the receiving coordinator sees it. If a Raft rule is switched off, this may differ
    * from the message that was sent.
    */
-  #heardByMember({ to, payload }: ParcelView): unknown {
+  #heardByMember({ to, payload }: InFlightMessageView): unknown {
     const { mutant } = this.options
     const broken: BrokenRule | null = mutant === null ? null : BROKEN_RULES[mutant]
     const raft = this.cluster.coordinators.find(({ name }) => name === to)?.member?.raft
     const hears = broken?.raft?.hears
     if (hears === undefined || raft === undefined) return payload
-    const { messages, ...rest } = payload as PeerPayload
-    const heard = (one: PeerMessage) =>
+    const { messages, ...rest } = payload as CoordinatorPayload
+    const heard = (one: CoordinatorMessage) =>
       one.type === 'raft' ? { ...one, message: hears(raft, one.message) } : one
     return { ...rest, messages: messages.map(heard) }
   }
@@ -324,10 +326,13 @@ export class Run {
 }
 
 function captionOf({ parcel: { from, to }, words: { plane, kind, label } }: Handled): CaptionView {
-  return { text: `${to} handles ${label} from ${from}`, ...(handlerOf(plane, kind) ?? TIMERS.server) }
+  return {
+    text: `${to} handles ${label} from ${from}`,
+    ...(findHandlerCaption(plane, kind) ?? TIMER_HANDLER_CAPTIONS.server),
+  }
 }
 
-function captionOfChange({ who, by }: Changed): CaptionView {
+function captionOfChange({ who, by }: ChangedProcess): CaptionView {
   const text = by === 'disk' ? `the disk of ${who} is done` : `${who} is woken by a timer`
-  return { text, ...TIMERS[by] }
+  return { text, ...TIMER_HANDLER_CAPTIONS[by] }
 }

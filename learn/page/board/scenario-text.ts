@@ -2,26 +2,27 @@
  * Writes a run as lines of text, for a test or a bug report: its options, its actions, and the observed
  * results.
  */
-import type { Recording } from './link.ts'
-import { type BoardOptions, DEFAULT_OPTIONS } from './options.ts'
+
+import { type BoardOptions, DEFAULT_BOARD_OPTIONS } from './options.ts'
+import type { RunRecording } from './share-link.ts'
 import type { BoardVerdict } from './view.ts'
 
-export const TITLE = 'catenary scenario 1'
+export const SCENARIO_TEXT_HEADER = 'catenary scenario 1'
 
 /** Returns the names of the violated invariants in order. A violation without a name is called `bug`. */
-export const violationsOf = ({ violations }: BoardVerdict): readonly string[] =>
+export const violatedInvariantNames = ({ violations }: BoardVerdict): readonly string[] =>
   violations.map(({ invariant }) => invariant ?? 'bug')
 
-export function scenarioText(
-  { options, actions, untilMs }: Recording,
+export function serializeScenario(
+  { options, actions, untilMs }: RunRecording,
   seen: { readonly verdict: BoardVerdict; readonly hash: string },
 ): string {
   const said = Object.entries(options).filter(
-    ([name, value]) => name === 'seed' || DEFAULT_OPTIONS[name as keyof BoardOptions] !== value,
+    ([name, value]) => name === 'seed' || DEFAULT_BOARD_OPTIONS[name as keyof BoardOptions] !== value,
   )
-  const violations = violationsOf(seen.verdict)
+  const violations = violatedInvariantNames(seen.verdict)
   return [
-    TITLE,
+    SCENARIO_TEXT_HEADER,
     ...said.map(([name, value]) => `option ${name} ${JSON.stringify(value)}`),
     ...actions.map(({ atMs, after, action }) => {
       const count = after === undefined ? '' : ` after ${after}`

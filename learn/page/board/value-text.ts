@@ -1,41 +1,41 @@
 /** Writes values of messages, entries and znodes as short texts. */
-import { GIVEN_KEY, STATE_KEY } from '../../../chain/slots/slot-records.ts'
+import { HANDOVER_KEY, SLOT_STATE_KEY } from '../../../chain/slots/slot-records.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 
 const LENGTH_MAX = 60
 const RECORD_WORDS = new Map([
-  [GIVEN_KEY, 'slots given up'],
-  [STATE_KEY, 'progress of a move'],
+  [HANDOVER_KEY, 'slots given up'],
+  [SLOT_STATE_KEY, 'progress of a move'],
 ])
 const decoder = new TextDecoder()
 
 export const bytesText = (bytes: Uint8Array | null): string | null =>
-  bytes === null ? null : shortened(decoder.decode(bytes.subarray(0, 4 * LENGTH_MAX)))
+  bytes === null ? null : truncateForDisplay(decoder.decode(bytes.subarray(0, 4 * LENGTH_MAX)))
 
-export const shortened = (text: string, max = LENGTH_MAX): string =>
+export const truncateForDisplay = (text: string, max = LENGTH_MAX): string =>
   text.length <= max ? text : `${text.slice(0, max - 1)}…`
 
-export function entryText({ writes, sessions }: Entry): string {
+export function describeLogEntry({ writes, sessions }: Entry): string {
   const words = writes.map(
     ({ key, value }) =>
       RECORD_WORDS.get(key) ?? (value === null ? `delete ${key}` : `${key}=${bytesText(value)}`),
   )
   if (sessions?.opens === true) words.push('open session')
   if ((sessions?.expired?.length ?? 0) > 0) words.push('sessions expire')
-  return shortened(words.length === 0 ? 'nothing' : words.join(', '))
+  return truncateForDisplay(words.length === 0 ? 'nothing' : words.join(', '))
 }
 
 /** Writes any value in one line. */
-export function valueText(value: unknown): string {
+export function formatOnOneLine(value: unknown): string {
   if (value === null || value === undefined) return 'none'
   if (value instanceof Uint8Array) return bytesText(value) ?? ''
   if (typeof value === 'bigint') return value.toString(16)
   if (Array.isArray(value))
-    return value.length === 0 ? 'none' : shortened(value.map(valueText).join(', '), 200)
-  if (typeof value !== 'object') return shortened(String(value))
-  return shortened(
+    return value.length === 0 ? 'none' : truncateForDisplay(value.map(formatOnOneLine).join(', '), 200)
+  if (typeof value !== 'object') return truncateForDisplay(String(value))
+  return truncateForDisplay(
     Object.entries(value)
-      .map(([name, inner]) => `${name} ${valueText(inner)}`)
+      .map(([name, inner]) => `${name} ${formatOnOneLine(inner)}`)
       .join(', '),
     200,
   )

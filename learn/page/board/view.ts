@@ -62,7 +62,7 @@ export interface LeaseView {
 }
 
 /** Returns the remaining fraction of the lease, from 0 to 1. The page draws it as a ring. */
-export const leaseFraction = (lease: LeaseView | null, atMs: number): number =>
+export const remainingLeaseFraction = (lease: LeaseView | null, atMs: number): number =>
   lease === null ? 0 : Math.max(0, Math.min(1, (lease.untilMs - atMs) / lease.lengthMs))
 
 export type ReplicaRole = 'only' | 'head' | 'middle' | 'tail' | 'joining' | 'removed' | 'outside'
@@ -144,10 +144,10 @@ export interface RaftView {
   readonly last: number
   readonly commit: number
   /** The newest entries, oldest first: at most `LOG_SHOWN_MAX`. */
-  readonly log: readonly RaftSlotView[]
+  readonly log: readonly RaftEntryView[]
 }
 
-export interface RaftSlotView {
+export interface RaftEntryView {
   readonly index: number
   readonly term: number
   /** A description such as `no-op` or `setData /catenary/chains/c0`. */
@@ -195,7 +195,7 @@ export interface MessageView {
   readonly from: string
   readonly to: string
   /** The protocol: between replicas, between client and server, between coordinators, or ZooKeeper's. */
-  readonly plane: Plane
+  readonly plane: ProtocolLayer
   /**
    * A name such as `append 7..9`, `ack 7`, `version-query` or `vote-request term 3`. For a batch, the names
    * of its kinds of messages are joined by commas.
@@ -204,7 +204,7 @@ export interface MessageView {
   /** Kind of the first message in the payload. It decides colour and caption. */
   readonly kind: string
   /** The decoded fields, ready to be shown. */
-  readonly fields: readonly FieldView[]
+  readonly fields: readonly MessageFieldView[]
   readonly sentMs: number
   /** Time of its arrival; null while it is held. */
   readonly dueMs: number | null
@@ -217,13 +217,13 @@ export interface MessageView {
   readonly routine: boolean
 }
 
-export type Plane = 'chain' | 'client' | 'raft' | 'zookeeper'
+export type ProtocolLayer = 'chain' | 'client' | 'raft' | 'zookeeper'
 
 /** Tells whether a message goes to or comes from a coordinator. */
-export const isCoordinating = ({ plane }: { readonly plane: Plane }): boolean =>
+export const isCoordinatorMessage = ({ plane }: { readonly plane: ProtocolLayer }): boolean =>
   plane === 'raft' || plane === 'zookeeper'
 
-export interface FieldView {
+export interface MessageFieldView {
   readonly name: string
   readonly value: string
 }
@@ -281,11 +281,11 @@ export interface CaptionView {
 }
 
 /** One message of the space-time diagram. Arrows are only added, oldest first. */
-export interface ArrowView {
+export interface MessageArrowView {
   readonly id: number
   readonly from: string
   readonly to: string
-  readonly plane: Plane
+  readonly plane: ProtocolLayer
   readonly kind: string
   readonly label: string
   readonly sentMs: number
@@ -295,7 +295,7 @@ export interface ArrowView {
   readonly routine: boolean
 }
 
-export type MarkKind =
+export type TimelineMarkKind =
   | 'action'
   | 'reconfiguration'
   | 'election'
@@ -306,16 +306,16 @@ export type MarkKind =
   | 'not-linearizable'
 
 /** A notable event, such as a crash or an election. The timeline marks it, and the visitor can jump to it. */
-export interface MarkView {
+export interface TimelineMarkView {
   readonly atMs: number
-  readonly kind: MarkKind
+  readonly kind: TimelineMarkKind
   readonly text: string
 }
 
-export interface BoardHistory {
+export interface BoardTimeline {
   /** Length of the run so far. `seek` can show any moment of it. */
   readonly spanMs: number
-  readonly marks: readonly MarkView[]
+  readonly marks: readonly TimelineMarkView[]
 }
 
 /** The checker's verdict on the clients' history so far. */

@@ -1,19 +1,19 @@
 import type { OperationResult } from '../../../client/core/events.ts'
 import type { ServerMessage } from '../../../protocol/client-messages.ts'
-import type { Batch } from '../../../protocol/codec/batch.ts'
+import type { MessageBatch } from '../../../protocol/codec/batch.ts'
 import type { Consistency, ReadCommand, WriteCommand } from '../../../protocol/commands.ts'
 import { asMillis, asSeq, type ChainId, type Key } from '../../../protocol/ids.ts'
-import { slotOf } from '../../../protocol/slots.ts'
+import { slotOfKey } from '../../../protocol/slots.ts'
 import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
 import type { HistoryRecorder } from '../../../sim/client/history.ts'
-import { outputOf } from '../../../sim/client/kv-operations.ts'
+import { toCheckerOutput } from '../../../sim/client/kv-operations.ts'
 import type { SimClient } from '../../../sim/client/sim-client.ts'
 import type { Link } from '../../../sim/kernel/connection.ts'
 import type { Network } from '../../../sim/kernel/network.ts'
 import { STORE_LISTENER } from '../../../sim/server/sim-data-server.ts'
 import type { ClientOperation } from './action.ts'
-import { operationText } from './action-text.ts'
-import { bytesText, shortened } from './value-text.ts'
+import { describeClientOperation } from './action-text.ts'
+import { bytesText, truncateForDisplay } from './value-text.ts'
 import type { OperationView } from './view.ts'
 
 /** The timeout of an operation. Until then the client retries whenever that is useful. */
@@ -79,13 +79,13 @@ export class VisitorClient {
   do(operation: ClientOperation): string | null {
     const { process } = this.client
     if (!process.alive) return `${process.name} is down`
-    const asked = askedOf(operation)
+    const asked = toCommandAndCheckerInput(operation)
     const strong = operation.type !== 'get' || (operation.consistency ?? 'strong') === 'strong'
     const id = strong ? this.#history.invoke(process.name, asked.input) : this.#weakNumber()
     this.#indexById.set(id, this.operations.length)
     this.operations.push({
       id,
-      text: operationText(operation),
+      text: describeClientOperation(operation),
       key: operation.key,
       calledMs: this.#nowMs(),
       returnedMs: null,
@@ -94,7 +94,7 @@ export class VisitorClient {
       checked: strong,
     })
     this.#open.add(id)
-    process.note('invoke', () => `${id} ${operationText(operation)}`)
+    process.note('invoke', () => `${id} ${describeClientOperation(operation)}`)
     if (operation.type === 'get' && operation.at !== undefined) {
       const chain = this.client.chainOf(operation.key as Key)
       if (chain === null) this.#close(id, 'failed', 'the client has no map of the cluster yet', 'fail')
@@ -105,7 +105,7 @@ export class VisitorClient {
 
   #submit(id: number, operation: ClientOperation, { input, command }: Asked): void {
     const common = {
-      destination: { type: 'slot', slot: slotOf(operation.key as Key) } as const,
+      destination: { type: 'slot', slot: slotOfKey(operation.key as Key) } as const,
       timeoutMs: TIMEOUT_MS,
       bytes: 64,
     }
@@ -131,7 +131,7 @@ export class VisitorClient {
   }
 
   #answered(id: number, input: KvInput, result: OperationResult): void {
-    const output = outputOf(input, result)
+    const output = toCheckerOutput(input, result)
     if (output === null)
       this.#close(id, 'failed', result.type === 'refused' ? result.message : result.type, 'fail')
     else this.#close(id, 'ok', answerText(result), 'ok', output)
@@ -149,7 +149,7 @@ export class VisitorClient {
     if (operation === undefined || index === undefined || !this.#open.delete(id)) return
     const { process } = this.client
     const returnedMs = this.#nowMs()
-    this.operations[index] = { ...operation, state, returnedMs, answer: shortened(answer, 120) }
+    this.operations[index] = { ...operation, state, returnedMs, answer: truncateForDisplay(answer, 120) }
     process.note(state, () => `${id} ${answer}`)
     if (id > 0) {
       if (how === 'ok') this.#history.ok(id, output)
@@ -186,7 +186,7 @@ export class VisitorClient {
     })
     const options = { consistency, atLeast: asSeq(0) }
     const message = { type: 'read', call, chain, command: asked.command as ReadCommand, options } as const
-    this.#lineTo(at).send({ type: 'client', messages: [message] } satisfies Batch)
+    this.#lineTo(at).send({ type: 'client', messages: [message] } satisfies MessageBatch)
   }
 
   #lineTo(server: string): Link {
@@ -199,7 +199,7 @@ export class VisitorClient {
       STORE_LISTENER,
       {
         onReceive: (payload) => {
-          const batch = payload as Batch
+          const batch = payload as MessageBatch
           if (batch.type !== 'server') return
           for (const message of batch.messages) this.#waiting.get(message.call)?.done(message)
         },
@@ -215,7 +215,7 @@ export class VisitorClient {
   }
 }
 
-export function askedOf(operation: ClientOperation): Asked {
+export function toCommandAndCheckerInput(operation: ClientOperation): Asked {
   const key = operation.key as Key
   switch (operation.type) {
     case 'get':

@@ -4,7 +4,7 @@ import { simSession } from '../../../sim/control/sim-session.ts'
 import type { Network } from '../../../sim/kernel/network.ts'
 import type { SimProcess } from '../../../sim/kernel/process.ts'
 import type { ZnodeOperation } from './action.ts'
-import { bytesText, shortened } from './value-text.ts'
+import { bytesText, truncateForDisplay } from './value-text.ts'
 import type { ZnodeAnswerView } from './view.ts'
 
 interface Options {
@@ -18,7 +18,7 @@ interface Options {
 /**
  * The visitor's own session with the coordinators. It uses the real client, and opens at the first request.
  */
-export class VisitorSession {
+export class VisitorCoordinatorSession {
   readonly answers: ZnodeAnswerView[] = []
   readonly #options: Options
   #session: CoordinatorClient | null = null
@@ -39,7 +39,7 @@ export class VisitorSession {
         throw error
       })
       .then((said) => {
-        this.answers[index] = { ...asked, returnedMs: nowMs(), answer: shortened(said, 120) }
+        this.answers[index] = { ...asked, returnedMs: nowMs(), answer: truncateForDisplay(said, 120) }
         process.note('visitor', () => `${text}: ${said}`)
       })
   }

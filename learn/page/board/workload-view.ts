@@ -1,12 +1,12 @@
 /** Builds the view of the newest operations of the workload's clients, from the history. */
 import type { HistoryEvent, KvInput, KvOutput } from '../../../sim/checker/operations.ts'
-import { shortened } from './value-text.ts'
+import { truncateForDisplay } from './value-text.ts'
 import { OPERATIONS_SHOWN_MAX, type OperationView } from './view.ts'
 
 /** Only this many events at the end of the history are looked at. */
 const EVENTS_MAX = 600
 
-export function workloadOperations(
+export function workloadOperationViews(
   events: readonly HistoryEvent[],
   client: string,
   startUs: number,
@@ -30,7 +30,7 @@ function viewOf(
   const { f, ...rest } = input as KvInput
   return {
     id: op,
-    text: shortened(`${f} ${wordsOf(rest)}`),
+    text: truncateForDisplay(`${f} ${wordsOf(rest)}`),
     key: 'key' in rest ? rest.key : '',
     calledMs: (time - startUs) / 1000,
     returnedMs: end === undefined ? null : (end.time - startUs) / 1000,
@@ -41,7 +41,7 @@ function viewOf(
 }
 
 const answerOf = (end: Exclude<HistoryEvent, { type: 'invoke' }>): string =>
-  end.type === 'ok' ? shortened(wordsOf(end.output as KvOutput)) : end.reason
+  end.type === 'ok' ? truncateForDisplay(wordsOf(end.output as KvOutput)) : end.reason
 
 const wordsOf = (value: object): string =>
   Object.values(value)

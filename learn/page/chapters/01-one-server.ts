@@ -1,7 +1,7 @@
-import { oneServer } from '../stage/one-server.ts'
+import { oneServerScene } from '../stage/one-server.ts'
 import type { Chapter } from './chapter.ts'
 
-export const ONE_SERVER: Chapter = {
+export const ONE_SERVER_CHAPTER: Chapter = {
   id: '01-one-server',
   number: 1,
   title: 'One server',
@@ -24,7 +24,7 @@ export const ONE_SERVER: Chapter = {
       title: 'In memory',
       watch: ['What does the server have when it answers the write, and what after the power cut?'],
       outcome: 'The acknowledged write is lost: the read finds nothing.',
-      frames: () => oneServer({ durable: false }),
+      frames: () => oneServerScene({ durable: false }),
       expect: 'not-linearizable',
     },
     {
@@ -33,7 +33,7 @@ export const ONE_SERVER: Chapter = {
       title: 'On a disk',
       watch: ['How long does the read wait?'],
       outcome: 'The read returns A, but only when the server is back.',
-      frames: () => oneServer({ durable: true }),
+      frames: () => oneServerScene({ durable: true }),
       expect: 'linearizable',
     },
   ],

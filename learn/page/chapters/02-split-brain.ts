@@ -1,7 +1,7 @@
-import { managerDecides, splitBrain } from '../stage/split-brain.ts'
+import { managerPicksPrimaryScene, splitBrainScene } from '../stage/split-brain.ts'
 import type { Chapter } from './chapter.ts'
 
-export const SPLIT_BRAIN: Chapter = {
+export const SPLIT_BRAIN_CHAPTER: Chapter = {
   id: '02-split-brain',
   number: 2,
   title: 'Primary and backup, and the split brain',
@@ -21,7 +21,7 @@ export const SPLIT_BRAIN: Chapter = {
       title: 'Each decides alone',
       watch: ['How many primaries are there after the link has broken?'],
       outcome: 'Bob gets A, after Ann was told that B is written.',
-      frames: splitBrain,
+      frames: splitBrainScene,
       expect: 'not-linearizable',
     },
     {
@@ -30,7 +30,7 @@ export const SPLIT_BRAIN: Chapter = {
       title: 'A third party decides',
       watch: ['Which client waits, and for what?', 'The number of the configuration.'],
       outcome: 'Ann waits until n2 has been removed. Bob is sent to n1, and gets B.',
-      frames: managerDecides,
+      frames: managerPicksPrimaryScene,
       expect: 'linearizable',
     },
   ],

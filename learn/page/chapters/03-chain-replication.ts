@@ -1,10 +1,10 @@
-import { twoOrders } from '../stage/two-orders.ts'
-import { BEGIN_MS, get, put } from './actions.ts'
+import { twoWriteOrdersScene } from '../stage/two-orders.ts'
+import { getAt, putAt, SCENARIO_START_MS } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { all, chainIs, is, isLinearizable, op, stop } from './facts.ts'
-import { board } from './scene.ts'
+import { boardScenario } from './scene.ts'
+import { allHold, chainIs, isLinearizable, operationIs, replicasMatch, stopWhen } from './stop-conditions.ts'
 
-export const CHAIN_REPLICATION: Chapter = {
+export const CHAIN_REPLICATION_CHAPTER: Chapter = {
   id: '03-chain-replication',
   number: 3,
   title: 'Chain replication',
@@ -28,10 +28,10 @@ export const CHAIN_REPLICATION: Chapter = {
       title: 'Clients write to every copy',
       watch: ['In which order does each copy receive the two writes?'],
       outcome: 'One copy ends with A and the other one with B.',
-      frames: twoOrders,
+      frames: twoWriteOrdersScene,
       expect: 'not-linearizable',
     },
-    board({
+    boardScenario({
       id: 'chain',
       title: 'A chain of three',
       watch: [
@@ -42,45 +42,45 @@ export const CHAIN_REPLICATION: Chapter = {
       outcome: 'Both writes are answered, and both readers get the same value.',
       options: { replication: 'chain' },
       actions: [
-        put(0, 'client-1', 'x', 'A'),
-        put(0, 'client-2', 'x', 'B'),
-        get(1000, 'client-1', 'x'),
-        get(1000, 'client-2', 'x'),
+        putAt(0, 'client-1', 'x', 'A'),
+        putAt(0, 'client-2', 'x', 'B'),
+        getAt(1000, 'client-1', 'x'),
+        getAt(1000, 'client-2', 'x'),
       ],
-      fromMs: BEGIN_MS - 200,
-      untilMs: BEGIN_MS + 2000,
+      fromMs: SCENARIO_START_MS - 200,
+      untilMs: SCENARIO_START_MS + 2000,
       stops: [
-        stop(
+        stopWhen(
           'Three servers form a chain. n1 is the head, n3 is the tail, and none of them has any data yet.',
           'n1 n3',
           chainIs('n1 n2 n3'),
-          is('n1 n2 n3', { last: 0 }),
+          replicasMatch('n1 n2 n3', { last: 0 }),
         ),
-        stop(
+        stopWhen(
           'Two clients write x at the same time, and both send their write to the head.',
           'client-1 client-2',
-          op('put x=A', 'open'),
-          op('put x=B', 'open'),
+          operationIs('put x=A', 'open'),
+          operationIs('put x=B', 'open'),
         ),
-        stop(
+        stopWhen(
           'The head has numbered the two writes in the order of their arrival. Every server will use this order.',
           'n1 n1>n2',
-          is('n1', { last: 2 }),
-          is('n1', { commit: 0 }),
+          replicasMatch('n1', { last: 2 }),
+          replicasMatch('n1', { commit: 0 }),
         ),
-        stop(
+        stopWhen(
           'Both writes have reached the tail, so every server has them. The tail has committed them.',
           'n3 n3>n2',
-          is('n3', { commit: 2 }),
-          is('n1 n2 n3', { last: 2 }),
+          replicasMatch('n3', { commit: 2 }),
+          replicasMatch('n1 n2 n3', { last: 2 }),
         ),
-        stop(
+        stopWhen(
           'The acknowledgements have travelled back, and the head has answered both clients.',
           'n1 client-1 client-2',
-          all(op('put x=A', 'ok'), op('put x=B', 'ok')),
-          is('n1 n2 n3', { commit: 2 }),
+          allHold(operationIs('put x=A', 'ok'), operationIs('put x=B', 'ok')),
+          replicasMatch('n1 n2 n3', { commit: 2 }),
         ),
-        stop(
+        stopWhen(
           'Both clients have read x at the tail. Both got version 2, the write that the head numbered last.',
           'n3 client-1 client-2',
           ({ clients }) => clients.every(({ operations }) => operations[1]?.answer?.includes('version 2')),

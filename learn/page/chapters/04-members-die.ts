@@ -1,14 +1,25 @@
 import type { TimedAction } from '../board/action.ts'
-import type { Stop } from '../board/stop.ts'
-import { BEGIN_MS, COORDINATORS, crash, get, put, slowLink } from './actions.ts'
+import type { TutorialStop } from '../board/stop.ts'
+import { COORDINATOR_NAMES, crashAt, getAt, putAt, SCENARIO_START_MS, slowLinkAt } from './actions.ts'
 import type { BoardScenario, Chapter } from './chapter.ts'
-import { chainIs, has, is, isDown, isLinearizable, linkIs, op, returned, stop, took } from './facts.ts'
-import { board } from './scene.ts'
+import { boardScenario } from './scene.ts'
+import {
+  chainIs,
+  hasVersions,
+  isDown,
+  isLinearizable,
+  linkHasFault,
+  operationIs,
+  operationReturned,
+  operationTookMs,
+  replicasMatch,
+  stopWhen,
+} from './stop-conditions.ts'
 
-const START = stop(
+const START = stopWhen(
   'x is A at all three servers. Client 1 is about to write x = B.',
   'n1 n2 n3',
-  has('n1 n2 n3', 'A clean'),
+  hasVersions('n1 n2 n3', 'A clean'),
 )
 
 const dies = (
@@ -16,9 +27,9 @@ const dies = (
   title: string,
   fault: readonly TimedAction[],
   outcome: string,
-  stops: readonly Stop[],
+  stops: readonly TutorialStop[],
 ): BoardScenario =>
-  board({
+  boardScenario({
     id,
     title,
     watch: [
@@ -29,26 +40,26 @@ const dies = (
     outcome,
     options: { exactlyOnce: true },
     actions: [
-      put(0, 'client-1', 'x', 'A'),
-      ...fault.filter(({ atMs }) => atMs < BEGIN_MS + 1000),
-      put(1000, 'client-1', 'x', 'B'),
-      ...fault.filter(({ atMs }) => atMs >= BEGIN_MS + 1000),
-      get(6000, 'client-2', 'x'),
+      putAt(0, 'client-1', 'x', 'A'),
+      ...fault.filter(({ atMs }) => atMs < SCENARIO_START_MS + 1000),
+      putAt(1000, 'client-1', 'x', 'B'),
+      ...fault.filter(({ atMs }) => atMs >= SCENARIO_START_MS + 1000),
+      getAt(6000, 'client-2', 'x'),
     ],
-    untilMs: BEGIN_MS + 7000,
+    untilMs: SCENARIO_START_MS + 7000,
     stops: [
       START,
       ...stops,
-      stop(
+      stopWhen(
         'The shorter chain has committed the write, and client 1 has its answer.',
         'client-1',
-        op('put x=B', 'ok'),
+        operationIs('put x=B', 'ok'),
       ),
-      stop(
+      stopWhen(
         'Client 2 reads x and gets B. The failure has cost a few seconds, but no data.',
         'client-2',
-        returned('get x', 'B'),
-        took('put x=B', [2000, 6000]),
+        operationReturned('get x', 'B'),
+        operationTookMs('put x=B', [2000, 6000]),
         isLinearizable,
       ),
     ],
@@ -58,16 +69,16 @@ const dies = (
  * The head n1 crashes while it is the only replica with the write. Its message to n2 could still arrive after
  * the crash, so that link is slow enough for the epoch to change first.
  */
-const HEAD = [slowLink(900, 'n1', 'n2', 500), crash(1150, 'n1')]
+const HEAD = [slowLinkAt(900, 'n1', 'n2', 500), crashAt(1150, 'n1')]
 /** n1 and n2 have the write when n2 crashes. */
-const MIDDLE = [slowLink(900, 'n2', 'n3', 500), crash(1150, 'n2')]
+const MIDDLE = [slowLinkAt(900, 'n2', 'n3', 500), crashAt(1150, 'n2')]
 /**
  * The tail n3 commits the write, returns it to a reader, and crashes. Its ack to n2 is on a slow link, and is
  * lost in the crash.
  */
-const TAIL = [slowLink(900, 'n3', 'n2', 300), get(1100, 'client-2', 'x', 'n3'), crash(1250, 'n3')]
+const TAIL = [slowLinkAt(900, 'n3', 'n2', 300), getAt(1100, 'client-2', 'x', 'n3'), crashAt(1250, 'n3')]
 
-export const MEMBERS_DIE: Chapter = {
+export const MEMBERS_DIE_CHAPTER: Chapter = {
   id: '04-members-die',
   number: 4,
   title: 'Head, middle or tail dies',
@@ -85,45 +96,45 @@ export const MEMBERS_DIE: Chapter = {
       'A write needs every member, and nobody is left who could remove the middle server from the chain. No answer is wrong, but no write is answered.',
   },
   scenarios: [
-    board({
+    boardScenario({
       id: 'nobody-decides',
       title: 'Nobody decides',
       watch: ['n2 stays a member.', 'The write gets no answer.'],
       outcome: 'The write is never answered, and n2 stays a member.',
       options: { exactlyOnce: true },
       actions: [
-        put(0, 'client-1', 'x', 'A'),
-        ...COORDINATORS.map((coordinator) => crash(900, coordinator)),
-        crash(950, 'n2'),
-        put(1000, 'client-1', 'x', 'B'),
+        putAt(0, 'client-1', 'x', 'A'),
+        ...COORDINATOR_NAMES.map((coordinator) => crashAt(900, coordinator)),
+        crashAt(950, 'n2'),
+        putAt(1000, 'client-1', 'x', 'B'),
       ],
-      untilMs: BEGIN_MS + 9000,
+      untilMs: SCENARIO_START_MS + 9000,
       stops: [
         START,
-        stop(
+        stopWhen(
           'The middle server dies. The manager, which would remove it from the chain, is dead too.',
           'n2',
           isDown('n2'),
-          isDown(COORDINATORS.join(' ')),
+          isDown(COORDINATOR_NAMES.join(' ')),
         ),
-        stop(
+        stopWhen(
           'Client 1 sends its write to the head.',
           'client-1 client-1>n1',
-          op('put x=B', 'open'),
-          has('n1', 'A clean'),
+          operationIs('put x=B', 'open'),
+          hasVersions('n1', 'A clean'),
         ),
-        stop(
+        stopWhen(
           'The head has the write, but cannot pass it on. It may not skip n2 by its own decision.',
           'n1',
-          has('n1', 'B dirty, A clean'),
-          has('n3', 'A clean'),
+          hasVersions('n1', 'B dirty, A clean'),
+          hasVersions('n3', 'A clean'),
         ),
-        stop(
+        stopWhen(
           'Seven seconds later, n2 is still a member, and the write still waits. No answer was wrong, but the chain is stuck.',
           'client-1 n2',
-          ({ atMs }) => atMs >= BEGIN_MS + 8000,
-          is('n1 n3', { epoch: 1 }),
-          op('put x=B', 'open'),
+          ({ atMs }) => atMs >= SCENARIO_START_MS + 8000,
+          replicasMatch('n1 n3', { epoch: 1 }),
+          operationIs('put x=B', 'open'),
           isLinearizable,
         ),
       ],
@@ -134,30 +145,30 @@ export const MEMBERS_DIE: Chapter = {
       HEAD,
       'n2 becomes the head. The client tries again, the write happens once, and the reader gets B.',
       [
-        stop(
+        stopWhen(
           'The write has reached the head, and no other server has it yet.',
           'n1 n1>n2',
-          has('n1', 'B dirty, A clean'),
-          has('n2 n3', 'A clean'),
+          hasVersions('n1', 'B dirty, A clean'),
+          hasVersions('n2 n3', 'A clean'),
         ),
-        stop(
+        stopWhen(
           'The head dies, and the write is lost with it. Client 1 has no answer, so no promise is broken.',
           'n1 client-1',
           isDown('n1'),
-          has('n2 n3', 'A clean'),
-          op('put x=B', 'open'),
+          hasVersions('n2 n3', 'A clean'),
+          operationIs('put x=B', 'open'),
         ),
-        stop(
+        stopWhen(
           'After a wait that chapter 9 explains, n1 is removed from the chain, and n2 becomes the head.',
           'n2',
-          is('n2', { role: 'head' }),
+          replicasMatch('n2', { role: 'head' }),
           chainIs('n2 n3'),
         ),
-        stop(
+        stopWhen(
           'Client 1 has sent its write again, this time to the new head.',
           'client-1 n2',
-          has('n2', 'B dirty, A clean'),
-          op('put x=B', 'open'),
+          hasVersions('n2', 'B dirty, A clean'),
+          operationIs('put x=B', 'open'),
         ),
       ],
     ),
@@ -167,30 +178,30 @@ export const MEMBERS_DIE: Chapter = {
       MIDDLE,
       'n1 sends n3 what it lacks, the write is answered, and the reader gets B.',
       [
-        stop(
+        stopWhen(
           'The write has reached n1 and n2, but not the tail.',
           'n2 n2>n3',
-          has('n1 n2', 'B dirty, A clean'),
-          has('n3', 'A clean'),
+          hasVersions('n1 n2', 'B dirty, A clean'),
+          hasVersions('n3', 'A clean'),
         ),
-        stop(
+        stopWhen(
           'The middle server dies. The head still keeps the write, because it has no acknowledgement for it.',
           'n1 n2',
           isDown('n2'),
-          has('n1', 'B dirty, A clean'),
-          has('n3', 'A clean'),
+          hasVersions('n1', 'B dirty, A clean'),
+          hasVersions('n3', 'A clean'),
         ),
-        stop(
+        stopWhen(
           'After a wait that chapter 9 explains, n2 is removed from the chain. n1 and n3 are neighbours now.',
           'n1 n3',
-          is('n1 n3', { epoch: 3 }),
+          replicasMatch('n1 n3', { epoch: 3 }),
           chainIs('n1 n3'),
         ),
-        stop(
+        stopWhen(
           'n1 has sent n3 the write that it lacked.',
           'n3',
-          has('n3', 'B dirty, A clean'),
-          op('put x=B', 'open'),
+          hasVersions('n3', 'B dirty, A clean'),
+          operationIs('put x=B', 'open'),
         ),
       ],
     ),
@@ -200,29 +211,29 @@ export const MEMBERS_DIE: Chapter = {
       TAIL,
       'n3 had committed the write and shown it to a reader, and no other server knew this. n2 becomes the tail and commits the write before it answers anything. The reader gets B again.',
       [
-        stop(
+        stopWhen(
           'The tail has committed B. Its acknowledgement is slow, so the other servers do not know this.',
           'n3 n3>n2',
-          has('n3', 'B clean'),
-          has('n1 n2', 'B dirty, A clean'),
-          linkIs('n3>n2', 'slow'),
+          hasVersions('n3', 'B clean'),
+          hasVersions('n1 n2', 'B dirty, A clean'),
+          linkHasFault('n3>n2', 'slow'),
         ),
-        stop(
+        stopWhen(
           'Client 2 has read B at the tail. From now on, this value must not be lost.',
           'client-2 n3',
-          returned('get x at n3', 'B'),
+          operationReturned('get x at n3', 'B'),
         ),
-        stop(
+        stopWhen(
           'The tail dies. n1 and n2 have the write, but neither knows that it was committed.',
           'n1 n2',
           isDown('n3'),
-          has('n1 n2', 'B dirty, A clean'),
+          hasVersions('n1 n2', 'B dirty, A clean'),
         ),
-        stop(
+        stopWhen(
           'n3 is removed, and n2 becomes the tail. It commits every write that it has, so B is safe.',
           'n2',
-          is('n2', { role: 'tail' }),
-          has('n2', 'B clean'),
+          replicasMatch('n2', { role: 'tail' }),
+          hasVersions('n2', 'B clean'),
           chainIs('n1 n2'),
         ),
       ],

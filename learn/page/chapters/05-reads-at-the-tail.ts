@@ -1,25 +1,33 @@
-import { BEGIN_MS, get, put, slowLink } from './actions.ts'
+import { getAt, putAt, SCENARIO_START_MS, slowLinkAt } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { contradict, has, isLinearizable, linkIs, op, returned, stop } from './facts.ts'
-import { board } from './scene.ts'
+import { boardScenario } from './scene.ts'
+import {
+  hasVersions,
+  isLinearizable,
+  linkHasFault,
+  operationIs,
+  operationReturned,
+  operationsContradict,
+  stopWhen,
+} from './stop-conditions.ts'
 
 const story = [
-  put(0, 'client-1', 'x', 'A'),
-  slowLink(900, 'n1', 'n2', 50),
-  put(1000, 'client-1', 'x', 'B'),
-  get(1200, 'client-2', 'x', 'n1'),
-  get(1400, 'client-2', 'x', 'n3'),
+  putAt(0, 'client-1', 'x', 'A'),
+  slowLinkAt(900, 'n1', 'n2', 50),
+  putAt(1000, 'client-1', 'x', 'B'),
+  getAt(1200, 'client-2', 'x', 'n1'),
+  getAt(1400, 'client-2', 'x', 'n3'),
 ]
 
-const SLOW_WRITE = stop(
+const SLOW_WRITE = stopWhen(
   'Client 1 writes x = B. The head has it, but the link to n2 is slow, so the write is not committed.',
   'n1 n1>n2',
-  has('n1', 'B dirty, A clean'),
-  has('n2 n3', 'A clean'),
-  linkIs('n1>n2', 'slow'),
+  hasVersions('n1', 'B dirty, A clean'),
+  hasVersions('n2 n3', 'A clean'),
+  linkHasFault('n1>n2', 'slow'),
 )
 
-export const READS_AT_THE_TAIL: Chapter = {
+export const READS_AT_THE_TAIL_CHAPTER: Chapter = {
   id: '05-reads-at-the-tail',
   number: 5,
   title: 'Why reads only at the tail',
@@ -32,80 +40,80 @@ export const READS_AT_THE_TAIL: Chapter = {
       'The head has B, and the tail does not have it yet. The later read returns the older value. A single server could never give these answers.',
   },
   scenarios: [
-    board({
+    boardScenario({
       id: 'newest',
       title: 'Read anywhere, newest value',
       watch: ['The dirty version at the head.', 'The two reads, and the verdict of the checker.'],
       outcome: 'The first read returns B, and the later one returns A. This is not linearizable.',
       options: { mutant: 'dirty-reads' },
       actions: story,
-      untilMs: BEGIN_MS + 4000,
+      untilMs: SCENARIO_START_MS + 4000,
       expect: { verdict: 'not-linearizable' },
       stops: [
-        stop(
+        stopWhen(
           'x is A everywhere. In this run, every server answers a read with the newest value that it has.',
           'n1 n2 n3',
-          has('n1 n2 n3', 'A clean'),
+          hasVersions('n1 n2 n3', 'A clean'),
         ),
         SLOW_WRITE,
-        stop(
+        stopWhen(
           'Client 2 has read x at the head, and got the uncommitted B.',
           'client-2 n1',
-          returned('get x at n1', 'B'),
-          has('n3', 'A clean'),
+          operationReturned('get x at n1', 'B'),
+          hasVersions('n3', 'A clean'),
         ),
-        stop(
+        stopWhen(
           'Now client 2 asks the tail, which has not received the write yet.',
           'client-2 n3',
-          op('get x at n3', 'open'),
-          has('n3', 'A clean'),
+          operationIs('get x at n3', 'open'),
+          hasVersions('n3', 'A clean'),
         ),
-        stop(
+        stopWhen(
           'The tail answers A. Client 2 has read B and then A, which a single server would never allow.',
           'client-2',
-          returned('get x at n3', 'A'),
-          contradict('get x at n1', 'get x at n3'),
+          operationReturned('get x at n3', 'A'),
+          operationsContradict('get x at n1', 'get x at n3'),
         ),
       ],
     }),
-    board({
+    boardScenario({
       id: 'tail',
       title: 'Read at the tail',
       watch: ['The head refuses the read.', 'The tail answers A while the write is on its way.'],
       outcome: 'The head refuses. The tail answers A, which is correct as long as the write is open.',
       options: { replication: 'chain' },
       actions: story,
-      untilMs: BEGIN_MS + 4000,
+      untilMs: SCENARIO_START_MS + 4000,
       stops: [
-        stop(
+        stopWhen(
           'x is A everywhere. In this run, only the tail answers reads.',
           'n3',
-          has('n1 n2 n3', 'A clean'),
+          hasVersions('n1 n2 n3', 'A clean'),
         ),
         SLOW_WRITE,
-        stop(
+        stopWhen(
           'Client 2 has asked the head, and the head has refused. No client has seen the uncommitted B.',
           'client-2 n1',
-          op('get x at n1', 'failed'),
+          operationIs('get x at n1', 'failed'),
         ),
-        stop(
+        stopWhen(
           'The tail answers A. This is correct, because the write is still open.',
           'client-2 n3',
-          returned('get x at n3', 'A'),
-          op('put x=B', 'open'),
+          operationReturned('get x at n3', 'A'),
+          operationIs('put x=B', 'open'),
           isLinearizable,
         ),
-        stop(
+        stopWhen(
           'The tail commits B. At this one moment, x changes for all readers.',
           'n3',
-          has('n3', 'B clean'),
-          op('put x=B', 'open'),
+          hasVersions('n3', 'B clean'),
+          operationIs('put x=B', 'open'),
         ),
-        stop(
+        stopWhen(
           'Client 1 has its answer. No reader saw B too early, and none will see A again.',
           'client-1',
-          op('put x=B', 'ok'),
-          has('n1 n2 n3', 'B clean'),
+          operationIs('put x=B', 'ok'),
+          hasVersions('n1 n2 n3', 'B clean'),
           isLinearizable,
         ),
       ],

@@ -1,9 +1,19 @@
-import { BEGIN_MS, get, put, slowLink } from './actions.ts'
+import { getAt, putAt, SCENARIO_START_MS, slowLinkAt } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { has, is, isLinearizable, linkIs, op, returned, stop, took, travels } from './facts.ts'
-import { board } from './scene.ts'
+import { boardScenario } from './scene.ts'
+import {
+  hasVersions,
+  isInFlight,
+  isLinearizable,
+  linkHasFault,
+  operationIs,
+  operationReturned,
+  operationTookMs,
+  replicasMatch,
+  stopWhen,
+} from './stop-conditions.ts'
 
-export const CLEAN_AND_DIRTY: Chapter = {
+export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
   id: '06-clean-and-dirty',
   number: 6,
   title: 'CRAQ: clean, dirty, and the version query',
@@ -18,46 +28,46 @@ export const CLEAN_AND_DIRTY: Chapter = {
       'y is clean, so the middle server knows that no newer version is committed. x is dirty, so it has to ask the tail which version is committed.',
   },
   scenarios: [
-    board({
+    boardScenario({
       id: 'refused',
       title: 'Chain replication: ask the middle',
       watch: ['What does the middle server have, and what does it answer?'],
       outcome: 'The middle server has the committed value, and refuses to answer.',
       options: { replication: 'chain' },
-      actions: [put(0, 'client-1', 'y', 'A'), get(1000, 'client-2', 'y', 'n2')],
-      fromMs: BEGIN_MS - 200,
-      untilMs: BEGIN_MS + 2000,
+      actions: [putAt(0, 'client-1', 'y', 'A'), getAt(1000, 'client-2', 'y', 'n2')],
+      fromMs: SCENARIO_START_MS - 200,
+      untilMs: SCENARIO_START_MS + 2000,
       stops: [
-        stop(
+        stopWhen(
           'This is plain chain replication, in which only the tail answers reads. Client 1 writes y = A.',
           'client-1',
-          op('put y=A', 'open'),
+          operationIs('put y=A', 'open'),
         ),
-        stop(
+        stopWhen(
           'The write has reached n2. It is dirty there (orange): n2 does not know whether it is committed.',
           'n2',
-          has('n2', 'A dirty', 'y'),
+          hasVersions('n2', 'A dirty', 'y'),
         ),
-        stop(
+        stopWhen(
           'The acknowledgement of the tail has reached n2. Now y is clean there (blue): n2 knows that it is committed.',
           'n2',
-          has('n2', 'A clean', 'y'),
-          has('n3', 'A clean', 'y'),
+          hasVersions('n2', 'A clean', 'y'),
+          hasVersions('n3', 'A clean', 'y'),
         ),
-        stop(
+        stopWhen(
           'Client 2 asks n2 for y. n2 has exactly the value that the tail would return.',
           'client-2 n2',
-          op('get y at n2', 'open'),
-          has('n1 n2 n3', 'A clean', 'y'),
+          operationIs('get y at n2', 'open'),
+          hasVersions('n1 n2 n3', 'A clean', 'y'),
         ),
-        stop(
+        stopWhen(
           'n2 refuses, because it is not the tail. Three servers have the value, but one must answer all reads.',
           'client-2 n2',
-          op('get y at n2', 'failed'),
+          operationIs('get y at n2', 'failed'),
         ),
       ],
     }),
-    board({
+    boardScenario({
       id: 'craq',
       title: 'CRAQ: clean and dirty reads',
       watch: [
@@ -66,57 +76,57 @@ export const CLEAN_AND_DIRTY: Chapter = {
       ],
       outcome: 'The read of y is answered at once. The read of x waits for one version query to the tail.',
       actions: [
-        put(0, 'client-1', 'x', 'A'),
-        put(0, 'client-2', 'y', 'A'),
-        slowLink(900, 'n3', 'n2', 14),
-        put(1000, 'client-1', 'x', 'B'),
-        get(1070, 'client-2', 'y', 'n2'),
-        get(1140, 'client-2', 'x', 'n2'),
+        putAt(0, 'client-1', 'x', 'A'),
+        putAt(0, 'client-2', 'y', 'A'),
+        slowLinkAt(900, 'n3', 'n2', 14),
+        putAt(1000, 'client-1', 'x', 'B'),
+        getAt(1070, 'client-2', 'y', 'n2'),
+        getAt(1140, 'client-2', 'x', 'n2'),
       ],
-      untilMs: BEGIN_MS + 3000,
+      untilMs: SCENARIO_START_MS + 3000,
       stops: [
-        stop(
+        stopWhen(
           'In CRAQ, every server answers reads. x and y are A, and clean everywhere. The versions v1 and v2 count the writes of all keys.',
           'n1 n2 n3',
-          has('n1 n2 n3', 'A clean'),
-          has('n1 n2 n3', 'A clean', 'y'),
+          hasVersions('n1 n2 n3', 'A clean'),
+          hasVersions('n1 n2 n3', 'A clean', 'y'),
         ),
-        stop(
+        stopWhen(
           'Client 1 writes x = B. Now n2 has two versions of x: the value B (v3) is dirty, and the value A is clean.',
           'n2',
-          has('n2', 'B dirty, A clean'),
+          hasVersions('n2', 'B dirty, A clean'),
         ),
-        stop(
+        stopWhen(
           'The tail has committed x = B as version 3, but its acknowledgement is slow. At n2, x is still dirty.',
           'n3 n3>n2',
-          has('n3', 'B clean'),
-          has('n2', 'B dirty, A clean'),
-          linkIs('n3>n2', 'slow'),
+          hasVersions('n3', 'B clean'),
+          hasVersions('n2', 'B dirty, A clean'),
+          linkHasFault('n3>n2', 'slow'),
         ),
-        stop(
+        stopWhen(
           'Client 2 has read y at n2. Because y is clean, n2 answered at once and asked no other server.',
           'client-2 n2',
-          returned('get y at n2', 'A'),
-          has('n2', 'B dirty, A clean'),
-          took('get y at n2', [0, 150]),
+          operationReturned('get y at n2', 'A'),
+          hasVersions('n2', 'B dirty, A clean'),
+          operationTookMs('get y at n2', [0, 150]),
         ),
-        stop(
+        stopWhen(
           'Client 2 reads x at n2. Because x is dirty, the read waits, and n2 asks the tail which version is committed.',
           'n2 n2>n3',
-          travels('n2>n3', 'version-query'),
-          is('n2', { waitingReads: 1 }),
-          has('n2', 'B dirty, A clean'),
+          isInFlight('n2>n3', 'version-query'),
+          replicasMatch('n2', { waitingReads: 1 }),
+          hasVersions('n2', 'B dirty, A clean'),
         ),
-        stop(
+        stopWhen(
           'The tail replies only that version 3 is committed. n2 already has its value, which is B.',
           'n3 n3>n2',
-          travels('n3>n2', 'version-reply 3'),
-          op('get x at n2', 'open'),
+          isInFlight('n3>n2', 'version-reply 3'),
+          operationIs('get x at n2', 'open'),
         ),
-        stop(
+        stopWhen(
           'n2 has answered B, the committed value. Only the read of the dirty key needed the tail.',
           'client-2 n2',
-          returned('get x at n2', 'B'),
+          operationReturned('get x at n2', 'B'),
           isLinearizable,
         ),
       ],

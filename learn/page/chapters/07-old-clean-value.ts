@@ -1,41 +1,51 @@
-import { BEGIN_MS, get, put, slowLink } from './actions.ts'
+import { getAt, putAt, SCENARIO_START_MS, slowLinkAt } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { contradict, has, is, isLinearizable, linkIs, op, returned, stop, travels } from './facts.ts'
-import { board } from './scene.ts'
+import { boardScenario } from './scene.ts'
+import {
+  hasVersions,
+  isInFlight,
+  isLinearizable,
+  linkHasFault,
+  operationIs,
+  operationReturned,
+  operationsContradict,
+  replicasMatch,
+  stopWhen,
+} from './stop-conditions.ts'
 
 const story = [
-  put(0, 'client-1', 'x', 'A'),
-  slowLink(900, 'n2', 'n1', 50),
-  put(1000, 'client-1', 'x', 'B'),
-  get(1300, 'client-2', 'x', 'n3'),
-  get(1500, 'client-2', 'x', 'n1'),
+  putAt(0, 'client-1', 'x', 'A'),
+  slowLinkAt(900, 'n2', 'n1', 50),
+  putAt(1000, 'client-1', 'x', 'B'),
+  getAt(1300, 'client-2', 'x', 'n3'),
+  getAt(1500, 'client-2', 'x', 'n1'),
 ]
 
 /** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
 const BEGINNING = [
-  stop(
+  stopWhen(
     'Client 1 writes x = B. The head now has two versions: B is dirty, and A is clean.',
     'n1',
-    has('n1', 'B dirty, A clean'),
-    op('put x=B', 'open'),
+    hasVersions('n1', 'B dirty, A clean'),
+    operationIs('put x=B', 'open'),
   ),
-  stop(
+  stopWhen(
     'n3 has committed B. The head does not know it yet, because the acknowledgement is on a link that is 50 times slower.',
     'n3 n2>n1',
-    travels('n2>n1', 'ack 2'),
-    has('n3', 'B clean'),
-    has('n1', 'B dirty, A clean'),
-    linkIs('n2>n1', 'slow'),
+    isInFlight('n2>n1', 'ack 2'),
+    hasVersions('n3', 'B clean'),
+    hasVersions('n1', 'B dirty, A clean'),
+    linkHasFault('n2>n1', 'slow'),
   ),
-  stop(
+  stopWhen(
     'Client 2 has read x at the tail, and got B.',
     'client-2 n3',
-    returned('get x at n3', 'B'),
+    operationReturned('get x at n3', 'B'),
     isLinearizable,
   ),
 ]
 
-export const OLD_CLEAN_VALUE: Chapter = {
+export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
   id: '07-old-clean-value',
   number: 7,
   title: 'Why not the old clean value?',
@@ -49,67 +59,67 @@ export const OLD_CLEAN_VALUE: Chapter = {
       'The head does not know that B is committed. The value A is committed, too, but it is old, and a client has already seen the newer one.',
   },
   scenarios: [
-    board({
+    boardScenario({
       id: 'old-clean',
       title: 'Answer the old clean value',
       watch: ['At the head, A is clean and B is dirty.', 'The order of the two reads.'],
       outcome: 'The first read returns B, and the later one returns A. This is not linearizable.',
       options: { mutant: 'old-clean-value' },
       actions: story,
-      untilMs: BEGIN_MS + 4000,
+      untilMs: SCENARIO_START_MS + 4000,
       expect: { verdict: 'not-linearizable' },
       stops: [
-        stop(
+        stopWhen(
           'x is A everywhere. In this run, a server never asks the tail: it answers with its newest clean value.',
           'n1 n2 n3',
-          has('n1 n2 n3', 'A clean'),
+          hasVersions('n1 n2 n3', 'A clean'),
         ),
         ...BEGINNING,
-        stop(
+        stopWhen(
           'Now client 2 asks the head, where the newest clean value is still A.',
           'client-2 n1',
-          op('get x at n1', 'open'),
-          has('n1', 'B dirty, A clean'),
+          operationIs('get x at n1', 'open'),
+          hasVersions('n1', 'B dirty, A clean'),
         ),
-        stop(
+        stopWhen(
           'The head answers A. Both values were committed, but client 2 has read the old one after the new one.',
           'client-2 n1',
-          returned('get x at n1', 'A'),
-          contradict('get x at n3', 'get x at n1'),
-          has('n1', 'B dirty, A clean'),
+          operationReturned('get x at n1', 'A'),
+          operationsContradict('get x at n3', 'get x at n1'),
+          hasVersions('n1', 'B dirty, A clean'),
         ),
       ],
     }),
-    board({
+    boardScenario({
       id: 'ask',
       title: 'Ask the tail',
       watch: ['The version query from the head, and its reply.'],
       outcome: 'Both reads return B.',
       actions: story,
-      untilMs: BEGIN_MS + 4000,
+      untilMs: SCENARIO_START_MS + 4000,
       stops: [
-        stop(
+        stopWhen(
           'The same story begins again. This time, a server with a dirty version asks the tail before it answers.',
           'n1 n2 n3',
-          has('n1 n2 n3', 'A clean'),
+          hasVersions('n1 n2 n3', 'A clean'),
         ),
         ...BEGINNING,
-        stop(
+        stopWhen(
           'Now client 2 asks the head. x is dirty there, so the read waits, and the head sends the tail a version query.',
           'n1 n1>n3',
-          travels('n1>n3', 'version-query'),
-          is('n1', { waitingReads: 1 }),
-          has('n1', 'B dirty, A clean'),
+          isInFlight('n1>n3', 'version-query'),
+          replicasMatch('n1', { waitingReads: 1 }),
+          hasVersions('n1', 'B dirty, A clean'),
         ),
-        stop(
+        stopWhen(
           'The tail replies that version 2, which has the value B, is committed.',
           'n3 n3>n1',
-          travels('n3>n1', 'version-reply 2'),
+          isInFlight('n3>n1', 'version-reply 2'),
         ),
-        stop(
+        stopWhen(
           'The head answers B. The two reads agree, at the price of one version query to the tail.',
           'client-2 n1',
-          returned('get x at n1', 'B'),
+          operationReturned('get x at n1', 'B'),
           isLinearizable,
         ),
       ],

@@ -1,47 +1,47 @@
-import { BEGIN_MS, COORDINATORS, cut, get, put } from './actions.ts'
+import { COORDINATOR_NAMES, cutLinkAt, getAt, putAt, SCENARIO_START_MS } from './actions.ts'
 import type { Chapter } from './chapter.ts'
+import { boardScenario } from './scene.ts'
 import {
-  breaks,
   chainIs,
-  contradict,
-  has,
   hasLease,
-  is,
+  hasVersions,
+  isInFlight,
   isLinearizable,
-  linkIs,
+  linkHasFault,
   not,
-  op,
-  returned,
-  stop,
-  travels,
-} from './facts.ts'
-import { board } from './scene.ts'
+  operationIs,
+  operationReturned,
+  operationsContradict,
+  replicasMatch,
+  stopWhen,
+  violatesInvariant,
+} from './stop-conditions.ts'
 
 /** n2 is cut off from all processes except client-2. */
 const story = [
-  put(0, 'client-1', 'x', 'A'),
-  ...['n1', 'n3', 'client-1', ...COORDINATORS].map((other) => cut(1000, 'n2', other)),
-  put(6000, 'client-1', 'x', 'B'),
-  get(7000, 'client-2', 'x', 'n2'),
+  putAt(0, 'client-1', 'x', 'A'),
+  ...['n1', 'n3', 'client-1', ...COORDINATOR_NAMES].map((other) => cutLinkAt(1000, 'n2', other)),
+  putAt(6000, 'client-1', 'x', 'B'),
+  getAt(7000, 'client-2', 'x', 'n2'),
 ]
 
-const CUT_OFF = stop(
+const CUT_OFF = stopWhen(
   'n2 is cut off from the other servers and from the coordinators. Only client 2 still reaches it.',
   'n2',
-  linkIs('n2>n1', 'cut'),
-  linkIs('n2>n3', 'cut'),
-  linkIs('n2>coordinator-1', 'cut'),
-  not(linkIs('client-2>n2', 'cut')),
+  linkHasFault('n2>n1', 'cut'),
+  linkHasFault('n2>n3', 'cut'),
+  linkHasFault('n2>coordinator-1', 'cut'),
+  not(linkHasFault('client-2>n2', 'cut')),
 )
-const WRITTEN = stop(
+const WRITTEN = stopWhen(
   'Client 1 has written x = B through n1 and n3. At n2, the old value A still looks clean.',
   'client-1 n2',
-  op('put x=B', 'ok'),
-  has('n1 n3', 'B clean'),
-  has('n2', 'A clean'),
+  operationIs('put x=B', 'ok'),
+  hasVersions('n1 n3', 'B clean'),
+  hasVersions('n2', 'A clean'),
 )
 
-export const LEASES: Chapter = {
+export const LEASES_CHAPTER: Chapter = {
   id: '09-leases',
   number: 9,
   title: 'The deposed replica, and leases',
@@ -55,83 +55,83 @@ export const LEASES: Chapter = {
       'x = A is clean at n2, and n2 cannot know that there is a newer version. The epoch does not help, because the read needs no other server.',
   },
   scenarios: [
-    board({
+    boardScenario({
       id: 'no-lease',
       title: 'No lease',
       watch: ['The new epoch, which n2 does not know.', 'The read at n2.'],
       outcome: 'n2 answers A, although B was acknowledged before. This is not linearizable.',
       options: { mutant: 'no-lease-check' },
       actions: story,
-      untilMs: BEGIN_MS + 18_000,
+      untilMs: SCENARIO_START_MS + 18_000,
       expect: { verdict: 'not-linearizable', violations: ['ReadUnderLease'] },
       stops: [
-        stop(
+        stopWhen(
           'x is A everywhere. In this run, a server answers the read of a clean key without checking its lease.',
           'n1 n2 n3',
-          has('n1 n2 n3', 'A clean'),
+          hasVersions('n1 n2 n3', 'A clean'),
         ),
         CUT_OFF,
-        stop(
+        stopWhen(
           'The manager removes the silent n2. No message can tell n2, so it believes that it is still the middle.',
           'coordinators n2',
           chainIs('n1 n3'),
-          is('n2', { role: 'middle', epoch: 1 }),
+          replicasMatch('n2', { role: 'middle', epoch: 1 }),
         ),
         WRITTEN,
-        stop(
+        stopWhen(
           'Client 2 reads x at n2. The key is clean, so n2 answers by itself, although it is no longer a member.',
           'n2 n2>client-2',
-          breaks('ReadUnderLease'),
-          op('get x at n2', 'open'),
-          has('n2', 'A clean'),
+          violatesInvariant('ReadUnderLease'),
+          operationIs('get x at n2', 'open'),
+          hasVersions('n2', 'A clean'),
         ),
-        stop(
+        stopWhen(
           'Client 2 gets A, although the write of B had ended before its read began.',
           'client-1 client-2',
-          returned('get x at n2', 'A'),
-          contradict('put x=B', 'get x at n2'),
+          operationReturned('get x at n2', 'A'),
+          operationsContradict('put x=B', 'get x at n2'),
         ),
       ],
     }),
-    board({
+    boardScenario({
       id: 'lease',
       title: 'With leases',
       watch: ['The ring around n2 shows its lease, which ends before the new epoch begins.'],
       outcome: 'n2 does not answer. The read ends without an answer, and no client sees A again.',
       actions: story,
-      untilMs: BEGIN_MS + 18_000,
+      untilMs: SCENARIO_START_MS + 18_000,
       stops: [
-        stop(
+        stopWhen(
           'The green ring of a server is its lease. It may answer reads by itself only while the lease lasts.',
           'n1 n2 n3',
           hasLease('n1 n2 n3'),
         ),
         CUT_OFF,
-        stop(
+        stopWhen(
           'n2 could not renew its lease, and the lease has ended. n2 knows this from its own clock.',
           'n2',
           not(hasLease('n2')),
           chainIs('n1 n2 n3'),
           hasLease('n1 n3'),
         ),
-        stop(
+        stopWhen(
           'The manager removes n2 only now, after the end of the lease.',
           'coordinators n2',
           chainIs('n1 n3'),
           not(hasLease('n2')),
         ),
         WRITTEN,
-        stop(
+        stopWhen(
           'Client 2 reads x at n2. Without a lease, n2 must ask the chain first. Its request, the barrier, cannot get through.',
           'n2 client-2',
-          is('n2', { waitingReads: 1 }),
-          travels('n2>n1', 'barrier'),
-          linkIs('n2>n1', 'cut'),
+          replicasMatch('n2', { waitingReads: 1 }),
+          isInFlight('n2>n1', 'barrier'),
+          linkHasFault('n2>n1', 'cut'),
         ),
-        stop(
+        stopWhen(
           'The read ends without an answer. Client 2 may try another server, and it has never seen the old value.',
           'client-2',
-          op('get x at n2', 'failed'),
+          operationIs('get x at n2', 'failed'),
           isLinearizable,
         ),
       ],

@@ -1,50 +1,72 @@
-import { BEGIN_MS, COORDINATORS, crash, get, put, restart, slowLink } from './actions.ts'
+import {
+  COORDINATOR_NAMES,
+  crashAt,
+  getAt,
+  putAt,
+  restartAt,
+  SCENARIO_START_MS,
+  slowLinkAt,
+} from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { breaks, chainIs, contradict, has, is, isDown, isLinearizable, op, returned, stop } from './facts.ts'
-import { board } from './scene.ts'
+import { boardScenario } from './scene.ts'
+import {
+  chainIs,
+  hasVersions,
+  isDown,
+  isLinearizable,
+  operationIs,
+  operationReturned,
+  operationsContradict,
+  replicasMatch,
+  stopWhen,
+  violatesInvariant,
+} from './stop-conditions.ts'
 
 /**
  * n3 rejoins the chain. n3 receives the new configuration immediately, but n1 and n2 receive it a second
  * later. The links between n2 and n3 are slow too.
  */
 const story = [
-  put(0, 'client-1', 'x', 'A'),
-  crash(1000, 'n3'),
-  put(8000, 'client-1', 'x', 'B'),
-  restart(10_000, 'n3'),
-  slowLink(10_000, 'n2', 'n3', 20),
-  ...COORDINATORS.flatMap((each) => [slowLink(11_320, each, 'n1', 75), slowLink(11_320, each, 'n2', 75)]),
-  slowLink(11_720, 'n3', 'n2', 75),
-  put(12_370, 'client-1', 'x', 'C'),
-  get(12_620, 'client-2', 'x', 'n3'),
-  get(18_000, 'client-2', 'x', 'n3'),
+  putAt(0, 'client-1', 'x', 'A'),
+  crashAt(1000, 'n3'),
+  putAt(8000, 'client-1', 'x', 'B'),
+  restartAt(10_000, 'n3'),
+  slowLinkAt(10_000, 'n2', 'n3', 20),
+  ...COORDINATOR_NAMES.flatMap((each) => [
+    slowLinkAt(11_320, each, 'n1', 75),
+    slowLinkAt(11_320, each, 'n2', 75),
+  ]),
+  slowLinkAt(11_720, 'n3', 'n2', 75),
+  putAt(12_370, 'client-1', 'x', 'C'),
+  getAt(12_620, 'client-2', 'x', 'n3'),
+  getAt(18_000, 'client-2', 'x', 'n3'),
 ]
 
 /** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
 const BEGINNING = [
-  stop(
+  stopWhen(
     'n3 has died and was removed. Since then, n1 and n2 have committed x = B without it.',
     'n3',
-    op('put x=B', 'ok'),
+    operationIs('put x=B', 'ok'),
     isDown('n3'),
     chainIs('n1 n2'),
-    has('n1 n2', 'B clean'),
+    hasVersions('n1 n2', 'B clean'),
   ),
-  stop(
+  stopWhen(
     'n3 is back, with the old value A. The manager lets it join behind the tail.',
     'coordinators n3',
-    is('n3', { role: 'joining' }),
-    has('n3', 'A clean'),
+    replicasMatch('n3', { role: 'joining' }),
+    hasVersions('n3', 'A clean'),
   ),
-  stop(
+  stopWhen(
     'n3 has copied from n2 what it had missed.',
     'n2 n3',
-    has('n3', 'B clean'),
-    is('n3', { role: 'joining' }),
+    hasVersions('n3', 'B clean'),
+    replicasMatch('n3', { role: 'joining' }),
   ),
 ]
 
-export const JOINING: Chapter = {
+export const JOINING_CHAPTER: Chapter = {
   id: '10-joining',
   number: 10,
   title: 'Joining, the handoff, and the flag serving',
@@ -57,7 +79,7 @@ export const JOINING: Chapter = {
       'n1 and n2 obey the configuration that they know, so they correctly commit without n3. But n3 believes that it is the tail, and that no write can commit without it.',
   },
   scenarios: [
-    board({
+    boardScenario({
       id: 'no-handoff',
       title: 'No handoff',
       watch: [
@@ -67,40 +89,40 @@ export const JOINING: Chapter = {
       outcome: 'n3 answers B, although C was acknowledged before. This is not linearizable.',
       options: { mutant: 'no-handoff' },
       actions: story,
-      fromMs: BEGIN_MS + 9500,
-      untilMs: BEGIN_MS + 20_000,
+      fromMs: SCENARIO_START_MS + 9500,
+      untilMs: SCENARIO_START_MS + 20_000,
       expect: { verdict: 'not-linearizable', violations: ['UpdatePropagation'] },
       stops: [
         ...BEGINNING,
-        stop(
+        stopWhen(
           'Epoch 5 makes n3 the tail, and in this run it serves at once. n2 is still in epoch 4, in which n2 is the tail.',
           'n2 n3',
-          is('n3', { role: 'tail', epoch: 5, serving: true }),
-          is('n2', { role: 'tail', epoch: 4 }),
+          replicasMatch('n3', { role: 'tail', epoch: 5, serving: true }),
+          replicasMatch('n2', { role: 'tail', epoch: 4 }),
         ),
-        stop(
+        stopWhen(
           'Client 1 writes x = C, and n2 commits it without n3.',
           'n2 n3',
-          has('n2', 'C clean'),
-          has('n3', 'B clean'),
-          breaks('UpdatePropagation'),
+          hasVersions('n2', 'C clean'),
+          hasVersions('n3', 'B clean'),
+          violatesInvariant('UpdatePropagation'),
         ),
-        stop(
+        stopWhen(
           'Client 1 has its answer. Now client 2 reads x at n3, where B is clean.',
           'client-2 n3',
-          op('get x at n3', 'open'),
-          op('put x=C', 'ok'),
-          has('n3', 'B clean'),
+          operationIs('get x at n3', 'open'),
+          operationIs('put x=C', 'ok'),
+          hasVersions('n3', 'B clean'),
         ),
-        stop(
+        stopWhen(
           'n3 answers B, although the write of C had ended before the read began.',
           'client-1 client-2',
-          returned('get x at n3', 'B'),
-          contradict('put x=C', 'get x at n3'),
+          operationReturned('get x at n3', 'B'),
+          operationsContradict('put x=C', 'get x at n3'),
         ),
       ],
     }),
-    board({
+    boardScenario({
       id: 'handoff',
       title: 'With the handoff',
       watch: [
@@ -109,40 +131,40 @@ export const JOINING: Chapter = {
       ],
       outcome: 'n3 refuses reads until it has everything. Then it answers C.',
       actions: story,
-      fromMs: BEGIN_MS + 9500,
-      untilMs: BEGIN_MS + 20_000,
+      fromMs: SCENARIO_START_MS + 9500,
+      untilMs: SCENARIO_START_MS + 20_000,
       stops: [
         ...BEGINNING,
-        stop(
+        stopWhen(
           'Epoch 5 makes n3 the tail, but it does not serve yet. It waits for n2, which is still in epoch 4.',
           'n2 n3',
-          is('n3', { role: 'tail', epoch: 5, serving: false }),
-          is('n2', { epoch: 4 }),
+          replicasMatch('n3', { role: 'tail', epoch: 5, serving: false }),
+          replicasMatch('n2', { epoch: 4 }),
         ),
-        stop(
+        stopWhen(
           'Client 1 has written x = C, and n2 has committed it without n3.',
           'client-1 n2',
-          op('put x=C', 'ok'),
-          has('n2', 'C clean'),
-          has('n3', 'B clean'),
+          operationIs('put x=C', 'ok'),
+          hasVersions('n2', 'C clean'),
+          hasVersions('n3', 'B clean'),
         ),
-        stop(
+        stopWhen(
           'Client 2 has asked n3 for x. n3 has refused, so its old value does no harm.',
           'client-2 n3',
-          op('get x at n3', 'failed'),
-          has('n3', 'B clean'),
+          operationIs('get x at n3', 'failed'),
+          hasVersions('n3', 'B clean'),
         ),
-        stop(
+        stopWhen(
           'n2 has learnt of epoch 5, and has handed over all that it committed. Only now does n3 serve.',
           'n2 n3',
-          is('n3', { serving: true }),
-          has('n3', 'C clean'),
-          is('n2', { role: 'middle', epoch: 5 }),
+          replicasMatch('n3', { serving: true }),
+          hasVersions('n3', 'C clean'),
+          replicasMatch('n2', { role: 'middle', epoch: 5 }),
         ),
-        stop(
+        stopWhen(
           'Client 2 asks n3 again, and gets C.',
           'client-2 n3',
-          returned('get x at n3', 'C'),
+          operationReturned('get x at n3', 'C'),
           isLinearizable,
         ),
       ],

@@ -1,19 +1,19 @@
-import { whoCanWin } from '../raft-board/elections.ts'
+import { electionFramesPerCandidate } from '../raft-board/elections.ts'
 import {
-  fastBackup,
-  firstElection,
-  forgottenVote,
-  lateSnapshot,
-  whyNotTheLongest,
+  fastLogBackupScene,
+  firstElectionScene,
+  forgottenVoteScene,
+  lateSnapshotScene,
+  longestLogMustNotWinScene,
 } from '../raft-board/scenes.ts'
 import type { Chapter } from './chapter.ts'
-import { scene } from './scene.ts'
+import { slideshowScenario } from './scene.ts'
 
 const LOGS = { S1: '5 6 7', S2: '5 8', S3: '5 8' }
 
 const REFUSAL = ['What does the follower send when it refuses?', 'From which entry does the leader continue?']
 
-export const RAFT: Chapter = {
+export const RAFT_CHAPTER: Chapter = {
   id: '12-raft',
   number: 12,
   title: 'Raft: how the coordinators agree',
@@ -31,77 +31,77 @@ export const RAFT: Chapter = {
       'The leader of term 8 stored its own entry on two of three disks, so that entry is committed. A new leader must have it. Members make sure of this by comparing last terms before they vote (Raft §5.4.1).',
   },
   scenarios: [
-    scene(
+    slideshowScenario(
       'first-election',
       'Timers, heartbeats and a first election',
       'S2 times out first, and leads term 1. When its heartbeats stop, S1 is elected in term 2.',
-      firstElection,
+      firstElectionScene,
       ['Whose timer runs out first?', 'What sets a timer back?'],
     ),
-    scene(
+    slideshowScenario(
       'longest',
       'The longest log wins',
       'S1 is elected without the committed entry. S3 stops instead of deleting it (LeaderCompleteness).',
-      () => whyNotTheLongest({ longestLogWins: true }),
+      () => longestLogMustNotWinScene({ longestLogWins: true }),
       ['S3 votes for S1.', 'Which entry would S3 have to delete?'],
     ),
-    scene(
+    slideshowScenario(
       'last-term',
       'The higher last term wins',
       'S1 gets no vote. S3 is elected, and S1 deletes entries 6 and 7.',
-      () => whyNotTheLongest({ longestLogWins: false }),
+      () => longestLogMustNotWinScene({ longestLogWins: false }),
       ['What does S3 answer to S1?', 'The log of S1 at the end.'],
     ),
     {
-      ...scene(
+      ...slideshowScenario(
         'your-logs',
         'Your own logs: who can win?',
         'With the logs 5 6 7, 5 8 and 5 8, only S2 and S3 can be elected.',
-        () => whoCanWin(LOGS),
+        () => electionFramesPerCandidate(LOGS),
         ['Write other terms, and predict the result before you look.'],
       ),
-      logs: { initial: LOGS, frames: whoCanWin },
+      logs: { initial: LOGS, frames: electionFramesPerCandidate },
     },
-    scene(
+    slideshowScenario(
       'backup-lacks',
       'Fast backup: the leader lacks XTerm',
       'After one refusal, the leader continues from XIndex, which is 2.',
-      () => fastBackup('leader-lacks-term'),
+      () => fastLogBackupScene('leader-lacks-term'),
       REFUSAL,
     ),
-    scene(
+    slideshowScenario(
       'backup-has',
       'Fast backup: the leader has XTerm',
       'After one refusal, the leader continues after its last entry of term 4, from index 2.',
-      () => fastBackup('leader-has-term'),
+      () => fastLogBackupScene('leader-has-term'),
       REFUSAL,
     ),
-    scene(
+    slideshowScenario(
       'backup-short',
       'Fast backup: the log is too short',
       'After one refusal, the leader continues after XLen, from index 2.',
-      () => fastBackup('log-too-short'),
+      () => fastLogBackupScene('log-too-short'),
       REFUSAL,
     ),
-    scene(
+    slideshowScenario(
       'forgotten',
       'A forgotten vote',
       'Term 1 has two leaders. One of them stops when they meet (ElectionSafety).',
-      () => forgottenVote({ forgetful: true }),
+      () => forgottenVoteScene({ forgetful: true }),
       ['For which candidates does S2 vote in term 1, before and after its restart?'],
     ),
-    scene(
+    slideshowScenario(
       'kept',
       'A vote on the disk',
       'Term 1 has one leader. S3 is elected in term 2.',
-      () => forgottenVote({ forgetful: false }),
+      () => forgottenVoteScene({ forgetful: false }),
       ['What does S2 know after its restart?'],
     ),
-    scene(
+    slideshowScenario(
       'snapshot',
       'A late snapshot',
       'S3 takes the snapshot. A copy of it that arrives later changes nothing.',
-      lateSnapshot,
+      lateSnapshotScene,
       ['The slots that the snapshot replaces.'],
     ),
   ],

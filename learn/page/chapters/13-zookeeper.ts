@@ -1,12 +1,16 @@
-import { counter } from '../znode-stage/counter.ts'
-import { lockWithHerd, lockWithoutHerd } from '../znode-stage/locks.ts'
-import { movedWatch } from '../znode-stage/moved-watch.ts'
-import { readyComesBack, readyWithoutWatch, readyWithWatch } from '../znode-stage/ready-file.ts'
-import { staleReads } from '../znode-stage/stale-reads.ts'
+import { counterScene } from '../znode-stage/counter.ts'
+import { lockWithHerdEffectScene, lockWithoutHerdEffectScene } from '../znode-stage/locks.ts'
+import { movedWatchScene } from '../znode-stage/moved-watch.ts'
+import {
+  readyZnodeRecreatedScene,
+  readyZnodeUnwatchedScene,
+  readyZnodeWatchedScene,
+} from '../znode-stage/ready-file.ts'
+import { staleReadsScene } from '../znode-stage/stale-reads.ts'
 import type { Chapter } from './chapter.ts'
-import { scene } from './scene.ts'
+import { slideshowScenario } from './scene.ts'
 
-export const ZOOKEEPER: Chapter = {
+export const ZOOKEEPER_CHAPTER: Chapter = {
   id: '13-zookeeper',
   number: 13,
   title: 'ZooKeeper: a service for coordination',
@@ -24,56 +28,60 @@ export const ZOOKEEPER: Chapter = {
       'The member to which a client is connected answers its reads, from the changes that it has applied. A sync before the read brings the member up to date.',
   },
   scenarios: [
-    scene(
+    slideshowScenario(
       'stale',
       'A stale read, and sync',
       'Bob reads 1. Ann moves to his member, and has to wait until it has her changes. After a sync, Bob reads 2.',
-      staleReads,
+      staleReadsScene,
       ['The zxid of each member.'],
     ),
-    scene(
+    slideshowScenario(
       'counter',
       'Two clients add 1',
       'One write is refused and repeated, and both additions count.',
-      counter,
+      counterScene,
       ['The version of /n, and the version in each write.'],
     ),
-    scene('no-watch', 'Without a watch', 'The reader gets the old /a and the new /b.', readyWithoutWatch, [
-      'When does the reader check /ready?',
-    ]),
-    scene(
+    slideshowScenario(
+      'no-watch',
+      'Without a watch',
+      'The reader gets the old /a and the new /b.',
+      readyZnodeUnwatchedScene,
+      ['When does the reader check /ready?'],
+    ),
+    slideshowScenario(
       'ready-deleted',
       '/ready is deleted while the reader reads',
       'The event arrives before any new value. The reader starts again, and gets both new values.',
-      readyWithWatch,
+      readyZnodeWatchedScene,
       ['When does the event arrive, and what has the reader seen before it?'],
     ),
-    scene(
+    slideshowScenario(
       'ready-back',
       '/ready comes back',
       'The reader waits for the new /ready, and then gets both new values.',
-      readyComesBack,
+      readyZnodeRecreatedScene,
       ['What has Z2 applied when the reader gets the event?'],
     ),
-    scene(
+    slideshowScenario(
       'moved-watch',
       'A watch changes servers',
       'The watch is lost with the connection. The client sets it again, and gets the event that it has missed.',
-      movedWatch,
+      movedWatchScene,
       ['Which member knows the watch?'],
     ),
-    scene(
+    slideshowScenario(
       'herd',
       'A lock with a herd',
       'There are six wake-ups, and only three of them lead to the lock.',
-      () => lockWithHerd().frames,
+      () => lockWithHerdEffectScene().frames,
       ['How many clients wake up each time the lock is released?'],
     ),
-    scene(
+    slideshowScenario(
       'no-herd',
       'A lock without the herd',
       'There are three wake-ups, and the clients get the lock in order.',
-      () => lockWithoutHerd().frames,
+      () => lockWithoutHerdEffectScene().frames,
       ['Which znode does each client watch?'],
     ),
   ],

@@ -1,10 +1,10 @@
-import { quorumReads } from '../stage/write-back.ts'
-import type { Bar } from './bars.ts'
+import { quorumReadsScene } from '../stage/write-back.ts'
+import type { OperationBar } from './bars.ts'
 import type { Chapter, HistoryScenario } from './chapter.ts'
-import { scene } from './scene.ts'
+import { slideshowScenario } from './scene.ts'
 
 /** One operation, drawn as a bar as in MIT 6.824's lecture on linearizability. */
-type Row = readonly [client: string, kind: Bar['kind'], value: number, from: number, to: number]
+type Row = readonly [client: string, kind: OperationBar['kind'], value: number, from: number, to: number]
 
 const history = (
   number: number,
@@ -21,7 +21,7 @@ const history = (
   expect,
 })
 
-export const LINEARIZABILITY: Chapter = {
+export const LINEARIZABILITY_CHAPTER: Chapter = {
   id: '14-linearizability',
   number: 14,
   title: 'Linearizability: what "right" means',
@@ -65,21 +65,21 @@ export const LINEARIZABILITY: Chapter = {
       ['R2', 'read', 2, 16, 22],
     ]),
     {
-      ...scene(
+      ...slideshowScenario(
         'no-write-back',
         'A quorum without write-back, and its stale read',
         'Not linearizable: Bob reads the new value, and then the old one.',
-        () => quorumReads({ writesBack: false }),
+        () => quorumReadsScene({ writesBack: false }),
         ['Which replicas have the new value when Bob first gets it?'],
       ),
       expect: 'not-linearizable',
     },
     {
-      ...scene(
+      ...slideshowScenario(
         'write-back',
         'A quorum with write-back',
         'Linearizable: the first read stores the new value at a quorum, so the second one finds it.',
-        () => quorumReads({ writesBack: true }),
+        () => quorumReadsScene({ writesBack: true }),
         ['What does A do before it answers Bob?'],
       ),
       expect: 'linearizable',

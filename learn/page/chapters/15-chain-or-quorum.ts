@@ -1,54 +1,61 @@
-import { RACES } from '../race/races.ts'
-import { at, BEGIN_MS, put } from './actions.ts'
+import { RACE_SCENARIOS } from '../race/races.ts'
+import { actionAt, putAt, SCENARIO_START_MS } from './actions.ts'
 import type { BoardScenario, Chapter } from './chapter.ts'
-import { has, is, op, stop, took, travels } from './facts.ts'
-import { board } from './scene.ts'
+import { boardScenario } from './scene.ts'
+import {
+  hasVersions,
+  isInFlight,
+  operationIs,
+  operationTookMs,
+  replicasMatch,
+  stopWhen,
+} from './stop-conditions.ts'
 
 const chainOf = (servers: number, id: string, title: string, outcome: string): BoardScenario =>
-  board({
+  boardScenario({
     id,
     title,
     watch: ['The write travels down the chain and back, one step after another.'],
     outcome,
     options: { servers, replicationFactor: servers },
-    actions: [put(-1500, 'client-1', 'x', 'A'), put(0, 'client-1', 'x', 'B')],
-    fromMs: BEGIN_MS - 100,
-    untilMs: BEGIN_MS + 1000,
+    actions: [putAt(-1500, 'client-1', 'x', 'A'), putAt(0, 'client-1', 'x', 'B')],
+    fromMs: SCENARIO_START_MS - 100,
+    untilMs: SCENARIO_START_MS + 1000,
     stops: [
-      stop(
+      stopWhen(
         `This chain has ${servers} servers, and a message takes about 20 ms. Client 1 writes x = B.`,
         'client-1 client-1>n1',
-        op('put x=B', 'open'),
-        is(`n${servers}`, { role: 'tail' }),
+        operationIs('put x=B', 'open'),
+        replicasMatch(`n${servers}`, { role: 'tail' }),
       ),
-      stop(
+      stopWhen(
         'After one message, the write is at the head.',
         'n1',
-        has('n1', 'B dirty, A clean'),
-        has('n2', 'A clean'),
+        hasVersions('n1', 'B dirty, A clean'),
+        hasVersions('n2', 'A clean'),
       ),
-      stop(
+      stopWhen(
         `After ${servers} messages, the tail commits. In the original paper it answers the client now, with message ${servers + 1}.`,
         `n${servers}`,
-        has(`n${servers}`, 'B clean'),
-        has('n1', 'B dirty, A clean'),
+        hasVersions(`n${servers}`, 'B clean'),
+        hasVersions('n1', 'B dirty, A clean'),
       ),
-      stop(
+      stopWhen(
         `In CRAQ and in this store, the head answers. The acknowledgement has needed ${servers - 1} more messages to reach it.`,
         'n1 n1>client-1',
-        has('n1', 'B clean'),
-        op('put x=B', 'open'),
+        hasVersions('n1', 'B clean'),
+        operationIs('put x=B', 'open'),
       ),
-      stop(
+      stopWhen(
         `Client 1 has its answer after ${2 * servers} messages in a row, or about ${40 * servers} ms.`,
         'client-1',
-        op('put x=B', 'ok'),
-        took('put x=B', [30 * servers, 54 * servers]),
+        operationIs('put x=B', 'ok'),
+        operationTookMs('put x=B', [30 * servers, 54 * servers]),
       ),
     ],
   })
 
-export const CHAIN_OR_QUORUM: Chapter = {
+export const CHAIN_OR_QUORUM_CHAPTER: Chapter = {
   id: '15-chain-or-quorum',
   number: 15,
   title: 'Chain or quorum? The costs',
@@ -67,48 +74,48 @@ export const CHAIN_OR_QUORUM: Chapter = {
       'A chain waits for every member. A quorum waits only for the fastest majority, unless the slow one is the leader.',
   },
   scenarios: [
-    ...RACES,
-    board({
+    ...RACE_SCENARIOS,
+    boardScenario({
       id: 'slow-member',
       title: 'One slow member',
       watch: ['Where does the write wait?'],
       outcome: 'The write takes longer than half a second.',
       actions: [
-        put(-1500, 'client-1', 'x', 'A'),
-        at(-500, { type: 'slow', node: 'n2', costMs: 40 }),
-        put(0, 'client-1', 'x', 'B'),
+        putAt(-1500, 'client-1', 'x', 'A'),
+        actionAt(-500, { type: 'slow', node: 'n2', costMs: 40 }),
+        putAt(0, 'client-1', 'x', 'B'),
       ],
-      fromMs: BEGIN_MS - 200,
-      untilMs: BEGIN_MS + 6000,
+      fromMs: SCENARIO_START_MS - 200,
+      untilMs: SCENARIO_START_MS + 6000,
       stops: [
-        stop(
+        stopWhen(
           'n2 is alive but slow: it needs 40 ms for each message.',
           'n2',
           ({ servers }) => servers[1]?.slowMs === 40,
         ),
-        stop(
+        stopWhen(
           'Client 1 writes x = B. The head has the write at once, and passes it to n2.',
           'n1 n1>n2',
-          has('n1', 'B dirty, A clean'),
-          travels('n1>n2', 'append'),
+          hasVersions('n1', 'B dirty, A clean'),
+          isInFlight('n1>n2', 'append'),
         ),
-        stop(
+        stopWhen(
           'n2 has handled the write at last. The healthy n3 had to wait, because no write can skip a member.',
           'n2 n3',
-          has('n2', 'B dirty, A clean'),
-          has('n3', 'A clean'),
+          hasVersions('n2', 'B dirty, A clean'),
+          hasVersions('n3', 'A clean'),
         ),
-        stop(
+        stopWhen(
           'The tail has committed B. The acknowledgement must pass through the slow n2, too.',
           'n2 n3>n2',
-          has('n3', 'B clean'),
-          travels('n3>n2', 'ack'),
+          hasVersions('n3', 'B clean'),
+          isInFlight('n3>n2', 'ack'),
         ),
-        stop(
+        stopWhen(
           'The write took more than half a second, because messages queue at n2. A majority of n1 and n3 would not have waited for n2.',
           'client-1',
-          op('put x=B', 'ok'),
-          took('put x=B', [500, 1000]),
+          operationIs('put x=B', 'ok'),
+          operationTookMs('put x=B', [500, 1000]),
         ),
       ],
     }),

@@ -1,31 +1,35 @@
 /** Helpers for writing the actions of a scenario. */
-import type { Action, ClientOperation, TimedAction } from '../board/action.ts'
+import type { ClientOperation, TimedAction, VisitorAction } from '../board/action.ts'
 
 /**
  * The chain is formed at time 0. Scenarios begin a little later, so that the reader first sees the idle
  * chain.
  */
-export const BEGIN_MS = 2000
+export const SCENARIO_START_MS = 2000
 
-export const at = (ms: number, action: Action): TimedAction => ({ atMs: BEGIN_MS + ms, action })
+export const actionAt = (ms: number, action: VisitorAction): TimedAction => ({
+  atMs: SCENARIO_START_MS + ms,
+  action,
+})
 
-const ask = (ms: number, client: string, op: ClientOperation) => at(ms, { type: 'client', client, op })
+const ask = (ms: number, client: string, op: ClientOperation) => actionAt(ms, { type: 'client', client, op })
 
-export const put = (ms: number, client: string, key: string, value: string) =>
+export const putAt = (ms: number, client: string, key: string, value: string) =>
   ask(ms, client, { type: 'put', key, value })
 
 /** A read at the replica `where`. By default the client chooses the replica. */
-export const get = (ms: number, client: string, key: string, where?: string) =>
+export const getAt = (ms: number, client: string, key: string, where?: string) =>
   ask(ms, client, where === undefined ? { type: 'get', key } : { type: 'get', key, at: where })
 
-export const crash = (ms: number, node: string) => at(ms, { type: 'crash', node })
+export const crashAt = (ms: number, node: string) => actionAt(ms, { type: 'crash', node })
 
-export const restart = (ms: number, node: string) => at(ms, { type: 'restart', node })
+export const restartAt = (ms: number, node: string) => actionAt(ms, { type: 'restart', node })
 
 /** Cuts a link in both directions. */
-export const cut = (ms: number, from: string, to: string) => at(ms, { type: 'cut', from, to, both: true })
+export const cutLinkAt = (ms: number, from: string, to: string) =>
+  actionAt(ms, { type: 'cut', from, to, both: true })
 
-export const slowLink = (ms: number, from: string, to: string, factor: number) =>
-  at(ms, { type: 'slow-link', from, to, factor })
+export const slowLinkAt = (ms: number, from: string, to: string, factor: number) =>
+  actionAt(ms, { type: 'slow-link', from, to, factor })
 
-export const COORDINATORS = ['coordinator-1', 'coordinator-2', 'coordinator-3'] as const
+export const COORDINATOR_NAMES = ['coordinator-1', 'coordinator-2', 'coordinator-3'] as const

@@ -1,8 +1,8 @@
 /** The history of one register as bars on a time axis, and the checker's verdict on it. */
-import { check } from '../../../sim/checker/check.ts'
+import { checkLinearizability } from '../../../sim/checker/check.ts'
 import type { Operation } from '../../../sim/checker/operations.ts'
 
-export interface Bar {
+export interface OperationBar {
   readonly client: string
   readonly kind: 'read' | 'write'
   /** The value that is written, or that the read returns. */
@@ -12,24 +12,24 @@ export interface Bar {
 }
 
 /** The part of a bar that is dragged. */
-export type Grip = 'from' | 'whole' | 'to'
+export type BarDragHandle = 'from' | 'whole' | 'to'
 
-export const TIME_END = 24
-export const TIME_STEP = 0.5
+export const TIME_AXIS_END = 24
+export const TIME_AXIS_STEP = 0.5
 const LENGTH_MIN = 3
 
 /** Moves a bar or one of its ends, within the limits of the time axis and the minimum length of a bar. */
-export function dragged(bar: Bar, grip: Grip, by: number): Bar {
+export function dragBar(bar: OperationBar, grip: BarDragHandle, by: number): OperationBar {
   const slack = bar.to - bar.from - LENGTH_MIN
   const least = grip === 'to' ? -slack : -bar.from
-  const most = grip === 'from' ? slack : TIME_END - bar.to
-  const shift = Math.max(least, Math.min(most, Math.round(by / TIME_STEP) * TIME_STEP))
+  const most = grip === 'from' ? slack : TIME_AXIS_END - bar.to
+  const shift = Math.max(least, Math.min(most, Math.round(by / TIME_AXIS_STEP) * TIME_AXIS_STEP))
   return { ...bar, from: bar.from + (grip === 'to' ? 0 : shift), to: bar.to + (grip === 'from' ? 0 : shift) }
 }
 
-export const nameOf = ({ kind, value }: Bar): string => `${kind === 'read' ? 'R' : 'W'}x${value}`
+export const barLabel = ({ kind, value }: OperationBar): string => `${kind === 'read' ? 'R' : 'W'}x${value}`
 
-export const operationsOfBars = (bars: readonly Bar[]): Operation[] =>
+export const barsToOperations = (bars: readonly OperationBar[]): Operation[] =>
   bars.map(({ client, kind, value, from, to }, id) => ({
     id,
     process: client,
@@ -39,7 +39,7 @@ export const operationsOfBars = (bars: readonly Bar[]): Operation[] =>
     return: to,
   }))
 
-export interface BarVerdict {
+export interface BarHistoryVerdict {
   readonly isLinearizable: boolean
   readonly why: string
   /** Indexes of the bars that contradict each other. */
@@ -48,8 +48,8 @@ export interface BarVerdict {
   readonly points: readonly { readonly index: number; readonly at: number }[]
 }
 
-export function checkBars(bars: readonly Bar[]): BarVerdict {
-  const [part] = check(operationsOfBars(bars), { model: 'register' }).parts
+export function checkBarsLinearizable(bars: readonly OperationBar[]): BarHistoryVerdict {
+  const [part] = checkLinearizability(barsToOperations(bars), { model: 'register' }).parts
   if (part !== undefined && part.conclusion !== 'linearizable') {
     const why = (part.reason ?? '').replaceAll('(process ', '(')
     return { isLinearizable: false, why, culprits: (part.smallest ?? []).map(({ id }) => id), points: [] }
@@ -61,6 +61,6 @@ export function checkBars(bars: readonly Bar[]): BarVerdict {
     const latest = Math.min(...ordered.slice(position).map(({ to }) => to))
     return { index, at: earliest + ((latest - earliest) * (position + 1)) / (order.length + 1) }
   })
-  const why = `a single copy gives these answers in the order ${ordered.map(nameOf).join(', ')}`
+  const why = `a single copy gives these answers in the order ${ordered.map(barLabel).join(', ')}`
   return { isLinearizable: true, why, culprits: [], points }
 }

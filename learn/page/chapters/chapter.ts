@@ -6,10 +6,10 @@
  * There are four kinds of scenario: a simulated cluster (board), precomputed pictures (stage), a history of
  * operations that the reader can edit, and a side-by-side run of several protocols (race).
  */
-import type { Plot } from '../board/told-run.ts'
-import type { Conditions, ProtocolName } from '../race/conditions.ts'
+import type { GuidedRunScript } from '../board/guided-run.ts'
+import type { RaceConditions, RaceProtocolName } from '../race/conditions.ts'
 import type { StageFrame } from '../stage/frame.ts'
-import type { Bar } from './bars.ts'
+import type { OperationBar } from './bars.ts'
 
 export interface Chapter {
   /** The file's name without `.md`: `03-chain-replication`. Part of links to the page; never changes. */
@@ -18,13 +18,13 @@ export interface Chapter {
   readonly title: string
   /** One sentence. It may give the answer away, so the chapter shows it only after the answer. */
   readonly summary: string
-  readonly question: Question
+  readonly question: QuizQuestion
   /** The scenarios in the order in which to run them. Never empty. */
   readonly scenarios: readonly Scenario[]
 }
 
 /** A quiz question, which the reader answers before the scenario runs. */
-export interface Question {
+export interface QuizQuestion {
   readonly text: string
   readonly choices: readonly string[]
   /** Index in `choices`. */
@@ -35,7 +35,7 @@ export interface Question {
   readonly because: string
 }
 
-export type Scenario = BoardScenario | StageScenario | HistoryScenario | RaceScenario
+export type Scenario = BoardScenario | SlideshowScenario | HistoryScenario | RaceScenario
 
 interface Named {
   /** Unique within the chapter. It is part of URLs, so it must never change. */
@@ -49,10 +49,10 @@ interface Named {
 }
 
 /**
- * A scenario that runs the real protocol code in a simulated cluster (a `Board`). To show the failure that a
- * protocol rule prevents, `options.mutant` switches that rule off.
+ * A scenario that runs the real protocol code in a simulated cluster (a `SimulationBoard`). To show the
+ * failure that a protocol rule prevents, `options.mutant` switches that rule off.
  */
-export interface BoardScenario extends Named, Plot {
+export interface BoardScenario extends Named, GuidedRunScript {
   readonly kind: 'board'
   readonly expect: {
     readonly verdict: 'linearizable' | 'not-linearizable'
@@ -64,7 +64,7 @@ export interface BoardScenario extends Named, Plot {
 }
 
 /** A scenario of precomputed frames, which are the same every time. */
-export interface StageScenario extends Named {
+export interface SlideshowScenario extends Named {
   readonly kind: 'stage'
   frames(): readonly StageFrame[]
   /**
@@ -74,11 +74,11 @@ export interface StageScenario extends Named {
   /**
    * Raft logs that the reader can edit, after which the frames are recomputed. Only some scenarios have them.
    */
-  readonly logs?: EditableLogs
+  readonly logs?: EditableRaftLogs
 }
 
 /** Raft logs that the reader can edit. Each server's log is a text with the terms of its entries: `5 6 7`. */
-export interface EditableLogs {
+export interface EditableRaftLogs {
   readonly initial: Readonly<Record<string, string>>
   /** @throws {RangeError} the logs are impossible in Raft. The message is written for the reader. */
   frames(logs: Readonly<Record<string, string>>): readonly StageFrame[]
@@ -90,14 +90,14 @@ export interface EditableLogs {
  */
 export interface HistoryScenario extends Named {
   readonly kind: 'history'
-  readonly bars: readonly Bar[]
+  readonly bars: readonly OperationBar[]
   readonly expect: 'linearizable' | 'not-linearizable'
 }
 
 /** Several protocols side by side, under conditions that the reader may change. */
 export interface RaceScenario extends Named {
   readonly kind: 'race'
-  readonly conditions: Conditions
+  readonly conditions: RaceConditions
   readonly stops: readonly RaceStop[]
 }
 
@@ -105,5 +105,5 @@ export interface RaceStop {
   readonly atMs: number
   readonly text: string
   /** The protocols to highlight during this pause of the playback. */
-  readonly look: readonly ProtocolName[]
+  readonly look: readonly RaceProtocolName[]
 }

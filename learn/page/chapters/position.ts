@@ -25,7 +25,7 @@ export interface GuidePosition {
  * Returns the slides of a chapter. The quiz question comes first, and its answer follows the scenario that
  * demonstrates it.
  */
-export function slidesOf({ question, scenarios }: Chapter): readonly Slide[] {
+export function chapterSlides({ question, scenarios }: Chapter): readonly Slide[] {
   const shownBy = question.shownBy ?? scenarios[0]?.id
   return [
     'question',
@@ -33,32 +33,32 @@ export function slidesOf({ question, scenarios }: Chapter): readonly Slide[] {
   ]
 }
 
-export const titleOf = (slide: Slide): string => (typeof slide === 'string' ? `The ${slide}` : slide.title)
+export const slideTitle = (slide: Slide): string => (typeof slide === 'string' ? `The ${slide}` : slide.title)
 
 const idOf = (slide: Slide): string => (typeof slide === 'string' ? slide : slide.id)
 
 /**
  * Returns the beginning of the next slide or the end of the previous one, or null at either end of the guide.
  */
-export function beside({ chapter, slide }: GuidePosition, by: -1 | 1): GuidePosition | null {
+export function adjacentSlidePosition({ chapter, slide }: GuidePosition, by: -1 | 1): GuidePosition | null {
   const stop = by > 0 ? 0 : Infinity
-  const all = CHAPTERS.flatMap((chapter) => slidesOf(chapter).map((slide) => ({ chapter, slide, stop })))
+  const all = CHAPTERS.flatMap((chapter) => chapterSlides(chapter).map((slide) => ({ chapter, slide, stop })))
   return all[all.findIndex((each) => each.chapter === chapter && each.slide === slide) + by] ?? null
 }
 
-export function addressOf({ chapter, slide, stop, changes }: GuidePosition): string {
+export function formatGuideAddress({ chapter, slide, stop, changes }: GuidePosition): string {
   if (slide === 'question') return String(chapter.number)
   const path = `${chapter.number}/${idOf(slide)}${stop > 0 && Number.isFinite(stop) ? `/${stop + 1}` : ''}`
   return changes ? `${path}?${changes}` : path
 }
 
 /** @returns the position in the guide, or an error message if the address is invalid. */
-export function positionAt(address: string): GuidePosition | string {
+export function parseGuideAddress(address: string): GuidePosition | string {
   const [path = '', changes] = address.split('?')
   const [first, name, number] = path.toLowerCase().split('/')
   const chapter = CHAPTERS.find(({ id, number }) => number === Number(first) || id === first)
   if (chapter === undefined) return `There is no such chapter. The chapters are #1 to #${CHAPTERS.length}.`
-  const slides = slidesOf(chapter)
+  const slides = chapterSlides(chapter)
   const slide = slides.find((each) => idOf(each) === (name || 'question'))
   if (slide === undefined)
     return `Chapter ${chapter.number} has no such part. Its parts are: ${slides.map(idOf).join(', ')}.`

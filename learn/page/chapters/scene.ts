@@ -1,14 +1,14 @@
-import { BEGIN_MS } from './actions.ts'
-import type { BoardScenario, StageScenario } from './chapter.ts'
+import { SCENARIO_START_MS } from './actions.ts'
+import type { BoardScenario, SlideshowScenario } from './chapter.ts'
 
 /** Creates a scenario that is a series of precomputed pictures. It is not checked for linearizability. */
-export const scene = (
+export const slideshowScenario = (
   id: string,
   title: string,
   outcome: string,
-  frames: StageScenario['frames'],
+  frames: SlideshowScenario['frames'],
   watch: readonly string[],
-): StageScenario => ({
+): SlideshowScenario => ({
   kind: 'stage',
   id,
   title,
@@ -24,12 +24,12 @@ type Usual = 'options' | 'fromMs' | 'expect'
  * Creates a scenario that runs in a simulated cluster. By default it uses the default options, and is
  * expected to be linearizable. By default the display also skips the first 800 ms of the scenario's actions.
  */
-export const board = (
+export const boardScenario = (
   scenario: Omit<BoardScenario, 'kind' | Usual> & Partial<Pick<BoardScenario, Usual>>,
 ): BoardScenario => ({
   kind: 'board',
   options: {},
-  fromMs: BEGIN_MS + 800,
+  fromMs: SCENARIO_START_MS + 800,
   expect: { verdict: 'linearizable' },
   ...scenario,
 })

@@ -1,7 +1,7 @@
 /** Reduces the view of a simulated cluster to the few things that a figure of the essay shows. */
 import type { BoardView, LeaseView, MessageView, OperationView, VersionView } from '../board/view.ts'
 
-export interface Picture {
+export interface EssayPicture {
   readonly servers: readonly ServerPicture[]
   /** The members of the chain as the coordinator has decided them, head first. */
   readonly members: readonly string[]
@@ -21,10 +21,10 @@ export interface ServerPicture {
   readonly lease: LeaseView | null
 }
 
-export type MessageSort = 'write' | 'ack' | 'query' | 'read'
+export type PictureMessageKind = 'write' | 'ack' | 'query' | 'read'
 
 export interface MessagePicture extends Pick<MessageView, 'id' | 'from' | 'to' | 'sentMs' | 'dueMs'> {
-  readonly sort: MessageSort
+  readonly sort: PictureMessageKind
   /** A value, or one sign. */
   readonly sign: string
 }
@@ -35,7 +35,7 @@ export interface OperationPicture extends Pick<OperationView, 'id' | 'state'> {
 }
 
 /** Every run of the essay begins like this. A figure shows it while its run is recorded. */
-export const BEGINNING: Picture = {
+export const INITIAL_PICTURE: EssayPicture = {
   servers: ['head', 'middle', 'tail'].map((role, i) => ({
     name: `n${i + 1}`,
     role,
@@ -52,10 +52,10 @@ export const BEGINNING: Picture = {
  * @param story.end - the last view of the run. It has the answers of the reads, which their replies carry.
  * @param story.fromMs - earlier operations only prepare the run, and are left out.
  */
-export function pictureOf(
+export function viewToEssayPicture(
   view: BoardView,
   story: { readonly end: BoardView; readonly fromMs: number },
-): Picture {
+): EssayPicture {
   const operations = view.clients.map(({ name, operations }) => [
     name,
     operations

@@ -1,30 +1,30 @@
 /** The races of the essay. test/learn/page/chapters/essay.test.ts checks each verdict against its numbers. */
-import { type Conditions, LOAD_FROM_MS, type ProtocolName } from '../race/conditions.ts'
-import { RACES } from '../race/races.ts'
+import { LOAD_START_MS, type RaceConditions, type RaceProtocolName } from '../race/conditions.ts'
+import { RACE_SCENARIOS } from '../race/races.ts'
 
 /** One of the loads that a reader can try in a figure. */
-export interface Load {
+export interface LoadFigureChoice {
   /** The label of its button. */
   readonly title: string
-  readonly conditions: Conditions
+  readonly conditions: RaceConditions
   /** The kind of request whose time the figure shows. */
   readonly shows: 'read' | 'write'
   readonly verdict: string
 }
 
 /** The essay shows this part of a race. */
-export const SHOWN_MS = { from: LOAD_FROM_MS, until: LOAD_FROM_MS + 700 } as const
+export const SHOWN_TIME_RANGE_MS = { from: LOAD_START_MS, until: LOAD_START_MS + 700 } as const
 
-function conditionsOf(race: string, changes: Partial<Conditions>): Conditions {
-  const found = RACES.find(({ id }) => id === race)
+function conditionsOf(race: string, changes: Partial<RaceConditions>): RaceConditions {
+  const found = RACE_SCENARIOS.find(({ id }) => id === race)
   if (found === undefined) throw new RangeError(`there is no race ${race}`)
   return { ...found.conditions, ...changes }
 }
 
-const reads = (rate: number, protocols: readonly ProtocolName[]) =>
+const reads = (rate: number, protocols: readonly RaceProtocolName[]) =>
   conditionsOf('reads', { rate, protocols, readPercent: 100 })
 
-export const BOTTLENECK: readonly Load[] = [
+export const BOTTLENECK_LOADS: readonly LoadFigureChoice[] = [
   {
     title: '100 reads a second',
     conditions: reads(100, ['chain']),
@@ -41,7 +41,7 @@ export const BOTTLENECK: readonly Load[] = [
 
 const RIVALS = ['craq', 'raft-lease'] as const
 
-export const AGAINST_A_QUORUM: readonly Load[] = [
+export const CRAQ_VERSUS_RAFT_LOADS: readonly LoadFigureChoice[] = [
   {
     title: '500 reads a second',
     conditions: reads(500, RIVALS),

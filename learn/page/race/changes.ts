@@ -2,9 +2,9 @@
  * Encodes the settings that a visitor has changed in a race (a side-by-side run of several protocols) as a
  * part of the URL: `replicas=5&crash=first@1200`.
  */
-import { type Conditions, POSITIONS, PROTOCOL_NAMES, RACE_MS } from './conditions.ts'
+import { RACE_MS, RACE_PROTOCOL_NAMES, type RaceConditions, REPLICA_POSITIONS } from './conditions.ts'
 
-export const SLIDERS = [
+export const RACE_SETTING_SLIDERS = [
   { name: 'replicas', label: 'Replicas', unit: '', min: 3, max: 7, step: 1 },
   { name: 'readPercent', label: 'Reads', unit: ' %', min: 0, max: 100, step: 5 },
   { name: 'rate', label: 'Requests', unit: '/s', min: 10, max: 400, step: 10 },
@@ -16,12 +16,12 @@ export const SLIDERS = [
 export const LANES_MIN = 2
 export const LANES_MAX = 4
 
-const fieldsOf = ({ crash, ...others }: Conditions): string[] => [
+const fieldsOf = ({ crash, ...others }: RaceConditions): string[] => [
   ...Object.entries(others).map(([name, value]) => `${name}=${value}`),
   `crash=${crash === null ? 'none' : `${crash.position}@${crash.atMs}`}`,
 ]
 
-export function changesOf({ from, to }: { from: Conditions; to: Conditions }): string {
+export function encodeConditionChanges({ from, to }: { from: RaceConditions; to: RaceConditions }): string {
   const before = fieldsOf(from)
   return fieldsOf(to)
     .filter((field) => !before.includes(field))
@@ -29,21 +29,22 @@ export function changesOf({ from, to }: { from: Conditions; to: Conditions }): s
 }
 
 /** Applies changes. Those that are unknown or out of range are ignored. */
-export function withChanges(conditions: Conditions, changes: string): Conditions {
+export function applyConditionChanges(conditions: RaceConditions, changes: string): RaceConditions {
   return Object.assign({}, conditions, ...changes.split('&').map(changeOf))
 }
 
-function changeOf(field: string): Partial<Conditions> {
+function changeOf(field: string): Partial<RaceConditions> {
   const [name = '', value = ''] = field.split('=')
   const [where, when] = value.split('@')
-  const position = POSITIONS.find((each) => each === where)
-  const range = name === 'seed' ? { min: 0, max: 2 ** 32 - 1 } : SLIDERS.find((each) => each.name === name)
+  const position = REPLICA_POSITIONS.find((each) => each === where)
+  const range =
+    name === 'seed' ? { min: 0, max: 2 ** 32 - 1 } : RACE_SETTING_SLIDERS.find((each) => each.name === name)
   if (range !== undefined) return isWithin(value, range) ? { [name]: Number(value) } : {}
   if (name === 'slow' && position !== undefined) return { slow: position }
   if (name === 'crash' && value === 'none') return { crash: null }
   if (name === 'crash' && position !== undefined && isWithin(when ?? '', { min: 0, max: RACE_MS }))
     return { crash: { position, atMs: Number(when) } }
-  const protocols = PROTOCOL_NAMES.filter((each) => value.split(',').includes(each)).slice(0, LANES_MAX)
+  const protocols = RACE_PROTOCOL_NAMES.filter((each) => value.split(',').includes(each)).slice(0, LANES_MAX)
   return name === 'protocols' && protocols.length >= LANES_MIN ? { protocols } : {}
 }
 

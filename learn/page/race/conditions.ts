@@ -12,7 +12,7 @@ interface Protocol {
 }
 
 /** The protocols that a visitor can choose, by their names in `catenary compare`. */
-export const PROTOCOLS = {
+export const RACE_PROTOCOLS = {
   chain: { title: 'Chain', first: 'head' },
   craq: { title: 'CRAQ', first: 'head' },
   'raft-lease': { title: 'Raft, leader reads', first: 'leader' },
@@ -22,16 +22,16 @@ export const PROTOCOLS = {
   hermes: { title: 'Hermes', first: null },
   abd: { title: 'ABD', first: null },
 } as const satisfies Record<string, Protocol>
-export type ProtocolName = keyof typeof PROTOCOLS
-export const PROTOCOL_NAMES = Object.keys(PROTOCOLS) as readonly ProtocolName[]
+export type RaceProtocolName = keyof typeof RACE_PROTOCOLS
+export const RACE_PROTOCOL_NAMES = Object.keys(RACE_PROTOCOLS) as readonly RaceProtocolName[]
 
 /** Positions that identify a replica in any protocol. `first` is the initial head, leader or primary. */
-export const POSITIONS = ['first', 'second', 'last'] as const
-export type ReplicaPosition = (typeof POSITIONS)[number]
+export const REPLICA_POSITIONS = ['first', 'second', 'last'] as const
+export type ReplicaPosition = (typeof REPLICA_POSITIONS)[number]
 
-export interface Conditions {
+export interface RaceConditions {
   readonly seed: number
-  readonly protocols: readonly ProtocolName[]
+  readonly protocols: readonly RaceProtocolName[]
   readonly replicas: number
   /** Requests per second, from both clients together. */
   readonly rate: number
@@ -47,29 +47,29 @@ export interface Conditions {
 }
 
 /** The machines, which are the same in all races. */
-export const MACHINES = {
+export const MACHINE_TIMINGS = {
   delayMs: healthy.delay,
   syncMs: healthy.costs.syncUs / 1000,
   messageMs: healthy.costs.messageUs / 1000,
   kilobyteMs: healthy.costs.kilobyteUs / 1000,
 } as const
 
-export const KEYS = Array.from({ length: healthy.records }, (_, i) => `k${i}`)
+export const WORKLOAD_KEYS = Array.from({ length: healthy.records }, (_, i) => `k${i}`)
 
 /**
  * The time of the first read. A run begins with a single write and this single read, so that the reader can
  * follow their messages. The full load starts afterwards.
  */
 const FIRST_READ_MS = 120
-export const LOAD_FROM_MS = 200
+export const LOAD_START_MS = 200
 export const RACE_MS = healthy.seconds * 1000
 /** The simulation continues for at least this long after a crash, so that the recovery can be seen. */
 const RECOVERY_MS = 4000
 
-export const lengthMsOf = ({ crash }: Conditions): number =>
+export const raceDurationMs = ({ crash }: RaceConditions): number =>
   Math.max(RACE_MS, (crash?.atMs ?? 0) + RECOVERY_MS)
 
-export const indexOfPosition = (position: ReplicaPosition, { replicas }: Conditions): number =>
+export const replicaIndexAtPosition = (position: ReplicaPosition, { replicas }: RaceConditions): number =>
   ({ first: 0, second: 1, last: replicas - 1 })[position]
 
 /**
@@ -77,9 +77,9 @@ export const indexOfPosition = (position: ReplicaPosition, { replicas }: Conditi
  * enough for a majority. This is the best placement for every protocol: a leader has its majority nearby, and
  * a chain crosses between the sites only once.
  */
-export const replicasAtA = ({ replicas }: Conditions): number => Math.floor(replicas / 2) + 1
+export const replicaCountAtSiteA = ({ replicas }: RaceConditions): number => Math.floor(replicas / 2) + 1
 
-export interface Request {
+export interface RaceRequest {
   readonly atMs: number
   /** Client 0 is at site A, and client 1 at site B. */
   readonly client: number
@@ -91,21 +91,21 @@ export interface Request {
  * Generates all requests in advance. Their times do not depend on the answers, so a slow protocol gets as
  * many requests as a fast one.
  */
-export function requestsOf(conditions: Conditions): Request[] {
+export function generateRaceRequests(conditions: RaceConditions): RaceRequest[] {
   const rng = new Rng(conditions.seed).fork('requests')
-  const requests: Request[] = [
+  const requests: RaceRequest[] = [
     { atMs: 0, client: 0, kind: 'write', key: 'k0' },
     { atMs: FIRST_READ_MS, client: 1, kind: 'read', key: 'k1' },
   ]
   const gapMs = 1000 / conditions.rate
   let writesDue = 0
-  for (let fromMs = LOAD_FROM_MS; fromMs < lengthMsOf(conditions); fromMs += gapMs) {
+  for (let fromMs = LOAD_START_MS; fromMs < raceDurationMs(conditions); fromMs += gapMs) {
     writesDue = (writesDue % 100) + 100 - conditions.readPercent
     requests.push({
       atMs: fromMs + rng.fraction() * gapMs,
       client: rng.below(2),
       kind: writesDue >= 100 ? 'write' : 'read',
-      key: `k${rng.below(KEYS.length)}`,
+      key: `k${rng.below(WORKLOAD_KEYS.length)}`,
     })
   }
   return requests

@@ -1,34 +1,34 @@
 import type { MachineWatcher } from '../../../compare/simulate/machines.ts'
 import { Testbed } from '../../../compare/simulate/testbed.ts'
-import type { Batch } from '../../../protocol/codec/batch.ts'
+import type { MessageBatch } from '../../../protocol/codec/batch.ts'
 import type { WriteCommand } from '../../../protocol/commands.ts'
 import type { Key } from '../../../protocol/ids.ts'
 import { isProbe } from '../../../protocol/peer-messages.ts'
-import { slotOf } from '../../../protocol/slots.ts'
+import { slotOfKey } from '../../../protocol/slots.ts'
 import { HistoryRecorder } from '../../../sim/client/history.ts'
-import { outputOf } from '../../../sim/client/kv-operations.ts'
-import type { Waiter } from '../../../sim/client/sim-client.ts'
+import { toCheckerOutput } from '../../../sim/client/kv-operations.ts'
+import type { OperationCallbacks } from '../../../sim/client/sim-client.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
-import { askedOf } from '../board/visitor-client.ts'
+import { toCommandAndCheckerInput } from '../board/visitor-client.ts'
 import {
-  type Conditions,
-  KEYS,
-  lengthMsOf,
-  type ProtocolName,
-  type Request,
-  requestsOf,
+  generateRaceRequests,
+  type RaceConditions,
+  type RaceProtocolName,
+  type RaceRequest,
+  raceDurationMs,
+  WORKLOAD_KEYS,
 } from './conditions.ts'
-import { setupOf } from './experiment.ts'
+import { raceTestbedOptions } from './experiment.ts'
 import {
-  busyAt,
-  clientAt,
-  figuresAt,
+  busyFractionsAt,
+  clientViewAt,
+  type DisplayedLane,
   type LaneRecord,
+  type LaneTraffic,
+  type LaneView,
+  laneStatisticsAt,
+  type MessagePurpose,
   membersAt,
-  type Purpose,
-  type ShownLane,
-  type Traffic,
-  type View,
 } from './record.ts'
 
 const STEP_MS = 50
@@ -44,9 +44,9 @@ const WINDOW = 24
  * A lane is one protocol's part of a side-by-side comparison (a race). It holds a simulated cluster of real
  * servers and clients, and the record of its run.
  */
-export class Lane implements ShownLane {
-  readonly protocol: ProtocolName
-  readonly conditions: Conditions
+export class ProtocolLane implements DisplayedLane {
+  readonly protocol: RaceProtocolName
+  readonly conditions: RaceConditions
   readonly record: LaneRecord
   readonly history: HistoryRecorder
   /** The simulation has been recorded up to this time. The value is negative until the cluster is ready. */
@@ -56,14 +56,20 @@ export class Lane implements ShownLane {
   #startMs: number | null = null
   /** The names of the replicas and the clients, in the order in which the record numbers them. */
   #names: readonly string[] = []
-  readonly #windows = new Map<string, { open: number; readonly queue: Request[] }>()
+  readonly #windows = new Map<string, { open: number; readonly queue: RaceRequest[] }>()
 
-  constructor(protocol: ProtocolName, conditions: Conditions) {
+  constructor(protocol: RaceProtocolName, conditions: RaceConditions) {
     this.protocol = protocol
     this.conditions = conditions
-    this.record = { requests: requestsOf(conditions), flights: [], answers: [], work: [], lineups: [] }
+    this.record = {
+      requests: generateRaceRequests(conditions),
+      flights: [],
+      answers: [],
+      work: [],
+      lineups: [],
+    }
     this.#testbed = new Testbed({
-      ...setupOf(protocol, conditions),
+      ...raceTestbedOptions(protocol, conditions),
       rng: new Rng(conditions.seed).fork('race'),
     })
     this.history = new HistoryRecorder(this.#testbed.cluster.scheduler)
@@ -80,25 +86,27 @@ export class Lane implements ShownLane {
     testbed.startFaults()
     for (const request of record.requests)
       testbed.cluster.scheduler.after(request.atMs * 1000, () => this.#ask(request))
-    for (let atMs = 0; this.recordedMs < lengthMsOf(conditions); atMs += STEP_MS) {
+    for (let atMs = 0; this.recordedMs < raceDurationMs(conditions); atMs += STEP_MS) {
       record.lineups.push({ atMs, members: testbed.members().map((name) => this.#names.indexOf(name)) })
       this.recordedMs = atMs
       yield await testbed.pass(STEP_MS)
     }
   }
 
-  trafficAt(nowMs: number): Traffic {
+  trafficAt(nowMs: number): LaneTraffic {
     const flying = this.record.flights.filter(({ sentMs, arrivesMs }) => sentMs <= nowMs && nowMs < arrivesMs)
     return { members: membersAt(this.record, nowMs), flying }
   }
 
-  viewAt(nowMs: number): View {
+  viewAt(nowMs: number): LaneView {
     const { record, conditions } = this
     return {
       ...this.trafficAt(nowMs),
-      figures: figuresAt(record, nowMs),
-      busy: Array.from({ length: conditions.replicas }, (_, replica) => busyAt(record, { replica, nowMs })),
-      clients: [0, 1].map((client) => clientAt(record, { client, nowMs })),
+      figures: laneStatisticsAt(record, nowMs),
+      busy: Array.from({ length: conditions.replicas }, (_, replica) =>
+        busyFractionsAt(record, { replica, nowMs }),
+      ),
+      clients: [0, 1].map((client) => clientViewAt(record, { client, nowMs })),
     }
   }
 
@@ -111,8 +119,9 @@ export class Lane implements ShownLane {
     const testbed = this.#testbed
     testbed.applyConditions(this.#watcher)
     for (const kind of ['write', 'read', 'read'] as const) {
-      let open = KEYS.length
-      for (const [i, key] of KEYS.entries()) this.#submit({ atMs: 0, client: i % 2, kind, key }, () => open--)
+      let open = WORKLOAD_KEYS.length
+      for (const [i, key] of WORKLOAD_KEYS.entries())
+        this.#submit({ atMs: 0, client: i % 2, kind, key }, () => open--)
       while (open > 0) yield await testbed.pass(STEP_MS)
     }
   }
@@ -141,7 +150,7 @@ export class Lane implements ShownLane {
     },
   }
 
-  #ask(request: Request): void {
+  #ask(request: RaceRequest): void {
     const name = `${request.client} ${request.kind}`
     const slots = this.#windows.get(name) ?? { open: 0, queue: [] }
     this.#windows.set(name, slots)
@@ -158,17 +167,19 @@ export class Lane implements ShownLane {
     })
   }
 
-  #submit(request: Request, onAnswer: () => void): void {
+  #submit(request: RaceRequest, onAnswer: () => void): void {
     const { history } = this
     const { cluster, clients } = this.#testbed
     const { client, kind, key } = request
     const { valueBytes } = this.conditions
     const value = String(history.operations).padEnd(valueBytes, '.')
-    const { input, command } = askedOf(kind === 'read' ? { type: 'get', key } : { type: 'put', key, value })
+    const { input, command } = toCommandAndCheckerInput(
+      kind === 'read' ? { type: 'get', key } : { type: 'put', key, value },
+    )
     const id = history.invoke(`request ${history.operations}`, input)
-    const waiter: Waiter = {
+    const waiter: OperationCallbacks = {
       done: (result) => {
-        history.ok(id, outputOf(input, result) ?? {})
+        history.ok(id, toCheckerOutput(input, result) ?? {})
         onAnswer()
       },
       failed: ({ code, outcome, message }) => {
@@ -179,7 +190,7 @@ export class Lane implements ShownLane {
         this.#submit(request, onAnswer)
       },
     }
-    const destination = { type: 'slot', slot: slotOf(key as Key) } as const
+    const destination = { type: 'slot', slot: slotOfKey(key as Key) } as const
     const usual = clients[client]?.policy ?? 'spread'
     // During the warm-up, a client that seeks the fastest replica tries all of them.
     const policy = this.#startMs === null && usual === 'nearest' ? 'spread' : usual
@@ -193,7 +204,7 @@ export class Lane implements ShownLane {
   }
 }
 
-const CLIENT_PURPOSES: Readonly<Record<string, Purpose>> = {
+const CLIENT_PURPOSES: Readonly<Record<string, MessagePurpose>> = {
   read: 'read',
   'read-reply': 'read',
   write: 'write',
@@ -201,7 +212,7 @@ const CLIENT_PURPOSES: Readonly<Record<string, Purpose>> = {
 }
 
 /** Returns the purpose of each message in a batch. Between replicas, a message with a value is a write. */
-function purposesIn(batch: Batch, { valueBytes }: Conditions): Purpose[] {
+function purposesIn(batch: MessageBatch, { valueBytes }: RaceConditions): MessagePurpose[] {
   if (batch.type !== 'chain') return batch.messages.map(({ type }) => CLIENT_PURPOSES[type] ?? 'other')
   // Probes serve the manager, and are the same in all protocols. So they are not shown.
   const items = batch.items.filter(({ message }) => !isProbe(message))
@@ -211,5 +222,5 @@ function purposesIn(batch: Batch, { valueBytes }: Conditions): Purpose[] {
   })
 }
 
-const chiefOf = (purposes: readonly Purpose[]): Purpose =>
+const chiefOf = (purposes: readonly MessagePurpose[]): MessagePurpose =>
   purposes.find((each) => each !== 'other') ?? 'other'

@@ -1,7 +1,7 @@
 /**
  * The side-by-side runs of several protocols (races) that chapter 15 shows. Their conditions are in
- * compare/experiments/race. test/learn/page/chapters/races.full.test.ts checks each sentence for the reader against the
- * simulated run.
+ * compare/experiments/race. test/learn/page/chapters/races.full.test.ts checks each sentence for the reader
+ * against the simulated run.
  */
 import { parseDescription } from '../../../compare/description/description.ts'
 import headDies from '../../../compare/experiments/race/head-dies.json' with { type: 'json' }
@@ -13,34 +13,43 @@ import tailDies from '../../../compare/experiments/race/tail-dies.json' with { t
 import twoSites from '../../../compare/experiments/race/two-sites.json' with { type: 'json' }
 import writes from '../../../compare/experiments/race/writes.json' with { type: 'json' }
 import type { RaceScenario, RaceStop } from '../chapters/chapter.ts'
-import { type Conditions, LOAD_FROM_MS, lengthMsOf, type ProtocolName, RACE_MS } from './conditions.ts'
-import { conditionsOf } from './experiment.ts'
+import {
+  LOAD_START_MS,
+  RACE_MS,
+  type RaceConditions,
+  type RaceProtocolName,
+  raceDurationMs,
+} from './conditions.ts'
+import { toRaceConditions } from './experiment.ts'
 
 /** At this time the lease of the replica that has crashed is not over yet. */
 const OUTAGE_MS = 1240
 
-const stop = (atMs: number, text: string, ...look: ProtocolName[]): RaceStop => ({ atMs, text, look })
+const stop = (atMs: number, text: string, ...look: RaceProtocolName[]): RaceStop => ({ atMs, text, look })
 
 /**
  * The pauses (stops) and their sentences for a run whose conditions the visitor has changed. The sentences
  * are general, because the outcome is not known in advance.
  */
-export const ownStops = (conditions: Conditions): readonly RaceStop[] => [
+export const stopsForCustomRace = (conditions: RaceConditions): readonly RaceStop[] => [
   stop(0, 'This race runs under your own conditions. Which protocol will win?'),
-  stop(lengthMsOf(conditions), 'This is the result under your own conditions. Green marks the best times.'),
+  stop(
+    raceDurationMs(conditions),
+    'This is the result under your own conditions. Green marks the best times.',
+  ),
 ]
 
 const race = (id: string, file: { readonly title: string }, stops: readonly RaceStop[]): RaceScenario => ({
   kind: 'race',
   id,
   title: file.title,
-  conditions: conditionsOf(parseDescription(file)),
+  conditions: toRaceConditions(parseDescription(file)),
   stops,
   watch: ['Predict the winner, and then press Play.', 'Move a slider, and the race runs again.'],
   outcome: stops.at(-1)?.text ?? '',
 })
 
-export const RACES: readonly RaceScenario[] = [
+export const RACE_SCENARIOS: readonly RaceScenario[] = [
   race('healthy', healthy, [
     stop(0, 'Each protocol gets the same write, and every message takes 10 ms. Which one answers first?'),
     stop(
@@ -84,7 +93,7 @@ export const RACES: readonly RaceScenario[] = [
   ]),
   race('reads', reads, [
     stop(
-      LOAD_FROM_MS,
+      LOAD_START_MS,
       'The clients will send more reads than one replica can answer. Which protocols keep up?',
     ),
     stop(
@@ -101,7 +110,7 @@ export const RACES: readonly RaceScenario[] = [
   ]),
   race('writes', writes, [
     stop(
-      LOAD_FROM_MS,
+      LOAD_START_MS,
       'With five replicas, a single write takes more than twice as long in a chain. Who wins at 72 writes a second?',
     ),
     stop(
@@ -113,7 +122,7 @@ export const RACES: readonly RaceScenario[] = [
   ]),
   race('head-dies', headDies, [
     stop(
-      LOAD_FROM_MS,
+      LOAD_START_MS,
       'The head, the leader and the primary will crash after one second. Who still answers then?',
     ),
     stop(
@@ -131,7 +140,7 @@ export const RACES: readonly RaceScenario[] = [
   ]),
   race('tail-dies', tailDies, [
     stop(
-      LOAD_FROM_MS,
+      LOAD_START_MS,
       'The tail, a follower and a backup will crash after one second. Who still answers then?',
     ),
     stop(
@@ -147,7 +156,7 @@ export const RACES: readonly RaceScenario[] = [
   ]),
   race('two-sites', twoSites, [
     stop(
-      LOAD_FROM_MS,
+      LOAD_START_MS,
       'The last replica and one client are at site B, which is 40 ms further away. Who writes fastest, and who reads fastest?',
     ),
     stop(

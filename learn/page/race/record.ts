@@ -1,56 +1,56 @@
 /** The record of one protocol's run, and the statistics that are computed from it for any moment. */
-import type { Conditions, ProtocolName, Request } from './conditions.ts'
+import type { RaceConditions, RaceProtocolName, RaceRequest } from './conditions.ts'
 
 /** The purpose of a message: a client's read, a value that is written, or the rest of the protocol. */
-export const PURPOSES = ['read', 'write', 'other'] as const
-export type Purpose = (typeof PURPOSES)[number]
+export const MESSAGE_PURPOSES = ['read', 'write', 'other'] as const
+export type MessagePurpose = (typeof MESSAGE_PURPOSES)[number]
 
 /**
  * A batch of messages from one process to another. `from` and `to` are process numbers: the replicas count
  * from 0, and the two clients have the next two numbers.
  */
-export interface Flight {
+export interface MessageBatchInFlight {
   readonly from: number
   readonly to: number
-  readonly purpose: Purpose
+  readonly purpose: MessagePurpose
   readonly messages: number
   readonly sentMs: number
   readonly arrivesMs: number
 }
 
-export interface Answer {
-  readonly request: Request
+export interface AnsweredRequest {
+  readonly request: RaceRequest
   readonly atMs: number
   readonly tookMs: number
 }
 
 interface Work {
   readonly replica: number
-  readonly purpose: Purpose
+  readonly purpose: MessagePurpose
   readonly fromMs: number
   readonly untilMs: number
 }
 
 export interface LaneRecord {
-  readonly requests: readonly Request[]
-  readonly flights: Flight[]
-  readonly answers: Answer[]
+  readonly requests: readonly RaceRequest[]
+  readonly flights: MessageBatchInFlight[]
+  readonly answers: AnsweredRequest[]
   readonly work: Work[]
   /** The list of members after each change of the membership. The first member of a list takes the writes. */
   readonly lineups: { readonly atMs: number; readonly members: readonly number[] }[]
 }
 
 /** Latencies in ms. Each is null until the first answer has arrived. */
-export interface Latency {
+export interface LaneLatencies {
   readonly median: number | null
   readonly p99: number | null
   readonly medianAtA: number | null
   readonly medianAtB: number | null
 }
 
-export interface Figures {
-  readonly read: Latency
-  readonly write: Latency
+export interface LaneStatistics {
+  readonly read: LaneLatencies
+  readonly write: LaneLatencies
   /** Requests that have no answer yet. */
   readonly waiting: number
   /**
@@ -64,44 +64,48 @@ export interface Figures {
  * The part of one protocol's picture that is redrawn in every animation frame: its members and the messages
  * in flight.
  */
-export interface Traffic {
+export interface LaneTraffic {
   readonly members: readonly number[]
-  readonly flying: readonly Flight[]
+  readonly flying: readonly MessageBatchInFlight[]
 }
 
 /** Everything that the page shows for one protocol at one moment, except its latency chart. */
-export interface View extends Traffic {
-  readonly figures: Figures
-  readonly busy: readonly Readonly<Record<Purpose, number>>[]
+export interface LaneView extends LaneTraffic {
+  readonly figures: LaneStatistics
+  readonly busy: readonly Readonly<Record<MessagePurpose, number>>[]
   /** The newest answer of each client, or null if the client has not sent a request yet. */
-  readonly clients: readonly ({ readonly kind: Request['kind']; readonly tookMs: number } | 'waits' | null)[]
+  readonly clients: readonly (
+    | { readonly kind: RaceRequest['kind']; readonly tookMs: number }
+    | 'waits'
+    | null
+  )[]
 }
 
 /**
  * One protocol's panel (lane) in a side-by-side comparison. Its data comes either from a running simulation
  * or from a precomputed still picture.
  */
-export interface ShownLane {
-  readonly protocol: ProtocolName
-  readonly conditions: Conditions
+export interface DisplayedLane {
+  readonly protocol: RaceProtocolName
+  readonly conditions: RaceConditions
   readonly recordedMs: number
   readonly record: Pick<LaneRecord, 'answers'>
-  trafficAt(nowMs: number): Traffic
-  viewAt(nowMs: number): View
+  trafficAt(nowMs: number): LaneTraffic
+  viewAt(nowMs: number): LaneView
 }
 
 const BUSY_WINDOW_MS = 1000
 /** A client whose last answer is older than this is shown as waiting. */
 const SILENCE_MS = 600
 
-export function figuresAt({ requests, answers, flights }: LaneRecord, nowMs: number): Figures {
+export function laneStatisticsAt({ requests, answers, flights }: LaneRecord, nowMs: number): LaneStatistics {
   const given = answers.filter(({ atMs }) => atMs <= nowMs)
   const messages = flights.reduce((sum, flight) => sum + (flight.sentMs <= nowMs ? flight.messages : 0), 0)
   const answered = new Set(given.map(({ request }) => request))
   const open = requests
     .filter((request) => request.atMs < nowMs && !answered.has(request))
     .map((request) => ({ request, atMs: nowMs, tookMs: nowMs - request.atMs }))
-  const latency = (kind: Request['kind']) => {
+  const latency = (kind: RaceRequest['kind']) => {
     const known = given.filter(({ request }) => request.kind === kind)
     const longestMs = known.length === 0 ? Infinity : Math.max(...known.map(({ tookMs }) => tookMs))
     // Include an unanswered request in the latencies once it has waited longer than the slowest answered
@@ -117,9 +121,9 @@ export function figuresAt({ requests, answers, flights }: LaneRecord, nowMs: num
   }
 }
 
-function latencyOf(answers: Answer[]): Latency {
+function latencyOf(answers: AnsweredRequest[]): LaneLatencies {
   answers.sort((a, b) => a.tookMs - b.tookMs)
-  const rank = (some: readonly Answer[], share: number) =>
+  const rank = (some: readonly AnsweredRequest[], share: number) =>
     some[Math.ceil(some.length * share) - 1]?.tookMs ?? null
   const of = (client: number) => answers.filter(({ request }) => request.client === client)
   return {
@@ -131,11 +135,11 @@ function latencyOf(answers: Answer[]): Latency {
 }
 
 /** Returns the fraction of the last `windowMs` that a replica spent on each kind of message. */
-export function busyAt(
+export function busyFractionsAt(
   record: LaneRecord,
   at: { replica: number; nowMs: number },
   windowMs = BUSY_WINDOW_MS,
-): Record<Purpose, number> {
+): Record<MessagePurpose, number> {
   const busy = { read: 0, write: 0, other: 0 }
   for (const { replica, purpose, fromMs, untilMs } of record.work) {
     if (replica !== at.replica) continue
@@ -148,10 +152,10 @@ export function busyAt(
 export const membersAt = ({ lineups }: LaneRecord, nowMs: number): readonly number[] =>
   lineups.findLast(({ atMs }) => atMs <= nowMs)?.members ?? []
 
-export function clientAt(
+export function clientViewAt(
   { answers, requests }: LaneRecord,
   { client, nowMs }: { client: number; nowMs: number },
-): View['clients'][number] {
+): LaneView['clients'][number] {
   const given = answers.filter(({ request, atMs }) => request.client === client && atMs <= nowMs)
   const asked = requests.filter((request) => request.client === client && request.atMs < nowMs)
   const last = given.at(-1)

@@ -7,13 +7,13 @@
  * test/learn/page/chapters/races.full.test.ts writes the files, and fails if they differ from the simulation.
  */
 import type { RaceScenario } from '../chapters/chapter.ts'
-import { type ProtocolName, requestsOf } from './conditions.ts'
-import type { ShownLane, View } from './record.ts'
+import { generateRaceRequests, type RaceProtocolName } from './conditions.ts'
+import type { DisplayedLane, LaneView } from './record.ts'
 
-export interface StillsLine {
-  readonly protocol: ProtocolName
+export interface PrecomputedLaneViews {
+  readonly protocol: RaceProtocolName
   /** The picture for each moment at which playback pauses. */
-  readonly views: readonly View[]
+  readonly views: readonly LaneView[]
   /** The latency of each request in ms, within 5 %, for the chart. Null for a request without an answer. */
   readonly timesMs: readonly (number | null)[]
 }
@@ -22,10 +22,10 @@ export interface StillsLine {
  * Parses a file of still pictures. Returns one picture for each protocol and each pause (stop) of the
  * playback. A picture's `recordedMs` is the time of its pause.
  */
-export function decodeStills({ conditions, stops }: RaceScenario, text: string): ShownLane[] {
-  const requests = requestsOf(conditions)
+export function decodePrecomputedLanes({ conditions, stops }: RaceScenario, text: string): DisplayedLane[] {
+  const requests = generateRaceRequests(conditions)
   return (text.match(/.+/g) ?? []).flatMap((line) => {
-    const { protocol, views, timesMs } = JSON.parse(line) as StillsLine
+    const { protocol, views, timesMs } = JSON.parse(line) as PrecomputedLaneViews
     const answers = requests
       .flatMap((request, i) => {
         const tookMs = timesMs[i] ?? null

@@ -1,6 +1,6 @@
 /** Shows which servers can win an election with the logs that the reader has entered. */
 import type { StageFrame } from '../stage/frame.ts'
-import { RaftBoard } from './raft-board.ts'
+import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
 
 const SERVERS = [2, 7] as const
 const ENTRIES_MAX = 12
@@ -12,17 +12,17 @@ const TERM_MAX = 99
  * @param texts - for each server, the terms in its log, such as `5 6 7`.
  * @throws {RangeError} such logs are impossible in Raft. The message is written for the reader.
  */
-export function whoCanWin(texts: Readonly<Record<string, string>>): readonly StageFrame[] {
+export function electionFramesPerCandidate(texts: Readonly<Record<string, string>>): readonly StageFrame[] {
   const logs = Object.fromEntries(Object.entries(texts).map(([id, text]) => [id, termsOf(id, text)]))
   checkMatching(logs)
-  const start = new RaftBoard({ logs })
+  const start = new ScriptedRaftCluster({ logs })
   start.draw(
     'A server votes only for a log that is at least as up to date as its own: the last terms decide, and then the lengths. Each server gets one try, always from these logs.',
     { cites: 'Raft §5.4.1' },
   )
   const winners: string[] = []
   const tries = Object.keys(logs).flatMap((id) => {
-    const board = new RaftBoard({ logs })
+    const board = new ScriptedRaftCluster({ logs })
     board.stand(id)
     const voters = board
       .deliver(2)

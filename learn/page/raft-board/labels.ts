@@ -2,14 +2,14 @@ import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 
 /** A message in flight, which is drawn as an arrow. */
-export interface Travelling {
+export interface RaftMessageInFlight {
   readonly from: string
   readonly to: string
   readonly message: RaftMessage
 }
 
 /** The text on the arrow. */
-export function labelOf(message: RaftMessage): string {
+export function raftMessageLabel(message: RaftMessage): string {
   switch (message.type) {
     case 'pre-vote-request':
       return 'would you vote for me?'
@@ -39,7 +39,7 @@ export function labelOf(message: RaftMessage): string {
 }
 
 /** Returns the tooltip of a message: every field with its value. */
-export function fieldsOf(message: RaftMessage): readonly string[] {
+export function raftMessageFields(message: RaftMessage): readonly string[] {
   const fields: string[] = []
   for (const [name, value] of Object.entries(message)) {
     if (name === 'type') continue

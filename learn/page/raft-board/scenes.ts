@@ -3,11 +3,14 @@
  * test/learn/page/chapters/raft-stops.test.ts holds every sentence to the state of the cores.
  */
 import type { StageFrame } from '../stage/frame.ts'
-import { RaftBoard } from './raft-board.ts'
+import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
 
 /** Shows Raft's ordinary life: timers, a first election, heartbeats, a command, and a second election. */
-export function firstElection(): readonly StageFrame[] {
-  const board = new RaftBoard({ logs: { S1: [], S2: [], S3: [] }, timeouts: { S1: 15, S2: 12, S3: 18 } })
+export function firstElectionScene(): readonly StageFrame[] {
+  const board = new ScriptedRaftCluster({
+    logs: { S1: [], S2: [], S3: [] },
+    timeouts: { S1: 15, S2: 12, S3: 18 },
+  })
   board.draw(
     'Three servers start as followers, without a leader. Each has an election timer with a random timeout: here 15, 12 and 18 ticks of its clock.',
     { cites: 'Raft §5.2' },
@@ -56,12 +59,12 @@ export function firstElection(): readonly StageFrame[] {
  * Shows why the longest log must not win an election. S1 led terms 5, 6 and 7, but only its entry of term 5
  * reached the others. S2 then commits an entry in term 8. S1 has the longest log, but it lacks that entry.
  */
-export function whyNotTheLongest({
+export function longestLogMustNotWinScene({
   longestLogWins,
 }: {
   readonly longestLogWins: boolean
 }): readonly StageFrame[] {
-  const board = new RaftBoard({ logs: { S1: [5, 6, 7], S2: [5], S3: [5] }, longestLogWins })
+  const board = new ScriptedRaftCluster({ logs: { S1: [5, 6, 7], S2: [5], S3: [5] }, longestLogWins })
   board.crash('S1')
   board.draw('S1 led terms 5, 6 and 7, and has crashed. Only its entry of term 5 reached the others.')
   board.elect('S2')
@@ -125,9 +128,9 @@ const BACKUPS = {
 } as const
 
 /** Shows how S2, a leader with the log 4 6 6, finds the index where the log of S1 begins to differ. */
-export function fastBackup(which: keyof typeof BACKUPS): readonly StageFrame[] {
+export function fastLogBackupScene(which: keyof typeof BACKUPS): readonly StageFrame[] {
   const { log, refusal, conclusion } = BACKUPS[which]
-  const board = new RaftBoard({ logs: { S1: log, S2: [4, 6, 6], S3: [4, 6, 6] } })
+  const board = new ScriptedRaftCluster({ logs: { S1: log, S2: [4, 6, 6], S3: [4, 6, 6] } })
   board.crash('S1')
   board.draw(`S1 is down, with the log ${log.join(' ')}. It has missed both entries of term 6.`)
   board.elect('S2')
@@ -151,8 +154,8 @@ export function fastBackup(which: keyof typeof BACKUPS): readonly StageFrame[] {
 }
 
 /** S2 votes for S1, restarts, and is asked again in the same term. */
-export function forgottenVote({ forgetful }: { readonly forgetful: boolean }): readonly StageFrame[] {
-  const board = new RaftBoard({ logs: { S1: [], S2: [], S3: [] } })
+export function forgottenVoteScene({ forgetful }: { readonly forgetful: boolean }): readonly StageFrame[] {
+  const board = new ScriptedRaftCluster({ logs: { S1: [], S2: [], S3: [] } })
   board.cut('S1', 'S3')
   board.stand('S1')
   board.deliver(2)
@@ -204,8 +207,8 @@ export function forgottenVote({ forgetful }: { readonly forgetful: boolean }): r
  * A follower returns after the leader has compacted the entries that the follower needs, so it gets a
  * snapshot. Later an old duplicate of that snapshot arrives.
  */
-export function lateSnapshot(): readonly StageFrame[] {
-  const board = new RaftBoard({ logs: { S1: [1, 1], S2: [1, 1], S3: [1] } })
+export function lateSnapshotScene(): readonly StageFrame[] {
+  const board = new ScriptedRaftCluster({ logs: { S1: [1, 1], S2: [1, 1], S3: [1] } })
   board.crash('S3')
   board.draw('S3 is down, and has only the first entry.')
   board.elect('S1')

@@ -4,13 +4,13 @@ import { join } from 'node:path'
 import { escapeHtml } from '../../../sim/checker/explain/text.ts'
 import type { Chapter, Scenario } from '../chapters/chapter.ts'
 import { CHAPTERS } from '../chapters/chapters.ts'
-import { addressOf } from '../chapters/position.ts'
-import { builtPage } from './page-files.ts'
-import { drawBoard } from './pictures/board.ts'
-import { drawHistory } from './pictures/history.ts'
-import { type DrawnStop, span } from './pictures/parts.ts'
-import { drawRace } from './pictures/race.ts'
-import { drawFrame } from './pictures/stage.ts'
+import { formatGuideAddress } from '../chapters/position.ts'
+import { builtPageDirectory } from './page-files.ts'
+import { renderBoardPictures } from './pictures/board.ts'
+import { renderHistoryPictures } from './pictures/history.ts'
+import { type CaptionedPicture, htmlSpan } from './pictures/parts.ts'
+import { renderRacePictures } from './pictures/race.ts'
+import { renderStagePicture } from './pictures/stage.ts'
 
 /** The files of docs/guide as HTML, by their names on the site. learn/page/guide-text.ts builds them. */
 type Texts = Readonly<Record<string, { readonly title: string; readonly html: string }>>
@@ -19,11 +19,11 @@ type Stills = Readonly<Record<string, string>>
 
 /** The explanation of each mark in the pictures. A chapter gets those that its pictures need. */
 const LEGEND: Readonly<Record<string, string>> = {
-  'value clean': `${span('value clean', 'A')} is a clean value.`,
-  'value dirty': `${span('value dirty', 'B')} is a dirty value, which is not known here to be committed.`,
-  'slot committed': `${span('slot committed', '1')} is a committed log entry.`,
-  'slot new': `${span('slot new', '1')} is a log entry that has just arrived.`,
-  'slot dropped': `${span('slot dropped', '1')} is a log entry that was discarded.`,
+  'value clean': `${htmlSpan('value clean', 'A')} is a clean value.`,
+  'value dirty': `${htmlSpan('value dirty', 'B')} is a dirty value, which is not known here to be committed.`,
+  'slot committed': `${htmlSpan('slot committed', '1')} is a committed log entry.`,
+  'slot new': `${htmlSpan('slot new', '1')} is a log entry that has just arrived.`,
+  'slot dropped': `${htmlSpan('slot dropped', '1')} is a log entry that was discarded.`,
   'message right': 'Arrows are messages.',
   point: 'A dot marks a moment at which the operation may have taken effect.',
   loads: 'A box is a replica, and shows how busy it was in the last second. The times are medians.',
@@ -37,7 +37,7 @@ const LEGEND: Readonly<Record<string, string>> = {
  */
 export async function exportSite(
   directory: string,
-  { pageDirectory = builtPage(), chapters = CHAPTERS, umask = 0o022 } = {},
+  { pageDirectory = builtPageDirectory(), chapters = CHAPTERS, umask = 0o022 } = {},
 ): Promise<number> {
   const built = (name: string) => readFile(join(pageDirectory, name), 'utf8')
   const write = async (name: string, text: string) => {
@@ -99,7 +99,7 @@ async function runsOf(chapter: Chapter, stills: Stills): Promise<string> {
     const stops = (await stopsOf(slide, stills)).map(
       ({ say, picture }) => `<li>${escapeHtml(say)}<figure>${picture}</figure></li>\n`,
     )
-    const link = `<a href="../index.html#${addressOf({ chapter, slide, stop: 0 })}">Run it.</a>`
+    const link = `<a href="../index.html#${formatGuideAddress({ chapter, slide, stop: 0 })}">Run it.</a>`
     html += `<details class="run" id="${slide.id}" open><summary>${escapeHtml(slide.title)}</summary>
 <ol>${stops.join('')}</ol><p>${escapeHtml(slide.outcome)} ${link}</p></details>\n`
   }
@@ -107,9 +107,9 @@ async function runsOf(chapter: Chapter, stills: Stills): Promise<string> {
   return `<h2>The runs</h2>\n<p class="legend">${legend.join(' ')}</p>\n${html}`
 }
 
-async function stopsOf(scenario: Scenario, stills: Stills): Promise<readonly DrawnStop[]> {
-  if (scenario.kind === 'stage') return scenario.frames().map(drawFrame)
-  if (scenario.kind === 'race') return drawRace(scenario, stills[scenario.id] ?? '')
-  if (scenario.kind === 'history') return drawHistory(scenario.bars)
-  return drawBoard(scenario)
+async function stopsOf(scenario: Scenario, stills: Stills): Promise<readonly CaptionedPicture[]> {
+  if (scenario.kind === 'stage') return scenario.frames().map(renderStagePicture)
+  if (scenario.kind === 'race') return renderRacePictures(scenario, stills[scenario.id] ?? '')
+  if (scenario.kind === 'history') return renderHistoryPictures(scenario.bars)
+  return renderBoardPictures(scenario)
 }

@@ -3,9 +3,9 @@ import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { LiveEvent, LiveHealth, StoryLine } from '../../live/snapshot.ts'
-import { type ClientAddresses, ClusterWatch, type WatchOptions } from '../../live/watch-cluster.ts'
-import { builtPage, type PageFile, pageFiles } from './page-files.ts'
+import type { ClusterChangeLine, LiveEvent, LiveHealth } from '../../live/snapshot.ts'
+import { type ClientAddresses, ClusterWatch, type ClusterWatchOptions } from '../../live/watch-cluster.ts'
+import { builtPageDirectory, type PageFileResponse, servePageFile } from './page-files.ts'
 
 /** Controls for the cluster processes that the page's web server has started itself. */
 interface Controls {
@@ -16,10 +16,10 @@ interface Controls {
   restart(name: string): Promise<void>
 }
 
-export interface LabOptions {
+export interface LabServerOptions {
   /** The port to listen on. 0 picks a free port. */
   readonly port: number
-  readonly watch?: WatchOptions
+  readonly watch?: ClusterWatchOptions
   readonly controls?: Controls
   /** Runs the checks of `catenary health`. It is called only while a viewer has the health page open. */
   readonly health?: (addresses: ClientAddresses) => Promise<LiveHealth>
@@ -30,7 +30,7 @@ export interface LabOptions {
   readonly everyMs?: number
 }
 
-export interface Lab {
+export interface RunningLabServer {
   readonly port: number
   readonly url: string
   close(): Promise<void>
@@ -48,14 +48,14 @@ const VIEWERS_MAX = 32
 const BEHIND_BYTES_MAX = 4 * 1024 * 1024
 
 /** @throws if the web server cannot listen on the port, for example with `EADDRINUSE`. */
-export async function openLab(options: LabOptions): Promise<Lab> {
+export async function startLabServer(options: LabServerOptions): Promise<RunningLabServer> {
   const lab = new LabServer(options)
   await lab.open()
   return lab
 }
 
-class LabServer implements Lab {
-  readonly #options: LabOptions
+class LabServer implements RunningLabServer {
+  readonly #options: LabServerOptions
   readonly #token = randomBytes(16).toString('hex')
   readonly #watch: ClusterWatch | null
   readonly #server: Server
@@ -65,7 +65,7 @@ class LabServer implements Lab {
   /** The health check in progress. All viewers share it. */
   #health: Promise<LiveHealth> | null = null
 
-  constructor(options: LabOptions) {
+  constructor(options: LabServerOptions) {
     this.#options = options
     this.#watch = options.watch === undefined ? null : new ClusterWatch(options.watch)
     this.#server = createServer((request, response) => void this.#answer(request, response))
@@ -113,7 +113,7 @@ class LabServer implements Lab {
     }
   }
 
-  #tell(viewer: ServerResponse, story: readonly StoryLine[]): void {
+  #tell(viewer: ServerResponse, story: readonly ClusterChangeLine[]): void {
     if (viewer.writableLength > BEHIND_BYTES_MAX) {
       viewer.destroy()
       return
@@ -147,7 +147,7 @@ class LabServer implements Lab {
       return void response.writeHead(405, TEXT).end('only GET\n')
     if (path === '/live/events') return this.#addViewer(request, response)
     if (path === '/live/health') return this.#tellHealth(response)
-    const file = await pageFiles(this.#options.pageDirectory ?? builtPage(), path)
+    const file = await servePageFile(this.#options.pageDirectory ?? builtPageDirectory(), path)
     const { status, headers } = file
     const body = this.#watch === null ? file.body : markAsLive(file, path)
     response.writeHead(status, {
@@ -209,7 +209,7 @@ class LabServer implements Lab {
  * Marks the page as having a real cluster. The page then opens the live view, unless its URL names something
  * else.
  */
-const markAsLive = ({ status, body }: PageFile, path: string): PageFile['body'] =>
+const markAsLive = ({ status, body }: PageFileResponse, path: string): PageFileResponse['body'] =>
   status === 200 && path === '/' ? String(body).replace('<html', '<html data-live') : body
 
 interface Wish {

@@ -3,7 +3,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { extname, join } from 'node:path'
 import { packageFile } from '../../../launcher/package-file.ts'
 
-export interface PageFile {
+export interface PageFileResponse {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
   readonly body: Buffer | string
@@ -20,7 +20,7 @@ const TYPES: Readonly<Record<string, string>> = {
 }
 const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 
-export async function pageFiles(directory: string, path: string): Promise<PageFile> {
+export async function servePageFile(directory: string, path: string): Promise<PageFileResponse> {
   const wanted = path === '/' ? 'index.html' : path.slice(1)
   // Serve only the names in this listing, so that a path with `..` can never match.
   const files = await readdir(directory, { recursive: true, withFileTypes: true }).catch(() => [])
@@ -39,4 +39,4 @@ export async function pageFiles(directory: string, path: string): Promise<PageFi
 }
 
 /** Returns the path of the built page. */
-export const builtPage = (): string => packageFile('dist/page')
+export const builtPageDirectory = (): string => packageFile('dist/page')

@@ -21,7 +21,7 @@ export interface StageFrame {
 }
 
 /** The optional parts of a frame. Default: no arrows, a plain tone, and no citation. */
-export type Drawn = Partial<Pick<StageFrame, 'arrows' | 'tone' | 'cites'>>
+export type OptionalFrameParts = Partial<Pick<StageFrame, 'arrows' | 'tone' | 'cites'>>
 
 export type StageTone = 'plain' | 'good' | 'bad'
 
@@ -33,14 +33,14 @@ export interface StageNode {
   /** The Raft term, or null in scenarios without Raft. */
   readonly term: number | null
   /** The entries of the node's log, oldest first. Empty if it has no log. */
-  readonly slots: readonly StageSlot[]
+  readonly slots: readonly StageLogEntry[]
   /** The log entries that the node discarded in this picture. They are drawn struck out. */
-  readonly dropped: readonly StageSlot[]
+  readonly dropped: readonly StageLogEntry[]
   /** Lines of text that describe the node's state, such as `x = 2`. */
   readonly notes: readonly string[]
 }
 
-export interface StageSlot {
+export interface StageLogEntry {
   /** The log index of the entry, counted from 1. */
   readonly index: number
   readonly text: string
@@ -77,7 +77,7 @@ export interface StageOperation {
  *
  * @returns the round of each message, counted from 0.
  */
-export function roundsOf(arrows: readonly Pick<StageArrow, 'from' | 'to'>[]): readonly number[] {
+export function assignMessageRounds(arrows: readonly Pick<StageArrow, 'from' | 'to'>[]): readonly number[] {
   const free = new Map<string, number>()
   return arrows.map(({ from, to }) => {
     const round = free.get(from) ?? 0

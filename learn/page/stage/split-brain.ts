@@ -4,17 +4,17 @@
  * acknowledges only writes that its backup has.
  */
 import type { StageFrame } from './frame.ts'
-import { arrow, plainNode, Story } from './story.ts'
+import { createStageArrow, createStageNode, SceneBuilder } from './scene-builder.ts'
 
 const note = (x: string) => [`x = ${x}`]
 
-function begin(third: boolean): Story {
-  const story = new Story([
-    plainNode('Ann', 'client'),
-    ...(third ? [plainNode('manager', 'manager', ['1: primary n1, backup n2'])] : []),
-    plainNode('n1', 'primary', ['no x']),
-    plainNode('n2', 'backup', ['no x']),
-    plainNode('Bob', 'client'),
+function begin(third: boolean): SceneBuilder {
+  const story = new SceneBuilder([
+    createStageNode('Ann', 'client'),
+    ...(third ? [createStageNode('manager', 'manager', ['1: primary n1, backup n2'])] : []),
+    createStageNode('n1', 'primary', ['no x']),
+    createStageNode('n2', 'backup', ['no x']),
+    createStageNode('Bob', 'client'),
   ])
   story.draw(
     'n1 is the primary, and sends every write to its backup n2. Ann can reach n1, and Bob can reach n2. x has no value yet.',
@@ -23,23 +23,28 @@ function begin(third: boolean): Story {
     },
   )
   const first = story.call('Ann', 'put x = A', { f: 'put', key: 'x', value: 'A' })
-  story.draw('Ann writes.', { arrows: [arrow('Ann', 'n1', 'put x = A'), arrow('n1', 'n2', 'x = A')] })
+  story.draw('Ann writes.', {
+    arrows: [createStageArrow('Ann', 'n1', 'put x = A'), createStageArrow('n1', 'n2', 'x = A')],
+  })
   story.change('n1', { notes: note('A') })
   story.change('n2', { notes: note('A') })
   story.answer(first, {})
   story.draw('n2 has the write, and confirms it. n1 answers Ann.', {
-    arrows: [arrow('n2', 'n1', 'ok'), arrow('n1', 'Ann', 'ok')],
+    arrows: [createStageArrow('n2', 'n1', 'ok'), createStageArrow('n1', 'Ann', 'ok')],
   })
   return story
 }
 
 /** Each server decides alone, and assumes that the other one is dead because it is silent. */
-export function splitBrain(): readonly StageFrame[] {
+export function splitBrainScene(): readonly StageFrame[] {
   const story = begin(false)
   story.draw(
     'The link between n1 and n2 breaks. Both are alive, but neither can tell a dead server from a broken link.',
     {
-      arrows: [arrow('n1', 'n2', 'heartbeat', 'lost'), arrow('n2', 'n1', 'heartbeat', 'lost')],
+      arrows: [
+        createStageArrow('n1', 'n2', 'heartbeat', 'lost'),
+        createStageArrow('n2', 'n1', 'heartbeat', 'lost'),
+      ],
       tone: 'bad',
     },
   )
@@ -52,18 +57,18 @@ export function splitBrain(): readonly StageFrame[] {
   )
   const put = story.call('Ann', 'put x = B', { f: 'put', key: 'x', value: 'B' })
   story.change('n1', { notes: note('B') })
-  story.draw('Ann writes to n1.', { arrows: [arrow('Ann', 'n1', 'put x = B')] })
+  story.draw('Ann writes to n1.', { arrows: [createStageArrow('Ann', 'n1', 'put x = B')] })
   story.answer(put, {})
   story.draw('n1 answers at once, because it believes that it has no backup.', {
-    arrows: [arrow('n1', 'Ann', 'ok')],
+    arrows: [createStageArrow('n1', 'Ann', 'ok')],
   })
   const get = story.call('Bob', 'get x', { f: 'get', key: 'x' })
-  story.draw('Bob asks n2, which is a primary now.', { arrows: [arrow('Bob', 'n2', 'get x')] })
+  story.draw('Bob asks n2, which is a primary now.', { arrows: [createStageArrow('Bob', 'n2', 'get x')] })
   story.answer(get, { found: { value: 'A' } })
   story.draw(
     'Bob gets A, after Ann was told that B is written. Two primaries have different data. This is a split brain.',
     {
-      arrows: [arrow('n2', 'Bob', 'x = A')],
+      arrows: [createStageArrow('n2', 'Bob', 'x = A')],
       tone: 'bad',
     },
   )
@@ -71,44 +76,44 @@ export function splitBrain(): readonly StageFrame[] {
 }
 
 /** A third party, the manager, decides which server is the primary. */
-export function managerDecides(): readonly StageFrame[] {
+export function managerPicksPrimaryScene(): readonly StageFrame[] {
   const story = begin(true)
   story.draw('The link between n1 and n2 breaks. Both can still reach the manager.', {
     arrows: [
-      arrow('n1', 'n2', 'heartbeat', 'lost'),
-      arrow('n1', 'manager', 'alive'),
-      arrow('n2', 'manager', 'alive'),
+      createStageArrow('n1', 'n2', 'heartbeat', 'lost'),
+      createStageArrow('n1', 'manager', 'alive'),
+      createStageArrow('n2', 'manager', 'alive'),
     ],
   })
   const put = story.call('Ann', 'put x = B', { f: 'put', key: 'x', value: 'B' })
   story.change('n1', { notes: ['x = A', 'waits for n2: x = B'] })
   story.draw('Ann writes to n1. n1 may not answer before its backup has the write.', {
-    arrows: [arrow('Ann', 'n1', 'put x = B'), arrow('n1', 'n2', 'x = B', 'lost')],
+    arrows: [createStageArrow('Ann', 'n1', 'put x = B'), createStageArrow('n1', 'n2', 'x = B', 'lost')],
   })
   const get = story.call('Bob', 'get x', { f: 'get', key: 'x' })
   story.draw('Bob asks n2. n2 is a backup, so it refuses, whatever it believes about n1.', {
-    arrows: [arrow('Bob', 'n2', 'get x', 'refused')],
+    arrows: [createStageArrow('Bob', 'n2', 'get x', 'refused')],
   })
   story.change('manager', { notes: ['1: primary n1, backup n2', '2: primary n1'] })
   story.change('n2', { role: 'removed' })
   story.draw('Both report the broken link. The manager decides: configuration 2 contains only n1.', {
     arrows: [
-      arrow('n1', 'manager', 'n2 is silent'),
-      arrow('manager', 'n1', '2: n1'),
-      arrow('manager', 'n2', '2: n1'),
+      createStageArrow('n1', 'manager', 'n2 is silent'),
+      createStageArrow('manager', 'n1', '2: n1'),
+      createStageArrow('manager', 'n2', '2: n1'),
     ],
     cites: 'CR §3',
   })
   story.change('n1', { notes: note('B') })
   story.answer(put, {})
   story.draw('Now n1 may answer alone, because configuration 2 has no backup to wait for.', {
-    arrows: [arrow('n1', 'Ann', 'ok')],
+    arrows: [createStageArrow('n1', 'Ann', 'ok')],
     tone: 'good',
   })
-  story.draw('Bob asks n1.', { arrows: [arrow('Bob', 'n1', 'get x')] })
+  story.draw('Bob asks n1.', { arrows: [createStageArrow('Bob', 'n1', 'get x')] })
   story.answer(get, { found: { value: 'B' } })
   story.draw('He waited longer, and got the correct value.', {
-    arrows: [arrow('n1', 'Bob', 'x = B')],
+    arrows: [createStageArrow('n1', 'Bob', 'x = B')],
     tone: 'good',
   })
   return story.frames

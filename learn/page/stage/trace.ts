@@ -1,8 +1,8 @@
 /** Converts a run of a student's replicas (learn/grade) to frames for the page, and to a text for a URL. */
 
-import { decodeData, encodeData } from '../board/base64url.ts'
+import { decodeBase64UrlJson, encodeBase64UrlJson } from '../board/base64url.ts'
 import type { StageArrow, StageFrame, StageNode } from './frame.ts'
-import { plainNode } from './story.ts'
+import { createStageNode } from './scene-builder.ts'
 
 interface RunTrace {
   /** A title such as `lab 3, failures`. */
@@ -24,7 +24,7 @@ const TEXT_MAX = 2_000
 export function encodeTrace({ title, failure, steps }: RunTrace): string {
   const kept = steps.slice(-STEPS_MAX).map((step) => step.slice(0, TEXT_MAX))
   for (;;) {
-    const text = `${VERSION}.${encodeData([title, failure.slice(0, TEXT_MAX), kept])}`
+    const text = `${VERSION}.${encodeBase64UrlJson([title, failure.slice(0, TEXT_MAX), kept])}`
     if (text.length <= LENGTH_MAX || kept.length === 0) return text
     kept.splice(0, Math.ceil(kept.length / 4))
   }
@@ -36,7 +36,7 @@ export function decodeTrace(text: string): RunTrace | { readonly error: string }
     error: 'This link to a run is damaged: a part of it may be missing. Grade the file again, with --link.',
   }
   if (text.length > LENGTH_MAX || !text.startsWith(`${VERSION}.`)) return damaged
-  const data = decodeData(text.slice(VERSION.length + 1))
+  const data = decodeBase64UrlJson(text.slice(VERSION.length + 1))
   if (!Array.isArray(data) || data.length !== 3) return damaged
   const [title, failure, steps] = data as unknown[]
   if (typeof title !== 'string' || typeof failure !== 'string' || !Array.isArray(steps)) return damaged
@@ -57,7 +57,7 @@ const ABOUT_ONE = /^\s*(?<node>\S+?):? (?:learns|reports|crashes|prints|nextInde
 const LABEL_MAX = 40
 
 /** Returns one frame for each step, from the beginning of the run to its failure. */
-export function traceFrames({ failure, steps }: RunTrace): readonly StageFrame[] {
+export function traceToFrames({ failure, steps }: RunTrace): readonly StageFrame[] {
   const askers = new Map<string, string>()
   const arrows = steps.map((step) => arrowOf(step, askers))
   const names = namesIn(steps, arrows)
@@ -140,5 +140,5 @@ const isServer = (name: string) => /^n\d+$/.test(name) || name === 'follower'
 
 function nodeOf(id: string, isDown: boolean, note: string | undefined): StageNode {
   const role = id === 'leader' || id === 'follower' ? id : isServer(id) ? 'replica' : 'client'
-  return { ...plainNode(id, role, note === undefined ? [] : [note]), state: isDown ? 'down' : 'up' }
+  return { ...createStageNode(id, role, note === undefined ? [] : [note]), state: isDown ? 'down' : 'up' }
 }

@@ -1,6 +1,6 @@
 /** The scene of chapter 3 in which clients write directly to two copies. */
 import type { StageFrame } from './frame.ts'
-import { arrow, plainNode, Story } from './story.ts'
+import { createStageArrow, createStageNode, SceneBuilder } from './scene-builder.ts'
 
 const COPIES = ['n1', 'n2'] as const
 type Copy = (typeof COPIES)[number]
@@ -16,12 +16,12 @@ const ARRIVALS: readonly { readonly copy: Copy; readonly from: string; readonly 
   { copy: 'n2', from: 'Ann', value: 'A' },
 ]
 
-export function twoOrders(): readonly StageFrame[] {
+export function twoWriteOrdersScene(): readonly StageFrame[] {
   const x: Record<Copy, string> = { n1: '', n2: '' }
-  const story = new Story([
-    plainNode('Ann', 'client'),
-    ...COPIES.map((copy) => plainNode(copy, 'copy', ['no x'])),
-    plainNode('Bob', 'client'),
+  const story = new SceneBuilder([
+    createStageNode('Ann', 'client'),
+    ...COPIES.map((copy) => createStageNode(copy, 'copy', ['no x'])),
+    createStageNode('Bob', 'client'),
   ])
   story.draw('There are two copies of x. Clients write to both, and wait for both answers.')
   const puts = {
@@ -32,7 +32,9 @@ export function twoOrders(): readonly StageFrame[] {
   for (const { copy, from, value } of ARRIVALS) {
     x[copy] = value
     story.change(copy, { notes: [`x = ${value}`] })
-    story.draw(`${copy} gets ${value} from ${from}.`, { arrows: [arrow(from, copy, `x = ${value}`)] })
+    story.draw(`${copy} gets ${value} from ${from}.`, {
+      arrows: [createStageArrow(from, copy, `x = ${value}`)],
+    })
   }
   story.answer(puts.Ann, {})
   story.answer(puts.Bob, {})
@@ -49,9 +51,9 @@ export function twoOrders(): readonly StageFrame[] {
     ['Bob', 'n1'],
   ] as const) {
     const get = story.call(reader, `get x at ${copy}`, { f: 'get', key: 'x' })
-    story.draw(`${reader} reads at ${copy}.`, { arrows: [arrow(reader, copy, 'get x')] })
+    story.draw(`${reader} reads at ${copy}.`, { arrows: [createStageArrow(reader, copy, 'get x')] })
     story.answer(get, { found: { value: x[copy] } })
-    story.draw(`${reader} gets ${x[copy]}.`, { arrows: [arrow(copy, reader, `x = ${x[copy]}`)] })
+    story.draw(`${reader} gets ${x[copy]}.`, { arrows: [createStageArrow(copy, reader, `x = ${x[copy]}`)] })
   }
   story.draw(
     'Ann sees B and then A. Bob sees A and then B. No server has failed, but the copies stay different for ever.',

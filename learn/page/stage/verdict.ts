@@ -1,4 +1,4 @@
-import { check } from '../../../sim/checker/check.ts'
+import { checkLinearizability } from '../../../sim/checker/check.ts'
 import type { Operation } from '../../../sim/checker/operations.ts'
 import type { Verdict } from '../../../sim/checker/verdict.ts'
 import type { StageFrame } from './frame.ts'
@@ -22,7 +22,7 @@ function operationsOf(frames: readonly StageFrame[]): readonly Operation[] {
  * Checks the clients' history in an animated scenario for linearizability. Returns null if it has no client
  * operations.
  */
-export function checkStage(frames: readonly StageFrame[]): Verdict | null {
+export function checkSceneLinearizable(frames: readonly StageFrame[]): Verdict | null {
   const operations = operationsOf(frames)
-  return operations.length === 0 ? null : check(operations, { model: 'key-value' })
+  return operations.length === 0 ? null : checkLinearizability(operations, { model: 'key-value' })
 }

@@ -5,13 +5,13 @@
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import { asKey, asRequestId } from '../../../protocol/ids.ts'
 import type { AbdMessage } from '../../../replication/abd/core/messages.ts'
-import { type Abd, type AbdEvent, createAbd, type Outbox } from '../../../replication/abd/core/state.ts'
+import { type AbdEvent, type AbdState, createAbd, type Outbox } from '../../../replication/abd/core/state.ts'
 import { step } from '../../../replication/abd/core/step.ts'
 import type { Register } from '../../../replication/leaderless/register.ts'
 import { Registers } from '../../../replication/leaderless/registers.ts'
-import type { Drawn, StageArrow, StageFrame } from './frame.ts'
-import { arrow, plainNode, Story } from './story.ts'
-import { checkStage } from './verdict.ts'
+import type { OptionalFrameParts, StageArrow, StageFrame } from './frame.ts'
+import { createStageArrow, createStageNode, SceneBuilder } from './scene-builder.ts'
+import { checkSceneLinearizable } from './verdict.ts'
 
 const NAMES = 'ABC'
 const KEY = asKey('x')
@@ -26,12 +26,12 @@ function labelOf(message: AbdMessage): string {
 }
 
 class Quorum {
-  readonly story = new Story([
-    plainNode('Ann', 'client'),
-    ...[...NAMES].map((name) => plainNode(name, 'replica')),
-    plainNode('Bob', 'client'),
+  readonly story = new SceneBuilder([
+    createStageNode('Ann', 'client'),
+    ...[...NAMES].map((name) => createStageNode(name, 'replica')),
+    createStageNode('Bob', 'client'),
   ])
-  readonly #members: readonly Abd[]
+  readonly #members: readonly AbdState[]
   /** The client of each request. The index is the id of the request, and of the story's operation. */
   readonly #clients: string[] = []
   #inFlight: { readonly from: number; readonly to: number; readonly message: AbdMessage }[] = []
@@ -55,7 +55,7 @@ class Quorum {
       ),
     )
     this.#clients.push(client)
-    this.#arrows.push(arrow(client, name, text))
+    this.#arrows.push(createStageArrow(client, name, text))
     this.#step(
       NAMES.indexOf(name),
       value === undefined
@@ -70,12 +70,12 @@ class Quorum {
       for (const { from, to, message } of this.#inFlight.splice(0)) {
         // Round 0 is a probe, which only measures the link.
         if (message.stamp.round > 0)
-          this.#arrows.push(arrow(NAMES.charAt(from), NAMES.charAt(to), labelOf(message), outcome))
+          this.#arrows.push(createStageArrow(NAMES.charAt(from), NAMES.charAt(to), labelOf(message), outcome))
         if (outcome === 'delivered') this.#step(to, { type: 'message', from, message })
       }
   }
 
-  draw(caption: string, drawn: Drawn = {}): void {
+  draw(caption: string, drawn: OptionalFrameParts = {}): void {
     for (const { self, registers } of this.#members)
       this.story.change(NAMES.charAt(self), { notes: [`x = ${tagged(registers.synced(KEY))}`] })
     this.story.draw(caption, { ...drawn, arrows: this.#arrows.splice(0) })
@@ -89,7 +89,7 @@ class Quorum {
       reply: (request, result) => {
         const value = result.type === 'values' ? textOf(result.values[0]?.value) : null
         this.story.answer(request, value === null ? {} : { found: { value } })
-        this.#arrows.push(arrow(NAMES.charAt(from), this.#clients[request] ?? '', value ?? 'ok'))
+        this.#arrows.push(createStageArrow(NAMES.charAt(from), this.#clients[request] ?? '', value ?? 'ok'))
       },
       queuedBytes: () => 0,
     }
@@ -101,7 +101,7 @@ class Quorum {
 }
 
 /** A write reaches only A. Bob reads from A and B, and then from B and C. */
-export function quorumReads({ writesBack }: { readonly writesBack: boolean }): readonly StageFrame[] {
+export function quorumReadsScene({ writesBack }: { readonly writesBack: boolean }): readonly StageFrame[] {
   const quorum = new Quorum(writesBack)
   quorum.ask('Ann', 'A', 'old')
   quorum.deliver(2)
@@ -134,7 +134,7 @@ export function quorumReads({ writesBack }: { readonly writesBack: boolean }): r
       ? 'B and C have the new value, so Bob gets it again. After the write-back, every quorum would find it.'
       : 'B and C agree on the old value, so Bob gets it, after he has seen the new one. This read is stale.',
   )
-  const isLinearizable = checkStage(quorum.story.frames)?.conclusion === 'linearizable'
+  const isLinearizable = checkSceneLinearizable(quorum.story.frames)?.conclusion === 'linearizable'
   quorum.draw(
     isLinearizable
       ? 'The checker says: linearizable. The open write of Ann can take effect before both reads.'

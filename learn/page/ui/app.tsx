@@ -1,49 +1,54 @@
 import { Component, type ComponentChildren, type ErrorInfo } from 'preact'
 import { useLayoutEffect } from 'preact/hooks'
 import { Essay } from './essay/essay.tsx'
-import { LookContext } from './figure/card.tsx'
-import { ChainChoice } from './figure/chain-choice.tsx'
-import { Figure } from './figure/figure.tsx'
-import { areApart } from './figure/geometry.ts'
+import { HighlightedProcessesContext } from './figure/card.tsx'
+import { ChainSelector } from './figure/chain-choice.tsx'
+import { ClusterFigure } from './figure/figure.tsx'
+import { FONT_SIZE_PX, figureFontScale } from './figure/font-scale.ts'
+import { areChainsDisjoint } from './figure/geometry.ts'
 import { MessageLayer } from './figure/message-layer.tsx'
-import { toldView } from './figure/told-view.ts'
-import { TYPE_PX, typeScale } from './figure/type-scale.ts'
+import { filterViewForTutorial } from './figure/tutorial-filter.ts'
 import { Guide } from './guide/guide.tsx'
 import { HistoryView } from './guide/history-view.tsx'
-import { LectureStrip } from './guide/lecture-strip.tsx'
-import { chapterOf } from './guide/open-scenario.ts'
+import { LectureTopBar } from './guide/lecture-strip.tsx'
+import { BoardNarrationBar } from './guide/narration-bar.tsx'
+import { findChapter } from './guide/open-scenario.ts'
 import { Quiz } from './guide/quiz.tsx'
-import { StageView } from './guide/stage-view.tsx'
-import { BoardStops } from './guide/stop-bar.tsx'
+import { SlideshowView } from './guide/stage-view.tsx'
 import { LiveView } from './live/live-view.tsx'
 import { CaptionBar } from './panels/caption-bar.tsx'
-import { Composer } from './panels/composer.tsx'
-import { KeysDialog } from './panels/keys-dialog.tsx'
+import { ClientOperationForm } from './panels/client-operation-form.tsx'
+import { NotableEventList } from './panels/notable-event-list.tsx'
 import { SetupDialog } from './panels/setup-dialog.tsx'
 import { ShareDialog } from './panels/share-dialog.tsx'
+import { KeyboardShortcutsDialog } from './panels/shortcuts-dialog.tsx'
 import { SourceDialog } from './panels/source-dialog.tsx'
-import { SpaceTime } from './panels/space-time.tsx'
-import { Story } from './panels/story.tsx'
+import { SpaceTimeDiagram } from './panels/space-time.tsx'
 import { TimeBar } from './panels/time-bar.tsx'
 import { TopBar } from './panels/top-bar.tsx'
 import { VerdictBar } from './panels/verdict-bar.tsx'
-import { Znodes } from './panels/znodes.tsx'
+import { ZnodesPanel } from './panels/znodes.tsx'
 import { Tabs } from './parts/tabs.tsx'
 import { RaceView } from './race/race-view.tsx'
-import { type Page, PageContext, showsBoard, useEveryChange, usePage } from './run/page.ts'
+import { type Page, PageContext, showsBoard, usePage, useRedrawOnPageChange } from './run/page.ts'
 
-const DIALOGS = { setup: SetupDialog, share: ShareDialog, keys: KeysDialog, source: SourceDialog } as const
+const DIALOGS = {
+  setup: SetupDialog,
+  share: ShareDialog,
+  keys: KeyboardShortcutsDialog,
+  source: SourceDialog,
+} as const
 const TABS = { 'space-time': 'Space and time', znodes: 'Znodes and sessions', story: 'What happened' }
 
 export function App({ page }: { readonly page: Page }) {
-  useEveryChange(page)
+  useRedrawOnPageChange(page)
   const { lecture, embed, guideOpen, dialog, route } = page.state
   const inHall = embed || (lecture && route.type === 'board')
   const hasGuide = guideOpen && !embed && route.type === 'board'
-  const scale = typeScale(page.state)
+  const scale = figureFontScale(page.state)
   useLayoutEffect(() => {
     document.documentElement.classList.toggle('hall', inHall)
-    document.documentElement.style.fontSize = `${TYPE_PX * scale}px`
+    document.documentElement.style.fontSize = `${FONT_SIZE_PX * scale}px`
   }, [inHall, scale])
   if (route.type === 'essay')
     return (
@@ -65,7 +70,7 @@ export function App({ page }: { readonly page: Page }) {
         {hasGuide && <Guide state={page.state} />}
         <main id="board" tabIndex={-1}>
           <Guarded>
-            {lecture && route.type === 'board' && <LectureStrip />}
+            {lecture && route.type === 'board' && <LectureTopBar />}
             {route.type === 'board' && <Notice />}
             {route.type === 'live' ? <LiveView /> : <Middle />}
           </Guarded>
@@ -94,9 +99,9 @@ function Notice() {
 
 function Middle() {
   const { scenario, quiz, chapter: id } = usePage().state
-  const chapter = chapterOf(id)
+  const chapter = findChapter(id)
   if (quiz !== null && chapter !== null) return <Quiz chapter={chapter} />
-  if (scenario?.kind === 'stage') return <StageView key={scenario.id} scenario={scenario} />
+  if (scenario?.kind === 'stage') return <SlideshowView key={scenario.id} scenario={scenario} />
   if (scenario?.kind === 'race') return <RaceView key={scenario.id} scenario={scenario} />
   if (scenario?.kind === 'history') return <HistoryView key={scenario.id} scenario={scenario} />
   return <Run />
@@ -111,16 +116,16 @@ function Run() {
   if (board === null || runner.loading)
     return <p class="loading">{runner.error === null ? 'The cluster starts…' : ''}</p>
   const { verdict, history } = board
-  const view = toldView(page, board.view)
+  const view = filterViewForTutorial(page, board.view)
   const look = (runner.isAtStop ? told?.stops[runner.stop]?.look : null) ?? NOTHING
   const inHall = state.lecture || state.embed
   const brief = inHall || state.scenario !== null
   return (
     <>
-      <BoardStops />
-      {!(brief && areApart(view.configs)) && <ChainChoice configs={view.configs} />}
-      <LookContext.Provider value={look}>
-        <Figure
+      <BoardNarrationBar />
+      {!(brief && areChainsDisjoint(view.configs)) && <ChainSelector configs={view.configs} />}
+      <HighlightedProcessesContext.Provider value={look}>
+        <ClusterFigure
           view={view}
           chain={state.chain}
           culprits={verdict.culprits}
@@ -137,18 +142,22 @@ function Run() {
             />
           )}
         />
-      </LookContext.Provider>
+      </HighlightedProcessesContext.Provider>
       <VerdictBar verdict={verdict} clients={view.clients} />
       {(!inHall || state.scenario === null) && <TimeBar />}
       {!inHall && (
         <>
-          <Composer clients={namesOf(view.clients)} servers={namesOf(view.servers)} chosen={state.client} />
+          <ClientOperationForm
+            clients={namesOf(view.clients)}
+            servers={namesOf(view.servers)}
+            chosen={state.client}
+          />
           <CaptionBar caption={view.caption} />
           <Tabs label="more" tabs={TABS} chosen={state.tab} onChoose={(tab) => page.set({ tab })} />
           <div class="tab" role="tabpanel">
-            {state.tab === 'space-time' && <SpaceTime view={view} verdict={verdict} />}
-            {state.tab === 'znodes' && <Znodes view={view} />}
-            {state.tab === 'story' && <Story marks={history.marks} />}
+            {state.tab === 'space-time' && <SpaceTimeDiagram view={view} verdict={verdict} />}
+            {state.tab === 'znodes' && <ZnodesPanel view={view} />}
+            {state.tab === 'story' && <NotableEventList marks={history.marks} />}
           </div>
         </>
       )}

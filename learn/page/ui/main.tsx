@@ -1,9 +1,9 @@
 import { render } from 'preact'
 import { App } from './app.tsx'
-import { followAddress } from './run/address.ts'
-import { listenToKeys } from './run/keyboard.ts'
+import { syncPageWithUrl } from './run/address.ts'
+import { listenForShortcuts } from './run/keyboard.ts'
 import { Page } from './run/page.ts'
-import { followTheme } from './run/theme.ts'
+import { followSystemTheme } from './run/theme.ts'
 import './style/base.css'
 import './style/figure.css'
 import './style/messages.css'
@@ -15,12 +15,12 @@ const root = document.getElementById('app')
 if (root === null) throw new Error('the page has no root element for the app')
 const page = new Page()
 page.set({ embed: new URLSearchParams(location.search).has('embed') })
-followTheme(page)
+followSystemTheme(page)
 render(<App page={page} />, root)
-listenToKeys(page)
+listenForShortcuts(page)
 // Redraw after a resize, because in lecture mode the size of the text and the figure depends on the window.
 addEventListener('resize', () => page.set({}))
-void followAddress(page).finally(() => performance.mark('interactive'))
+void syncPageWithUrl(page).finally(() => performance.mark('interactive'))
 
 declare global {
   interface Window {

@@ -3,27 +3,27 @@
  * it has read (ZooKeeper §2.2).
  */
 import type { StageFrame } from '../stage/frame.ts'
-import { REQUESTS as ask, type Reply, ZnodeStage } from './znode-stage.ts'
+import { type CoordinatorReply, REQUEST_BUILDERS, ScriptedEnsemble } from './scripted-ensemble.ts'
 
-export function counter(): readonly StageFrame[] {
-  const stage = new ZnodeStage({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'], shows: 'versions' })
+export function counterScene(): readonly StageFrame[] {
+  const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'], shows: 'versions' })
   const applyAll = () => {
     stage.apply('Z1')
     stage.apply('Z2')
   }
-  const read = (client: string): Reply | undefined => {
-    stage.ask(client, ask.get('/n'))
+  const read = (client: string): CoordinatorReply | undefined => {
+    stage.ask(client, REQUEST_BUILDERS.get('/n'))
     return stage.takeReplies(client).at(-1)
   }
-  const addOne = (client: string, reply: Reply | undefined) => {
+  const addOne = (client: string, reply: CoordinatorReply | undefined) => {
     if (reply?.response?.type !== 'getData') throw new Error(`${client} has not read /n`)
     const { data, stat } = reply.response
     const value = Number(new TextDecoder().decode(data ?? undefined))
-    stage.ask(client, ask.set('/n', String(value + 1), stat.version))
+    stage.ask(client, REQUEST_BUILDERS.set('/n', String(value + 1), stat.version))
     applyAll()
     stage.note(client, [stage.takeReplies(client).at(-1)?.isError ? 'starts again' : 'done'])
   }
-  stage.ask('Ann', ask.create('/n', '10'))
+  stage.ask('Ann', REQUEST_BUILDERS.create('/n', '10'))
   applyAll()
   stage.forgetArrows()
   stage.draw('Ann and Bob each want to add 1 to the counter /n, which is 10.')

@@ -3,21 +3,21 @@
  * (ZooKeeper §2.4).
  */
 import type { StageFrame } from '../stage/frame.ts'
-import { REQUESTS as ask, type Reply, ZnodeStage } from './znode-stage.ts'
+import { type CoordinatorReply, REQUEST_BUILDERS, ScriptedEnsemble } from './scripted-ensemble.ts'
 
 const CLIENTS = ['Ann', 'Bob', 'Cy', 'Dan'] as const
 const CITES = 'ZooKeeper §2.4'
 
-function open(): ZnodeStage {
-  return new ZnodeStage({ members: ['Z1'], clients: CLIENTS })
+function open(): ScriptedEnsemble {
+  return new ScriptedEnsemble({ members: ['Z1'], clients: CLIENTS })
 }
 
 /** Sends a request, lets the leader apply it, and returns the reply. */
 function told(
-  stage: ZnodeStage,
+  stage: ScriptedEnsemble,
   client: string,
-  request: Parameters<ZnodeStage['ask']>[1],
-): Reply | undefined {
+  request: Parameters<ScriptedEnsemble['ask']>[1],
+): CoordinatorReply | undefined {
   stage.ask(client, request)
   stage.apply('Z1')
   return stage.takeReplies(client).at(-1)
@@ -30,13 +30,14 @@ interface LockPlay {
 }
 
 /** The lock is the znode /lock. The client that created it has the lock; all others watch it. */
-export function lockWithHerd(): LockPlay {
+export function lockWithHerdEffectScene(): LockPlay {
   const stage = open()
   let waiting: string[] = [...CLIENTS]
   let holder = ''
   const compete = () => {
     for (const client of waiting) {
-      const hasLock = told(stage, client, ask.create('/lock', '', 'ephemeral'))?.isError === false
+      const hasLock =
+        told(stage, client, REQUEST_BUILDERS.create('/lock', '', 'ephemeral'))?.isError === false
       if (hasLock) holder = client
       stage.note(client, [hasLock ? 'has the lock' : 'has no lock'])
     }
@@ -44,12 +45,12 @@ export function lockWithHerd(): LockPlay {
   }
   const watch = () => {
     for (const client of waiting) {
-      told(stage, client, ask.exists('/lock', true))
+      told(stage, client, REQUEST_BUILDERS.exists('/lock', true))
       stage.note(client, ['watches /lock'])
     }
   }
   const release = () => {
-    told(stage, holder, ask.remove('/lock'))
+    told(stage, holder, REQUEST_BUILDERS.remove('/lock'))
     stage.note(holder, ['done'])
     for (const client of waiting) if (stage.takeEvents(client).length > 0) stage.note(client, ['wakes up'])
   }
@@ -83,19 +84,19 @@ export function lockWithHerd(): LockPlay {
  * Every client creates a sequential znode. The client with the lowest number has the lock. Each other client
  * watches the znode with the next lower number.
  */
-export function lockWithoutHerd(): LockPlay {
+export function lockWithoutHerdEffectScene(): LockPlay {
   const stage = open()
-  told(stage, 'Ann', ask.create('/lock'))
+  told(stage, 'Ann', REQUEST_BUILDERS.create('/lock'))
   stage.forgetArrows()
   const paths = new Map<string, string>()
   for (const client of CLIENTS) {
-    const reply = told(stage, client, ask.create('/lock/n-', '', 'ephemeral-sequential'))
+    const reply = told(stage, client, REQUEST_BUILDERS.create('/lock/n-', '', 'ephemeral-sequential'))
     if (reply?.response?.type === 'create') paths.set(client, reply.response.path)
   }
   stage.draw('Each client creates an ephemeral znode with a sequence number.', { cites: CITES })
   for (const [i, client] of CLIENTS.entries()) {
     const before = paths.get(CLIENTS[i - 1] ?? '')
-    if (before !== undefined) told(stage, client, ask.exists(before, true))
+    if (before !== undefined) told(stage, client, REQUEST_BUILDERS.exists(before, true))
     stage.note(client, [before === undefined ? 'has the lock' : `watches ${before}`])
   }
   stage.draw(
@@ -107,7 +108,7 @@ export function lockWithoutHerd(): LockPlay {
   for (const [i, client] of CLIENTS.entries()) {
     const next = CLIENTS[i + 1]
     if (next === undefined) break
-    told(stage, client, ask.remove(paths.get(client) ?? ''))
+    told(stage, client, REQUEST_BUILDERS.remove(paths.get(client) ?? ''))
     const woken = CLIENTS.filter((each) => stage.takeEvents(each).length > 0)
     stage.note(client, ['done'])
     stage.note(next, ['has the lock'])

@@ -3,22 +3,22 @@
  * to which a client is connected knows its watches (ZooKeeper §4.4).
  */
 import type { StageFrame } from '../stage/frame.ts'
-import { REQUESTS as ask, ZnodeStage } from './znode-stage.ts'
+import { REQUEST_BUILDERS, ScriptedEnsemble } from './scripted-ensemble.ts'
 
-export function movedWatch(): readonly StageFrame[] {
-  const stage = new ZnodeStage({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'], shows: 'watches' })
+export function movedWatchScene(): readonly StageFrame[] {
+  const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'], shows: 'watches' })
   const applyAll = () => {
     stage.apply('Z1')
     stage.apply('Z2')
   }
-  stage.ask('Ann', ask.create('/x', 'old'))
+  stage.ask('Ann', REQUEST_BUILDERS.create('/x', 'old'))
   applyAll()
   stage.forgetArrows()
-  stage.ask('Bob', ask.get('/x', true))
+  stage.ask('Bob', REQUEST_BUILDERS.get('/x', true))
   stage.draw('Bob reads /x at Z2 and sets a watch, which only Z2 knows.', { cites: 'ZooKeeper §4.4' })
   stage.disconnect('Bob')
   stage.draw('His connection breaks, and Z2 forgets the watch.')
-  stage.ask('Ann', ask.set('/x', 'new'))
+  stage.ask('Ann', REQUEST_BUILDERS.set('/x', 'new'))
   applyAll()
   stage.draw('Ann changes /x, and nobody tells Bob.', { tone: 'bad' })
   stage.move('Bob', 'Z1')
@@ -31,7 +31,7 @@ export function movedWatch(): readonly StageFrame[] {
       tone: 'good',
     },
   )
-  stage.ask('Bob', ask.get('/x', true))
+  stage.ask('Bob', REQUEST_BUILDERS.get('/x', true))
   stage.draw('A watch fires only once, so Bob sets a new one when he reads the new value.')
   return stage.frames
 }

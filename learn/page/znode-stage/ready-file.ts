@@ -3,7 +3,7 @@
  * read together. A third znode, /ready, exists only while both are complete.
  */
 import type { StageFrame } from '../stage/frame.ts'
-import { REQUESTS as ask, ZnodeStage } from './znode-stage.ts'
+import { REQUEST_BUILDERS, ScriptedEnsemble } from './scripted-ensemble.ts'
 
 const CITES = 'ZooKeeper §2.3'
 
@@ -11,9 +11,13 @@ const CITES = 'ZooKeeper §2.3'
  * The writer is connected to the leader Z1, the reader to the follower Z2. Both see a = old, b = old, and
  * ready.
  */
-function begin(): ZnodeStage {
-  const stage = new ZnodeStage({ members: ['Z1', 'Z2'], clients: ['writer', 'reader'] })
-  for (const request of [ask.create('/a', 'old'), ask.create('/b', 'old'), ask.create('/ready')])
+function begin(): ScriptedEnsemble {
+  const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['writer', 'reader'] })
+  for (const request of [
+    REQUEST_BUILDERS.create('/a', 'old'),
+    REQUEST_BUILDERS.create('/b', 'old'),
+    REQUEST_BUILDERS.create('/ready'),
+  ])
     stage.ask('writer', request)
   stage.apply('Z1')
   stage.apply('Z2')
@@ -27,25 +31,25 @@ function begin(): ZnodeStage {
  * The writer deletes /ready, changes /a and /b, and creates /ready again. It sends all four requests without
  * waiting for replies, because ZooKeeper executes a client's requests in order.
  */
-function rewrite(stage: ZnodeStage): void {
+function rewrite(stage: ScriptedEnsemble): void {
   for (const request of [
-    ask.remove('/ready'),
-    ask.set('/a', 'new'),
-    ask.set('/b', 'new'),
-    ask.create('/ready'),
+    REQUEST_BUILDERS.remove('/ready'),
+    REQUEST_BUILDERS.set('/a', 'new'),
+    REQUEST_BUILDERS.set('/b', 'new'),
+    REQUEST_BUILDERS.create('/ready'),
   ])
     stage.ask('writer', request)
   stage.apply('Z1')
 }
 
-const found = (stage: ZnodeStage): string => stage.takeReplies('reader').at(-1)?.text ?? 'nothing'
+const found = (stage: ScriptedEnsemble): string => stage.takeReplies('reader').at(-1)?.text ?? 'nothing'
 
 /**
  * The reader reads /a. Then the writer changes both /a and /b, before the reader gets to /b. @returns the old
  * value of /a that was read.
  */
-function readAThenRewrite(stage: ZnodeStage): string {
-  stage.ask('reader', ask.get('/a'))
+function readAThenRewrite(stage: ScriptedEnsemble): string {
+  stage.ask('reader', REQUEST_BUILDERS.get('/a'))
   const a = found(stage)
   stage.note('reader', [`a = ${a}`])
   stage.draw('It reads /a.')
@@ -57,15 +61,15 @@ function readAThenRewrite(stage: ZnodeStage): string {
 }
 
 /** The reader looks for /ready first, but sets no watch. */
-export function readyWithoutWatch(): readonly StageFrame[] {
+export function readyZnodeUnwatchedScene(): readonly StageFrame[] {
   const stage = begin()
-  stage.ask('reader', ask.exists('/ready'))
+  stage.ask('reader', REQUEST_BUILDERS.exists('/ready'))
   found(stage)
   stage.draw('The reader finds /ready. It sets no watch.', { cites: CITES })
   const a = readAThenRewrite(stage)
   stage.apply('Z2')
   stage.draw('Z2 applies all these changes.')
-  stage.ask('reader', ask.get('/b'))
+  stage.ask('reader', REQUEST_BUILDERS.get('/b'))
   const b = found(stage)
   stage.note('reader', [`a = ${a}`, `b = ${b}`])
   stage.draw(`It reads /b. It has a = ${a} and b = ${b}, which never belonged together.`, { tone: 'bad' })
@@ -76,9 +80,9 @@ export function readyWithoutWatch(): readonly StageFrame[] {
  * First interleaving: /ready is deleted between the reader's steps. The reader receives the watch event
  * before it can see any new data.
  */
-export function readyWithWatch(): readonly StageFrame[] {
+export function readyZnodeWatchedScene(): readonly StageFrame[] {
   const stage = begin()
-  stage.ask('reader', ask.exists('/ready', true))
+  stage.ask('reader', REQUEST_BUILDERS.exists('/ready', true))
   found(stage)
   stage.draw('The reader finds /ready, and sets a watch on it with the same request.', { cites: CITES })
   readAThenRewrite(stage)
@@ -97,14 +101,14 @@ export function readyWithWatch(): readonly StageFrame[] {
  * The second possible order of events: the reader starts while /ready is deleted. Once it sees the new
  * /ready, it also sees everything that was written before /ready.
  */
-export function readyComesBack(): readonly StageFrame[] {
+export function readyZnodeRecreatedScene(): readonly StageFrame[] {
   const stage = begin()
   rewrite(stage)
   stage.apply('Z2', 1)
   stage.draw(
     'The writer deletes /ready, changes /a and /b, and creates /ready again. Z2 has only the deletion so far.',
   )
-  stage.ask('reader', ask.exists('/ready', true))
+  stage.ask('reader', REQUEST_BUILDERS.exists('/ready', true))
   const looked = found(stage)
   stage.note('reader', ['waits'])
   stage.draw(`The reader looks for /ready (${looked}), sets a watch, and waits. It does not read /a or /b.`, {
@@ -118,13 +122,13 @@ export function readyComesBack(): readonly StageFrame[] {
   return readAgain(stage)
 }
 
-function readAgain(stage: ZnodeStage): readonly StageFrame[] {
-  stage.ask('reader', ask.exists('/ready', true))
+function readAgain(stage: ScriptedEnsemble): readonly StageFrame[] {
+  stage.ask('reader', REQUEST_BUILDERS.exists('/ready', true))
   found(stage)
   stage.draw('The reader looks for /ready and finds it.')
-  stage.ask('reader', ask.get('/a'))
+  stage.ask('reader', REQUEST_BUILDERS.get('/a'))
   const a = found(stage)
-  stage.ask('reader', ask.get('/b'))
+  stage.ask('reader', REQUEST_BUILDERS.get('/b'))
   const b = found(stage)
   stage.note('reader', [`a = ${a}`, `b = ${b}`])
   stage.draw(`It reads a = ${a} and b = ${b}. No event has arrived, so the two belong together.`, {

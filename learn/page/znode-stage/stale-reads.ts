@@ -3,9 +3,9 @@
  * coordinators, from the log entries that it has applied so far (ZooKeeper §4.4).
  */
 import type { StageFrame } from '../stage/frame.ts'
-import { REQUESTS as ask, ZnodeStage } from './znode-stage.ts'
+import { REQUEST_BUILDERS, ScriptedEnsemble } from './scripted-ensemble.ts'
 
-const last = (stage: ZnodeStage, client: string) => {
+const last = (stage: ScriptedEnsemble, client: string) => {
   const reply = stage.takeReplies(client).at(-1)
   return reply === undefined ? 'nothing' : reply.text
 }
@@ -14,18 +14,18 @@ const last = (stage: ZnodeStage, client: string) => {
  * Ann writes at the leader. Bob reads at a follower that lags, until `sync` brings it up to date. Ann never
  * reads a state older than one that she has seen.
  */
-export function staleReads(): readonly StageFrame[] {
-  const stage = new ZnodeStage({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'] })
-  stage.ask('Ann', ask.create('/x', '1'))
+export function staleReadsScene(): readonly StageFrame[] {
+  const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'] })
+  stage.ask('Ann', REQUEST_BUILDERS.create('/x', '1'))
   stage.apply('Z1')
   stage.apply('Z2')
   stage.forgetArrows()
   stage.draw('Ann is connected to the leader Z1, Bob to the follower Z2. /x is 1 at both.')
-  stage.ask('Ann', ask.set('/x', '2'))
+  stage.ask('Ann', REQUEST_BUILDERS.set('/x', '2'))
   stage.apply('Z1')
   stage.takeReplies('Ann')
   stage.draw('Ann sets /x to 2. The change is committed, and she has her answer. Z2 has not applied it yet.')
-  stage.ask('Bob', ask.get('/x'))
+  stage.ask('Bob', REQUEST_BUILDERS.get('/x'))
   stage.draw(
     `Bob reads at Z2: ${last(stage, 'Bob')}. This value is old. ZooKeeper allows it, and only Z2 had to work for this read.`,
     {
@@ -38,7 +38,7 @@ export function staleReads(): readonly StageFrame[] {
     'Ann moves to Z2. She has seen a higher zxid than Z2 has. So Z2 serves her only when it has applied that change, and she never sees 1 again.',
     { tone: 'good', cites: 'ZooKeeper §4.4' },
   )
-  stage.ask('Bob', ask.sync('/x'))
+  stage.ask('Bob', REQUEST_BUILDERS.sync('/x'))
   stage.takeReplies('Bob')
   stage.draw(
     'Bob sends a sync. Z2 answers when it has applied everything that was committed at the time of his request.',
@@ -46,7 +46,7 @@ export function staleReads(): readonly StageFrame[] {
       cites: 'ZooKeeper §4.4',
     },
   )
-  stage.ask('Bob', ask.get('/x'))
+  stage.ask('Bob', REQUEST_BUILDERS.get('/x'))
   stage.draw(`Bob reads again: ${last(stage, 'Bob')}.`, { tone: 'good' })
   return stage.frames
 }

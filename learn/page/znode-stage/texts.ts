@@ -1,9 +1,9 @@
-import { EVENT_TYPES, type Request, type Response } from '../../../protocol/zookeeper/ops.ts'
+import { EVENT_TYPES, type ZkRequest, type ZkResponse } from '../../../protocol/zookeeper/ops.ts'
 import type { WatcherEvent } from '../../../protocol/zookeeper/records.ts'
 
 const textOf = (bytes: Uint8Array | null) => (bytes === null ? '' : new TextDecoder().decode(bytes))
 
-export function nameOfRequest(request: Request): string {
+export function znodeRequestLabel(request: ZkRequest): string {
   switch (request.type) {
     case 'create':
     case 'delete':
@@ -22,7 +22,7 @@ export function nameOfRequest(request: Request): string {
   }
 }
 
-export function textOfResponse(response: Response | null, withVersion: boolean): string {
+export function znodeResponseLabel(response: ZkResponse | null, withVersion: boolean): string {
   switch (response?.type) {
     case 'getData':
       return `${textOf(response.data)}${withVersion ? `, version ${response.stat.version}` : ''}`
@@ -39,7 +39,7 @@ export function textOfResponse(response: Response | null, withVersion: boolean):
   }
 }
 
-export function textOfEvent({ type, path }: WatcherEvent): string {
+export function watchEventLabel({ type, path }: WatcherEvent): string {
   const what = Object.entries(EVENT_TYPES).find(([, number]) => number === type)?.[0] ?? 'changed'
   return `${path} ${what === 'dataChanged' ? 'changed' : what === 'childrenChanged' ? 'has other children' : what}`
 }

@@ -10,11 +10,11 @@
  * once.
  */
 
-import type { Scored } from '../../../protocol/sorted-set-layout.ts'
-import { type Branch, TreeNode } from './tree-node.ts'
+import type { ScoredMember } from '../../../protocol/sorted-set-layout.ts'
+import { type InnerNodeEntry, TreeNode } from './tree-node.ts'
 
 /** Keeps the nodes, except the top node, which the owner of the tree keeps. */
-export interface NodeStore {
+export interface TreeNodeStore {
   read(id: number): Uint8Array
   /** Stores a node, or deletes it if `bytes` is null. */
   write(id: number, bytes: Uint8Array | null): void
@@ -24,7 +24,7 @@ export interface NodeStore {
  * The sizes above which nodes are split. A node below a quarter of its size is merged with a neighbour. Long
  * names can make a node larger, because one member or three children are never split.
  */
-export interface TreeLimits {
+export interface TreeNodeSizeLimits {
   readonly leafBytesMax: number
   readonly innerBytesMax: number
   /** The limits of a leaf that is the whole tree. */
@@ -32,27 +32,27 @@ export interface TreeLimits {
 }
 
 /** What `removeRanks` has taken out of the tree. */
-export interface Removed {
+export interface RemovedRange {
   /** The members that were taken from leaves that stay. */
-  readonly members: Scored[]
+  readonly members: ScoredMember[]
   /** The ids of the subtrees with all other members. They stay in the store until they are dismantled. */
   readonly subtrees: number[]
 }
 
-const NO_SEPARATOR: Scored = { name: '', score: 0 }
+const NO_SEPARATOR: ScoredMember = { name: '', score: 0 }
 
-export class CountedTree {
+export class CountedBTree {
   top: TreeNode
   /** The greatest id that a node has ever had. It is 0 until the first split. */
   lastId: number
-  readonly #store: NodeStore
-  readonly #limits: TreeLimits
+  readonly #store: TreeNodeStore
+  readonly #limits: TreeNodeSizeLimits
   /** The nodes that have been read or made. */
   readonly #nodes = new Map<number, TreeNode>()
   /** The ids of the changed nodes. Those that `#nodes` lacks have been deleted. */
   #changed: Set<number> | null = null
 
-  constructor(store: NodeStore, limits: TreeLimits, top: TreeNode, lastId: number) {
+  constructor(store: TreeNodeStore, limits: TreeNodeSizeLimits, top: TreeNode, lastId: number) {
     this.#store = store
     this.#limits = limits
     this.top = top
@@ -70,7 +70,7 @@ export class CountedTree {
     }
   }
 
-  has({ score, name }: Scored): boolean {
+  has({ score, name }: ScoredMember): boolean {
     let node = this.top
     while (node.height > 0) node = this.#node(node.child(node.search(score, name)))
     const index = node.search(score, name)
@@ -90,24 +90,24 @@ export class CountedTree {
   }
 
   /** Fills an empty tree. The members must be in order. */
-  fill(members: readonly Scored[]): void {
+  fill(members: readonly ScoredMember[]): void {
     this.top.splice(0, 0, members)
     this.#mendTop()
   }
 
   /** Adds a member, which must be absent. */
-  insert(member: Scored): void {
+  insert(member: ScoredMember): void {
     this.#change(this.top, member, 1)
     this.#mendTop()
   }
 
   /** Removes a member, which must be present. */
-  remove(member: Scored): void {
+  remove(member: ScoredMember): void {
     this.#change(this.top, member, -1)
     this.#mendTop()
   }
 
-  #change(node: TreeNode, member: Scored, by: 1 | -1): void {
+  #change(node: TreeNode, member: ScoredMember, by: 1 | -1): void {
     const index = node.search(member.score, member.name)
     if (node.height === 0) return by > 0 ? node.splice(index, index, [member]) : node.splice(index, index + 1)
     this.#change(this.#edit(node.child(index)), member, by)
@@ -116,8 +116,8 @@ export class CountedTree {
   }
 
   /** Removes the members from rank `from` up to `to`. They must exist. */
-  removeRanks(from: number, to: number): Removed {
-    const removed: Removed = { members: [], subtrees: [] }
+  removeRanks(from: number, to: number): RemovedRange {
+    const removed: RemovedRange = { members: [], subtrees: [] }
     if (from < to) this.#cut(this.top, from, to, removed)
     if (this.top.count === 0) this.top = TreeNode.empty(0)
     this.#mendTop()
@@ -125,7 +125,7 @@ export class CountedTree {
   }
 
   /** Removes a range of ranks, which count from the node's first member, and may reach beyond the node. */
-  #cut(node: TreeNode, from: number, to: number, removed: Removed): void {
+  #cut(node: TreeNode, from: number, to: number, removed: RemovedRange): void {
     if (node.height === 0) {
       const [first, end] = [Math.max(0, from), Math.min(node.count, to)]
       removed.members.push(...node.slice(first, end))
@@ -211,7 +211,7 @@ export class CountedTree {
   }
 
   /** Halves a node until no piece is too large. @returns the branches for its parent. */
-  #split(node: TreeNode, id: number, separator: Scored): Branch[] {
+  #split(node: TreeNode, id: number, separator: ScoredMember): InnerNodeEntry[] {
     if (!this.#isLarge(node)) return [branchOf(separator, id, node.sizeOfFirst())]
     const right = node.splitOff(node.count >>> 1)
     let between = right.scored(0)
@@ -258,7 +258,7 @@ export class CountedTree {
 
 const countMin = ({ height }: TreeNode): number => (height === 0 ? 1 : 2)
 
-const branchOf = ({ name, score }: Scored, child: number, size: number): Branch => ({
+const branchOf = ({ name, score }: ScoredMember, child: number, size: number): InnerNodeEntry => ({
   name,
   score,
   child,
@@ -269,7 +269,7 @@ const branchOf = ({ name, score }: Scored, child: number, size: number): Branch 
  * Returns the shortest separator that is greater than `left` and not greater than `right`. So long names
  * seldom reach the inner nodes.
  */
-function shortestBetween(left: Scored, { name, score }: Scored): Scored {
+function shortestBetween(left: ScoredMember, { name, score }: ScoredMember): ScoredMember {
   if (left.score !== score) return { name: '', score }
   let common = 0
   while (common < left.name.length && left.name[common] === name[common]) common++

@@ -3,11 +3,11 @@
  * range of ranks, without reading the members within it.
  */
 
-import type { Scored } from '../../../protocol/sorted-set-layout.ts'
-import { integer, toFloat } from '../../resp/numbers.ts'
+import type { ScoredMember } from '../../../protocol/sorted-set-layout.ts'
+import { parseIntegerArgument, toFloat } from '../../resp/numbers.ts'
 import { ReplyError } from '../../resp/reply-error.ts'
 import type { Args } from '../../resp/request-reader.ts'
-import type { Ranks, SortedSet } from './sorted-set.ts'
+import type { RankRange, SortedSet } from './sorted-set.ts'
 
 export type RangeType = 'rank' | 'score' | 'name'
 
@@ -17,7 +17,7 @@ interface Bound<T> {
   readonly isOpen: boolean
 }
 
-export type Range =
+export type SortedSetRange =
   /** A negative rank counts from the end. */
   | { readonly type: 'rank'; readonly first: number; readonly last: number }
   | { readonly type: 'score'; readonly min: Bound<number>; readonly max: Bound<number> }
@@ -25,8 +25,13 @@ export type Range =
   | { readonly type: 'name'; readonly min: Bound<string | null>; readonly max: Bound<string | null> }
 
 /** Parses a range from two arguments. @throws {ReplyError} they are not a valid range of this type. */
-export function rangeAt(args: Args, type: RangeType, { min, max }: { min: number; max: number }): Range {
-  if (type === 'rank') return { type, first: integer(args, min), last: integer(args, max) }
+export function parseRangeArguments(
+  args: Args,
+  type: RangeType,
+  { min, max }: { min: number; max: number },
+): SortedSetRange {
+  if (type === 'rank')
+    return { type, first: parseIntegerArgument(args, min), last: parseIntegerArgument(args, max) }
   if (type === 'score') return { type, min: scoreBound(args.text(min)), max: scoreBound(args.text(max)) }
   return { type, min: nameBound(args.text(min), false), max: nameBound(args.text(max), true) }
 }
@@ -47,25 +52,29 @@ function nameBound(text: string, isMax: boolean): Bound<string | null> {
   return { at: text.slice(1), isOpen: text.startsWith('(') }
 }
 
-export interface Slice {
+export interface RangePaging {
   readonly isReverse: boolean
   /** The number of members to skip, and the number to return after them. A negative count means all. */
   readonly offset: number
   readonly count: number
 }
 
-const WHOLE: Slice = { isReverse: false, offset: 0, count: -1 }
+const WHOLE: RangePaging = { isReverse: false, offset: 0, count: -1 }
 
 /** The members that a request selects. */
-export interface Selection extends Ranks {
+export interface RangeSelection extends RankRange {
   /** If present, only those members within the ranks are selected that pass this test. */
-  readonly admits?: ((member: Scored) => boolean) | undefined
+  readonly admits?: ((member: ScoredMember) => boolean) | undefined
 }
 
-const NOTHING: Selection = { from: 0, to: 0 }
+const NOTHING: RangeSelection = { from: 0, to: 0 }
 
 /** Finds the members of a range. If `isReverse`, ranks and the offset count from the greatest member. */
-export function select(zset: SortedSet, range: Range, { isReverse, offset, count } = WHOLE): Selection {
+export function selectRange(
+  zset: SortedSet,
+  range: SortedSetRange,
+  { isReverse, offset, count } = WHOLE,
+): RangeSelection {
   const { size } = zset
   if (range.type === 'rank') {
     const from = Math.max(0, range.first < 0 ? size + range.first : range.first)
@@ -81,26 +90,30 @@ export function select(zset: SortedSet, range: Range, { isReverse, offset, count
 }
 
 /** Returns the selected members, the greatest first if `isReverse`. */
-export function membersIn(zset: SortedSet, selection: Selection, isReverse = false): readonly Scored[] {
+export function selectedMembers(
+  zset: SortedSet,
+  selection: RangeSelection,
+  isReverse = false,
+): readonly ScoredMember[] {
   const all = zset.slice(selection)
   const members = selection.admits === undefined ? all : all.filter(selection.admits)
   return isReverse ? members.reverse() : members
 }
 
-const byScore = (zset: SortedSet, { min, max }: Range & { type: 'score' }): Selection => ({
+const byScore = (zset: SortedSet, { min, max }: SortedSetRange & { type: 'score' }): RangeSelection => ({
   from: zset.countBelow(min.at, min.isOpen ? null : ''),
   to: zset.countBelow(max.at, max.isOpen ? '' : null),
 })
 
 /** Redis searches a set of up to this many members from its beginning, and a larger one by skipping. */
-export const WALKED_MAX = 128
+export const LINEAR_SEARCH_MEMBERS_MAX = 128
 
 /**
  * Finds the members whose names are in the range. If the scores differ, the members need not be sorted by
  * name, and Redis leaves the result unspecified. This function then searches much as Redis does, but selects
  * no member outside the range.
  */
-function byName(zset: SortedSet, { min, max }: Range & { type: 'name' }): Selection {
+function byName(zset: SortedSet, { min, max }: SortedSetRange & { type: 'name' }): RangeSelection {
   if (min.at === null) return NOTHING
   // The names in the range are those from `least` up to `end`. The successor of a name has one more 0 byte.
   const least = min.isOpen ? `${min.at}\0` : min.at
@@ -108,18 +121,18 @@ function byName(zset: SortedSet, { min, max }: Range & { type: 'name' }): Select
   const [first, last] = [zset.at(0), zset.at(zset.size - 1)]
   if (first.score === last.score)
     return { from: zset.countBelow(first.score, least), to: zset.countBelow(first.score, end) }
-  const hasBegun = ({ name }: Scored) => name >= least
-  const hasEnded = ({ name }: Scored) => end !== null && name >= end
+  const hasBegun = ({ name }: ScoredMember) => name >= least
+  const hasEnded = ({ name }: ScoredMember) => end !== null && name >= end
   if (hasEnded(first) || !hasBegun(last)) return NOTHING
   const from = firstRank(zset, 0, hasBegun)
   return { from, to: firstRank(zset, from, hasEnded), admits: (each) => hasBegun(each) && !hasEnded(each) }
 }
 
 /** Finds the first rank from `from` on whose member passes a test, or else the size of the set. */
-function firstRank(zset: SortedSet, from: number, passes: (member: Scored) => boolean): number {
+function firstRank(zset: SortedSet, from: number, passes: (member: ScoredMember) => boolean): number {
   let low = from
   for (let high = zset.size; low < high; ) {
-    const probe = zset.size <= WALKED_MAX ? low : Math.floor((low + high) / 2)
+    const probe = zset.size <= LINEAR_SEARCH_MEMBERS_MAX ? low : Math.floor((low + high) / 2)
     if (passes(zset.at(probe))) high = probe
     else low = probe + 1
   }

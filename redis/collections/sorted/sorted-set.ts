@@ -7,34 +7,42 @@
  * parts of their members to be deleted in the background. Until then these parts are *stale*, so each score
  * part that is read has to be checked against the tree.
  */
-import type { Budget } from '../../../chain/background/budget.ts'
+import type { StepBudget } from '../../../chain/background/budget.ts'
 import {
-  MEMBERS,
+  type CollectionRoot,
+  MEMBER_KEY_LETTERS,
+  MEMBER_POSITION_BYTES,
   PACKED_BYTES_MAX,
   PACKED_MEMBERS_MAX,
-  POSITION_BYTES,
-  type Root,
 } from '../../../protocol/collections.ts'
 import type { Key } from '../../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
-import type { Member } from '../../../protocol/packed-members.ts'
-import { lostNode, nodeSuffix, type Scored } from '../../../protocol/sorted-set-layout.ts'
-import type { Space } from '../../programs/program-keyspace.ts'
-import { latin1, textOf } from '../../resp/numbers.ts'
+import type { PackedMember } from '../../../protocol/packed-members.ts'
+import { lostNode, nodeSuffix, type ScoredMember } from '../../../protocol/sorted-set-layout.ts'
+import type { ProgramKeyspace } from '../../programs/program-keyspace.ts'
+import { decodeLatin1, encodeLatin1 } from '../../resp/numbers.ts'
 import { ReplyError } from '../../resp/reply-error.ts'
-import { isCompact } from '../encodings.ts'
-import { idOf, memberPages, NO_VALUE, PartKeys, positionOf, rootAt, TOO_LONG } from '../parts.ts'
-import { hasTrims, leaveTrim } from '../trims.ts'
-import { CountedTree, type NodeStore, type TreeLimits } from './counted-tree.ts'
-import { bytesOfIds, idsIn, TreeNode } from './tree-node.ts'
+import { fitsCompactEncoding } from '../encodings.ts'
+import {
+  CollectionPartKeys,
+  EMPTY_MEMBER_VALUE,
+  ERR_MEMBER_NAME_TOO_LONG,
+  findCollectionRoot,
+  hashMemberName,
+  memberKeySuffix,
+  memberPages,
+} from '../parts.ts'
+import { hasPendingTrimCleanup, scheduleTrimCleanup } from '../trims.ts'
+import { CountedBTree, type TreeNodeSizeLimits, type TreeNodeStore } from './counted-tree.ts'
+import { decodeNodeIds, encodeNodeIds, TreeNode } from './tree-node.ts'
 
 /** A range of zero-based ranks. `to` is exclusive. */
-export interface Ranks {
+export interface RankRange {
   readonly from: number
   readonly to: number
 }
 
-export interface ScannedMember extends Member {
+export interface ScannedMember extends PackedMember {
   /** True if a trim has removed the member, so that a scan must not return it. */
   readonly isStale?: boolean
 }
@@ -43,7 +51,7 @@ export interface ScannedMember extends Member {
  * Each change writes one node of each level to the log, so nodes are small. Leaves are smaller still, because
  * a command with thousands of members may change two leaves for each of them, and must fit into one entry.
  */
-const LIMITS: TreeLimits = {
+const LIMITS: TreeNodeSizeLimits = {
   leafBytesMax: 768,
   innerBytesMax: 1024,
   onlyLeaf: { bytesMax: PACKED_BYTES_MAX, membersMax: PACKED_MEMBERS_MAX },
@@ -57,47 +65,47 @@ const COST_OF_DESCENT = 0.5
 const COST_OF_VISIT = 0.4
 
 /** The most bytes that follow the letter in the key of a node or of a trim's job. */
-export const ID_BYTES_MAX = 7
+export const NODE_ID_BYTES_MAX = 7
 
 /** Parses the value of a score part. The score is stored as text, so that watchers of the key can read it. */
-export const scoreOf = (value: Uint8Array): number => Number(textOf(value))
-const scoreValue = (score: number): Uint8Array => latin1(String(score))
+export const parseStoredScore = (value: Uint8Array): number => Number(decodeLatin1(value))
+const scoreValue = (score: number): Uint8Array => encodeLatin1(String(score))
 
-export const byScore = (a: Scored, b: Scored): number =>
+export const compareByScore = (a: ScoredMember, b: ScoredMember): number =>
   a.score === b.score ? (a.name < b.name ? -1 : 1) : a.score < b.score ? -1 : 1
 
 /** A sorted set, as one command reads and changes it. */
 export class SortedSet {
   /** Number of members. */
   size: number
-  readonly #space: Space
+  readonly #space: ProgramKeyspace
   readonly #key: Key
-  readonly #root: Root
-  readonly #tree: CountedTree
-  readonly #parts: PartKeys
+  readonly #root: CollectionRoot
+  readonly #tree: CountedBTree
+  readonly #parts: CollectionPartKeys
   /** Whether Redis would still use its compact encoding. It never switches back. */
   #isCompact: boolean
   /** Whether score parts may be stale. Undefined until it is looked up, if the root says that they may be. */
   #hasStale: boolean | undefined
   #deleted = 0
 
-  constructor(space: Space, key: Key, root: Root) {
+  constructor(space: ProgramKeyspace, key: Key, root: CollectionRoot) {
     const [size = 0, isLoose = 0, lastId = 0, wasTrimmed = 0] = root.counts
     this.#space = space
     this.#key = key
     this.#root = root
-    this.#parts = new PartKeys(key, root.born)
+    this.#parts = new CollectionPartKeys(key, root.born)
     this.size = size
     this.#isCompact = isLoose === 0
     this.#hasStale = wasTrimmed === 0 ? false : undefined
     const kept = space.bufferAt(key)
     this.#tree =
-      kept instanceof CountedTree
+      kept instanceof CountedBTree
         ? kept
-        : new CountedTree(this.#nodes(), LIMITS, new TreeNode(root.body ?? lostNode()), lastId)
+        : new CountedBTree(this.#nodes(), LIMITS, new TreeNode(root.body ?? lostNode()), lastId)
   }
 
-  #nodes(): NodeStore {
+  #nodes(): TreeNodeStore {
     return {
       read: (id) => this.#space.item(this.#parts.of(nodeSuffix(id)))?.value ?? lostNode(),
       write: (id, bytes) => {
@@ -110,8 +118,11 @@ export class SortedSet {
   /** @throws {ReplyError} the name is too long for a member of this set. */
   checkName(name: string): void {
     // The keys of all other parts must fit, too.
-    if (this.#parts.prefix.length + 1 + Math.max(POSITION_BYTES + name.length, ID_BYTES_MAX) > KEY_BYTES_MAX)
-      throw new ReplyError(TOO_LONG)
+    if (
+      this.#parts.prefix.length + 1 + Math.max(MEMBER_POSITION_BYTES + name.length, NODE_ID_BYTES_MAX) >
+      KEY_BYTES_MAX
+    )
+      throw new ReplyError(ERR_MEMBER_NAME_TOO_LONG)
   }
 
   /** Returns the score of a member, or null if there is no such member. */
@@ -133,7 +144,7 @@ export class SortedSet {
   }
 
   /** Returns the member that has `rank` members before it. It must exist. */
-  at(rank: number): Scored {
+  at(rank: number): ScoredMember {
     this.#space.spend(COST_OF_DESCENT)
     const { leaf, index } = this.#tree.seek(rank)
     return leaf.scored(index)
@@ -141,7 +152,7 @@ export class SortedSet {
 
   /** Calls `visit` with the entries of a range that each leaf has, the last leaf first if `isReverse`. */
   visit(
-    { from, to }: Ranks,
+    { from, to }: RankRange,
     isReverse: boolean,
     visit: (leaf: TreeNode, first: number, end: number) => void,
   ): void {
@@ -156,14 +167,14 @@ export class SortedSet {
   }
 
   /** Returns the members of a range of ranks, the least first. */
-  slice(ranks: Ranks): Scored[] {
-    const found: Scored[] = []
+  slice(ranks: RankRange): ScoredMember[] {
+    const found: ScoredMember[] = []
     this.visit(ranks, false, (leaf, first, end) => found.push(...leaf.slice(first, end)))
     return found
   }
 
   /** Yields all members, the least first. It reads a leaf only when the caller has come to it. */
-  *inOrder(): Generator<Scored, void> {
+  *inOrder(): Generator<ScoredMember, void> {
     for (let rank = 0; rank < this.size; ) {
       const { leaf } = this.#tree.seek(rank)
       this.#space.spend(leaf.count * COST_OF_VISIT)
@@ -173,9 +184,9 @@ export class SortedSet {
   }
 
   /** Returns all members in the order of a scan. */
-  #byPosition(): readonly Scored[] {
+  #byPosition(): readonly ScoredMember[] {
     return this.slice({ from: 0, to: this.size })
-      .map(({ name, score }) => ({ name, score, position: positionOf(name) }))
+      .map(({ name, score }) => ({ name, score, position: hashMemberName(name) }))
       .sort((a, b) => a.position - b.position || (a.name < b.name ? -1 : 1))
   }
 
@@ -191,12 +202,12 @@ export class SortedSet {
       return yield* this.#byPosition()
         .map(memberOf)
         .filter((each) => each.position >= position)
-    const prefix = this.#parts.of(MEMBERS.zset)
+    const prefix = this.#parts.of(MEMBER_KEY_LETTERS.zset)
     for (const page of memberPages(this.#space, prefix, { position, wanted, most: Infinity }))
       for (const { key, value } of page) {
-        const name = key.slice(prefix.length + POSITION_BYTES)
-        const isStale = this.#isStale({ name, score: scoreOf(value) })
-        yield { name, value, position: positionOf(name), isStale }
+        const name = key.slice(prefix.length + MEMBER_POSITION_BYTES)
+        const isStale = this.#isStale({ name, score: parseStoredScore(value) })
+        yield { name, value, position: hashMemberName(name), isStale }
       }
   }
 
@@ -205,8 +216,8 @@ export class SortedSet {
    *
    * @param random - returns a number in [0, 1).
    */
-  draw(count: number, random: () => number, repeats = false): readonly Member[] {
-    const drawn: Member[] = []
+  draw(count: number, random: () => number, repeats = false): readonly PackedMember[] {
+    const drawn: PackedMember[] = []
     // This is a Fisher-Yates shuffle of the ranks. It stores only those that have changed their place.
     const moved = new Map<number, number>()
     for (let left = this.size; drawn.length < count && left > 0; ) {
@@ -238,10 +249,10 @@ export class SortedSet {
    *
    * @throws {ReplyError} a name is too long.
    */
-  fill(members: readonly Scored[]): void {
+  fill(members: readonly ScoredMember[]): void {
     for (const { name } of members) this.checkName(name)
     this.#space.spend(members.length * COST_OF_DESCENT)
-    this.#tree.fill(members.map(({ name, score }) => ({ name, score: score + 0 })).sort(byScore))
+    this.#tree.fill(members.map(({ name, score }) => ({ name, score: score + 0 })).sort(compareByScore))
     for (const { name, score } of members) this.#record(name, score, false)
     this.#tree.flush()
     this.#space.putRoot(this.#key, this.#newRoot())
@@ -266,7 +277,7 @@ export class SortedSet {
   }
 
   /** Removes a range of ranks, and calls `close`. Watchers are shown the greatest first if `isReverse`. */
-  removeRanks(ranks: Ranks, isReverse = false): void {
+  removeRanks(ranks: RankRange, isReverse = false): void {
     const count = ranks.to - ranks.from
     if (count === 0) return
     if (count === this.size && count > DELETED_MAX) return this.#space.delete(this.#key)
@@ -281,13 +292,13 @@ export class SortedSet {
   }
 
   /** Takes a large range out of the tree, and leaves the subtrees within it to `cleanUp`. */
-  #trim({ from, to }: Ranks): void {
+  #trim({ from, to }: RankRange): void {
     const size = this.size - (to - from)
     // At least one member is deleted at once. Otherwise watchers would be shown a change of the key itself.
     this.delete(this.at(from).name)
     const { members, subtrees } = this.#tree.removeRanks(from, to - 1)
     for (const { name } of members) this.#record(name, null, true)
-    leaveTrim(this.#space, this.#key, this.#root.born, bytesOfIds(subtrees))
+    scheduleTrimCleanup(this.#space, this.#key, this.#root.born, encodeNodeIds(subtrees))
     this.size = size
     this.#hasStale = true
   }
@@ -298,8 +309,8 @@ export class SortedSet {
    *
    * @returns the rest of the job, or null if it is done.
    */
-  cleanUp(job: Uint8Array, budget: Budget): Uint8Array | null {
-    const subtrees = idsIn(job)
+  cleanUp(job: Uint8Array, budget: StepBudget): Uint8Array | null {
+    const subtrees = decodeNodeIds(job)
     do {
       const node = this.#dismantleLast(subtrees)
       budget.spend(this.#parts.prefix.length + node.byteLength)
@@ -311,7 +322,7 @@ export class SortedSet {
       }
     } while (subtrees.length > 0 && !budget.isSpent)
     this.#tree.flush()
-    return subtrees.length === 0 ? null : bytesOfIds(subtrees)
+    return subtrees.length === 0 ? null : encodeNodeIds(subtrees)
   }
 
   /** Deletes the top node of the last subtree, and puts its children in its place. @returns that node. */
@@ -331,7 +342,7 @@ export class SortedSet {
     if (this.#deleted > DELETED_MAX) this.#space.forgetParts(this.#parts.prefix)
   }
 
-  #newRoot(): Root {
+  #newRoot(): CollectionRoot {
     const { top, lastId } = this.#tree
     const counts = [this.size, Number(!this.#isCompact), lastId, Number(this.#mayHaveStale())]
     return {
@@ -351,7 +362,8 @@ export class SortedSet {
     else this.#space.putItem(part, value)
     if (value === null) this.#deleted++
     this.size += Number(value !== null) - Number(existed)
-    if (!existed) this.#isCompact &&= isCompact('zset', { size: this.size, name, value: NO_VALUE })
+    if (!existed)
+      this.#isCompact &&= fitsCompactEncoding('zset', { size: this.size, name, value: EMPTY_MEMBER_VALUE })
   }
 
   #spendOnDescent(name: string): void {
@@ -360,16 +372,16 @@ export class SortedSet {
 
   #scoreInPart(name: string): number | null {
     const part = this.#space.item(this.#partOf(name))
-    return part === null ? null : scoreOf(part.value)
+    return part === null ? null : parseStoredScore(part.value)
   }
 
   /** Whether the score part with this content belongs to a member that a trim has removed. */
-  #isStale(member: Scored): boolean {
+  #isStale(member: ScoredMember): boolean {
     return this.#mayHaveStale() && !this.#tree.has(member)
   }
 
   #mayHaveStale(): boolean {
-    this.#hasStale ??= hasTrims(this.#space, this.#key, this.#root.born)
+    this.#hasStale ??= hasPendingTrimCleanup(this.#space, this.#key, this.#root.born)
     return this.#hasStale
   }
 
@@ -378,18 +390,18 @@ export class SortedSet {
   }
 
   #partOf(name: string): Key {
-    return this.#parts.of(MEMBERS.zset + idOf(name))
+    return this.#parts.of(MEMBER_KEY_LETTERS.zset + memberKeySuffix(name))
   }
 }
 
 /** Opens the sorted set at a key, or returns null if the key is absent. @throws {ReplyError} another type. */
-export function sortedSetAt(space: Space, key: Key): SortedSet | null {
-  const root = rootAt(space, key, 'zset')
+export function findSortedSet(space: ProgramKeyspace, key: Key): SortedSet | null {
+  const root = findCollectionRoot(space, key, 'zset')
   return root === null ? null : new SortedSet(space, key, root)
 }
 
 /** Creates an empty sorted set for a key that is absent. */
-export const newSortedSet = (space: Space, key: Key): SortedSet =>
+export const newSortedSet = (space: ProgramKeyspace, key: Key): SortedSet =>
   new SortedSet(space, key, { type: 'zset', born: space.seq, counts: [], body: TreeNode.empty(0).toBytes() })
 
 /**
@@ -398,13 +410,13 @@ export const newSortedSet = (space: Space, key: Key): SortedSet =>
  *
  * @throws {ReplyError} a name is too long.
  */
-export function storeSorted(space: Space, key: Key, members: readonly Scored[]): void {
+export function putSortedSet(space: ProgramKeyspace, key: Key, members: readonly ScoredMember[]): void {
   space.delete(key)
   if (members.length > 0) newSortedSet(space, key).fill(members)
 }
 
-const memberOf = ({ name, score }: Scored): Member => ({
+const memberOf = ({ name, score }: ScoredMember): PackedMember => ({
   name,
   value: scoreValue(score),
-  position: positionOf(name),
+  position: hashMemberName(name),
 })

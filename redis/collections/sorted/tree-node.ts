@@ -3,20 +3,20 @@
  * so it is never decoded or encoded as a whole. protocol/sorted-set-layout.ts describes these bytes.
  */
 import {
+  encodeNodeId,
   ID_BYTES,
-  idText,
   NAME_AT,
   SCORE_BYTES,
-  type Scored,
+  type ScoredMember,
   SIZE_BYTES,
 } from '../../../protocol/sorted-set-layout.ts'
-import { latin1, textOf } from '../../resp/numbers.ts'
+import { decodeLatin1, encodeLatin1 } from '../../resp/numbers.ts'
 
 /**
  * An entry of an inner node. Its score and name are a *separator*: all members of earlier children are less
  * than it, and no member of this child is. The separator of a node's first entry has no meaning.
  */
-export interface Branch extends Scored {
+export interface InnerNodeEntry extends ScoredMember {
   readonly child: number
   readonly size: number
 }
@@ -87,15 +87,15 @@ export class TreeNode {
   }
 
   /** Returns a member of a leaf, or a separator of an inner node. */
-  scored(index: number): Scored {
-    const name = textOf(this.#bytes.subarray(this.nameStart(index), this.nameEnd(index)))
+  scored(index: number): ScoredMember {
+    const name = decodeLatin1(this.#bytes.subarray(this.nameStart(index), this.nameEnd(index)))
     return { name, score: this.score(index) }
   }
 
   /** Returns the entries from index `from` up to `to`. This is faster than `scored` for each. */
-  slice(from = 0, to = this.count): Scored[] {
-    const text = textOf(this.#bytes)
-    const found: Scored[] = []
+  slice(from = 0, to = this.count): ScoredMember[] {
+    const text = decodeLatin1(this.#bytes)
+    const found: ScoredMember[] = []
     for (let i = from; i < to; i++)
       found.push({ name: text.slice(this.nameStart(i), this.nameEnd(i)), score: this.score(i) })
     return found
@@ -169,7 +169,7 @@ export class TreeNode {
   }
 
   /** Replaces the entries from index `from` up to `to`. An inner node takes branches. */
-  splice(from: number, to: number, entries: readonly (Scored | Branch)[] = []): void {
+  splice(from: number, to: number, entries: readonly (ScoredMember | InnerNodeEntry)[] = []): void {
     const { byteLength } = this
     const end = this.#start(to)
     let at = this.#start(from)
@@ -228,7 +228,7 @@ export class TreeNode {
 }
 
 /** @returns the offset behind the entry. */
-function writeEntry(bytes: Uint8Array, start: number, entry: Scored | Branch): number {
+function writeEntry(bytes: Uint8Array, start: number, entry: ScoredMember | InnerNodeEntry): number {
   const { name, score } = entry
   scratch.setFloat64(0, score)
   for (let i = 0; i < SCORE_BYTES; i++) bytes[start + i] = scratch.getUint8(i)
@@ -253,7 +253,8 @@ const idAt = (bytes: Uint8Array, at: number): number =>
   uint16At(bytes, at) * 2 ** 32 + (int32At(bytes, at + 2) >>> 0)
 
 /** Encodes a list of ids. */
-export const bytesOfIds = (ids: readonly number[]): Uint8Array => latin1(ids.map(idText).join(''))
+export const encodeNodeIds = (ids: readonly number[]): Uint8Array =>
+  encodeLatin1(ids.map(encodeNodeId).join(''))
 
-export const idsIn = (bytes: Uint8Array): number[] =>
+export const decodeNodeIds = (bytes: Uint8Array): number[] =>
   Array.from({ length: bytes.length / ID_BYTES }, (_, i) => idAt(bytes, i * ID_BYTES))

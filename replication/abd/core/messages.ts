@@ -4,15 +4,15 @@ import type { Register } from '../../leaderless/register.ts'
 import type { KeyedRegister } from '../../leaderless/registers.ts'
 import type { Tag } from '../../leaderless/tag.ts'
 
-export type AbdMessage = Request | Reply
+export type AbdMessage = AbdRequest | AbdReply
 
-export type Request =
+export type AbdRequest =
   /** Asks for the registers of some keys. A query without keys is a probe, which only measures the link. */
-  | { readonly type: 'query'; readonly stamp: Stamp; readonly items: readonly Query[] }
+  | { readonly type: 'query'; readonly stamp: RequestStamp; readonly items: readonly RegisterQuery[] }
   /** Asks the receiver to keep each register, unless it has one with a higher tag. */
-  | { readonly type: 'store'; readonly stamp: Stamp; readonly items: readonly KeyedRegister[] }
+  | { readonly type: 'store'; readonly stamp: RequestStamp; readonly items: readonly KeyedRegister[] }
 
-export type Reply =
+export type AbdReply =
   /**
    * The synced registers of a query's keys, in order. A value that the asker does not need is null. If the
    * values are large, only the first keys are answered.
@@ -22,7 +22,7 @@ export type Reply =
   | (ReplyHead & { readonly type: 'ack' })
 
 interface ReplyHead {
-  readonly stamp: Stamp
+  readonly stamp: RequestStamp
   /**
    * Whether the sender holds back no reply to an earlier request of this asker. Links keep the order, so an
    * earlier request that still has no reply was then lost, or its reply was.
@@ -30,14 +30,14 @@ interface ReplyHead {
   readonly settles: boolean
 }
 
-export interface Query {
+export interface RegisterQuery {
   readonly key: Key
   /** The highest tag of which a read has the value already. It is null for a write, which needs no value. */
   readonly known: Tag | null
 }
 
 /** Identifies a request. The asker sets it, and the reply returns it unchanged. */
-export interface Stamp {
+export interface RequestStamp {
   /** The asker's incarnation. The asker drops replies to its earlier incarnations. */
   readonly incarnation: number
   /** The number of the round, or 0 for a probe. The asker drops the content of a reply to an ended round. */

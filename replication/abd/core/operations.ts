@@ -9,27 +9,32 @@
  * Departs: a read omits the second phase if a majority has shown the highest tag, because that phase would
  * change nothing.
  */
-import { failure } from '../../../chain/commands/refusals.ts'
+import { failure } from '../../../chain/commands/validation.ts'
 import type { Failure } from '../../../protocol/commands.ts'
 import type { Key, RequestId } from '../../../protocol/ids.ts'
-import { type Register, readResultOf, UNWRITTEN, writtenResultOf } from '../../leaderless/register.ts'
-import { compareTags, type Tag } from '../../leaderless/tag.ts'
-import { keep, shown } from './replica.ts'
-import { askAll, askFastest, closeRound, openRound, probe } from './rounds.ts'
 import {
-  type Abd,
-  has,
+  type Register,
+  registerToReadResult,
+  tagToWriteResult,
+  UNWRITTEN_REGISTER,
+} from '../../leaderless/register.ts'
+import { compareTags, type Tag } from '../../leaderless/tag.ts'
+import { readSyncedRegister, storeIfNewer } from './replica.ts'
+import { closeRound, openRound, probeIdlePeers, queryFastestPeers, sendToAllPeers } from './rounds.ts'
+import {
+  type AbdOperation,
+  type AbdResult,
+  type AbdState,
+  hasMember,
   isMajority,
-  type Operation,
   type Outbox,
-  only,
-  type Result,
   type Round,
+  singleMemberSet,
 } from './state.ts'
 
 // Arrival.
 
-export function onRead(abd: Abd, request: RequestId, key: Key, out: Outbox): void {
+export function onRead(abd: AbdState, request: RequestId, key: Key, out: Outbox): void {
   if (!admit(abd, request, out)) return
   abd.waitingReads++
   const shared = abd.arrivals.reads.get(key)
@@ -38,22 +43,32 @@ export function onRead(abd: Abd, request: RequestId, key: Key, out: Outbox): voi
     return
   }
   // This member gives its own answer at once. So the others send a value only if theirs is newer.
-  const register = shown(abd.registers, key)
+  const register = readSyncedRegister(abd.registers, key)
   const bytes = key.length + (register.value?.length ?? 0)
-  const holders = only(abd.self)
+  const holders = singleMemberSet(abd.self)
   const read = { requests: [request], key, isWrite: false, value: null, register, holders, bytes }
   abd.arrivals.reads.set(key, read)
   arrive(abd, read, out)
 }
 
-export function onWrite(abd: Abd, request: RequestId, key: Key, value: Uint8Array | null, out: Outbox): void {
+export function onWrite(
+  abd: AbdState,
+  request: RequestId,
+  key: Key,
+  value: Uint8Array | null,
+  out: Outbox,
+): void {
   if (!admit(abd, request, out)) return
   // This member gives its own answer last, in `nextTag`.
   const bytes = key.length + (value?.length ?? 0)
-  arrive(abd, { requests: [request], key, isWrite: true, value, register: UNWRITTEN, holders: 0, bytes }, out)
+  arrive(
+    abd,
+    { requests: [request], key, isWrite: true, value, register: UNWRITTEN_REGISTER, holders: 0, bytes },
+    out,
+  )
 }
 
-function admit(abd: Abd, request: RequestId, out: Outbox): boolean {
+function admit(abd: AbdState, request: RequestId, out: Outbox): boolean {
   const { limits } = abd
   const hasRoom =
     abd.waiting < limits.waitingMax &&
@@ -64,25 +79,25 @@ function admit(abd: Abd, request: RequestId, out: Outbox): boolean {
   return hasRoom
 }
 
-function arrive(abd: Abd, operation: Operation, out: Outbox): void {
+function arrive(abd: AbdState, operation: AbdOperation, out: Outbox): void {
   const { arrivals, limits } = abd
   arrivals.operations.push(operation)
   arrivals.bytes += operation.bytes
   abd.waitingBytes += operation.bytes
   if (arrivals.operations.length >= limits.roundOperationsMax || arrivals.bytes >= limits.roundBytesMax)
-    queryArrivals(abd, out)
+    beginQueryRound(abd, out)
 }
 
 // The query phase.
 
 /** Begins one round for all operations that have arrived since the last one. */
-export function queryArrivals(abd: Abd, out: Outbox): void {
+export function beginQueryRound(abd: AbdState, out: Outbox): void {
   if (abd.arrivals.operations.length === 0) return
-  beginQuery(abd, takeArrivals(abd), abd.nowMs + abd.limits.giveUpMs, out)
-  probe(abd, out)
+  beginQuery(abd, takeNewOperations(abd), abd.nowMs + abd.limits.giveUpMs, out)
+  probeIdlePeers(abd, out)
 }
 
-export function takeArrivals({ arrivals }: Abd): Operation[] {
+export function takeNewOperations({ arrivals }: AbdState): AbdOperation[] {
   const { operations } = arrivals
   arrivals.operations = []
   arrivals.bytes = 0
@@ -90,15 +105,15 @@ export function takeArrivals({ arrivals }: Abd): Operation[] {
   return operations
 }
 
-function beginQuery(abd: Abd, operations: Operation[], givesUpAtMs: number, out: Outbox): void {
+function beginQuery(abd: AbdState, operations: AbdOperation[], givesUpAtMs: number, out: Outbox): void {
   const round = openRound(abd, 'query', operations, givesUpAtMs)
-  round.replied = only(abd.self)
+  round.replied = singleMemberSet(abd.self)
   if (isMajority(abd, round.replied)) endQuery(abd, round, out)
-  else askFastest(abd, round, out)
+  else queryFastestPeers(abd, round, out)
 }
 
-export function onAnswer(
-  abd: Abd,
+export function onQueryAnswer(
+  abd: AbdState,
   round: Round,
   from: number,
   found: readonly Register[],
@@ -108,24 +123,24 @@ export function onAnswer(
   if (found.length < round.operations.length)
     beginQuery(abd, round.operations.splice(found.length), round.givesUpAtMs, out)
   round.operations.forEach((operation, i) => {
-    const register = found[i] ?? UNWRITTEN
+    const register = found[i] ?? UNWRITTEN_REGISTER
     const order = compareTags(register.tag, operation.register.tag)
-    if (order === 0) operation.holders |= only(from)
+    if (order === 0) operation.holders |= singleMemberSet(from)
     if (order <= 0) return
     const addedBytes = (register.value?.length ?? 0) - (operation.register.value?.length ?? 0)
     operation.bytes += addedBytes
     abd.waitingBytes += addedBytes
     operation.register = register
-    operation.holders = only(from)
+    operation.holders = singleMemberSet(from)
   })
-  round.replied |= only(from)
+  round.replied |= singleMemberSet(from)
   if (isMajority(abd, round.replied)) endQuery(abd, round, out)
 }
 
 /** Ends the reads on which a majority agrees, and begins the store phase of all other operations. */
-function endQuery(abd: Abd, query: Round, out: Outbox): void {
+function endQuery(abd: AbdState, query: Round, out: Outbox): void {
   closeRound(abd, query)
-  const unfinished: Operation[] = []
+  const unfinished: AbdOperation[] = []
   let syncPoint = 0
   for (const operation of query.operations) {
     const { key, isWrite, value } = operation
@@ -134,8 +149,8 @@ function endQuery(abd: Abd, query: Round, out: Outbox): void {
       operation.holders = 0
     }
     if (isWrite || needsWriteBack(abd, operation)) {
-      const ownSyncPoint = keep(abd.registers, key, operation.register)
-      if (ownSyncPoint === 0) operation.holders |= only(abd.self)
+      const ownSyncPoint = storeIfNewer(abd.registers, key, operation.register)
+      if (ownSyncPoint === 0) operation.holders |= singleMemberSet(abd.self)
       syncPoint = Math.max(syncPoint, ownSyncPoint)
     }
     // This member may have synced the newer value while the query was on its way, and so complete a majority.
@@ -147,7 +162,7 @@ function endQuery(abd: Abd, query: Round, out: Outbox): void {
   }
   if (unfinished.length === 0) return
   const round = openRound(abd, 'store', unfinished, query.givesUpAtMs)
-  askAll(abd, round, out)
+  sendToAllPeers(abd, round, out)
   if (syncPoint === 0) onAck(abd, round, abd.self, out)
   else abd.ownAcks.set(round, syncPoint)
 }
@@ -158,7 +173,7 @@ function endQuery(abd: Abd, query: Round, out: Outbox): void {
  * 2. A read of A and B returns 1.
  * 3. A later read of B and C returns the older value.
  */
-function needsWriteBack(abd: Abd, { holders }: Operation): boolean {
+function needsWriteBack(abd: AbdState, { holders }: AbdOperation): boolean {
   // Mutant: abd-skips-write-back
   return abd.writesBack && !isMajority(abd, holders)
 }
@@ -167,7 +182,7 @@ function needsWriteBack(abd: Abd, { holders }: Operation): boolean {
  * Returns the tag of a write. No other write of the key may have it, or members would keep different values
  * under one tag, and reads would take that for agreement.
  */
-function nextTag(abd: Abd, key: Key, highest: Tag): Tag {
+function nextTag(abd: AbdState, key: Key, highest: Tag): Tag {
   // Two writes at this member may have found the same highest tag. But each is kept here as soon as it has
   // its tag, so the second one finds the first among the unsynced writes.
   // Mutant: abd-gives-counter-twice
@@ -180,11 +195,11 @@ function nextTag(abd: Abd, key: Key, highest: Tag): Tag {
 
 // The store phase.
 
-export function onAck(abd: Abd, round: Round, from: number, out: Outbox): void {
-  if (has(round.replied, from)) return
-  round.replied |= only(from)
+export function onAck(abd: AbdState, round: Round, from: number, out: Outbox): void {
+  if (hasMember(round.replied, from)) return
+  round.replied |= singleMemberSet(from)
   round.operations = round.operations.filter((operation) => {
-    operation.holders |= only(from)
+    operation.holders |= singleMemberSet(from)
     if (!isMajority(abd, operation.holders)) return true
     abd.counters[operation.isWrite ? 'writes' : 'writeBackReads'] += operation.requests.length
     succeed(abd, operation, out)
@@ -195,14 +210,14 @@ export function onAck(abd: Abd, round: Round, from: number, out: Outbox): void {
 
 // The end.
 
-function succeed(abd: Abd, operation: Operation, out: Outbox): void {
+function succeed(abd: AbdState, operation: AbdOperation, out: Outbox): void {
   const { isWrite, register } = operation
   out.onSuccess?.(operation)
-  end(abd, operation, isWrite ? writtenResultOf(register.tag) : readResultOf(register), out)
+  end(abd, operation, isWrite ? tagToWriteResult(register.tag) : registerToReadResult(register), out)
 }
 
 /** Ends a round without a majority, and fails its operations. */
-export function giveUp(abd: Abd, round: Round, reason: string, out: Outbox): void {
+export function failRound(abd: AbdState, round: Round, reason: string, out: Outbox): void {
   closeRound(abd, round)
   for (const operation of round.operations) {
     // A client repeats a write that has failed definitely, and the write then gets a second tag. With two
@@ -216,7 +231,12 @@ export function giveUp(abd: Abd, round: Round, reason: string, out: Outbox): voi
   }
 }
 
-function end(abd: Abd, { requests, isWrite, bytes }: Operation, result: Result, out: Outbox): void {
+function end(
+  abd: AbdState,
+  { requests, isWrite, bytes }: AbdOperation,
+  result: AbdResult,
+  out: Outbox,
+): void {
   abd.waiting -= requests.length
   if (!isWrite) abd.waitingReads -= requests.length
   abd.waitingBytes -= bytes

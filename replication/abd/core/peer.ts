@@ -1,4 +1,4 @@
-import type { Reply, Request } from './messages.ts'
+import type { AbdReply, AbdRequest } from './messages.ts'
 
 /** While a member has work, it sends each peer a query or a probe at least this often. */
 const PROBE_MS = 100
@@ -9,7 +9,7 @@ const SMOOTHING = 1 / 4
  * What a member knows of the link to another member: how fast it answers, and which requests are in flight.
  * This decides only who is asked when. Safety does not depend on it.
  */
-export class Peer {
+export class PeerLinkState {
   readonly member: number
   readonly #inFlightBytesMax: number
   /** The requests that are not settled, oldest first. */
@@ -47,7 +47,7 @@ export class Peer {
     return nowMs - this.#lastQuery.sentAtMs >= PROBE_MS
   }
 
-  onSent({ type, stamp }: Request, bytes: number): void {
+  onSent({ type, stamp }: AbdRequest, bytes: number): void {
     if (type === 'query') {
       this.#lastQuery = stamp
       this.#silentSinceMs ??= stamp.sentAtMs
@@ -57,7 +57,7 @@ export class Peer {
     this.#inFlightBytes += bytes
   }
 
-  onReply({ type, stamp, settles }: Reply, nowMs: number): void {
+  onReply({ type, stamp, settles }: AbdReply, nowMs: number): void {
     this.#isDown = false
     // An ack has waited for the disk, so only answers measure the round trip.
     if (type === 'answer') {

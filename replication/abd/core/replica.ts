@@ -5,16 +5,22 @@
 import type { Key } from '../../../protocol/ids.ts'
 import type { Register } from '../../leaderless/register.ts'
 import type { KeyedRegister, Registers } from '../../leaderless/registers.ts'
-import { isHigher } from '../../leaderless/tag.ts'
-import type { Query, Stamp } from './messages.ts'
-import type { Abd, Outbox } from './state.ts'
+import { isHigherTag } from '../../leaderless/tag.ts'
+import type { RegisterQuery, RequestStamp } from './messages.ts'
+import type { AbdState, Outbox } from './state.ts'
 
-export function onQuery(abd: Abd, from: number, stamp: Stamp, items: readonly Query[], out: Outbox): void {
+export function onQuery(
+  abd: AbdState,
+  from: number,
+  stamp: RequestStamp,
+  items: readonly RegisterQuery[],
+  out: Outbox,
+): void {
   const registers: Register[] = []
   let bytes = 0
   for (const { key, known } of items) {
-    const register = shown(abd.registers, key)
-    const isNeeded = known !== null && isHigher(register.tag, known)
+    const register = readSyncedRegister(abd.registers, key)
+    const isNeeded = known !== null && isHigherTag(register.tag, known)
     // The asker cannot know how large the answers will be. Too many large ones would overflow the link, and
     // again each time that it asks. So this query is ignored, and the asker repeats it as a lost one.
     if (isNeeded && bytes === 0 && out.queuedBytes(from) >= abd.limits.queuedBytesMax) return
@@ -26,9 +32,9 @@ export function onQuery(abd: Abd, from: number, stamp: Stamp, items: readonly Qu
 }
 
 export function onStore(
-  abd: Abd,
+  abd: AbdState,
   from: number,
-  stamp: Stamp,
+  stamp: RequestStamp,
   items: readonly KeyedRegister[],
   out: Outbox,
 ): void {
@@ -36,13 +42,14 @@ export function onStore(
   // To the asker, a store that is ignored looks like a lost one. It sends it again if it still needs it.
   if (held === undefined || abd.registers.unsyncedBytes >= abd.limits.unsyncedBytesMax) return
   let syncPoint = 0
-  for (const { key, register } of items) syncPoint = Math.max(syncPoint, keep(abd.registers, key, register))
+  for (const { key, register } of items)
+    syncPoint = Math.max(syncPoint, storeIfNewer(abd.registers, key, register))
   if (syncPoint === 0) out.send(from, { type: 'ack', stamp, settles: held.length === 0 })
   else held.push({ stamp, syncPoint })
 }
 
 /** Sends the acks whose registers are synced now. */
-export function releaseAcks(abd: Abd, out: Outbox): void {
+export function sendSyncedAcks(abd: AbdState, out: Outbox): void {
   for (const [asker, held] of abd.heldAcks.entries()) {
     const waiting = held.findIndex(({ syncPoint }) => syncPoint > abd.registers.durable)
     for (const { stamp } of held.splice(0, waiting === -1 ? held.length : waiting))
@@ -56,7 +63,7 @@ export function releaseAcks(abd: Abd, out: Outbox): void {
  * 2. The power fails, and a later read returns the older value.
  */
 // Mutant: abd-shows-unsynced
-export function shown(registers: Registers, key: Key): Register {
+export function readSyncedRegister(registers: Registers, key: Key): Register {
   return registers.synced(key)
 }
 
@@ -64,7 +71,7 @@ export function shown(registers: Registers, key: Key): Register {
  * Keeps a register unless this member has a higher one. Returns the sync point that the ack must wait for, or
  * 0 if it need not wait. The ack of a lower tag also waits, because it relies on the higher one.
  */
-export function keep(registers: Registers, key: Key, register: Register): number {
+export function storeIfNewer(registers: Registers, key: Key, register: Register): number {
   registers.put(key, register)
   // Mutant: abd-acks-before-sync
   return registers.syncPointOf(key)

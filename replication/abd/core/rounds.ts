@@ -6,9 +6,17 @@
  * is left out. Both are safe, because ABD allows any message to be delayed for ever.
  */
 import type { KeyedRegister } from '../../leaderless/registers.ts'
-import type { Request, Stamp } from './messages.ts'
-import type { Peer } from './peer.ts'
-import { type Abd, has, type MemberSet, type Operation, type Outbox, only, type Round } from './state.ts'
+import type { AbdRequest, RequestStamp } from './messages.ts'
+import type { PeerLinkState } from './peer.ts'
+import {
+  type AbdOperation,
+  type AbdState,
+  hasMember,
+  type MemberSet,
+  type Outbox,
+  type Round,
+  singleMemberSet,
+} from './state.ts'
 
 /** A peer counts as fast if its delay is within this factor and margin of what a majority needs anyway. */
 const FAST_FACTOR = 1.25
@@ -20,9 +28,9 @@ const WIDEN_MARGIN_MS = 2
 const REQUEST_BYTES = 1024
 
 export function openRound(
-  abd: Abd,
+  abd: AbdState,
   phase: Round['phase'],
-  operations: Operation[],
+  operations: AbdOperation[],
   givesUpAtMs: number,
 ): Round {
   const serials = new Array<number>(abd.memberCount).fill(0)
@@ -39,17 +47,17 @@ export function openRound(
   return round
 }
 
-export function closeRound(abd: Abd, round: Round): void {
+export function closeRound(abd: AbdState, round: Round): void {
   abd.rounds.delete(round.number)
   abd.ownAcks.delete(round)
 }
 
 /** Sends a query to as many peers as a majority needs. If too few of them are available, it asks all. */
-export function askFastest(abd: Abd, round: Round, out: Outbox): void {
+export function queryFastestPeers(abd: AbdState, round: Round, out: Outbox): void {
   const { peers, nowMs } = abd
   const needed = abd.majority - 1
   const expectedMs = peers.map((peer) => peer.delayMs(nowMs)).sort((a, b) => a - b)[needed - 1] ?? 0
-  if (expectedMs === Number.POSITIVE_INFINITY) return askAll(abd, round, out)
+  if (expectedMs === Number.POSITIVE_INFINITY) return sendToAllPeers(abd, round, out)
   const fast = peers.filter((peer) => peer.delayMs(nowMs) <= FAST_FACTOR * expectedMs + FAST_MARGIN_MS)
   round.widensAtMs = nowMs + WIDEN_FACTOR * expectedMs + WIDEN_MARGIN_MS
   ask(abd, round, fast.slice(0, needed), out)
@@ -59,35 +67,35 @@ export function askFastest(abd: Abd, round: Round, out: Outbox): void {
  * Sends a round's request to each peer that has room for it, unless that peer has replied or may still reply.
  * So a request is repeated only if it is known to be lost, and a slow link gets no duplicates.
  */
-export function askAll(abd: Abd, round: Round, out: Outbox): void {
-  const isDue = (peer: Peer) =>
-    !has(round.replied, peer.member) && !peer.isFull && peer.hasSettled(round.serials[peer.member] ?? 0)
+export function sendToAllPeers(abd: AbdState, round: Round, out: Outbox): void {
+  const isDue = (peer: PeerLinkState) =>
+    !hasMember(round.replied, peer.member) && !peer.isFull && peer.hasSettled(round.serials[peer.member] ?? 0)
   ask(abd, round, abd.peers.filter(isDue), out)
 }
 
 /**
  * Sends an empty query to the peers that had none for a while. Its answer shows their speed, and any loss.
  */
-export function probe(abd: Abd, out: Outbox): void {
+export function probeIdlePeers(abd: AbdState, out: Outbox): void {
   for (const peer of abd.peers) {
     if (!peer.needsProbe(abd.nowMs)) continue
-    const request: Request = { type: 'query', stamp: nextStamp(abd, 0), items: [] }
+    const request: AbdRequest = { type: 'query', stamp: nextStamp(abd, 0), items: [] }
     peer.onSent(request, 0)
     out.send(peer.member, request)
   }
 }
 
-function ask(abd: Abd, round: Round, peers: readonly Peer[], out: Outbox): void {
+function ask(abd: AbdState, round: Round, peers: readonly PeerLinkState[], out: Outbox): void {
   if (peers.length === 0) return
   const stamp = nextStamp(abd, round.number)
   // A member that has shown the register of a write-back does not get it again. All others share one request.
   const holders = round.phase === 'store' ? holdersOfAny(round) : 0
   let shared: Sized | null = null
   for (const peer of peers) {
-    const isSpecial = has(holders, peer.member)
+    const isSpecial = hasMember(holders, peer.member)
     if (!isSpecial) shared ??= round.phase === 'query' ? queryOf(round, stamp) : storeOf(round, stamp, 0)
     const { request, bytes } =
-      isSpecial || shared === null ? storeOf(round, stamp, only(peer.member)) : shared
+      isSpecial || shared === null ? storeOf(round, stamp, singleMemberSet(peer.member)) : shared
     if (request.items.length === 0) continue
     round.serials[peer.member] = stamp.serial
     peer.onSent(request, bytes)
@@ -96,11 +104,11 @@ function ask(abd: Abd, round: Round, peers: readonly Peer[], out: Outbox): void 
 }
 
 interface Sized {
-  readonly request: Request
+  readonly request: AbdRequest
   readonly bytes: number
 }
 
-function queryOf({ operations }: Round, stamp: Stamp): Sized {
+function queryOf({ operations }: Round, stamp: RequestStamp): Sized {
   let bytes = REQUEST_BYTES
   const items = operations.map(({ key, isWrite, register }) => {
     bytes += key.length
@@ -110,7 +118,7 @@ function queryOf({ operations }: Round, stamp: Stamp): Sized {
 }
 
 /** Returns the request to store the registers of a round, without those that the receiver holds. */
-function storeOf({ operations }: Round, stamp: Stamp, receiver: MemberSet): Sized {
+function storeOf({ operations }: Round, stamp: RequestStamp, receiver: MemberSet): Sized {
   let bytes = REQUEST_BYTES
   const items: KeyedRegister[] = []
   for (const { key, register, holders } of operations) {
@@ -124,7 +132,7 @@ function storeOf({ operations }: Round, stamp: Stamp, receiver: MemberSet): Size
 const holdersOfAny = ({ operations }: Round): MemberSet =>
   operations.reduce((all, { holders }) => all | holders, 0)
 
-const nextStamp = (abd: Abd, round: number): Stamp => ({
+const nextStamp = (abd: AbdState, round: number): RequestStamp => ({
   incarnation: abd.incarnation,
   round,
   serial: ++abd.lastSerial,

@@ -5,8 +5,8 @@ import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
 import type { Register } from '../../leaderless/register.ts'
 import type { Registers } from '../../leaderless/registers.ts'
 import { ABD_LIMITS, type AbdLimits } from './limits.ts'
-import type { AbdMessage, Stamp } from './messages.ts'
-import { Peer } from './peer.ts'
+import type { AbdMessage, RequestStamp } from './messages.ts'
+import { PeerLinkState } from './peer.ts'
 
 /**
  * A member is named by its position in the group, from 0. A set of members is a number with a bit for each.
@@ -32,22 +32,22 @@ export type AbdEvent =
   | { readonly type: 'peer-down'; readonly member: number }
   | { readonly type: 'storage-failed'; readonly reason: string }
 
-export type Result = ReadResult | WriteResult | Failure
+export type AbdResult = ReadResult | WriteResult | Failure
 
 export interface Outbox {
   /** Members that get the same message get the same object in a row, so that it is encoded only once. */
   send(to: number, message: AbdMessage): void
-  reply(request: RequestId, result: Result): void
+  reply(request: RequestId, result: AbdResult): void
   /** Returns the bytes that were sent to a member and have not left this process yet. */
   queuedBytes(to: number): number
   /**
    * Called before an operation's clients learn that it has succeeded. The simulator checks invariants here.
    */
-  onSuccess?: (operation: Readonly<Operation>) => void
+  onSuccess?: (operation: Readonly<AbdOperation>) => void
 }
 
 /** A read or write that this member carries out for clients. */
-export interface Operation {
+export interface AbdOperation {
   /** Reads of one key that arrive together share an operation. A write has one request. */
   readonly requests: RequestId[]
   readonly key: Key
@@ -66,7 +66,7 @@ export interface Operation {
 export interface Round {
   readonly number: number
   readonly phase: 'query' | 'store'
-  operations: Operation[]
+  operations: AbdOperation[]
   replied: MemberSet
   /** For each member, the serial of the last request that it was sent, or 0 if it was sent none. */
   readonly serials: number[]
@@ -77,13 +77,13 @@ export interface Round {
 
 /** The operations of this iteration, which have no round yet. */
 interface Arrivals {
-  operations: Operation[]
+  operations: AbdOperation[]
   bytes: number
   /** The reads that a further read of the same key may share. */
-  readonly reads: ShortLivedMap<Key, Operation>
+  readonly reads: ShortLivedMap<Key, AbdOperation>
 }
 
-export interface Abd {
+export interface AbdState {
   readonly self: number
   readonly memberCount: number
   readonly majority: number
@@ -91,7 +91,7 @@ export interface Abd {
   readonly writesBack: boolean
   readonly limits: AbdLimits
   readonly registers: Registers
-  readonly peers: readonly Peer[]
+  readonly peers: readonly PeerLinkState[]
   nowMs: Millis
   /** Why this member answers nobody, or null if it takes part. */
   refusal: string | null
@@ -110,7 +110,7 @@ export interface Abd {
 
   // As a replica.
   /** For each asker, the acks that wait for the disk, oldest first. */
-  readonly heldAcks: readonly { readonly stamp: Stamp; readonly syncPoint: number }[][]
+  readonly heldAcks: readonly { readonly stamp: RequestStamp; readonly syncPoint: number }[][]
 
   readonly counters: { writes: number; oneRoundReads: number; writeBackReads: number }
 }
@@ -136,7 +136,7 @@ const MEMBERS_MAX = 32
 const TOO_MANY_MEMBERS = `an ABD group has at most ${MEMBERS_MAX} members`
 const LOST_DISK = 'it has lost its disk, and ABD cannot replace a member'
 
-export function createAbd(options: AbdOptions): Abd {
+export function createAbd(options: AbdOptions): AbdState {
   const { self, memberCount, incarnation, writesBack, registers } = options
   const limits = { ...ABD_LIMITS, ...options.limits }
   // A member without its disk would deny writes that it has acknowledged. A write at A and B would then be
@@ -156,7 +156,7 @@ export function createAbd(options: AbdOptions): Abd {
     // evenly.
     peers: Array.from(
       { length: memberCount - 1 },
-      (_, i) => new Peer((self + 1 + i) % memberCount, limits.inFlightBytesMax),
+      (_, i) => new PeerLinkState((self + 1 + i) % memberCount, limits.inFlightBytesMax),
     ),
     nowMs: asMillis(0),
     refusal: memberCount > MEMBERS_MAX ? TOO_MANY_MEMBERS : hasItsDisk ? null : LOST_DISK,
@@ -173,14 +173,17 @@ export function createAbd(options: AbdOptions): Abd {
   }
 }
 
-export const only = (member: number): MemberSet => 1 << member
-export const has = (members: MemberSet, member: number): boolean => (members & only(member)) !== 0
+export const singleMemberSet = (member: number): MemberSet => 1 << member
+export const hasMember = (members: MemberSet, member: number): boolean =>
+  (members & singleMemberSet(member)) !== 0
 
-export function isMajority(abd: Abd, members: MemberSet): boolean {
+export function isMajority(abd: AbdState, members: MemberSet): boolean {
   let count = 0
   for (let rest = members; rest !== 0; rest &= rest - 1) count++
   return count >= abd.majority
 }
 
-export const peerOf = ({ peers, self, memberCount }: Abd, member: number): Peer | undefined =>
-  peers[(member - self - 1 + memberCount) % memberCount]
+export const peerLinkAt = (
+  { peers, self, memberCount }: AbdState,
+  member: number,
+): PeerLinkState | undefined => peers[(member - self - 1 + memberCount) % memberCount]

@@ -2,16 +2,24 @@
  * One member of an ABD group. It is a replica (replica.ts), and it reads and writes for its clients
  * (operations.ts). It has no leader and no lease, and its safety does not depend on time.
  */
-import { failure } from '../../../chain/commands/refusals.ts'
+import { failure } from '../../../chain/commands/validation.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
-import type { AbdMessage, Reply } from './messages.ts'
-import { giveUp, onAck, onAnswer, onRead, onWrite, queryArrivals, takeArrivals } from './operations.ts'
-import { onQuery, onStore, releaseAcks } from './replica.ts'
-import { askAll, openRound, probe } from './rounds.ts'
-import { type Abd, type AbdEvent, has, type Outbox, peerOf } from './state.ts'
+import type { AbdMessage, AbdReply } from './messages.ts'
+import {
+  beginQueryRound,
+  failRound,
+  onAck,
+  onQueryAnswer,
+  onRead,
+  onWrite,
+  takeNewOperations,
+} from './operations.ts'
+import { onQuery, onStore, sendSyncedAcks } from './replica.ts'
+import { openRound, probeIdlePeers, sendToAllPeers } from './rounds.ts'
+import { type AbdEvent, type AbdState, hasMember, type Outbox, peerLinkAt } from './state.ts'
 
 /** Applies one event. It changes `abd` with its registers, calls `out`, and does nothing else. */
-export function step(abd: Abd, event: AbdEvent, out: Outbox): void {
+export function step(abd: AbdState, event: AbdEvent, out: Outbox): void {
   if (abd.refusal !== null) {
     if ('request' in event) out.reply(event.request, failure('NOT_SERVING', refusalText(abd)))
     return
@@ -29,7 +37,7 @@ export function step(abd: Abd, event: AbdEvent, out: Outbox): void {
     case 'durable':
       return onDurable(abd, out)
     case 'flush':
-      return queryArrivals(abd, out)
+      return beginQueryRound(abd, out)
     case 'tick':
       return onTick(abd, out)
     case 'peer-down':
@@ -41,7 +49,7 @@ export function step(abd: Abd, event: AbdEvent, out: Outbox): void {
   }
 }
 
-function onMessage(abd: Abd, from: number, message: AbdMessage, out: Outbox): void {
+function onMessage(abd: AbdState, from: number, message: AbdMessage, out: Outbox): void {
   switch (message.type) {
     case 'query':
       return onQuery(abd, from, message.stamp, message.items, out)
@@ -55,25 +63,26 @@ function onMessage(abd: Abd, from: number, message: AbdMessage, out: Outbox): vo
   }
 }
 
-function onReply(abd: Abd, from: number, reply: Reply, out: Outbox): void {
+function onReply(abd: AbdState, from: number, reply: AbdReply, out: Outbox): void {
   // Rounds are numbered from 1 after each restart, so an old reply could pass for one to a new round.
   // Mutant: abd-counts-old-reply
   if (reply.stamp.incarnation !== abd.incarnation) return
-  const peer = peerOf(abd, from)
+  const peer = peerLinkAt(abd, from)
   if (peer === undefined) return
   const wasFull = peer.isFull
   peer.onReply(reply, abd.nowMs)
   const round = abd.rounds.get(reply.stamp.round)
-  if (round?.phase === 'query' && reply.type === 'answer') onAnswer(abd, round, from, reply.registers, out)
+  if (round?.phase === 'query' && reply.type === 'answer')
+    onQueryAnswer(abd, round, from, reply.registers, out)
   if (round?.phase === 'store' && reply.type === 'ack') onAck(abd, round, from, out)
   if (wasFull && !peer.isFull) askWhereDue(abd, out)
 }
 
-function onDurable(abd: Abd, out: Outbox): void {
+function onDurable(abd: AbdState, out: Outbox): void {
   // A read that arrives from now on must see what was just synced, so it cannot share an older own answer.
   // Mutant: abd-shares-old-answer
   abd.arrivals.reads.clear()
-  releaseAcks(abd, out)
+  sendSyncedAcks(abd, out)
   for (const [round, syncPoint] of abd.ownAcks) {
     if (syncPoint > abd.registers.durable) break
     abd.ownAcks.delete(round)
@@ -81,32 +90,32 @@ function onDurable(abd: Abd, out: Outbox): void {
   }
 }
 
-function onTick(abd: Abd, out: Outbox): void {
+function onTick(abd: AbdState, out: Outbox): void {
   if (abd.rounds.size === 0) return
   for (const round of abd.rounds.values())
     if (abd.nowMs >= round.givesUpAtMs)
-      giveUp(abd, round, `no majority of the ${abd.memberCount} members has replied in time`, out)
+      failRound(abd, round, `no majority of the ${abd.memberCount} members has replied in time`, out)
   askWhereDue(abd, out)
-  probe(abd, out)
+  probeIdlePeers(abd, out)
 }
 
 /** Widens the queries that have waited too long, and sends the requests that were lost or had no room. */
-function askWhereDue(abd: Abd, out: Outbox): void {
-  for (const round of abd.rounds.values()) if (abd.nowMs >= round.widensAtMs) askAll(abd, round, out)
+function askWhereDue(abd: AbdState, out: Outbox): void {
+  for (const round of abd.rounds.values()) if (abd.nowMs >= round.widensAtMs) sendToAllPeers(abd, round, out)
 }
 
 /** Widens the queries that wait for this member at once. */
-function onPeerDown(abd: Abd, member: number, out: Outbox): void {
-  peerOf(abd, member)?.onDown()
+function onPeerDown(abd: AbdState, member: number, out: Outbox): void {
+  peerLinkAt(abd, member)?.onDown()
   for (const round of abd.rounds.values())
-    if (round.serials[member] !== 0 && !has(round.replied, member)) round.widensAtMs = 0
+    if (round.serials[member] !== 0 && !hasMember(round.replied, member)) round.widensAtMs = 0
   askWhereDue(abd, out)
 }
 
-function onStorageFailed(abd: Abd, reason: string, out: Outbox): void {
+function onStorageFailed(abd: AbdState, reason: string, out: Outbox): void {
   abd.refusal = `its disk has failed: ${reason}`
-  openRound(abd, 'query', takeArrivals(abd), abd.nowMs)
-  for (const round of abd.rounds.values()) giveUp(abd, round, refusalText(abd), out)
+  openRound(abd, 'query', takeNewOperations(abd), abd.nowMs)
+  for (const round of abd.rounds.values()) failRound(abd, round, refusalText(abd), out)
 }
 
-const refusalText = ({ refusal }: Abd): string => `this member takes no part, because ${refusal}`
+const refusalText = ({ refusal }: AbdState): string => `this member takes no part, because ${refusal}`

@@ -8,35 +8,36 @@
  * take effect one directly after the other.
  */
 import { type EvaluationContext, evaluate } from '../../../chain/commands/evaluate.ts'
-import { failure, refuseWriteFields } from '../../../chain/commands/refusals.ts'
+import { failure, validateWriteFields } from '../../../chain/commands/validation.ts'
 import type { Failure, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
 import { asMillis, type RequestId } from '../../../protocol/ids.ts'
-import { type Register, versionedOf, writtenResultOf } from '../../leaderless/register.ts'
+import { type Register, registerToVersioned, tagToWriteResult } from '../../leaderless/register.ts'
 import { type Tag, versionOfTag } from '../../leaderless/tag.ts'
-import { COUNTER_MAX, OVERHEAD_BYTES, RMWS_PER_ROUND_MAX, WRITE_STEP } from './limits.ts'
-import { batchFor, bytesOf } from './links.ts'
-import { answerAsMember, forgetUpdate, refuseClient, releaseReads } from './reads.ts'
+import { OVERHEAD_BYTES, RMWS_PER_ROUND_MAX, TAG_COUNTER_MAX, WRITE_COUNTER_STEP } from './limits.ts'
+import { invalidationBytes, pendingBatchFor } from './links.ts'
+import { answerOnceConfirmed, answerWaitingReads, refuseUnlessServing, releaseUpdateBytes } from './reads.ts'
 import {
   addBusyKey,
   type BusyKey,
-  type Hermes,
+  type HermesState,
+  type InvalidationRound,
   type Outbox,
-  type Round,
+  type PendingUpdate,
   takeWhile,
-  type Update,
 } from './state.ts'
 
-type Answer = Round['answers'][number]
+type Answer = InvalidationRound['answers'][number]
 
-export function onWrite(state: Hermes, request: RequestId, command: WriteCommand, out: Outbox): void {
-  const refusal = refuseClient(state) ?? refuseWriteFields(command, state.limits) ?? refuseOverload(state)
+export function onWrite(state: HermesState, request: RequestId, command: WriteCommand, out: Outbox): void {
+  const refusal =
+    refuseUnlessServing(state) ?? validateWriteFields(command, state.limits) ?? refuseOverload(state)
   if (refusal !== null) return out.reply(request, refusal)
   if (!('key' in command))
     return out.reply(request, failure('BAD_ARGUMENT', 'Hermes writes one key at a time'))
   const { key } = command
   const known = state.keys.get(key)
   const register = known?.register ?? state.registers.newest(key)
-  if (register.tag.counter >= COUNTER_MAX)
+  if (register.tag.counter >= TAG_COUNTER_MAX)
     return out.reply(request, failure('TOO_LARGE', 'the key has used up its versions; use another key'))
   const busy = known ?? addBusyKey(state, key, register)
   if (known === undefined) state.due.push(busy)
@@ -49,26 +50,26 @@ export function onWrite(state: Hermes, request: RequestId, command: WriteCommand
   queue.push({ request, command, bytes, aborts: 0 })
 }
 
-function refuseOverload({ updateCount, updateBytes, limits, self, chain }: Hermes): Failure | null {
+function refuseOverload({ updateCount, updateBytes, limits, self, chain }: HermesState): Failure | null {
   if (updateCount < limits.dirtyEntriesMax && updateBytes < limits.dirtyBytesMax) return null
   return failure('OVERLOADED', `${self}: ${updateCount} writes of ${chain} wait; try again later`)
 }
 
 /** Begins the rounds of the writes that have just arrived for valid keys. */
-export function beginDue(state: Hermes, out: Outbox): void {
+export function beginDueRounds(state: HermesState, out: Outbox): void {
   if (state.due.length === 0) return
   for (const busy of state.due.splice(0)) if (busy.isValid) beginNext(state, busy, out)
 }
 
 /** Makes a key valid, and serves what has waited for that. */
-export function validate(state: Hermes, busy: BusyKey, out: Outbox): void {
+export function markKeyValid(state: HermesState, busy: BusyKey, out: Outbox): void {
   busy.isValid = true
-  releaseReads(state, busy, out)
+  answerWaitingReads(state, busy, out)
   beginNext(state, busy, out)
 }
 
 /** Begins the next round of a valid key, or stops tracking the key if no update waits. */
-function beginNext(state: Hermes, busy: BusyKey, out: Outbox): void {
+function beginNext(state: HermesState, busy: BusyKey, out: Outbox): void {
   while (busy.isValid && busy.writes.length + busy.rmws.length > 0) {
     busy.hadRmws = busy.writes.length === 0 || (busy.rmws.length > 0 && !busy.hadRmws)
     if (busy.hadRmws) beginRmws(state, busy, out)
@@ -77,16 +78,16 @@ function beginNext(state: Hermes, busy: BusyKey, out: Outbox): void {
   if (busy.isValid) state.keys.delete(busy.key)
 }
 
-function beginWrites(state: Hermes, busy: BusyKey): void {
+function beginWrites(state: HermesState, busy: BusyKey): void {
   // Mutant: hermes-write-ties-with-rmw
-  const step = WRITE_STEP
+  const step = WRITE_COUNTER_STEP
   let { tag, value } = busy.register
   let counter = tag.counter + step
   const answers: Answer[] = []
   for (const update of busy.writes) {
     tag = ownTag(state, counter++)
     if (update.command.type === 'put') value = update.command.value
-    answers.push({ update, result: writtenResultOf(tag) })
+    answers.push({ update, result: tagToWriteResult(tag) })
   }
   busy.writes = []
   beginRound(state, busy, { tag, value, isRmw: false }, answers)
@@ -97,7 +98,7 @@ function beginWrites(state: Hermes, busy: BusyKey): void {
  * with the highest tag wins. So a round gets higher counters the more often it was aborted. Otherwise the
  * same busy member could win every time.
  */
-function beginRmws(state: Hermes, busy: BusyKey, out: Outbox): void {
+function beginRmws(state: HermesState, busy: BusyKey, out: Outbox): void {
   const updates = busy.rmws.splice(0, RMWS_PER_ROUND_MAX)
   const aborts = Math.min(updates[0]?.aborts ?? 0, RMWS_PER_ROUND_MAX - 1)
   let { register } = busy
@@ -112,14 +113,14 @@ function beginRmws(state: Hermes, busy: BusyKey, out: Outbox): void {
       counter++
     }
     // An update that changes nothing, such as one whose condition fails, is a read of the valid value.
-    if (register === busy.register) answerAsMember(state, update.request, result, update, out)
+    if (register === busy.register) answerOnceConfirmed(state, update.request, result, update, out)
     else answers.push({ update, result })
   }
   if (answers.length > 0) beginRound(state, busy, register, answers)
 }
 
-const contextOf = ({ limits }: Hermes, register: Register, tag: Tag): EvaluationContext => ({
-  newest: () => versionedOf(register),
+const contextOf = ({ limits }: HermesState, register: Register, tag: Tag): EvaluationContext => ({
+  newest: () => registerToVersioned(register),
   seq: versionOfTag(tag),
   wallMs: asMillis(0),
   limits,
@@ -134,13 +135,13 @@ const contextOf = ({ limits }: Hermes, register: Register, tag: Tag): Evaluation
  * forgotten its counters. The server's incarnation would not do: it can be dropped and join without a
  * restart.
  */
-function ownTag({ config, position }: Hermes, counter: number): Tag {
+function ownTag({ config, position }: HermesState, counter: number): Tag {
   // Mutant: hermes-tag-without-epoch
   const incarnation = config?.epoch ?? 0
   return { counter, incarnation, member: position }
 }
 
-function beginRound(state: Hermes, busy: BusyKey, register: Register, answers: readonly Answer[]): void {
+function beginRound(state: HermesState, busy: BusyKey, register: Register, answers: readonly Answer[]): void {
   state.registers.put(busy.key, register)
   busy.register = register
   busy.isValid = false
@@ -148,9 +149,9 @@ function beginRound(state: Hermes, busy: BusyKey, register: Register, answers: r
 }
 
 /** Opens a round for the newest register of an invalid key. Without answers, it is a replay (Hermes §3.4). */
-export function openRound(state: Hermes, busy: BusyKey, answers: readonly Answer[]): void {
+export function openRound(state: HermesState, busy: BusyKey, answers: readonly Answer[]): void {
   const { key, register } = busy
-  const round: Round = {
+  const round: InvalidationRound = {
     number: ++state.lastRound,
     key,
     register,
@@ -167,7 +168,7 @@ export function openRound(state: Hermes, busy: BusyKey, answers: readonly Answer
 }
 
 /** Queues a round for the peers and for the own disk. The INV does not wait for the own sync. */
-export function queueRound(state: Hermes, round: Round): void {
+export function queueRound(state: HermesState, round: InvalidationRound): void {
   // Mutant: hermes-answer-before-own-sync
   const syncPoint = state.registers.syncPoint
   state.unsent.push(round)
@@ -175,7 +176,7 @@ export function queueRound(state: Hermes, round: Round): void {
 }
 
 /** Counts this member's own ACK for each round that its log has synced. */
-export function acknowledgeOwn(state: Hermes, out: Outbox): void {
+export function countOwnAcks(state: HermesState, out: Outbox): void {
   if (state.unsynced.length === 0) return
   const { durable } = state.registers
   for (const { round } of takeWhile(state.unsynced, ({ syncPoint }) => syncPoint <= durable))
@@ -186,10 +187,10 @@ export function acknowledgeOwn(state: Hermes, out: Outbox): void {
  * Counts the ACK of the member with this bit, and ends the round once all have acknowledged. A write that was
  * overtaken succeeds, too: it took effect just before the higher one, and nobody ever reads it.
  */
-export function onAck(state: Hermes, round: Round, bit: number, out: Outbox): void {
+export function onAck(state: HermesState, round: InvalidationRound, bit: number, out: Outbox): void {
   round.acks |= bit
   if (round.acks >>> 0 !== 2 ** (state.peers.length + 1) - 1) return
-  succeed(state, round, out)
+  completeRound(state, round, out)
   const busy = state.keys.get(round.key)
   if (busy === undefined) return
   const isNewest = busy.round === round
@@ -200,8 +201,8 @@ export function onAck(state: Hermes, round: Round, bit: number, out: Outbox): vo
   }
   // Mutant: hermes-overtaken-write-validates
   if (!isNewest || round.isOvertaken) return
-  for (const peer of state.peers) batchFor(peer).vals.push(round)
-  validate(state, busy, out)
+  for (const peer of state.peers) pendingBatchFor(peer).vals.push(round)
+  markKeyValid(state, busy, out)
 }
 
 /**
@@ -213,26 +214,26 @@ export function onAck(state: Hermes, round: Round, bit: number, out: Outbox): vo
  * 3. n1 acknowledges y as an older write. n2 validates y, and a client reads it.
  * 4. The increment commits on top of x, although y was read after x had been written.
  */
-export function onOvertakenAck(state: Hermes, round: Round, bit: number, out: Outbox): void {
+export function onOvertakenAck(state: HermesState, round: InvalidationRound, bit: number, out: Outbox): void {
   // Mutant: hermes-ack-hides-higher-tag
   round.isOvertaken = true
   onAck(state, round, bit, out)
 }
 
 /** Ends a round, and answers its clients. */
-export function succeed(state: Hermes, round: Round, out: Outbox): void {
+export function completeRound(state: HermesState, round: InvalidationRound, out: Outbox): void {
   closeRound(state, round)
   for (const { update, result } of round.answers) answerUpdate(state, update, result, out)
   state.counters.writes += round.answers.length
 }
 
 export function answerUpdate(
-  state: Hermes,
-  update: Update,
+  state: HermesState,
+  update: PendingUpdate,
   result: WriteResult | Failure,
   out: Outbox,
 ): void {
-  forgetUpdate(state, update)
+  releaseUpdateBytes(state, update)
   out.reply(update.request, result)
 }
 
@@ -242,14 +243,14 @@ export function answerUpdate(
  * key is valid here, that is over, and the updates are evaluated again.
  */
 // Mutant: hermes-abort-is-told
-export function abort(state: Hermes, busy: BusyKey, round: Round, _out: Outbox): void {
+export function abortRound(state: HermesState, busy: BusyKey, round: InvalidationRound, _out: Outbox): void {
   closeRound(state, round)
   const updates = round.answers.map(({ update }) => update)
   for (const update of updates) update.aborts++
   busy.rmws.unshift(...updates)
 }
 
-export function closeRound(state: Hermes, round: Round): void {
+export function closeRound(state: HermesState, round: InvalidationRound): void {
   state.rounds.delete(round.number)
-  if (round.sentAtMs !== null) state.inFlightBytes -= bytesOf(round)
+  if (round.sentAtMs !== null) state.inFlightBytes -= invalidationBytes(round)
 }

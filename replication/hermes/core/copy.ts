@@ -5,10 +5,10 @@
  */
 import { invalidate } from './follower.ts'
 import type { CopyPage, CopyRequest } from './messages.ts'
-import { type Hermes, isReady, isServing, type Outbox, type Peer } from './state.ts'
+import { type HermesPeer, type HermesState, isReady, isServing, type Outbox } from './state.ts'
 
 /** Begins to copy into an empty store. */
-export function beginCopy(state: Hermes): void {
+export function beginStoreCopy(state: HermesState): void {
   // The store may hold a write of its earlier membership that never reached the others. They have gone on
   // without it, but its tag may be higher than theirs.
   // Mutant: hermes-joiner-keeps-store
@@ -18,7 +18,7 @@ export function beginCopy(state: Hermes): void {
 }
 
 /** Asks for the next page once the last one is synced, or again if the request or its answer was lost. */
-export function requestPage(state: Hermes, out: Outbox): void {
+export function requestPage(state: HermesState, out: Outbox): void {
   const { config, copy } = state
   if (state.phase !== 'copying' || config === null || !isReady(state)) return
   if (copy.asked !== null) {
@@ -33,7 +33,12 @@ export function requestPage(state: Hermes, out: Outbox): void {
   out.send(source.server, { type: 'copy-request', epoch: config.epoch, after: copy.after })
 }
 
-export function onCopyRequest(state: Hermes, peer: Peer, { epoch, after }: CopyRequest, out: Outbox): void {
+export function onCopyRequest(
+  state: HermesState,
+  peer: HermesPeer,
+  { epoch, after }: CopyRequest,
+  out: Outbox,
+): void {
   if (!isServing(state)) return // the new member asks again
   const page = state.registers.page(after, state.limits.snapshotPageBytes)
   const items = page.items.map(({ key, register }) => {
@@ -44,7 +49,7 @@ export function onCopyRequest(state: Hermes, peer: Peer, { epoch, after }: CopyR
   out.send(peer.server, { type: 'copy-page', epoch, after, items, next: page.next })
 }
 
-export function onCopyPage(state: Hermes, { epoch, after, items, next }: CopyPage, out: Outbox): void {
+export function onCopyPage(state: HermesState, { epoch, after, items, next }: CopyPage, out: Outbox): void {
   const { copy, registers } = state
   if (state.phase !== 'copying' || after !== copy.after) return
   for (const { key, register, isValid } of items) {

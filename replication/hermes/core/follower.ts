@@ -2,12 +2,12 @@
 import type { Key } from '../../../protocol/ids.ts'
 import type { Register } from '../../leaderless/register.ts'
 import { compareTags, sameTag } from '../../leaderless/tag.ts'
-import { abort, closeRound, succeed, validate } from './coordinator.ts'
-import { replyWhenSynced, sendInv } from './links.ts'
+import { abortRound, closeRound, completeRound, markKeyValid } from './coordinator.ts'
+import { replyWhenSynced, sendInvalidation } from './links.ts'
 import { type Invalidation, NO_ROUND, type Validation } from './messages.ts'
-import { addBusyKey, type BusyKey, type Hermes, type Outbox, type Peer } from './state.ts'
+import { addBusyKey, type BusyKey, type HermesPeer, type HermesState, type Outbox } from './state.ts'
 
-export function onInv(state: Hermes, peer: Peer, inv: Invalidation, out: Outbox): void {
+export function onInvalidation(state: HermesState, peer: HermesPeer, inv: Invalidation, out: Outbox): void {
   const { number, key, register } = inv
   if (state.registers.put(key, register)) {
     const busy = invalidate(state, key, register, out)
@@ -26,17 +26,24 @@ export function onInv(state: Hermes, peer: Peer, inv: Invalidation, out: Outbox)
   acknowledge(state, peer, number)
 }
 
-function acknowledge(state: Hermes, peer: Peer, number: number): void {
+function acknowledge(state: HermesState, peer: HermesPeer, number: number): void {
   // Mutant: hermes-ack-before-sync
   const syncPoint = state.registers.syncPoint
   replyWhenSynced(state, { type: 'ack', peer, number, syncPoint })
 }
 
-function onOlderInv(state: Hermes, peer: Peer, inv: Invalidation, own: Register, out: Outbox): void {
+function onOlderInv(
+  state: HermesState,
+  peer: HermesPeer,
+  inv: Invalidation,
+  own: Register,
+  out: Outbox,
+): void {
   // A read-modify-write must not commit, because the higher one may come from the same value. The INV of the
   // higher one aborts it.
   // Mutant: hermes-old-rmw-acked
-  if (inv.register.isRmw) return sendInv(state, peer, { number: NO_ROUND, key: inv.key, register: own }, out)
+  if (inv.register.isRmw)
+    return sendInvalidation(state, peer, { number: NO_ROUND, key: inv.key, register: own }, out)
   // This member does not store the older write. So its ACK vouches for the newer one, and waits for its sync.
   // Mutant: hermes-old-ack-before-sync
   const syncPoint = state.registers.syncPoint
@@ -44,7 +51,7 @@ function onOlderInv(state: Hermes, peer: Peer, inv: Invalidation, own: Register,
 }
 
 /** Makes a key invalid, because a register with a higher tag was just stored. */
-export function invalidate(state: Hermes, key: Key, register: Register, out: Outbox): BusyKey {
+export function invalidate(state: HermesState, key: Key, register: Register, out: Outbox): BusyKey {
   const busy = state.keys.get(key) ?? addBusyKey(state, key, register)
   const { round } = busy
   busy.register = register
@@ -54,15 +61,15 @@ export function invalidate(state: Hermes, key: Key, register: Register, out: Out
   busy.invalidSinceMs = state.nowMs
   // The own round of a plain write goes on. A replay has become needless.
   if (round?.answers.length === 0) closeRound(state, round)
-  else if (round?.register.isRmw) abort(state, busy, round, out)
+  else if (round?.register.isRmw) abortRound(state, busy, round, out)
   return busy
 }
 
-export function onVal(state: Hermes, { key, tag }: Validation, out: Outbox): void {
+export function onValidation(state: HermesState, { key, tag }: Validation, out: Outbox): void {
   const busy = state.keys.get(key)
   if (busy === undefined || busy.isValid || !sameTag(tag, busy.register.tag)) return
   // An own round for this tag has been finished by another member.
-  if (busy.round !== null) succeed(state, busy.round, out)
+  if (busy.round !== null) completeRound(state, busy.round, out)
   busy.round = null
-  validate(state, busy, out)
+  markKeyValid(state, busy, out)
 }

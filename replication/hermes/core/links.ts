@@ -9,16 +9,16 @@ import { NO_EPOCH, type ServerId } from '../../../protocol/ids.ts'
 import { OVERHEAD_BYTES } from './limits.ts'
 import type { Invalidation } from './messages.ts'
 import {
-  type Hermes,
-  type NextBatch,
+  type HermesPeer,
+  type HermesState,
+  type InvalidationRound,
   type Outbox,
-  type Peer,
-  type Reply,
-  type Round,
+  type PendingBatch,
+  type ReplyAwaitingSync,
   takeWhile,
 } from './state.ts'
 
-export const newPeer = (server: ServerId, position: number): Peer => ({
+export const newPeer = (server: ServerId, position: number): HermesPeer => ({
   server,
   bit: 1 << position,
   isHeard: false,
@@ -31,7 +31,7 @@ export const newPeer = (server: ServerId, position: number): Peer => ({
   next: null,
 })
 
-export const emptyBatch = (): NextBatch => ({
+export const emptyBatch = (): PendingBatch => ({
   vals: [],
   invs: [],
   acks: [],
@@ -42,76 +42,76 @@ export const emptyBatch = (): NextBatch => ({
 })
 
 /** Returns the batch that a peer gets at the end of this iteration. */
-export function batchFor(peer: Peer): NextBatch {
+export function pendingBatchFor(peer: HermesPeer): PendingBatch {
   peer.next ??= emptyBatch()
   return peer.next
 }
 
-export const bytesOf = ({ key, register }: Invalidation): number =>
+export const invalidationBytes = ({ key, register }: Invalidation): number =>
   OVERHEAD_BYTES + key.length + (register.value?.length ?? 0)
 
-export function sendInv(state: Hermes, peer: Peer, inv: Invalidation, out: Outbox): void {
-  const batch = batchFor(peer)
+export function sendInvalidation(state: HermesState, peer: HermesPeer, inv: Invalidation, out: Outbox): void {
+  const batch = pendingBatchFor(peer)
   batch.invs.push(inv)
-  batch.bytes += bytesOf(inv)
+  batch.bytes += invalidationBytes(inv)
   if (batch.bytes < state.limits.appendBytesMax) return
   sendBatch(state, peer.server, batch, out)
   peer.next = null
 }
 
 /** Sends a round's INV to the peers that have not acknowledged it. */
-export function sendRound(state: Hermes, round: Round, out: Outbox): void {
+export function sendRound(state: HermesState, round: InvalidationRound, out: Outbox): void {
   round.sentAtMs = state.nowMs
   round.sentAfterProbe = state.lastProbe
-  for (const peer of state.peers) if ((round.acks & peer.bit) === 0) sendInv(state, peer, round, out)
+  for (const peer of state.peers) if ((round.acks & peer.bit) === 0) sendInvalidation(state, peer, round, out)
 }
 
 /**
  * Sends the INVs that wait, as far as the limit on bytes in flight allows. In a new epoch they wait until all
  * peers have reached it, because a peer would drop them, and no round can end without it.
  */
-export function sendUnsent(state: Hermes, out: Outbox): void {
+export function sendWaitingInvalidations(state: HermesState, out: Outbox): void {
   if (state.unsent.length === 0 || !state.peers.every(({ isHeard }) => isHeard)) return
   let count = 0
   for (const round of state.unsent) {
     if (state.inFlightBytes >= state.limits.inFlightBytesMax) break
     count++
     if (!state.rounds.has(round.number)) continue
-    state.inFlightBytes += bytesOf(round)
+    state.inFlightBytes += invalidationBytes(round)
     sendRound(state, round, out)
   }
   state.unsent.splice(0, count)
 }
 
 /** Asks all peers for an echo. */
-export function sendProbe(state: Hermes): void {
+export function sendProbe(state: HermesState): void {
   state.lastProbe++
   for (const peer of state.peers) {
-    batchFor(peer).probe = state.lastProbe
+    pendingBatchFor(peer).probe = state.lastProbe
     peer.owesSinceMs ??= state.nowMs
   }
 }
 
 /** Echoes a peer's newest probe, behind the ACKs that wait for a sync. */
-export function echoProbe(state: Hermes, peer: Peer): void {
+export function echoProbe(state: HermesState, peer: HermesPeer): void {
   if (peer.isEchoWaiting) return
   peer.isEchoWaiting = true
   replyWhenSynced(state, { type: 'echo', peer, number: peer.probed, syncPoint: state.registers.syncPoint })
 }
 
-export function replyWhenSynced(state: Hermes, reply: Reply): void {
+export function replyWhenSynced(state: HermesState, reply: ReplyAwaitingSync): void {
   if (reply.syncPoint <= state.registers.durable) addReply(state, reply)
   else state.replies.push(reply)
 }
 
-export function releaseReplies(state: Hermes): void {
+export function sendSyncedReplies(state: HermesState): void {
   const { durable } = state.registers
   for (const reply of takeWhile(state.replies, ({ syncPoint }) => syncPoint <= durable))
     addReply(state, reply)
 }
 
-function addReply(state: Hermes, { type, peer, number }: Reply): void {
-  const batch = batchFor(peer)
+function addReply(state: HermesState, { type, peer, number }: ReplyAwaitingSync): void {
+  const batch = pendingBatchFor(peer)
   if (type === 'ack') batch.acks.push(number)
   else if (type === 'overtaken') batch.overtaken.push(number)
   else {
@@ -121,21 +121,21 @@ function addReply(state: Hermes, { type, peer, number }: Reply): void {
   }
 }
 
-export function sendBatches(state: Hermes, out: Outbox): void {
+export function sendBatches(state: HermesState, out: Outbox): void {
   for (const peer of state.peers) {
     if (peer.next !== null) sendBatch(state, peer.server, peer.next, out)
     peer.next = null
   }
 }
 
-export function sendBatch(state: Hermes, to: ServerId, batch: NextBatch, out: Outbox): void {
+export function sendBatch(state: HermesState, to: ServerId, batch: PendingBatch, out: Outbox): void {
   const { vals, invs, acks, overtaken, probe, echo } = batch
   const epoch = state.config?.epoch ?? NO_EPOCH
   const oldestOpen = oldestRound(state)?.number ?? state.lastRound + 1
   out.send(to, { type: 'batch', epoch, vals, invs, acks, overtaken, oldestOpen, probe, echo })
 }
 
-export function oldestRound({ rounds }: Hermes): Round | null {
+export function oldestRound({ rounds }: HermesState): InvalidationRound | null {
   for (const round of rounds.values()) return round
   return null
 }

@@ -3,47 +3,49 @@
  * is first the joiner, then a member that does not serve, and then one that does. The order of the members
  * means nothing here.
  */
-import { failure } from '../../../chain/commands/refusals.ts'
-import { describe } from '../../../chain/configuration.ts'
-import { type ChainConfig, memberOf, positionOf, servingMembers } from '../../../protocol/chain-config.ts'
+import { failure } from '../../../chain/commands/validation.ts'
+import { chainConfigSummary } from '../../../chain/configuration.ts'
+import { type ChainConfig, findMember, memberIndex, servingMembers } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
 import { answerUpdate } from './coordinator.ts'
-import { beginCopy } from './copy.ts'
+import { beginStoreCopy } from './copy.ts'
 import { MEMBERS_MAX } from './limits.ts'
 import { newPeer, sendProbe } from './links.ts'
 import { restartRounds, stalledPeer } from './repair.ts'
-import { type Hermes, isJoiner, isReady, type Outbox, selfMember, type Update } from './state.ts'
+import { type HermesState, isJoiner, isReady, type Outbox, type PendingUpdate, selfMember } from './state.ts'
 
-export function onConfig(state: Hermes, config: ChainConfig, out: Outbox): void {
+export function onConfig(state: HermesState, config: ChainConfig, out: Outbox): void {
   const before = state.config
   if (config.chain !== state.chain || config.epoch <= (before?.epoch ?? -1)) return
   state.config = config
   takePart(state, before, config, out)
-  out.note(`epoch ${config.epoch}: ${describe(config)}; this replica is ${roleOf(state)}`)
+  out.note(
+    `epoch ${config.epoch}: ${chainConfigSummary(config)}; this replica is ${describeHermesRole(state)}`,
+  )
   if (state.phase === 'out') return
   if (state.phase === 'serving') state.registers.setMemberEpoch(config.epoch)
-  state.position = positionOf(config, state.self)
+  state.position = memberIndex(config, state.self)
   state.peers = config.members.flatMap(({ server }, at) => (server === state.self ? [] : newPeer(server, at)))
   state.copy.asked = null
   restartRounds(state)
   sendProbe(state)
 }
 
-function takePart(state: Hermes, before: ChainConfig | null, config: ChainConfig, out: Outbox): void {
+function takePart(state: HermesState, before: ChainConfig | null, config: ChainConfig, out: Outbox): void {
   const member = selfMember(state)
-  if (member === null) return retire(state, 'is no longer a member', out)
+  if (member === null) return stopServing(state, 'is no longer a member', out)
   if (config.members.indexOf(member) >= MEMBERS_MAX) {
     out.note(`takes no part, because Hermes has at most ${MEMBERS_MAX} members`)
-    retire(state, 'is one member too many', out)
+    stopServing(state, 'is one member too many', out)
   } else if (!member.serving) {
     const isCopying = state.phase === 'copying' || state.phase === 'copied'
     if (isCopying && hasSurvivor(before, config)) return
-    retire(state, 'joins anew', out)
-    beginCopy(state)
+    stopServing(state, 'joins anew', out)
+    beginStoreCopy(state)
   } else if (state.phase === 'copied') state.phase = 'serving'
   else if (state.phase !== 'serving') {
     // Only an operator's reset makes a member serve while it copies. It then serves the part that it has.
-    retire(state, 'ends its copy', out)
+    stopServing(state, 'ends its copy', out)
     if (!mayServeOwnStore(state, config)) return
     state.phase = 'serving'
     state.registers.setMemberEpoch(config.epoch)
@@ -59,7 +61,7 @@ function takePart(state: Hermes, before: ChainConfig | null, config: ChainConfig
 const hasSurvivor = (before: ChainConfig | null, config: ChainConfig): boolean =>
   before !== null &&
   servingMembers(before).some(
-    ({ server, incarnation }) => memberOf(config, server)?.incarnation === incarnation,
+    ({ server, incarnation }) => findMember(config, server)?.incarnation === incarnation,
   )
 
 /**
@@ -67,15 +69,16 @@ const hasSurvivor = (before: ChainConfig | null, config: ChainConfig): boolean =
  * failed. It has synced every write that was answered or read. All that it has is then valid, because nobody
  * else has to acknowledge it. So validity is never stored.
  */
-const mayServeOwnStore = ({ registers }: Hermes, config: ChainConfig): boolean =>
+const mayServeOwnStore = ({ registers }: HermesState, config: ChainConfig): boolean =>
   servingMembers(config).length === 1 || registers.syncPoint === 0
 
 /** Stops taking part, and fails all requests. Only a write that never had a round certainly has no effect. */
-export function retire(state: Hermes, reason: string, out: Outbox): void {
+export function stopServing(state: HermesState, reason: string, out: Outbox): void {
   const message = `${state.self} ${reason} (${state.chain})`
   const refusal = failure('NOT_SERVING', message)
   const doubt = failure('CONNECTION_LOST', `${message}; the write may have happened`)
-  const fail = (update: Update) => answerUpdate(state, update, update.aborts > 0 ? doubt : refusal, out)
+  const fail = (update: PendingUpdate) =>
+    answerUpdate(state, update, update.aborts > 0 ? doubt : refusal, out)
   for (const { answers } of state.rounds.values())
     for (const { update } of answers) answerUpdate(state, update, doubt, out)
   for (const { reads, writes, rmws } of state.keys.values()) {
@@ -95,13 +98,13 @@ export function retire(state: Hermes, reason: string, out: Outbox): void {
   restartRounds(state)
 }
 
-export function roleOf(state: Hermes): string {
+export function describeHermesRole(state: HermesState): string {
   if (state.phase === 'out') return isJoiner(state) ? 'joining' : 'none'
   return state.phase === 'serving' ? 'member' : 'member, not serving yet'
 }
 
 /** Sends this member's report to the manager, if it has changed. */
-export function sendReport(state: Hermes, out: Outbox): void {
+export function sendReport(state: HermesState, out: Outbox): void {
   const { config, lastReport, self, incarnation } = state
   const said = reportedState(state)
   if (config === null || said === null) return
@@ -112,7 +115,7 @@ export function sendReport(state: Hermes, out: Outbox): void {
   out.report(state.lastReport)
 }
 
-function reportedState(state: Hermes): ReplicaReport['state'] | null {
+function reportedState(state: HermesState): ReplicaReport['state'] | null {
   // A copy is right only if all writes reach the new member meanwhile. So it asks to be a member at once.
   if (isJoiner(state)) return 'synced'
   const member = selfMember(state)

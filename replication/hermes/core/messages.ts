@@ -21,7 +21,7 @@ export interface Validation {
 }
 
 /** All that one member tells another in one iteration of the event loop. */
-export interface Batch {
+export interface HermesBatch {
   readonly type: 'batch'
   readonly epoch: Epoch
   readonly vals: readonly Validation[]
@@ -64,4 +64,4 @@ export interface CopyPage {
 /** The chain's message that passes a configuration on. A server stores it before its replica gets it. */
 export type ConfigMessage = Extract<ChainMessage, { type: 'config' }>
 
-export type HermesMessage = Batch | CopyRequest | CopyPage | ConfigMessage
+export type HermesMessage = HermesBatch | CopyRequest | CopyPage | ConfigMessage

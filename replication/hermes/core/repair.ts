@@ -1,11 +1,11 @@
 /** Recovers from lost messages and lost coordinators (Hermes §3.4). */
 import type { ServerId } from '../../../protocol/ids.ts'
 import { openRound, queueRound } from './coordinator.ts'
-import { oldestRound, sendInv, sendProbe } from './links.ts'
-import type { BusyKey, Hermes, Outbox, Peer } from './state.ts'
+import { oldestRound, sendInvalidation, sendProbe } from './links.ts'
+import type { BusyKey, HermesPeer, HermesState, Outbox } from './state.ts'
 
 /** Replays the keys whose VALs will not come, and sends a probe if anything else has waited too long. */
-export function repairOnTick(state: Hermes): void {
+export function repairOnTick(state: HermesState): void {
   const isOld = (sinceMs: number | null | undefined) =>
     state.nowMs - (sinceMs ?? state.nowMs) >= state.limits.retryMs
   let isStuck =
@@ -26,7 +26,7 @@ const isAbandoned = ({ coordinator, coordinatorRound }: BusyKey): boolean =>
   coordinator === null || coordinator.oldestOpen > coordinatorRound
 
 /** Repeats the INVs that were sent before a probe, and that the peer has not acknowledged before its echo. */
-export function onEcho(state: Hermes, peer: Peer, echo: number, out: Outbox): void {
+export function onProbeEcho(state: HermesState, peer: HermesPeer, echo: number, out: Outbox): void {
   peer.echoed = Math.max(peer.echoed, echo)
   peer.owesSinceMs = echo < state.lastProbe ? state.nowMs : null
   // An earlier echo may have caused a repetition that this one cannot know of.
@@ -35,7 +35,7 @@ export function onEcho(state: Hermes, peer: Peer, echo: number, out: Outbox): vo
     if (round.sentAtMs === null || round.sentAfterProbe >= echo) break
     if ((round.acks & peer.bit) !== 0) continue
     peer.repeatedAfterProbe = state.lastProbe
-    sendInv(state, peer, round, out)
+    sendInvalidation(state, peer, round, out)
   }
 }
 
@@ -46,7 +46,7 @@ export function onEcho(state: Hermes, peer: Peer, echo: number, out: Outbox): vo
  * 2. n2 acknowledges the INV of n1, and then takes that of n3.
  * 3. n3 is dropped. With the old ACK, n1 commits its append. Then n2 replays that of n3, which replaces it.
  */
-export function restartRounds(state: Hermes): void {
+export function restartRounds(state: HermesState): void {
   state.unsent = []
   state.unsynced = []
   state.replies = []
@@ -62,6 +62,6 @@ export function restartRounds(state: Hermes): void {
 }
 
 /** Returns a peer that has not echoed a probe for some seconds, or null. */
-export function stalledPeer({ peers, nowMs, limits }: Hermes): ServerId | null {
+export function stalledPeer({ peers, nowMs, limits }: HermesState): ServerId | null {
   return peers.find(({ owesSinceMs }) => nowMs - (owesSinceMs ?? nowMs) >= limits.stallMs)?.server ?? null
 }

@@ -5,8 +5,8 @@
  * Departs: the paper keeps its data in memory. Here a member syncs a write before it acknowledges it. The
  * paper's membership service is the chain's manager, with its epochs and leases.
  */
-import { CHAIN_LIMITS, type ChainLimits, checkLimits } from '../../../chain/limits.ts'
-import { type ChainConfig, type Member, memberOf } from '../../../protocol/chain-config.ts'
+import { CHAIN_LIMITS, type ChainLimits, checkChainLimits } from '../../../chain/limits.ts'
+import { type ChainConfig, findMember, type Member } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
 import type { Failure, ReadResult, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
 import {
@@ -34,7 +34,7 @@ export interface Outbox {
 }
 
 /** A client's write that has no answer yet. */
-export interface Update {
+export interface PendingUpdate {
   readonly request: RequestId
   readonly command: WriteCommand
   readonly bytes: number
@@ -43,9 +43,9 @@ export interface Update {
 }
 
 /** One INV that this member sends to all, and the ACKs for it. */
-export interface Round extends Invalidation, Validation {
+export interface InvalidationRound extends Invalidation, Validation {
   /** The updates that the round answers, each with its result. A replay has none. */
-  readonly answers: readonly { readonly update: Update; readonly result: WriteResult }[]
+  readonly answers: readonly { readonly update: PendingUpdate; readonly result: WriteResult }[]
   /** One bit for each member that has acknowledged in this epoch, by position. This member has one, too. */
   acks: number
   /** Whether a member had a higher tag when it acknowledged. */
@@ -62,7 +62,7 @@ export interface Round extends Invalidation, Validation {
  * - *valid*: `isValid`.
  * - *invalid*: not valid, and no `round`.
  * - *write* and *replay*: a `round` with and without answers.
- * - *invalid-write*: invalid, while an older round of the key is still in `Hermes.rounds`.
+ * - *invalid-write*: invalid, while an older round of the key is still in `HermesState.rounds`.
  */
 export interface BusyKey {
   readonly key: Key
@@ -70,22 +70,22 @@ export interface BusyKey {
   register: Register
   isValid: boolean
   /** This member's open round for `register`. */
-  round: Round | null
+  round: InvalidationRound | null
   /** The member whose round has made the key invalid, the number of that round, and when it arrived. */
-  coordinator: Peer | null
+  coordinator: HermesPeer | null
   coordinatorRound: number
   invalidSinceMs: Millis
   reads: RequestId[]
-  writes: Update[]
-  rmws: Update[]
+  writes: PendingUpdate[]
+  rmws: PendingUpdate[]
   /** Whether the last round had RMWs. If both kinds of updates wait, they take turns. */
   hadRmws: boolean
 }
 
 /** Another member, in one epoch. */
-export interface Peer {
+export interface HermesPeer {
   readonly server: ServerId
-  /** Its bit in `Round.acks`. */
+  /** Its bit in `InvalidationRound.acks`. */
   readonly bit: number
   /** Whether it is known to have reached this epoch. */
   isHeard: boolean
@@ -101,10 +101,10 @@ export interface Peer {
   probed: number
   isEchoWaiting: boolean
   /** What it gets in the next batch, or null if there is nothing to say. */
-  next: NextBatch | null
+  next: PendingBatch | null
 }
 
-export interface NextBatch {
+export interface PendingBatch {
   readonly vals: Validation[]
   readonly invs: Invalidation[]
   readonly acks: number[]
@@ -116,9 +116,9 @@ export interface NextBatch {
 }
 
 /** An answer to a peer that may leave once the log has synced the record `syncPoint`. */
-export interface Reply {
+export interface ReplyAwaitingSync {
   readonly type: 'ack' | 'overtaken' | 'echo'
-  readonly peer: Peer
+  readonly peer: HermesPeer
   /** The number of the round or the probe. */
   readonly number: number
   readonly syncPoint: number
@@ -130,17 +130,17 @@ export interface UnconfirmedAnswer {
   readonly result: ReadResult | WriteResult
   readonly probe: number
   /** Whether it answers a read-modify-write that has changed nothing. */
-  readonly update: Update | null
+  readonly update: PendingUpdate | null
 }
 
 /** How far a new member has copied the store. */
-export interface Copy {
+export interface StoreCopyProgress {
   after: Key | null
   /** The open request for the next page, or null. */
-  asked: { readonly source: Peer; readonly atMs: Millis; readonly afterProbe: number } | null
+  asked: { readonly source: HermesPeer; readonly atMs: Millis; readonly afterProbe: number } | null
 }
 
-export interface Hermes {
+export interface HermesState {
   readonly chain: ChainId
   readonly self: ServerId
   readonly limits: ChainLimits
@@ -162,26 +162,26 @@ export interface Hermes {
   phase: 'out' | 'copying' | 'copied' | 'serving'
   /** The record that must be synced before `copied` or `serving` counts, or the next page is requested. */
   readyAt: number
-  copy: Copy
+  copy: StoreCopyProgress
   /** This member's position in `config`. */
   position: number
-  peers: readonly Peer[]
+  peers: readonly HermesPeer[]
   lastReport: ReplicaReport | null
 
   readonly keys: ShortLivedMap<Key, BusyKey>
   /** The valid keys that have got writes in this iteration. */
   due: BusyKey[]
   /** The open rounds by number, oldest first. */
-  readonly rounds: ShortLivedMap<number, Round>
+  readonly rounds: ShortLivedMap<number, InvalidationRound>
   lastRound: number
   /** The rounds whose INVs wait to be sent, oldest first. Some may have ended. */
-  unsent: Round[]
+  unsent: InvalidationRound[]
   /** The size of the open rounds whose INVs were sent. */
   inFlightBytes: number
   /** The rounds that wait for this member's own sync, in the order of their sync points. */
-  unsynced: { readonly round: Round; readonly syncPoint: number }[]
+  unsynced: { readonly round: InvalidationRound; readonly syncPoint: number }[]
   /** The answers to peers that wait for a sync, in the order of their sync points. */
-  replies: Reply[]
+  replies: ReplyAwaitingSync[]
   lastProbe: number
   unconfirmed: UnconfirmedAnswer[]
 
@@ -199,10 +199,16 @@ export interface HermesOptions {
   readonly limits?: Partial<ChainLimits>
 }
 
-export const createHermes = ({ chain, self, incarnation, registers, limits }: HermesOptions): Hermes => ({
+export const createHermes = ({
   chain,
   self,
-  limits: checkLimits({ ...CHAIN_LIMITS, ...limits }),
+  incarnation,
+  registers,
+  limits,
+}: HermesOptions): HermesState => ({
+  chain,
+  self,
+  limits: checkChainLimits({ ...CHAIN_LIMITS, ...limits }),
   registers,
   incarnation,
   alive: true,
@@ -233,22 +239,22 @@ export const createHermes = ({ chain, self, incarnation, registers, limits }: He
 })
 
 /** Returns this run of the server in its configuration, or null if it is not a member. */
-export function selfMember({ config, self, incarnation, alive }: Hermes): Member | null {
-  const member = config === null || !alive ? null : memberOf(config, self)
+export function selfMember({ config, self, incarnation, alive }: HermesState): Member | null {
+  const member = config === null || !alive ? null : findMember(config, self)
   return member?.incarnation === incarnation ? member : null
 }
 
-export const isJoiner = ({ config, self, incarnation, alive }: Hermes): boolean =>
+export const isJoiner = ({ config, self, incarnation, alive }: HermesState): boolean =>
   alive && config?.joining?.server === self && config.joining.incarnation === incarnation
 
-export const isReady = ({ registers, readyAt }: Hermes): boolean => registers.durable >= readyAt
+export const isReady = ({ registers, readyAt }: HermesState): boolean => registers.durable >= readyAt
 
-export const isServing = (state: Hermes): boolean => state.phase === 'serving' && isReady(state)
+export const isServing = (state: HermesState): boolean => state.phase === 'serving' && isReady(state)
 
-export const hasLease = ({ nowMs, leaseUntil }: Hermes): boolean => nowMs < leaseUntil
+export const hasLease = ({ nowMs, leaseUntil }: HermesState): boolean => nowMs < leaseUntil
 
 /** Begins to track a valid key. */
-export function addBusyKey(state: Hermes, key: Key, register: Register): BusyKey {
+export function addBusyKey(state: HermesState, key: Key, register: Register): BusyKey {
   const busy: BusyKey = {
     key,
     register,

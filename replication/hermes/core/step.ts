@@ -2,23 +2,23 @@
 import { asMillis, NO_EPOCH, type ServerId } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 import type { ProtocolEvent } from '../../base-host.ts'
-import { acknowledgeOwn, beginDue, onAck, onOvertakenAck, onWrite } from './coordinator.ts'
+import { beginDueRounds, countOwnAcks, onAck, onOvertakenAck, onWrite } from './coordinator.ts'
 import { onCopyPage, onCopyRequest, requestPage } from './copy.ts'
-import { onInv, onVal } from './follower.ts'
+import { onInvalidation, onValidation } from './follower.ts'
 import {
-  batchFor,
   echoProbe,
   emptyBatch,
-  releaseReplies,
+  pendingBatchFor,
   sendBatch,
   sendBatches,
-  sendUnsent,
+  sendSyncedReplies,
+  sendWaitingInvalidations,
 } from './links.ts'
-import { onConfig, retire, sendReport } from './membership.ts'
-import type { Batch, HermesMessage } from './messages.ts'
-import { confirmAnswers, onRead } from './reads.ts'
-import { onEcho, repairOnTick } from './repair.ts'
-import type { Hermes, Outbox, Peer } from './state.ts'
+import { onConfig, sendReport, stopServing } from './membership.ts'
+import type { HermesBatch, HermesMessage } from './messages.ts'
+import { onRead, sendConfirmedAnswers } from './reads.ts'
+import { onProbeEcho, repairOnTick } from './repair.ts'
+import type { HermesPeer, HermesState, Outbox } from './state.ts'
 
 export type HermesEvent = ProtocolEvent<HermesMessage>
 
@@ -26,7 +26,7 @@ export type HermesEvent = ProtocolEvent<HermesMessage>
  * Handles one event. The same state and event always give the same effects. The caller logs what
  * `state.registers` has taken after a `flush`, and tells it of a sync before the `durable` event.
  */
-export function step(state: Hermes, event: HermesEvent, out: Outbox): void {
+export function step(state: HermesState, event: HermesEvent, out: Outbox): void {
   switch (event.type) {
     case 'clock':
       state.nowMs = event.nowMs
@@ -38,8 +38,8 @@ export function step(state: Hermes, event: HermesEvent, out: Outbox): void {
     case 'message':
       return onMessage(state, event.from, event.message, out)
     case 'durable':
-      releaseReplies(state)
-      return acknowledgeOwn(state, out)
+      sendSyncedReplies(state)
+      return countOwnAcks(state, out)
     case 'tick':
       return repairOnTick(state)
     case 'flush':
@@ -72,13 +72,13 @@ export function step(state: Hermes, event: HermesEvent, out: Outbox): void {
   }
 }
 
-function stop(state: Hermes, reason: string, out: Outbox): void {
+function stop(state: HermesState, reason: string, out: Outbox): void {
   state.alive = false
   state.leaseUntil = asMillis(0)
-  retire(state, reason, out)
+  stopServing(state, reason, out)
 }
 
-function onMessage(state: Hermes, from: ServerId, message: HermesMessage, out: Outbox): void {
+function onMessage(state: HermesState, from: ServerId, message: HermesMessage, out: Outbox): void {
   if (message.type === 'config') return onConfig(state, message.config, out)
   // Mutant: hermes-no-fence
   if (message.epoch !== (state.config?.epoch ?? NO_EPOCH)) return exchangeConfig(state, from, message, out)
@@ -86,7 +86,7 @@ function onMessage(state: Hermes, from: ServerId, message: HermesMessage, out: O
   if (peer === undefined) return
   if (!peer.isHeard) greet(state, peer)
   // The writes that have just arrived begin first, or the INVs of this message could make them wait.
-  beginDue(state, out)
+  beginDueRounds(state, out)
   switch (message.type) {
     case 'batch':
       return onBatch(state, peer, message, out)
@@ -103,23 +103,23 @@ function onMessage(state: Hermes, from: ServerId, message: HermesMessage, out: O
  * Answers a message of another epoch, which is dropped. A sender that is behind gets the configuration. One
  * that is ahead gets an empty batch, and so sends its own. That works while the coordinators are down.
  */
-function exchangeConfig(state: Hermes, from: ServerId, { epoch }: HermesMessage, out: Outbox): void {
+function exchangeConfig(state: HermesState, from: ServerId, { epoch }: HermesMessage, out: Outbox): void {
   const { config } = state
   if (config !== null && epoch < config.epoch) out.send(from, { type: 'config', epoch: config.epoch, config })
   else if (state.alive) sendBatch(state, from, emptyBatch(), out)
 }
 
 /** Repeats the newest probe to a peer that has just reached this epoch, and may have dropped it. */
-function greet(state: Hermes, peer: Peer): void {
+function greet(state: HermesState, peer: HermesPeer): void {
   peer.isHeard = true
-  batchFor(peer).probe = state.lastProbe
+  pendingBatchFor(peer).probe = state.lastProbe
 }
 
 /** Handles the VALs first, because the INV of a key's next write may be in the same batch. */
-function onBatch(state: Hermes, peer: Peer, batch: Batch, out: Outbox): void {
+function onBatch(state: HermesState, peer: HermesPeer, batch: HermesBatch, out: Outbox): void {
   peer.oldestOpen = batch.oldestOpen
-  for (const val of batch.vals) onVal(state, val, out)
-  for (const inv of batch.invs) onInv(state, peer, inv, out)
+  for (const val of batch.vals) onValidation(state, val, out)
+  for (const inv of batch.invs) onInvalidation(state, peer, inv, out)
   for (const number of batch.acks) {
     const round = state.rounds.get(number)
     if (round !== undefined) onAck(state, round, peer.bit, out)
@@ -130,17 +130,17 @@ function onBatch(state: Hermes, peer: Peer, batch: Batch, out: Outbox): void {
   }
   // An echo may wait behind much data on a narrow link. The peer is not stalled while it acknowledges that.
   if (batch.acks.length > 0 && peer.owesSinceMs !== null) peer.owesSinceMs = state.nowMs
-  if (batch.echo > 0) onEcho(state, peer, batch.echo, out)
+  if (batch.echo > 0) onProbeEcho(state, peer, batch.echo, out)
   if (batch.probe <= peer.probed) return
   peer.probed = batch.probe
   echoProbe(state, peer)
 }
 
-function flush(state: Hermes, out: Outbox): void {
-  beginDue(state, out)
-  acknowledgeOwn(state, out)
-  confirmAnswers(state, out)
-  sendUnsent(state, out)
+function flush(state: HermesState, out: Outbox): void {
+  beginDueRounds(state, out)
+  countOwnAcks(state, out)
+  sendConfirmedAnswers(state, out)
+  sendWaitingInvalidations(state, out)
   sendBatches(state, out)
   requestPage(state, out)
   sendReport(state, out)

@@ -26,7 +26,7 @@ const OWNER_BYTES_MAX = 512
 
 export const RECORD_HEADER_BYTES = 13
 /** A record that claims a longer payload is corrupt. */
-export const PAYLOAD_BYTES_MAX = 512 * 1024 * 1024
+export const RECORD_PAYLOAD_BYTES_MAX = 512 * 1024 * 1024
 
 const VOUCHES = 0x8000_0000
 const LENGTH = 0x7fff_ffff
@@ -109,11 +109,11 @@ function encodeLength(target: Buffer, offset: number, length: number, salt: numb
  * Sets the `vouches` bit of the encoded record at `offset`. The bit says that all earlier records are
  * durable. It is set after encoding, because that is known only when the record is written.
  */
-export function makeVouch(target: Buffer, offset: number, salt: number): void {
+export function markEarlierRecordsDurable(target: Buffer, offset: number, salt: number): void {
   encodeLength(target, offset, (target.readUInt32LE(offset) | VOUCHES) >>> 0, salt)
 }
 
-export const vouches = (bytes: Buffer, offset: number): boolean =>
+export const saysEarlierRecordsDurable = (bytes: Buffer, offset: number): boolean =>
   (bytes.readUInt32LE(offset) & VOUCHES) !== 0
 
 /** Returns the offset after the record at `offset`, or -1 if no valid record begins there. */
@@ -123,7 +123,7 @@ export function recordEnd(bytes: Buffer, offset: number, salt: number): number {
   if ((guarded ^ salt) >>> 0 !== bytes.readUInt32LE(offset + 4)) return -1
   const length = guarded & LENGTH
   const end = offset + RECORD_HEADER_BYTES + length
-  if (length > PAYLOAD_BYTES_MAX || end > bytes.length) return -1
+  if (length > RECORD_PAYLOAD_BYTES_MAX || end > bytes.length) return -1
   return crc32(bytes.subarray(offset + 12, end), salt) === bytes.readUInt32LE(offset + 8) ? end : -1
 }
 

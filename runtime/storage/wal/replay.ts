@@ -1,6 +1,12 @@
 import fs from 'node:fs'
 import { WalCorruptError } from './errors.ts'
-import { decodeSegmentHeader, nextValidRecord, RECORD_HEADER_BYTES, recordEnd, vouches } from './format.ts'
+import {
+  decodeSegmentHeader,
+  nextValidRecord,
+  RECORD_HEADER_BYTES,
+  recordEnd,
+  saysEarlierRecordsDurable,
+} from './format.ts'
 import { listSegments, type Segment } from './segments.ts'
 
 /** A record that was read from the log. The payload is a copy, which the caller may keep. */
@@ -106,7 +112,7 @@ function checkEnd(
     let isDamage = !hasUnwrittenSector(bytes, offset, next)
     let end = next
     for (let at = next; at !== -1 && !isDamage; at = nextValidRecord(bytes, { from: end, to }, salt)) {
-      isDamage = vouches(bytes, at)
+      isDamage = saysEarlierRecordsDurable(bytes, at)
       end = recordEnd(bytes, at, salt)
     }
     if (isDamage || end === bytes.length)

@@ -35,7 +35,7 @@ export interface OpenSegment extends Segment {
 }
 
 /** What is needed to create a segment. */
-export interface NewSegment {
+export interface NewSegmentOptions {
   readonly number: number
   readonly owner: string
   readonly firstPosition: number
@@ -78,7 +78,7 @@ export function listSegments(directory: string): { number: number; file: string 
  * Creates an empty segment. It gets its name only when its header and the directory are on the disk, so after
  * a power cut it is either whole or absent. The caller must have synced the previous segment.
  */
-export function createSegment(directory: string, options: NewSegment): OpenSegment {
+export function createSegment(directory: string, options: NewSegmentOptions): OpenSegment {
   const segment = beginSegment(directory, options)
   try {
     fs.fsyncSync(segment.fd)
@@ -92,12 +92,15 @@ export function createSegment(directory: string, options: NewSegment): OpenSegme
 }
 
 /** Creates a segment like `createSegment`, but does not block the event loop while it syncs. */
-export async function createSegmentAside(directory: string, options: NewSegment): Promise<OpenSegment> {
+export async function createSegmentAsync(
+  directory: string,
+  options: NewSegmentOptions,
+): Promise<OpenSegment> {
   const segment = beginSegment(directory, options)
   try {
     await fsync(segment.fd)
     fs.renameSync(`${segment.file}.tmp`, segment.file)
-    await syncDirectoryAside(directory)
+    await syncDirectoryAsync(directory)
   } catch (error) {
     fs.closeSync(segment.fd)
     throw error
@@ -106,7 +109,10 @@ export async function createSegmentAside(directory: string, options: NewSegment)
 }
 
 /** Writes the header of a segment to a temporary file. */
-function beginSegment(directory: string, { number, owner, firstPosition, salt }: NewSegment): OpenSegment {
+function beginSegment(
+  directory: string,
+  { number, owner, firstPosition, salt }: NewSegmentOptions,
+): OpenSegment {
   const file = join(directory, fileName(number))
   const header = encodeSegmentHeader({ owner, salt, firstPosition })
   const fd = fs.openSync(`${file}.tmp`, 'w')
@@ -131,7 +137,7 @@ export function reopenSegment(segment: Segment, validBytes: number): OpenSegment
   return { ...segment, fd, bytes: validBytes, reservedBytes: validBytes }
 }
 
-export const needsReserve = (segment: OpenSegment): boolean =>
+export const needsPreallocation = (segment: OpenSegment): boolean =>
   segment.reservedBytes - segment.bytes < RESERVE_BYTES
 
 /**
@@ -143,7 +149,7 @@ export const needsReserve = (segment: OpenSegment): boolean =>
  * The zeros are written in a pool thread, because a write that extends a file may block while the file system
  * commits its journal. Until this resolves, nothing may be written beyond `reservedBytes`.
  */
-export async function reserve(segment: OpenSegment): Promise<void> {
+export async function preallocate(segment: OpenSegment): Promise<void> {
   const from = Math.max(segment.reservedBytes, segment.bytes)
   try {
     segment.reservedBytes = from + (await write(segment.fd, ZEROS, from))
@@ -154,7 +160,7 @@ export async function reserve(segment: OpenSegment): Promise<void> {
 }
 
 /** Cuts the unused preallocated zeros off the end of a log file that will get no more records. */
-export function cutReserve(segment: OpenSegment): void {
+export function trimPreallocation(segment: OpenSegment): void {
   if (segment.reservedBytes <= segment.bytes) return
   fs.ftruncateSync(segment.fd, segment.bytes)
   segment.reservedBytes = segment.bytes
@@ -189,7 +195,7 @@ export function syncDirectory(directory: string): void {
 }
 
 /** Syncs a directory like `syncDirectory`, but does not block the event loop. */
-export async function syncDirectoryAside(directory: string): Promise<void> {
+export async function syncDirectoryAsync(directory: string): Promise<void> {
   const fd = fs.openSync(directory, 'r')
   try {
     await fsync(fd)

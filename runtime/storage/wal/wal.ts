@@ -4,22 +4,27 @@
 import fs from 'node:fs'
 import { promisify } from 'node:util'
 import { WalFailedError } from './errors.ts'
-import { encodeRecord, makeVouch, PAYLOAD_BYTES_MAX, RECORD_HEADER_BYTES } from './format.ts'
+import {
+  encodeRecord,
+  markEarlierRecordsDurable,
+  RECORD_HEADER_BYTES,
+  RECORD_PAYLOAD_BYTES_MAX,
+} from './format.ts'
 import { type LogEnd, replaySegments, type TornTail, type WalRecord } from './replay.ts'
 import {
   createSegment,
-  createSegmentAside,
-  cutReserve,
+  createSegmentAsync,
   deleteUnfinishedSegments,
-  type NewSegment,
-  needsReserve,
+  type NewSegmentOptions,
+  needsPreallocation,
   newSalt,
   type OpenSegment,
+  preallocate,
   reopenSegment,
-  reserve,
   type Segment,
   syncDirectory,
-  syncDirectoryAside,
+  syncDirectoryAsync,
+  trimPreallocation,
   writeFully,
 } from './segments.ts'
 
@@ -234,8 +239,8 @@ export class Wal {
   #encode(type: number, payload: Uint8Array, prefix: Uint8Array): void {
     if (this.#segment === null || this.#closed) throw new Error(`the log in ${this.#directory} is not open`)
     const payloadBytes = prefix.length + payload.length
-    if (payloadBytes > PAYLOAD_BYTES_MAX)
-      throw new RangeError(`a log record has at most ${PAYLOAD_BYTES_MAX} bytes`)
+    if (payloadBytes > RECORD_PAYLOAD_BYTES_MAX)
+      throw new RangeError(`a log record has at most ${RECORD_PAYLOAD_BYTES_MAX} bytes`)
     this.#appended++
     if (this.#failure !== null) return
     const bytes = RECORD_HEADER_BYTES + payloadBytes
@@ -303,7 +308,7 @@ export class Wal {
       }
       if (!dropped) return
       this.#dropping = this.#dropping
-        .then(() => syncDirectoryAside(this.#directory))
+        .then(() => syncDirectoryAsync(this.#directory))
         .catch((error) => this.#fail(error))
     } catch (error) {
       this.#fail(error)
@@ -323,7 +328,7 @@ export class Wal {
       await this.#dropping
       if (this.#timer !== null) clearInterval(this.#timer)
       if (this.#segment !== null) {
-        if (this.#failure === null) cutReserve(this.#segment)
+        if (this.#failure === null) trimPreallocation(this.#segment)
         fs.closeSync(this.#segment.fd)
       }
       this.#segment = null
@@ -395,7 +400,8 @@ export class Wal {
     let count = 0
     for (const chunk of this.#chunks) {
       if (count > 0 && segment.bytes >= this.#segmentBytesMax) break
-      if (count === 0 && this.#synced === this.#written) makeVouch(chunk.bytes, 0, segment.salt)
+      if (count === 0 && this.#synced === this.#written)
+        markEarlierRecordsDurable(chunk.bytes, 0, segment.salt)
       buffers.push(chunk.bytes.subarray(0, chunk.used))
       segment.bytes += chunk.used
       count++
@@ -428,8 +434,8 @@ export class Wal {
 
   /** Preallocates space with zeros, if the policy is `sync` and little space is left. */
   #reserveAhead(segment: OpenSegment): void {
-    if (this.#policy !== 'sync' || !needsReserve(segment)) return
-    this.#reserving ??= reserve(segment).finally(() => {
+    if (this.#policy !== 'sync' || !needsPreallocation(segment)) return
+    this.#reserving ??= preallocate(segment).finally(() => {
       this.#reserving = null
     })
   }
@@ -448,7 +454,7 @@ export class Wal {
   async #nextSegment(segment: OpenSegment): Promise<OpenSegment> {
     await this.#aside
     await this.#reserving
-    cutReserve(segment)
+    trimPreallocation(segment)
     await this.#sync(segment, 'the last time')
     return this.#segmentAfter(segment)
   }
@@ -464,7 +470,7 @@ export class Wal {
     while (this.#chunks.length > 0) this.#writeChunks(segment)
     this.#policy = this.#nextPolicy
     this.#setTimer()
-    cutReserve(segment)
+    trimPreallocation(segment)
     await this.#sync(segment, 'the last time')
     return this.#segmentAfter(segment)
   }
@@ -472,13 +478,13 @@ export class Wal {
   async #segmentAfter(segment: OpenSegment): Promise<OpenSegment> {
     const onEnded = this.#options.beginSync?.()
     try {
-      return this.#replace(segment, await createSegmentAside(this.#directory, this.#headerAfter(segment)))
+      return this.#replace(segment, await createSegmentAsync(this.#directory, this.#headerAfter(segment)))
     } finally {
       onEnded?.()
     }
   }
 
-  #headerAfter({ number, salt }: OpenSegment): NewSegment {
+  #headerAfter({ number, salt }: OpenSegment): NewSegmentOptions {
     return { owner: this.#options.owner, number: number + 1, firstPosition: this.#written + 1, salt }
   }
 

@@ -11,11 +11,11 @@ import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { asError } from '../../../runtime/as-error.ts'
-import { checkRoom, isDiskFull } from '../../../runtime/storage/disk-space.ts'
-import { syncDirectoryAside } from '../../../runtime/storage/wal/segments.ts'
+import { checkDiskHasRoom, isDiskFull } from '../../../runtime/storage/disk-space.ts'
+import { syncDirectoryAsync } from '../../../runtime/storage/wal/segments.ts'
 import type { CompactionStep } from '../durable-store.ts'
-import { DATA_FILE, fileBytesIn, fileOptions, LOCK_FILE } from './file-options.ts'
-import { type RunJob, runInWriter, withWriter } from './writer-thread.ts'
+import { DATA_FILE, fileOptions, LOCK_FILE, storeFileBytes } from './file-options.ts'
+import { runInWriter, type WriterJobRunner, withExclusiveWriter } from './writer-thread.ts'
 
 /** The store's side of a compaction. */
 export interface CompactedStore<Opened extends { close(): Promise<void> }> {
@@ -61,17 +61,17 @@ export async function compactFile<Opened extends { close(): Promise<void> }>(
   try {
     await fs.promises.rm(copyPath, { recursive: true, force: true })
     await runInWriter(async () => {
-      checkRoom(path)
+      checkDiskHasRoom(path)
       return { type: 'begin-copy', file, target: fileOptions(copyPath), stepBytes }
     })
     for (;;) {
       const begunMs = performance.now()
       const progress = await runInWriter(async () => ({ type: 'copy', file }))
-      store.beforeStep({ share: progress?.share ?? 0, copiedBytes: fileBytesIn(copyPath) })
+      store.beforeStep({ share: progress?.share ?? 0, copiedBytes: storeFileBytes(copyPath) })
       if (progress?.isComplete) break
       await sleep(Math.min(performance.now() - begunMs, PAUSE_MS_MAX))
     }
-    await withWriter((run) => replaceFile(store, run))
+    await withExclusiveWriter((run) => replaceFile(store, run))
   } catch (cause) {
     // If the disk fills up in the middle of a write, LMDB reports only a general I/O error.
     throw isDiskFull(path) ? new Error('the disk is full. Make room', { cause }) : cause
@@ -89,7 +89,7 @@ export async function compactFile<Opened extends { close(): Promise<void> }>(
  */
 async function replaceFile<Opened extends { close(): Promise<void> }>(
   store: CompactedStore<Opened>,
-  run: RunJob,
+  run: WriterJobRunner,
 ): Promise<void> {
   const { path } = store
   const [file, copyPath] = [fileOptions(path), copyPathOf(path)]
@@ -106,7 +106,7 @@ async function replaceFile<Opened extends { close(): Promise<void> }>(
   try {
     await run({ type: 'adopt-copy', file })
     await fs.promises.rename(join(copyPath, LOCK_FILE), join(path, LOCK_FILE))
-    await syncDirectoryAside(path)
+    await syncDirectoryAsync(path)
   } catch (error) {
     // A power cut may bring the old file back. So it stays whole, and no later batch may count as durable.
     store.onBroken(asError(error))

@@ -51,7 +51,7 @@ export interface FileCopy {
  * Begins a copy into an empty file. The writer thread is started from this function's source text, so the
  * function must not refer to anything else in this file.
  */
-export function beginCopy(source: RawFile, target: RawFile, stepBytes: number): FileCopy {
+export function beginFileCopy(source: RawFile, target: RawFile, stepBytes: number): FileCopy {
   /** The most that one step copies, as a multiple of `stepBytes`. */
   const STEPS_AT_ONCE_MAX = 16
   let cursor: { readonly database: number; readonly key: Buffer | null } = { database: 0, key: null }

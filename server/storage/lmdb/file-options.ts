@@ -24,5 +24,5 @@ export const fileOptions = (path: string) =>
   }) as const
 
 /** Returns the size of a file in a store's directory, or 0 if it does not exist. */
-export const fileBytesIn = (path: string, name = DATA_FILE): number =>
+export const storeFileBytes = (path: string, name = DATA_FILE): number =>
   fs.statSync(join(path, name), { throwIfNoEntry: false })?.size ?? 0

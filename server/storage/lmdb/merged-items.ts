@@ -3,7 +3,7 @@ import { NO_VALUE, scanStart } from '../../../chain/store/memory-store.ts'
 import { asKey, type Key } from '../../../protocol/ids.ts'
 import type { Row } from './ordered-table.ts'
 import type { OverlaidItem, Overlay } from './overlay.ts'
-import { itemIn } from './stored-items.ts'
+import { decodeItemRow } from './stored-items.ts'
 
 /**
  * Returns the overlays (sets of changes that are not in LMDB yet) that a read must check, newest first. If
@@ -76,7 +76,7 @@ function* newestVersions(
 
 /** Returns null for a deleted key. */
 function itemOf(key: Key, newest: OverlaidItem | Row, keysOnly: boolean): StoredItem | null {
-  if ('key' in newest) return itemIn(newest, keysOnly)
+  if ('key' in newest) return decodeItemRow(newest, keysOnly)
   const { value, version, expiresAtWallMs } = newest
   return value === null ? null : { key, value: keysOnly ? NO_VALUE : value, version, expiresAtWallMs }
 }

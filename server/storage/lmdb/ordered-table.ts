@@ -1,19 +1,19 @@
 import type { Database, RootDatabase, RootDatabaseOptions } from 'lmdb'
 import {
-  branchOf,
-  isLong,
-  markerOf,
+  hashKeySegment,
+  isLongKey,
+  KEY_SEGMENT_BYTES,
+  longKeyMarker,
   PHYSICAL_KEY_ENCODER,
   type PhysicalKey,
-  SEGMENT_BYTES,
 } from './physical-keys.ts'
-import type { DatabaseName, Marker, PreparedWrites } from './prepared-writes.ts'
+import type { DatabaseName, LongKeyMarker, PreparedWrites } from './prepared-writes.ts'
 
 /** A sub-database of byte strings. */
 export type BinaryDatabase = Database<Uint8Array, PhysicalKey>
 
 /** The library does not export this type by name. */
-export type Transaction = ReturnType<RootDatabase['useReadTransaction']>
+export type LmdbTransaction = ReturnType<RootDatabase['useReadTransaction']>
 
 type TableName = 'items' | 'expiries'
 
@@ -45,7 +45,7 @@ interface Level {
  */
 const UNCOPIED = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }
 
-export function openBinary(
+export function openBinaryDatabase(
   root: RootDatabase,
   name: DatabaseName,
   encoder?: typeof UNCOPIED,
@@ -69,13 +69,15 @@ export class OrderedTable {
 
   constructor(root: RootDatabase, name: TableName) {
     this.#name = name
-    this.#own = openBinary(root, name, UNCOPIED)
-    this.#tails = openBinary(root, 'tails', UNCOPIED)
+    this.#own = openBinaryDatabase(root, name, UNCOPIED)
+    this.#tails = openBinaryDatabase(root, 'tails', UNCOPIED)
   }
 
   /** Returns the value of a key. The next read reuses its memory. */
   get(key: string): Buffer | undefined {
-    return isLong(key) ? this.#tails.getBinaryFast(pathOf(this.#name, key).row) : this.#own.getBinaryFast(key)
+    return isLongKey(key)
+      ? this.#tails.getBinaryFast(pathOf(this.#name, key).row)
+      : this.#own.getBinaryFast(key)
   }
 
   /**
@@ -87,36 +89,36 @@ export class OrderedTable {
   }
 
   /** Yields everything from `start` in byte order, as it is now or as a transaction sees it. */
-  from(start: string, transaction?: Transaction): Generator<Row, void> {
+  from(start: string, transaction?: LmdbTransaction): Generator<Row, void> {
     return this.#rows({ before: '', branch: '' }, start, transaction)
   }
 
-  *#rows({ before, branch }: Level, start: string, transaction?: Transaction): Generator<Row, void> {
-    const first = branch + (isLong(start) ? markerOf(start) : start)
+  *#rows({ before, branch }: Level, start: string, transaction?: LmdbTransaction): Generator<Row, void> {
+    const first = branch + (isLongKey(start) ? longKeyMarker(start) : start)
     const range = { start: first, ...(transaction !== undefined && { transaction }) }
     for (const { key: row, value } of (branch === '' ? this.#own : this.#tails).getRange(range)) {
       if (!row.startsWith(branch)) return
       const rest = row.slice(branch.length)
-      if (!isLong(rest)) {
+      if (!isLongKey(rest)) {
         yield { key: before + rest, value: value as Buffer }
         continue
       }
-      const segment = rest.slice(0, SEGMENT_BYTES)
-      const below = { before: before + segment, branch: branchOf(branch || this.#name, segment) }
-      yield* this.#rows(below, start.startsWith(segment) ? start.slice(SEGMENT_BYTES) : '', transaction)
+      const segment = rest.slice(0, KEY_SEGMENT_BYTES)
+      const below = { before: before + segment, branch: hashKeySegment(branch || this.#name, segment) }
+      yield* this.#rows(below, start.startsWith(segment) ? start.slice(KEY_SEGMENT_BYTES) : '', transaction)
     }
   }
 
   /** Prepares a put. @returns the bytes that the caller must fill with the value. */
   static reserve(name: TableName, key: string, valueBytes: number, writes: PreparedWrites): Buffer {
-    if (!isLong(key)) return writes.reserve(name, key, valueBytes)
+    if (!isLongKey(key)) return writes.reserve(name, key, valueBytes)
     const { row, markers } = pathOf(name, key)
     for (const marker of markers) writes.updateMarker(marker)
     return writes.reserve('tails', row, valueBytes)
   }
 
   static remove(name: TableName, key: string, writes: PreparedWrites): void {
-    if (!isLong(key)) return writes.remove(name, key)
+    if (!isLongKey(key)) return writes.remove(name, key)
     const { row, markers } = pathOf(name, key)
     for (const marker of markers) writes.updateMarker(marker)
     writes.remove('tails', row)
@@ -128,14 +130,17 @@ export class OrderedTable {
  * segment is a row in the sub-database `tails`. Each earlier segment has a *marker*, a row that keeps the
  * key's place in the sort order (see `physical-keys.ts`).
  */
-function pathOf(name: TableName, key: string): { readonly row: PhysicalKey; readonly markers: Marker[] } {
-  const markers: Marker[] = []
+function pathOf(
+  name: TableName,
+  key: string,
+): { readonly row: PhysicalKey; readonly markers: LongKeyMarker[] } {
+  const markers: LongKeyMarker[] = []
   let [branch, rest] = ['', key]
-  while (isLong(rest)) {
-    const row = branch + markerOf(rest)
-    branch = branchOf(branch || name, rest.slice(0, SEGMENT_BYTES))
+  while (isLongKey(rest)) {
+    const row = branch + longKeyMarker(rest)
+    branch = hashKeySegment(branch || name, rest.slice(0, KEY_SEGMENT_BYTES))
     markers.push({ database: markers.length === 0 ? name : 'tails', row, branch })
-    rest = rest.slice(SEGMENT_BYTES)
+    rest = rest.slice(KEY_SEGMENT_BYTES)
   }
   return { row: branch + rest, markers }
 }

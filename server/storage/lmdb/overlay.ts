@@ -1,4 +1,4 @@
-import type { Due, SessionRecord, StoreMeta } from '../../../chain/store/clean-store.ts'
+import type { ExpiringKey, SessionRecord, StoreMeta } from '../../../chain/store/clean-store.ts'
 import { ExpiryIndex, OrderedKeys } from '../../../chain/store/memory-store.ts'
 import { asMillis, type Key, type Millis, type Seq, type SessionId } from '../../../protocol/ids.ts'
 
@@ -96,7 +96,7 @@ export class Overlay {
     return this.#keys.from(start)
   }
 
-  due(wallMs: Millis, from: Due): Generator<Due, void> {
+  due(wallMs: Millis, from: ExpiringKey): Generator<ExpiringKey, void> {
     return this.#expiries.until(wallMs, from)
   }
 }

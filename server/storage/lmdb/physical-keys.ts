@@ -15,7 +15,7 @@
  */
 import { createHash } from 'node:crypto'
 
-export const SEGMENT_BYTES = 1940
+export const KEY_SEGMENT_BYTES = 1940
 const FIRST_BYTE = 1
 
 /**
@@ -24,14 +24,14 @@ const FIRST_BYTE = 1
  */
 export type PhysicalKey = string
 
-export const isLong = (key: string) => key.length > SEGMENT_BYTES
+export const isLongKey = (key: string) => key.length > KEY_SEGMENT_BYTES
 
 /**
  * Returns the key of the marker row, which stands in for all long keys that begin with the same
- * `SEGMENT_BYTES` bytes. It is those bytes and a zero byte, so its length tells it apart from an ordinary
+ * `KEY_SEGMENT_BYTES` bytes. It is those bytes and a zero byte, so its length tells it apart from an ordinary
  * key.
  */
-export const markerOf = (key: string): string => `${key.slice(0, SEGMENT_BYTES)}\0`
+export const longKeyMarker = (key: string): string => `${key.slice(0, KEY_SEGMENT_BYTES)}\0`
 
 /**
  * Caches the last hash. Keys that are used together often share a prefix, and a comparison is cheaper than a
@@ -45,7 +45,7 @@ let lastHashed = { parent: '', segment: '', hash: '' }
  *
  * @param parent - the branch of the previous segment. For a first segment, it is the name of the database.
  */
-export function branchOf(parent: string, segment: string): string {
+export function hashKeySegment(parent: string, segment: string): string {
   if (lastHashed.segment !== segment || lastHashed.parent !== parent) {
     const hash = createHash('sha256').update(parent, 'latin1').update(segment, 'latin1').digest()
     lastHashed = { parent, segment, hash: hash.toString('latin1') }
@@ -54,7 +54,7 @@ export function branchOf(parent: string, segment: string): string {
 }
 
 /** Encodes a number from 0 to 2^53 as eight bytes that sort like the numbers. */
-export function orderedNumber(value: number): string {
+export function encodeOrderedNumber(value: number): string {
   const bytes = Buffer.allocUnsafe(8)
   bytes.writeDoubleBE(value)
   return bytes.toString('latin1')

@@ -8,7 +8,7 @@ export type DatabaseName = (typeof DATABASES)[number]
  * A row that stands in for all keys that are too long for LMDB and share the same beginning. It keeps their
  * place in the key order (see `physical-keys.ts`).
  */
-export interface Marker {
+export interface LongKeyMarker {
   readonly database: DatabaseName
   readonly row: PhysicalKey
   /**
@@ -22,7 +22,8 @@ const HEADER_BYTES = 7
 const REMOVAL = -1
 /**
  * A flag in the first byte of an encoded write. The other bits hold the number of the database. The flag says
- * that the write updates a *marker*: a row that stands in for keys that are too long for LMDB (see `Marker`).
+ * that the write updates a *marker*: a row that stands in for keys that are too long for LMDB (see
+ * `LongKeyMarker`).
  */
 const MARKER_FLAG = 0x80
 
@@ -41,7 +42,7 @@ export class PreparedWrites {
    * that stands in for one segment of keys that are too long for LMDB. In this map, the markers of a key are
    * in the order of its segments.
    */
-  readonly #markers = new Map<string, Marker>()
+  readonly #markers = new Map<string, LongKeyMarker>()
 
   put(database: DatabaseName, key: PhysicalKey, value: Uint8Array): void {
     this.reserve(database, key, value.length).set(value)
@@ -61,7 +62,7 @@ export class PreparedWrites {
    * Notes that a long key which this marker row stands for is put or removed. The marker is then created or
    * deleted as needed, at the end of the transaction.
    */
-  updateMarker(marker: Marker): void {
+  updateMarker(marker: LongKeyMarker): void {
     this.#markers.set(marker.branch, marker)
   }
 

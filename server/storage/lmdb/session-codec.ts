@@ -1,5 +1,5 @@
 import type { SessionRecord } from '../../../chain/store/clean-store.ts'
-import { OPERATORS } from '../../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
 import { readWriteResult, writeWriteResult } from '../../../protocol/codec/command-fields.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { FieldReader } from '../../../protocol/codec/fields.ts'
@@ -16,7 +16,7 @@ export function encodeSession(record: SessionRecord): Uint8Array {
     to.count(origin.answeredBelow)
     writeWriteResult(to, origin.result)
   })
-  if (record.owner !== OPERATORS) payload.text(record.owner)
+  if (record.owner !== OPERATOR_SESSION_OWNER) payload.text(record.owner)
   return payload.end()
 }
 
@@ -34,7 +34,7 @@ export function decodeSession(bytes: Uint8Array): SessionRecord {
     },
   }))
   // A session without an owner field belongs to the operators.
-  const owner = reader.done ? OPERATORS : reader.text()
+  const owner = reader.done ? OPERATOR_SESSION_OWNER : reader.text()
   reader.end()
   return { session, owner, lastSeq, origins }
 }

@@ -7,14 +7,14 @@ import type { SessionRecord } from '../../../chain/store/clean-store.ts'
 import { asMillis, type Key } from '../../../protocol/ids.ts'
 import { epoch, parseJsonOrThrow, type Schema, seq } from '../../../protocol/json.ts'
 import { asError } from '../../../runtime/as-error.ts'
-import { checkRoom } from '../../../runtime/storage/disk-space.ts'
+import { checkDiskHasRoom } from '../../../runtime/storage/disk-space.ts'
 import { FormatError } from '../../../runtime/storage/format-error.ts'
 import type { CompactableFile, CompactionStep, FileSize } from '../durable-store.ts'
 import { compactFile, deleteUnfinishedCopy, releaseSpace } from './compaction.ts'
-import { fileBytesIn, fileOptions, LOCK_FILE, PAGE_BYTES } from './file-options.ts'
-import { type BinaryDatabase, openBinary, type Row } from './ordered-table.ts'
+import { fileOptions, LOCK_FILE, PAGE_BYTES, storeFileBytes } from './file-options.ts'
+import { type BinaryDatabase, openBinaryDatabase, type Row } from './ordered-table.ts'
 import type { OverlaidItem, OverlayMeta, SealedOverlay } from './overlay.ts'
-import { orderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
+import { encodeOrderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
 import { DATABASES, PreparedWrites } from './prepared-writes.ts'
 import { decodeSession, encodeSession } from './session-codec.ts'
 import { StoredExpiries, StoredItems } from './stored-items.ts'
@@ -32,10 +32,10 @@ const STEP_BYTES = 2 * 1024 * 1024
 function openFile(path: string) {
   const root = open({ ...fileOptions(path), keyEncoder: PHYSICAL_KEY_ENCODER })
   try {
-    const state = openBinary(root, 'state')
+    const state = openBinaryDatabase(root, 'state')
     metaIn(state, path) // refuses another format before the other databases are opened
-    const sessions = openBinary(root, 'sessions')
-    const all = DATABASES.map((name) => openBinary(root, name))
+    const sessions = openBinaryDatabase(root, 'sessions')
+    const all = DATABASES.map((name) => openBinaryDatabase(root, name))
     return {
       root,
       sessions,
@@ -119,8 +119,8 @@ export class StoreFile implements CompactableFile {
     this.#path = path
     fs.mkdirSync(path, { recursive: true })
     deleteUnfinishedCopy(path)
-    const fileBytes = fileBytesIn(path)
-    if (fileBytes === 0 || fileBytesIn(path, LOCK_FILE) === 0) checkRoom(path)
+    const fileBytes = storeFileBytes(path)
+    if (fileBytes === 0 || storeFileBytes(path, LOCK_FILE) === 0) checkDiskHasRoom(path)
     if (fileBytes === 0) return
     this.#opened = openFile(path)
     this.#measure(fileBytes)
@@ -182,7 +182,7 @@ export class StoreFile implements CompactableFile {
     await runInWriter(async () => {
       if (this.#broken !== null) throw this.#broken
       const chunks = await prepared(batch, isUrgent)
-      if (!this.exists) checkRoom(this.#path)
+      if (!this.exists) checkDiskHasRoom(this.#path)
       return { type: 'write', file: fileOptions(this.#path), clears: batch.overlay.cleared, chunks }
     })
     this.#opened ??= openFile(this.#path)
@@ -191,7 +191,7 @@ export class StoreFile implements CompactableFile {
   }
 
   #measure(peakUsedBytes: number): void {
-    const fileBytes = fileBytesIn(this.#path)
+    const fileBytes = storeFileBytes(this.#path)
     const usedBytes = Math.min(this.#file.usedBytes(), fileBytes)
     this.size = { fileBytes, usedBytes, peakUsedBytes: Math.max(peakUsedBytes, usedBytes) }
   }
@@ -273,8 +273,8 @@ async function prepared({ overlay, meta, sessions }: SealedOverlay, isUrgent: ()
     await nextIteration()
   }
   for (const [session, record] of sessions) {
-    if (record === null) writes.remove('sessions', orderedNumber(session))
-    else writes.put('sessions', orderedNumber(session), encodeSession(record))
+    if (record === null) writes.remove('sessions', encodeOrderedNumber(session))
+    else writes.put('sessions', encodeOrderedNumber(session), encodeSession(record))
   }
   putMeta({ format: FORMAT, ...meta }, writes)
   return writes.end()

@@ -1,10 +1,10 @@
 import type { RootDatabase } from 'lmdb'
-import type { Due, StoredItem } from '../../../chain/store/clean-store.ts'
+import type { ExpiringKey, StoredItem } from '../../../chain/store/clean-store.ts'
 import { NO_VALUE } from '../../../chain/store/memory-store.ts'
-import type { Versioned } from '../../../protocol/commands.ts'
+import type { VersionedValue } from '../../../protocol/commands.ts'
 import { asKey, asMillis, asSeq, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
-import { OrderedTable, type Row, type Transaction } from './ordered-table.ts'
-import { ORDERED_NUMBER_BYTES, orderedNumber, readOrderedNumber } from './physical-keys.ts'
+import { type LmdbTransaction, OrderedTable, type Row } from './ordered-table.ts'
+import { encodeOrderedNumber, ORDERED_NUMBER_BYTES, readOrderedNumber } from './physical-keys.ts'
 import type { PreparedWrites } from './prepared-writes.ts'
 
 /** The size of the version and the expiry time, which precede the value in a row. */
@@ -21,7 +21,7 @@ export class StoredItems {
     this.#table = new OrderedTable(root, 'items')
   }
 
-  get(key: Key): Versioned | null {
+  get(key: Key): VersionedValue | null {
     const bytes = this.#table.get(key)
     if (bytes === undefined) return null
     return { value: valueIn(bytes), version: versionIn(bytes), expiresAtWallMs: expiryIn(bytes) }
@@ -38,12 +38,12 @@ export class StoredItems {
     return bytes === undefined ? null : { version: versionIn(bytes), expiresAtWallMs: expiryIn(bytes) }
   }
 
-  /** Yields all rows in byte order, beginning at the key `start`. `itemIn` decodes a row. */
-  from(start: Key, transaction?: Transaction): Generator<Row, void> {
+  /** Yields all rows in byte order, beginning at the key `start`. `decodeItemRow` decodes a row. */
+  from(start: Key, transaction?: LmdbTransaction): Generator<Row, void> {
     return this.#table.from(start, transaction)
   }
 
-  static put(key: Key, item: Versioned, writes: PreparedWrites): void {
+  static put(key: Key, item: VersionedValue, writes: PreparedWrites): void {
     const bytes = OrderedTable.reserve('items', key, STAMP_BYTES + item.value.length, writes)
     bytes.writeDoubleLE(item.version, 0)
     bytes.writeDoubleLE(item.expiresAtWallMs, 8)
@@ -64,16 +64,16 @@ export class StoredExpiries {
   }
 
   static put(key: Key, at: Millis, writes: PreparedWrites): void {
-    OrderedTable.reserve('expiries', orderedNumber(at) + key, 0, writes)
+    OrderedTable.reserve('expiries', encodeOrderedNumber(at) + key, 0, writes)
   }
 
   static remove(key: Key, at: Millis, writes: PreparedWrites): void {
-    OrderedTable.remove('expiries', orderedNumber(at) + key, writes)
+    OrderedTable.remove('expiries', encodeOrderedNumber(at) + key, writes)
   }
 
   /** Yields the keys that have expired at `wallMs`, in the order of their expiry, starting at `from`. */
-  *until(wallMs: Millis, from: Due): Generator<Due, void> {
-    for (const { key } of this.#table.from(orderedNumber(from.at) + from.key)) {
+  *until(wallMs: Millis, from: ExpiringKey): Generator<ExpiringKey, void> {
+    for (const { key } of this.#table.from(encodeOrderedNumber(from.at) + from.key)) {
       const at = asMillis(readOrderedNumber(key))
       if (at > wallMs) return
       yield { key: asKey(key.slice(ORDERED_NUMBER_BYTES)), at }
@@ -82,7 +82,7 @@ export class StoredExpiries {
 }
 
 /** Copies an item out of its row. */
-export const itemIn = ({ key, value }: Row, keysOnly: boolean): StoredItem => ({
+export const decodeItemRow = ({ key, value }: Row, keysOnly: boolean): StoredItem => ({
   key: asKey(key),
   value: keysOnly ? NO_VALUE : valueIn(value),
   version: versionIn(value),

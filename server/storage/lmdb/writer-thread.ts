@@ -12,7 +12,7 @@ import type * as Threads from 'node:worker_threads'
 import { Worker } from 'node:worker_threads'
 import type * as Lmdb from 'lmdb'
 import {
-  beginCopy,
+  beginFileCopy,
   type CopyProgress,
   type FileCopy,
   type RawDatabase,
@@ -44,7 +44,7 @@ type Job =
   | { readonly type: 'copy' | 'adopt-copy' | 'drop-copy'; readonly file: FileOptions }
 
 /** Runs a job in the thread. Only the job `copy` has a result. */
-export type RunJob = (job: Job) => Promise<CopyProgress | null>
+export type WriterJobRunner = (job: Job) => Promise<CopyProgress | null>
 
 interface WorkerData {
   readonly names: readonly string[]
@@ -69,10 +69,12 @@ export const isStoreWriting = (): boolean => openJobs > 0
  * resolves.
  */
 export const runInWriter = (prepare: () => Promise<Job>): Promise<CopyProgress | null> =>
-  withWriter(async (run) => run(await prepare()))
+  withExclusiveWriter(async (run) => run(await prepare()))
 
 /** Calls `work` after all earlier jobs have finished. Until it ends, the thread runs only its jobs. */
-export function withWriter<Result>(work: (run: RunJob) => Promise<Result>): Promise<Result> {
+export function withExclusiveWriter<Result>(
+  work: (run: WriterJobRunner) => Promise<Result>,
+): Promise<Result> {
   openJobs++
   const done = lastJob.then(() => work(handOver)).finally(() => openJobs--)
   lastJob = done.catch(() => {}) // the caller gets the error through `done`
@@ -94,7 +96,7 @@ function startWorker(): Worker {
   const lmdb = JSON.stringify(createRequire(import.meta.url).resolve('lmdb'))
   const parts = `require('node:worker_threads'), require(${lmdb}), require('node:os')`
   // Start the thread from a function's source text, so that a bundle needs no separate worker file.
-  const source = `(${serveJobs})(${parts}, ${writeChunks}, ${beginCopy})`
+  const source = `(${serveJobs})(${parts}, ${writeChunks}, ${beginFileCopy})`
   const workerData: WorkerData = { names: DATABASES, busy }
   process.on('exit', awaitJob)
   return new Worker(source, { eval: true, execArgv: [], workerData }).on('error', () => {
@@ -154,7 +156,7 @@ function serveJobs(
   lmdb: typeof Lmdb,
   os: typeof Os,
   write: typeof writeChunks,
-  copy: typeof beginCopy,
+  copy: typeof beginFileCopy,
 ): void {
   const port = threads.parentPort as Threads.MessagePort
   const { names, busy }: WorkerData = threads.workerData

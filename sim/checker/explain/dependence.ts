@@ -1,15 +1,15 @@
-import type { Facts } from './facts.ts'
+import type { OperationFacts } from './facts.ts'
 
 /**
  * Finds the operations that must be dropped together with a write when a history is shrunk. Dropping a write
  * that no operation can have observed is safe. Dropping an observed write would make the history fail for a
  * new reason, which would explain nothing.
  */
-export class Dependence {
-  readonly #facts: readonly Facts[]
+export class WriteDependencies {
+  readonly #facts: readonly OperationFacts[]
   readonly #keys = new Map<string, KeyUsers>()
 
-  constructor(facts: readonly Facts[]) {
+  constructor(facts: readonly OperationFacts[]) {
     this.#facts = facts
     for (const [i, { writes, shows, misses, vague }] of facts.entries()) {
       for (const { key, isAppend } of writes) if (isAppend) this.#usersOf(key).isAppended = true

@@ -1,15 +1,15 @@
 import type {
-  KvExpect,
   KvInput,
   KvOutput,
-  KvVersioned,
+  KvVersionedValue,
+  KvWriteCondition,
   Operation,
   RegisterInput,
   RegisterOutput,
 } from '../operations.ts'
 
 /** A key and its value. A null value means that the key is absent. */
-export interface Told {
+export interface KeyValueFact {
   readonly key: string
   readonly value: string | null
   readonly version?: number
@@ -19,7 +19,7 @@ export interface Told {
  * What an operation and its answer reveal about its keys, in a form common to all models. A history of a
  * single register is treated as one of the key ''.
  */
-export interface Facts {
+export interface OperationFacts {
   /** The operation changed nothing, so removing it cannot make a correct history incorrect. */
   readonly isRead: boolean
   /**
@@ -33,12 +33,12 @@ export interface Facts {
     readonly version?: number
   }[]
   /** Values that the operation found. Its answer either contains them or implies them. */
-  readonly shows: readonly Told[]
+  readonly shows: readonly KeyValueFact[]
   /**
    * Values that the operation is known not to have found, such as the expected value of a compare-and-set
    * that failed.
    */
-  readonly misses: readonly Told[]
+  readonly misses: readonly KeyValueFact[]
   /**
    * Keys that the answer depends on, although it does not show their values. A condition on a key's version
    * is an example.
@@ -46,13 +46,13 @@ export interface Facts {
   readonly vague: readonly string[]
 }
 
-const NOTHING: Facts = { isRead: false, writes: [], shows: [], misses: [], vague: [] }
+const NOTHING: OperationFacts = { isRead: false, writes: [], shows: [], misses: [], vague: [] }
 
 /**
  * Converts an operation on a single register into a key-value operation on the key ''. Values become text, so
  * 5 and "5" are the same value.
  */
-export function keyValueOf(operation: Operation): Operation<KvInput, KvOutput> {
+export function toKeyValueOperation(operation: Operation): Operation<KvInput, KvOutput> {
   const input = operation.input as KvInput | RegisterInput
   if (input.f !== 'read' && input.f !== 'write' && (input.f !== 'cas' || 'key' in input))
     return operation as Operation<KvInput, KvOutput>
@@ -72,8 +72,8 @@ export function keyValueOf(operation: Operation): Operation<KvInput, KvOutput> {
   )
 }
 
-export function factsOf(operation: Operation): Facts {
-  const { input, output } = keyValueOf(operation)
+export function extractOperationFacts(operation: Operation): OperationFacts {
+  const { input, output } = toKeyValueOperation(operation)
   const version = output?.version
   const tag = version === undefined ? {} : { version }
   switch (input.f) {
@@ -108,7 +108,7 @@ function casFacts(
   input: Extract<KvInput, { f: 'cas' }>,
   output: KvOutput | null,
   tag: { version?: number },
-): Facts {
+): OperationFacts {
   const { key, expect, value } = input
   if (output?.matched !== false)
     return { ...NOTHING, ...expected(key, expect), writes: [{ key, value, isAppend: false, ...tag }] }
@@ -122,7 +122,7 @@ function transactionFacts(
   input: Extract<KvInput, { f: 'txn' }>,
   output: KvOutput | null,
   tag: { version?: number },
-): Facts {
+): OperationFacts {
   const compares = input.compares.map(({ key, expect }) => expected(key, expect))
   const reads = toldOf(input.reads, output?.reads)
   if (output?.applied === false)
@@ -136,14 +136,17 @@ function transactionFacts(
   }
 }
 
-function expected(key: string, expect: KvExpect): Pick<Facts, 'shows' | 'vague'> {
+function expected(key: string, expect: KvWriteCondition): Pick<OperationFacts, 'shows' | 'vague'> {
   return 'version' in expect
     ? { shows: [], vague: [key] }
     : { shows: [{ key, value: expect.value }], vague: [] }
 }
 
 /** Pairs the keys with the values in an answer. A value is undefined if the answer does not include it. */
-const toldOf = (keys: readonly string[], found: readonly (KvVersioned | null | undefined)[] = []): Told[] =>
+const toldOf = (
+  keys: readonly string[],
+  found: readonly (KvVersionedValue | null | undefined)[] = [],
+): KeyValueFact[] =>
   keys.flatMap((key, i) => {
     const value = found[i]
     return value === undefined ? [] : [{ key, ...(value ?? { value: null }) }]

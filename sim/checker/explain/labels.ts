@@ -1,29 +1,29 @@
 import type {
-  KvExpect,
   KvInput,
   KvOutput,
-  KvVersioned,
+  KvVersionedValue,
+  KvWriteCondition,
   Operation,
   RegisterInput,
   RegisterOutput,
   ZnodeInput,
   ZnodeOutput,
 } from '../operations.ts'
-import { clip, valueText, visible } from './text.ts'
+import { escapeUnprintable, formatLabelValue, truncateText } from './text.ts'
 
 type Input = KvInput | RegisterInput | ZnodeInput
 
 /**
  * The short label of an operation in a chart: `get x → 1 (v7)`, `cas x 1→2 ✗`. `?` marks a missing answer.
  */
-export function labelOf(operation: Operation): string {
+export function operationLabel(operation: Operation): string {
   const input = operation.input as Input
   const output = operation.output
   switch (input.f) {
     case 'read':
       return 'path' in input ? znodeLabel(input, output) : `read → ${registerAnswer(output)}`
     case 'write':
-      return `write ${valueText(input.value)}${unanswered(output)}`
+      return `write ${formatLabelValue(input.value)}${unanswered(output)}`
     case 'get':
     case 'put':
     case 'append':
@@ -34,7 +34,7 @@ export function labelOf(operation: Operation): string {
       return keyValueLabel(input, output as KvOutput | null)
     case 'cas':
       if ('key' in input) return keyValueLabel(input, output as KvOutput | null)
-      return `cas ${valueText(input.expect)}→${valueText(input.value)}${outcome(output)}`
+      return `cas ${formatLabelValue(input.expect)}→${formatLabelValue(input.value)}${outcome(output)}`
     case 'create':
     case 'set':
     case 'remove':
@@ -42,7 +42,7 @@ export function labelOf(operation: Operation): string {
     case 'sync':
       return znodeLabel(input, output)
     default:
-      return clip(visible(JSON.stringify(operation.input) ?? 'unnamed'), 80)
+      return truncateText(escapeUnprintable(JSON.stringify(operation.input) ?? 'unnamed'), 80)
   }
 }
 
@@ -53,9 +53,9 @@ function keyValueLabel(input: KvInput, output: KvOutput | null): string {
     case 'get':
       return `get ${name(input.key)} → ${output === null ? '?' : versioned(answer.found ?? null)}`
     case 'put':
-      return `put ${name(input.key)}=${valueText(input.value)}${end}`
+      return `put ${name(input.key)}=${formatLabelValue(input.value)}${end}`
     case 'append':
-      return `append ${name(input.key)}+=${valueText(input.value)}${end}`
+      return `append ${name(input.key)}+=${formatLabelValue(input.value)}${end}`
     case 'delete':
       return `delete ${name(input.key)}${end}`
     case 'increment': {
@@ -63,7 +63,7 @@ function keyValueLabel(input: KvInput, output: KvOutput | null): string {
       return `increment ${name(input.key)} by ${input.by}${sum}${end}`
     }
     case 'cas':
-      return `cas ${name(input.key)} ${expectText(input.expect)}→${valueText(input.value)}${outcome(output)}${versionText(answer.version)}`
+      return `cas ${name(input.key)} ${expectText(input.expect)}→${formatLabelValue(input.value)}${outcome(output)}${versionText(answer.version)}`
     case 'multi-get':
       return `get ${keyList(input.keys, answer.values)}${output === null ? ' → ?' : ''}`
     case 'txn':
@@ -74,17 +74,21 @@ function keyValueLabel(input: KvInput, output: KvOutput | null): string {
 function transactionLabel(
   input: Extract<KvInput, { f: 'txn' }>,
   output: KvOutput | null,
-  reads: readonly (KvVersioned | null)[] | undefined,
+  reads: readonly (KvVersionedValue | null)[] | undefined,
 ): string {
   const parts = [
     input.compares
       .map(({ key, expect }) =>
-        'version' in expect ? `${name(key)}@v${expect.version}` : `${name(key)}=${valueText(expect.value)}`,
+        'version' in expect
+          ? `${name(key)}@v${expect.version}`
+          : `${name(key)}=${formatLabelValue(expect.value)}`,
       )
       .join(' '),
     input.reads.length === 0 ? '' : `read ${keyList(input.reads, reads)}`,
     input.writes
-      .map(({ key, value }) => (value === null ? `delete ${name(key)}` : `${name(key)}:=${valueText(value)}`))
+      .map(({ key, value }) =>
+        value === null ? `delete ${name(key)}` : `${name(key)}:=${formatLabelValue(value)}`,
+      )
       .join(' '),
   ]
   const [compares, ...actions] = parts
@@ -92,7 +96,7 @@ function transactionLabel(
   return `txn ${compares === '' ? '' : `if ${compares}: `}${payload}${outcome(output)}`
 }
 
-function keyList(keys: readonly string[], values: readonly (KvVersioned | null)[] | undefined): string {
+function keyList(keys: readonly string[], values: readonly (KvVersionedValue | null)[] | undefined): string {
   return keys
     .map((key, i) => (values === undefined ? name(key) : `${name(key)}→${versioned(values[i] ?? null)}`))
     .join(', ')
@@ -100,8 +104,8 @@ function keyList(keys: readonly string[], values: readonly (KvVersioned | null)[
 
 function znodeLabel(input: ZnodeInput, output: unknown): string {
   const answer = output as ZnodeOutput | null
-  const path = 'path' in input ? ` ${valueText(input.path)}` : ''
-  const data = 'data' in input ? `=${valueText(input.data)}` : ''
+  const path = 'path' in input ? ` ${formatLabelValue(input.path)}` : ''
+  const data = 'data' in input ? `=${formatLabelValue(input.data)}` : ''
   const guard = 'version' in input && input.version >= 0 ? ` @v${input.version}` : ''
   return `${input.f}${path}${data}${guard}${znodeAnswer(answer)}`
 }
@@ -110,14 +114,14 @@ function znodeAnswer(answer: ZnodeOutput | null): string {
   if (answer === null) return ' → ?'
   if (answer.error !== null) return ` ✗ ${answer.error}`
   if (answer.children !== undefined)
-    return ` → ${answer.children.map((child) => valueText(child)).join(', ') || 'none'}`
-  if (answer.data !== undefined) return ` → ${valueText(answer.data)}${versionText(answer.version)}`
+    return ` → ${answer.children.map((child) => formatLabelValue(child)).join(', ') || 'none'}`
+  if (answer.data !== undefined) return ` → ${formatLabelValue(answer.data)}${versionText(answer.version)}`
   return versionText(answer.version)
 }
 
 function registerAnswer(output: unknown): string {
   if (output === null) return '?'
-  return valueText((output as RegisterOutput).value ?? null)
+  return formatLabelValue((output as RegisterOutput).value ?? null)
 }
 
 /** Returns the part of a chart label that shows whether a conditional operation succeeded. */
@@ -127,16 +131,16 @@ function outcome(output: unknown): string {
   return (answer.matched ?? answer.applied) === false ? ' ✗' : ' ✓'
 }
 
-function expectText(expect: KvExpect): string {
-  return 'version' in expect ? `v${expect.version}` : valueText(expect.value)
+function expectText(expect: KvWriteCondition): string {
+  return 'version' in expect ? `v${expect.version}` : formatLabelValue(expect.value)
 }
 
 function unanswered(output: unknown): string {
   return output === null ? ' → ?' : ''
 }
 
-function versioned(found: KvVersioned | null): string {
-  return found === null ? 'absent' : `${valueText(found.value)}${versionText(found.version)}`
+function versioned(found: KvVersionedValue | null): string {
+  return found === null ? 'absent' : `${formatLabelValue(found.value)}${versionText(found.version)}`
 }
 
 function versionText(version: number | undefined): string {
@@ -144,5 +148,5 @@ function versionText(version: number | undefined): string {
 }
 
 function name(key: string): string {
-  return valueText(key, 24)
+  return formatLabelValue(key, 24)
 }

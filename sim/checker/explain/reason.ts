@@ -1,19 +1,19 @@
 import { isCompleted } from '../event-list.ts'
 import type { Operation } from '../operations.ts'
-import { type Facts, factsOf, type Told } from './facts.ts'
-import { labelOf } from './labels.ts'
-import { valueText } from './text.ts'
+import { extractOperationFacts, type KeyValueFact, type OperationFacts } from './facts.ts'
+import { operationLabel } from './labels.ts'
+import { formatLabelValue } from './text.ts'
 
 interface Known {
   readonly operation: Operation
-  readonly facts: Facts
+  readonly facts: OperationFacts
 }
 
 /**
  * Explains a failing history in words, if it shows a common kind of bug. Otherwise reports only that no order
  * explains the history.
  */
-export function reasonOf(
+export function explainViolation(
   part: readonly Operation[],
   smallest: readonly Operation[],
   initial: string | null,
@@ -40,12 +40,12 @@ export function reasonOf(
   )
 }
 
-const known = (operation: Operation): Known => ({ operation, facts: factsOf(operation) })
+const known = (operation: Operation): Known => ({ operation, facts: extractOperationFacts(operation) })
 const ended = (a: Operation, b: Operation) => a.return < b.call
 const time = (value: number) => String(Math.round(value * 1000) / 1000)
 /** Describes an operation without its answer. The callers add the answer in their own words. */
 const words = ({ operation }: Known) =>
-  `${labelOf(operation).split(' → ')[0]} (process ${operation.process}, ${times(operation)})`
+  `${operationLabel(operation).split(' → ')[0]} (process ${operation.process}, ${times(operation)})`
 const times = ({ call, return: end }: Operation) =>
   end === Number.POSITIVE_INFINITY ? `from ${time(call)}` : `${time(call)} to ${time(end)}`
 
@@ -53,7 +53,7 @@ const times = ({ call, return: end }: Operation) =>
  * Finds the operations that can have written this value. Returns null if that cannot be determined, because
  * the key has appends or writes of unknown values.
  */
-function writersOf(shown: Told, all: readonly Known[], except: Known): readonly Known[] | null {
+function writersOf(shown: KeyValueFact, all: readonly Known[], except: Known): readonly Known[] | null {
   const writes = all.flatMap((each) => each.facts.writes.filter(({ key }) => key === shown.key))
   if (writes.some(({ isAppend, value }) => isAppend || value === undefined)) return null
   return all.filter(
@@ -64,7 +64,7 @@ function writersOf(shown: Told, all: readonly Known[], except: Known): readonly 
 
 function nothingWrote(
   reader: Known,
-  shown: Told,
+  shown: KeyValueFact,
   all: readonly Known[],
   initial: string | null,
 ): string | null {
@@ -85,7 +85,7 @@ function nothingWrote(
  * Describes a stale read: its value was overwritten before the read began. The text names the overwriting
  * write.
  */
-function staleRead(reader: Known, shown: Told, few: readonly Known[]): string | null {
+function staleRead(reader: Known, shown: KeyValueFact, few: readonly Known[]): string | null {
   // `few` is the shrunk history. It includes the write of this value, because shrinking never drops a write
   // while it keeps a read of that write.
   const writers = writersOf(shown, few, reader)
@@ -106,7 +106,7 @@ function staleRead(reader: Known, shown: Told, few: readonly Known[]): string | 
  * Describes a read that misses an append. If a key is only appended to, a read must return what earlier reads
  * returned, followed by every other append that completed before the read.
  */
-function missedAppend(reader: Known, shown: Told, few: readonly Known[]): string | null {
+function missedAppend(reader: Known, shown: KeyValueFact, few: readonly Known[]): string | null {
   const value = shown.value ?? ''
   const earlier = few.filter(({ operation }) => ended(operation, reader.operation))
   const writes = few.flatMap(({ facts }) => facts.writes.filter(({ key }) => key === shown.key))
@@ -123,7 +123,7 @@ function missedAppend(reader: Known, shown: Told, few: readonly Known[]): string
 }
 
 /** Describes a read that returns an older state than an earlier read did. */
-function wentBack(reader: Known, shown: Told, few: readonly Known[]): string | null {
+function wentBack(reader: Known, shown: KeyValueFact, few: readonly Known[]): string | null {
   for (const earlier of few) {
     if (!ended(earlier.operation, reader.operation)) continue
     for (const before of earlier.facts.shows) {
@@ -141,8 +141,8 @@ function wentBack(reader: Known, shown: Told, few: readonly Known[]): string | n
 }
 
 /** Whether every write of the value `older` had ended before any write of the value `newer` began. */
-function isOrdered(few: readonly Known[], older: Told, newer: Told): boolean {
-  const wrote = (told: Told) =>
+function isOrdered(few: readonly Known[], older: KeyValueFact, newer: KeyValueFact): boolean {
+  const wrote = (told: KeyValueFact) =>
     few.filter(({ facts }) => facts.writes.some(({ key, value }) => key === told.key && value === told.value))
   const [before, after] = [wrote(older), wrote(newer)]
   return after.length > 0 && before.every((a) => after.every((b) => ended(a.operation, b.operation)))
@@ -224,5 +224,5 @@ function sameNumber(few: readonly Known[]): string | null {
   return null
 }
 
-const told = ({ value, version }: Told) =>
-  `${valueText(value)}${version === undefined ? '' : ` (version ${version})`}`
+const told = ({ value, version }: KeyValueFact) =>
+  `${formatLabelValue(value)}${version === undefined ? '' : ` (version ${version})`}`

@@ -6,8 +6,8 @@
  */
 import { isCompleted } from '../event-list.ts'
 import type { Operation } from '../operations.ts'
-import { Dependence } from './dependence.ts'
-import { factsOf } from './facts.ts'
+import { WriteDependencies } from './dependence.ts'
+import { extractOperationFacts } from './facts.ts'
 
 /**
  * Returns true if a history is proved not to be linearizable. Returns false if it is linearizable, or if the
@@ -18,7 +18,7 @@ type Fails = (operations: readonly Operation[]) => boolean
 /** Greatest number of smaller histories to try while shrinking. */
 const TRIES_MAX = 3000
 
-export function shrink(operations: readonly Operation[], fails: Fails): readonly Operation[] {
+export function shrinkHistory(operations: readonly Operation[], fails: Fails): readonly Operation[] {
   let tries = 0
   const test: Fails = (candidate) => ++tries <= TRIES_MAX && fails(candidate)
   const cut = shortestPrefix(operations, test)
@@ -53,12 +53,12 @@ function until(operations: readonly Operation[], end: number): readonly Operatio
     .map((operation) =>
       operation.return <= end ? operation : { ...operation, output: null, return: Number.POSITIVE_INFINITY },
     )
-    .filter((operation) => isCompleted(operation) || !factsOf(operation).isRead)
+    .filter((operation) => isCompleted(operation) || !extractOperationFacts(operation).isRead)
 }
 
 /** Drops large groups of operations first, then smaller ones, until no single operation can be dropped. */
 function withoutMost(operations: readonly Operation[], fails: Fails): readonly Operation[] {
-  const dependence = new Dependence(operations.map(factsOf))
+  const dependence = new WriteDependencies(operations.map(extractOperationFacts))
   let present = operations.map((_, i) => i)
   let size = Math.max(1, present.length >>> 1)
   for (;;) {

@@ -20,7 +20,7 @@ export function escapeHtml(text: string): string {
  * Formats a byte string for display: as text if it is UTF-8, otherwise as bytes. Control characters and
  * text-direction marks are escaped, and a backslash that looks like such an escape is doubled.
  */
-export function visible(bytes: string): string {
+export function escapeUnprintable(bytes: string): string {
   const text = decoded(bytes)
   const pattern = text === null ? /[\p{C}\x80-\xff]|\\(?=[xun])/gu : /[\p{C}\u2028\u2029]|\\(?=[xun])/gu
   return (text ?? bytes).replace(pattern, (found) => {
@@ -32,7 +32,7 @@ export function visible(bytes: string): string {
 }
 
 /** Truncates a text to `max` characters and marks the cut. Never splits a surrogate pair. */
-export function clip(text: string, max: number): string {
+export function truncateText(text: string, max: number): string {
   if (text.length <= max) return text
   const points = [...text.slice(0, max + 2)]
   return points.length <= max && text.length <= max + 1 ? text : `${points.slice(0, max - 1).join('')}…`
@@ -53,10 +53,10 @@ export function cutLongWords(text: string): string {
 }
 
 /** Formats a value for a label: bare if it looks like a word, otherwise quoted. */
-export function valueText(value: string | number | null, max = 40): string {
+export function formatLabelValue(value: string | number | null, max = 40): string {
   if (value === null) return 'absent'
   if (typeof value === 'number') return String(value)
-  const text = clip(visible(beginning(value, max)), max)
+  const text = truncateText(escapeUnprintable(beginning(value, max)), max)
   return /^[\p{L}\p{N}_.:/…-]+$/u.test(text) ? text : `“${text}”`
 }
 

@@ -1,8 +1,8 @@
 /** Reads EDN (https://github.com/edn-format/edn) as far as Jepsen uses it. */
-import { HistoryError, quote } from './history.ts'
+import { excerptForError, HistoryError } from './history.ts'
 
 /** A keyword (`:ok`) or a symbol: a name, as opposed to a string. */
-export class Word {
+export class EdnSymbol {
   readonly name: string
 
   constructor(name: string) {
@@ -14,25 +14,25 @@ export class Word {
  * A parsed EDN value. A number that JavaScript cannot hold exactly is kept as a string. Vectors, lists and
  * sets become arrays.
  */
-export type Edn = number | string | boolean | null | Word | readonly Edn[] | EdnMap
+export type EdnValue = number | string | boolean | null | EdnSymbol | readonly EdnValue[] | EdnMap
 /** A map. Only entries whose key is a keyword are kept. */
-export type EdnMap = ReadonlyMap<string, Edn>
+export type EdnMap = ReadonlyMap<string, EdnValue>
 
 interface Form {
   /** The number of the line in which this EDN value begins, counted from 1. */
   readonly line: number
-  readonly value: Edn
+  readonly value: EdnValue
 }
 
 /** The text ended in the middle of an EDN value, for example before a closing bracket. */
-export class UnfinishedForm extends HistoryError {}
+export class TruncatedEdnError extends HistoryError {}
 
 // Matches what the reader skips: whitespace, commas, comments and `#name` tags. `#{` begins a set and is not
 // skipped.
 const BLANK = /(?:[\s,]|;[^\n]*|#[a-zA-Z][\w./*+!?$%&=<>-]*)*/y
 const TOKEN = /#?[{[(]|[}\])]|"((?:[^"\\]|\\[\s\S])*)"|[^\s,;"{}[\]()]+/y
 const ENDS: Readonly<Record<string, string>> = { '{': '}', '#{': '}', '[': ']', '(': ')' }
-const CONSTANTS: ReadonlyMap<string, Edn> = new Map<string, Edn>([
+const CONSTANTS: ReadonlyMap<string, EdnValue> = new Map<string, EdnValue>([
   ['nil', null],
   ['true', true],
   ['false', false],
@@ -52,7 +52,7 @@ export class EdnReader {
   /**
    * Reads the next EDN value, or returns null at the end of the text.
    *
-   * @throws {HistoryError} the text is not valid EDN; `UnfinishedForm` if it ends too early.
+   * @throws {HistoryError} the text is not valid EDN; `TruncatedEdnError` if it ends too early.
    */
   next(): Form | null {
     return this.#form(this.#token())
@@ -82,7 +82,7 @@ export class EdnReader {
     return token
   }
 
-  #value([token, string]: RegExpExecArray): Edn {
+  #value([token, string]: RegExpExecArray): EdnValue {
     if (string !== undefined) return string.replace(/\\([\s\S])/g, (_, char: string) => ESCAPES[char] ?? char)
     const end = ENDS[token]
     if (end !== undefined) return this.#items(token, end)
@@ -91,11 +91,11 @@ export class EdnReader {
     if (/^[-+]?\d/.test(token)) return numberOf(token)
     if (/^[}\])]$/.test(token))
       throw new HistoryError({ line: this.#lineAt(this.#at) }, `${token} ends nothing`)
-    return new Word(token.replace(/^:/, ''))
+    return new EdnSymbol(token.replace(/^:/, ''))
   }
 
-  #items(start: string, end: string): Edn {
-    const items: Edn[] = []
+  #items(start: string, end: string): EdnValue {
+    const items: EdnValue[] = []
     for (;;) {
       const token = this.#token()
       if (token === null) throw this.#unfinished()
@@ -105,19 +105,19 @@ export class EdnReader {
     if (start !== '{') return items
     if (items.length % 2 !== 0)
       throw new HistoryError({ line: this.#lineAt(this.#at) }, 'a map has a key without a value')
-    const entries = new Map<string, Edn>()
+    const entries = new Map<string, EdnValue>()
     for (let i = 0; i < items.length; i += 2) {
       const key = items[i]
-      if (key instanceof Word) entries.set(key.name, items[i + 1] ?? null)
+      if (key instanceof EdnSymbol) entries.set(key.name, items[i + 1] ?? null)
     }
     return entries
   }
 
-  #unfinished(): UnfinishedForm {
+  #unfinished(): TruncatedEdnError {
     const line = this.#lineAt(this.#at)
-    return new UnfinishedForm(
+    return new TruncatedEdnError(
       { line },
-      `no whole EDN: ${quote(this.#text.split('\n', line)[line - 1] ?? '')}`,
+      `no whole EDN: ${excerptForError(this.#text.split('\n', line)[line - 1] ?? '')}`,
     )
   }
 

@@ -3,7 +3,7 @@ import type { ModelName, Operation } from '../operations.ts'
 type HistoryFormat = 'catenary' | 'jepsen' | 'edn'
 
 /** A history that was parsed from a file, ready for `check`. */
-export interface History {
+export interface ParsedHistory {
   readonly format: HistoryFormat
   readonly model: ModelName
   /** The value before the first operation, or null for none. */
@@ -40,14 +40,14 @@ export class HistoryError extends Error {
 }
 
 /** A line that is not empty. */
-export interface Line {
+export interface HistoryLine {
   readonly number: number
   readonly text: string
   /** The line is the last one of the file and has no line end. */
   readonly isUnfinished: boolean
 }
 
-export function linesOf(text: string): readonly Line[] {
+export function splitHistoryLines(text: string): readonly HistoryLine[] {
   const raw = text.split('\n')
   return raw
     .map((line, i) => ({
@@ -59,7 +59,7 @@ export function linesOf(text: string): readonly Line[] {
 }
 
 /** Shortens a piece of the history file, so that an error message can quote it. */
-export function quote(text: string): string {
+export function excerptForError(text: string): string {
   const shown = text.length > 60 ? `${text.slice(0, 57)}...` : text
   return JSON.stringify(shown)
 }

@@ -4,15 +4,15 @@
  * injected faults, are ignored.
  */
 import type { KvInput, KvOutput, RegisterInput, RegisterOutput } from '../operations.ts'
-import { type Edn, type EdnMap, EdnReader, UnfinishedForm, Word } from './edn-reader.ts'
-import { type History, HistoryError, type Line, quote } from './history.ts'
-import { type Answer, Pairing } from './pairing.ts'
+import { type EdnMap, EdnReader, EdnSymbol, type EdnValue, TruncatedEdnError } from './edn-reader.ts'
+import { excerptForError, HistoryError, type HistoryLine, type ParsedHistory } from './history.ts'
+import { CallAnswerMatcher, type OperationCompletion } from './pairing.ts'
 
 /**
  * What a read with the answer `nil` means. `absent`: the register was empty. `unknown`: the result of the
  * read is unknown, as Jepsen's checker Knossos assumes.
  */
-export type NilRead = 'absent' | 'unknown'
+export type NilReadMeaning = 'absent' | 'unknown'
 
 /** A call or an answer of one client, in the form that all formats share. */
 interface Event {
@@ -22,7 +22,7 @@ interface Event {
   readonly f: string
   /** The key, or null if the history has a single register. */
   readonly key: string | null
-  readonly value: Edn
+  readonly value: EdnValue
 }
 
 /**
@@ -32,11 +32,12 @@ interface Event {
 const OPERATION = /(?:^|\s)(\d+|:nemesis)\s+:(invoke|ok|fail|info)\s+:(\S+)(?:\s+(.*))?$/
 const CUT_OFF = /\s(?:\d+|:nemesis)(?:\s+:\w*)?$/
 
-export const isJepsenLog = (lines: readonly Line[]): boolean => lines.some(({ text }) => OPERATION.test(text))
+export const isJepsenLog = (lines: readonly HistoryLine[]): boolean =>
+  lines.some(({ text }) => OPERATION.test(text))
 export const isEdn = (line: string): boolean => /^\s*[{[(#;]/.test(line)
 
 /** Reads `history.txt` or a log. If it has no timestamps, line numbers are used as times. */
-export function readJepsenLog(lines: readonly Line[], nil: NilRead): History {
+export function readJepsenLog(lines: readonly HistoryLine[], nil: NilReadMeaning): ParsedHistory {
   const events: Event[] = []
   for (const { number, text } of lines) {
     const [, process, type = '', f = '', rest = ''] = OPERATION.exec(text) ?? []
@@ -53,7 +54,7 @@ export function readJepsenLog(lines: readonly Line[], nil: NilRead): History {
  * Reads `history.edn`: one map for each event, optionally inside a vector. If the maps have a `:key`, every
  * key starts with the value "".
  */
-export function readEdn(text: string, nil: NilRead): History {
+export function readEdn(text: string, nil: NilReadMeaning): ParsedHistory {
   const events: Event[] = []
   const reader = new EdnReader(text)
   let isTruncated = false
@@ -67,25 +68,25 @@ export function readEdn(text: string, nil: NilRead): History {
       if (event !== null) events.push(event)
     }
   } catch (error) {
-    if (!(error instanceof UnfinishedForm)) throw error
+    if (!(error instanceof TruncatedEdnError)) throw error
     isTruncated = true
   }
   return { ...historyOf(events, initial, nil), format: 'edn', isTruncated }
 }
 
 function eventOf(line: number, fields: EdnMap): Event | null {
-  const need = (name: string): Edn => {
+  const need = (name: string): EdnValue => {
     const value = fields.get(name)
     if (value === undefined) throw new HistoryError({ line, field: name }, 'is missing')
     return value
   }
   const word = (name: string): string => {
     const value = need(name)
-    if (value instanceof Word) return value.name
+    if (value instanceof EdnSymbol) return value.name
     throw new HistoryError({ line, field: name }, `${shown(value)} is no keyword`)
   }
   const process = need('process')
-  if (process instanceof Word) return null // an event of Jepsen's fault injector, not of a client
+  if (process instanceof EdnSymbol) return null // an event of Jepsen's fault injector, not of a client
   if (typeof process !== 'number')
     throw new HistoryError({ line, field: 'process' }, `${shown(process)} is no number`)
   const event = {
@@ -106,13 +107,13 @@ function eventOf(line: number, fields: EdnMap): Event | null {
 function withKey(event: Event): Event {
   const { f, value, line } = event
   if (!Array.isArray(value) || value.length !== 2) return event
-  const [key, own] = value as readonly Edn[]
+  const [key, own] = value as readonly EdnValue[]
   if (key === undefined || own === undefined || (f === 'cas' && !Array.isArray(own))) return event
   return { ...event, key: textOf(line, key), value: own }
 }
 
-function historyOf(events: readonly Event[], initial: string | null, nil: NilRead) {
-  const pairing = new Pairing('process')
+function historyOf(events: readonly Event[], initial: string | null, nil: NilReadMeaning) {
+  const pairing = new CallAnswerMatcher('process')
   const calls = events.filter(({ type }) => type === 'invoke')
   const isKeyed = calls.some(({ key }) => key !== null)
   let nilReads = 0
@@ -160,7 +161,7 @@ function inputOf({ line, f, key, value }: Event): KvInput | RegisterInput {
       if (key !== null) return { f: 'append', key, value: textOf(line, value) }
       break
     case 'cas': {
-      const [old, next] = Array.isArray(value) ? (value as readonly Edn[]) : []
+      const [old, next] = Array.isArray(value) ? (value as readonly EdnValue[]) : []
       if (old === undefined || next === undefined)
         throw new HistoryError({ line, field: 'value' }, `a cas has [old new], not ${shown(value)}`)
       const [expect, wanted] = [textOf(line, old), textOf(line, next)]
@@ -170,25 +171,25 @@ function inputOf({ line, f, key, value }: Event): KvInput | RegisterInput {
     }
   }
   const known = 'read, write, cas; with a key also get, put, append'
-  throw new HistoryError({ line, field: 'f' }, `${quote(f)} is none of ${known}`)
+  throw new HistoryError({ line, field: 'f' }, `${excerptForError(f)} is none of ${known}`)
 }
 
 /**
  * Converts a Jepsen event into an answer. An operation marked as failed is treated as if it had never
  * happened. That includes a failed compare-and-set, which does not prove that the register had another value.
  */
-function answerOf({ line, type, f, key, value }: Event, input: KvInput | RegisterInput): Answer {
+function answerOf({ line, type, f, key, value }: Event, input: KvInput | RegisterInput): OperationCompletion {
   if (FUNCTIONS[f] !== FUNCTIONS[input.f])
     throw new HistoryError(
       { line, field: 'f' },
-      `an answer to ${quote(f)}, but the process called ${quote(input.f)}`,
+      `an answer to ${excerptForError(f)}, but the process called ${excerptForError(input.f)}`,
     )
   if (key !== null && 'key' in input && key !== input.key)
     throw new HistoryError(
       { line, field: 'key' },
-      `${quote(key)}, but the process called ${quote(input.key)}`,
+      `${excerptForError(key)}, but the process called ${excerptForError(input.key)}`,
     )
-  const ok = (output: KvOutput | RegisterOutput): Answer => ({ type: 'ok', output })
+  const ok = (output: KvOutput | RegisterOutput): OperationCompletion => ({ type: 'ok', output })
   switch (type) {
     case 'ok': {
       if (input.f === 'cas') return ok({ matched: true })
@@ -200,21 +201,24 @@ function answerOf({ line, type, f, key, value }: Event, input: KvInput | Registe
     case 'info':
       return { type }
     default:
-      throw new HistoryError({ line, field: 'type' }, `${quote(type)} is none of invoke, ok, fail, info`)
+      throw new HistoryError(
+        { line, field: 'type' },
+        `${excerptForError(type)} is none of invoke, ok, fail, info`,
+      )
   }
 }
 
 /** Converts a value to text for comparison, so that the number 5 and the string "5" are equal. */
-function textOf(line: number, value: Edn): string {
+function textOf(line: number, value: EdnValue): string {
   if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean')
     return String(value)
-  if (value instanceof Word) return value.name
+  if (value instanceof EdnSymbol) return value.name
   throw new HistoryError({ line, field: 'value' }, `${shown(value)} is no value of a register`)
 }
 
-function shown(value: Edn): string {
+function shown(value: EdnValue): string {
   if (value === null) return 'nil'
-  if (value instanceof Word) return quote(value.name)
+  if (value instanceof EdnSymbol) return excerptForError(value.name)
   if (value instanceof Map) return 'a map'
-  return quote(typeof value === 'string' ? value : JSON.stringify(value))
+  return excerptForError(typeof value === 'string' ? value : JSON.stringify(value))
 }

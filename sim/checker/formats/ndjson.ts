@@ -1,52 +1,58 @@
 import * as v from 'valibot'
-import { byName, count } from '../../../protocol/json.ts'
-import { checked, FieldError, number, text, textOrNumber } from '../../fields.ts'
+import { count, recordSchema } from '../../../protocol/json.ts'
 import {
-  KV_ANSWERS,
-  kvInput,
-  REGISTER_ANSWERS,
+  FieldError,
+  finiteNumberSchema,
+  stringOrNumberSchema,
+  stringSchema,
+  validateFields,
+} from '../../field-schemas.ts'
+import {
+  KV_OUTPUT_SCHEMAS,
+  kvInputSchema,
+  REGISTER_OUTPUT_SCHEMAS,
   type RegisterInput,
-  registerInput,
-  ZNODE_ANSWERS,
+  registerInputSchema,
+  ZNODE_OUTPUT_SCHEMAS,
   type ZnodeInput,
-  znodeInput,
-} from '../calls.ts'
+  znodeInputSchema,
+} from '../operation-schemas.ts'
 import type { KvInput, ModelName } from '../operations.ts'
-import { type History, HistoryError, type Line, quote } from './history.ts'
-import { Pairing } from './pairing.ts'
+import { excerptForError, HistoryError, type HistoryLine, type ParsedHistory } from './history.ts'
+import { CallAnswerMatcher } from './pairing.ts'
 
 export const MODEL_NAMES: readonly ModelName[] = ['register', 'key-value', 'transactions', 'znodes']
 
 export const isNdjson = (line: string): boolean => /^\s*\{\s*("|\})/.test(line)
 
 const CALLS = {
-  register: { input: registerInput, answers: REGISTER_ANSWERS },
-  'key-value': { input: kvInput, answers: KV_ANSWERS },
-  transactions: { input: kvInput, answers: KV_ANSWERS },
-  znodes: { input: znodeInput, answers: ZNODE_ANSWERS },
+  register: { input: registerInputSchema, answers: REGISTER_OUTPUT_SCHEMAS },
+  'key-value': { input: kvInputSchema, answers: KV_OUTPUT_SCHEMAS },
+  transactions: { input: kvInputSchema, answers: KV_OUTPUT_SCHEMAS },
+  znodes: { input: znodeInputSchema, answers: ZNODE_OUTPUT_SCHEMAS },
 } as const
 
 const headerLine = v.object({
   format: v.literal('catenary-history', 'catenary-history'),
   version: v.literal(1, '1, the only version that is known here'),
   model: v.picklist(MODEL_NAMES),
-  initial: v.exactOptional(v.nullable(text)),
-  about: v.exactOptional(byName(textOrNumber)),
+  initial: v.exactOptional(v.nullable(stringSchema)),
+  about: v.exactOptional(recordSchema(stringOrNumberSchema)),
 })
-const common = { op: count, time: number }
+const common = { op: count, time: finiteNumberSchema }
 const event = v.variant('type', [
-  v.object({ type: v.literal('invoke'), ...common, process: text, input: v.unknown() }),
+  v.object({ type: v.literal('invoke'), ...common, process: stringSchema, input: v.unknown() }),
   v.object({ type: v.literal('ok'), ...common, output: v.unknown() }),
   v.object({ type: v.literal('fail'), ...common }),
   v.object({ type: v.literal('info'), ...common }),
 ])
 
 /** Reads our own format: a header, then one JSON object for each call and each answer. */
-export function readNdjson(lines: readonly Line[]): History {
+export function readNdjson(lines: readonly HistoryLine[]): ParsedHistory {
   const [first, ...rest] = lines
   if (first === undefined) throw new HistoryError({ line: 1 }, 'nothing is there')
-  const header = readLine(first, () => checked(headerLine, parsed(first)))
-  const pairing = new Pairing('op')
+  const header = readLine(first, () => validateFields(headerLine, parsed(first)))
+  const pairing = new CallAnswerMatcher('op')
   let isTruncated = false
   for (const line of rest) {
     let json: unknown
@@ -70,16 +76,16 @@ export function readNdjson(lines: readonly Line[]): History {
   }
 }
 
-function parsed(line: Line): unknown {
+function parsed(line: HistoryLine): unknown {
   try {
     return JSON.parse(line.text)
   } catch {
-    throw new HistoryError({ line: line.number }, `no JSON: ${quote(line.text)}`)
+    throw new HistoryError({ line: line.number }, `no JSON: ${excerptForError(line.text)}`)
   }
 }
 
 /** Runs a schema's parser, and adds the line number to its errors. */
-function readLine<Value>(line: Line, read: () => Value): Value {
+function readLine<Value>(line: HistoryLine, read: () => Value): Value {
   try {
     return read()
   } catch (error) {
@@ -89,11 +95,15 @@ function readLine<Value>(line: Line, read: () => Value): Value {
   }
 }
 
-function onEvent(pairing: Pairing, { number }: Line, json: unknown, model: ModelName): void {
-  const read = checked(event, json)
+function onEvent(pairing: CallAnswerMatcher, { number }: HistoryLine, json: unknown, model: ModelName): void {
+  const read = validateFields(event, json)
   const { op, time } = read
   if (read.type === 'invoke') {
-    const input = checked<RegisterInput | KvInput | ZnodeInput>(CALLS[model].input, read.input, 'input')
+    const input = validateFields<RegisterInput | KvInput | ZnodeInput>(
+      CALLS[model].input,
+      read.input,
+      'input',
+    )
     if (model === 'key-value' && (input.f === 'multi-get' || input.f === 'txn'))
       throw new FieldError(
         'input.f',
@@ -104,7 +114,11 @@ function onEvent(pairing: Pairing, { number }: Line, json: unknown, model: Model
   }
   const input = pairing.invocationOf(number, op).input as KvInput
   if (read.type !== 'ok') return pairing.answer(number, op, time, { type: read.type })
-  const output = checked((CALLS[model].answers as typeof KV_ANSWERS)[input.f], read.output, 'output')
+  const output = validateFields(
+    (CALLS[model].answers as typeof KV_OUTPUT_SCHEMAS)[input.f],
+    read.output,
+    'output',
+  )
   checkCount('values', output.values, input.f === 'multi-get' ? input.keys : [])
   // The answer of a transaction whose conditions failed need not list the values that it read.
   const isShort = output.applied === false && output.reads?.length === 0

@@ -3,7 +3,7 @@ import { HistoryError } from './history.ts'
 
 type Invocation = Pick<Operation, 'id' | 'process' | 'input' | 'call'>
 
-export type Answer =
+export type OperationCompletion =
   | { readonly type: 'ok'; readonly output: unknown }
   | { readonly type: Extract<HistoryEvent['type'], 'fail' | 'info'> }
 
@@ -11,7 +11,7 @@ export type Answer =
  * Pairs each call in a history file with its answer. A call without an answer, or with the answer `info`, has
  * an unknown outcome. A call with the answer `fail` did not happen and is left out.
  */
-export class Pairing {
+export class CallAnswerMatcher {
   readonly #open = new Map<string | number, { invocation: Invocation; line: number }>()
   readonly #answered = new Map<string | number, number>()
   readonly #operations: Operation[] = []
@@ -55,7 +55,7 @@ export class Pairing {
     throw new HistoryError({ line, field: this.#field }, `an answer to ${key}, which has ${what}`)
   }
 
-  answer(line: number, key: string | number, time: number, answer: Answer): void {
+  answer(line: number, key: string | number, time: number, answer: OperationCompletion): void {
     const invocation = this.invocationOf(line, key)
     if (time < invocation.call)
       throw new HistoryError({ line, field: 'time' }, `${time} is before its invoke at ${invocation.call}`)

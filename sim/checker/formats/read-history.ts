@@ -1,5 +1,5 @@
-import { type History, HistoryError, linesOf, quote } from './history.ts'
-import { isEdn, isJepsenLog, type NilRead, readEdn, readJepsenLog } from './jepsen.ts'
+import { excerptForError, HistoryError, type ParsedHistory, splitHistoryLines } from './history.ts'
+import { isEdn, isJepsenLog, type NilReadMeaning, readEdn, readJepsenLog } from './jepsen.ts'
 import { isNdjson, readNdjson } from './ndjson.ts'
 
 /**
@@ -13,9 +13,9 @@ import { isNdjson, readNdjson } from './ndjson.ts'
  * const { operations, model, initial } = readHistory(text)
  * const verdict = check(operations, { model, initial })
  */
-export function readHistory(text: string, nil: NilRead = 'absent'): History {
+export function readHistory(text: string, nil: NilReadMeaning = 'absent'): ParsedHistory {
   const whole = text.startsWith('\uFEFF') ? text.slice(1) : text
-  const lines = linesOf(whole)
+  const lines = splitHistoryLines(whole)
   const first = lines[0]
   if (first === undefined) throw new HistoryError({ line: 1 }, 'nothing is there')
   if (isNdjson(first.text)) return readNdjson(lines)
@@ -23,6 +23,6 @@ export function readHistory(text: string, nil: NilRead = 'absent'): History {
   if (isEdn(first.text)) return readEdn(whole, nil)
   throw new HistoryError(
     { line: first.number },
-    `no format that is known begins like this: ${quote(first.text)}`,
+    `no format that is known begins like this: ${excerptForError(first.text)}`,
   )
 }

@@ -1,11 +1,18 @@
-import type { KvInput, KvOutput, KvVersioned } from '../operations.ts'
-import { type Cell, canMiss, met, seen, written, writtenUnversioned } from './cell.ts'
+import type { KvInput, KvOutput, KvVersionedValue } from '../operations.ts'
+import {
+  canConditionFail,
+  type ModelKeyState,
+  stateAfterRead,
+  stateAfterUnversionedWrite,
+  stateAfterWrite,
+  stateIfConditionHeld,
+} from './key-state.ts'
 
 /** The state (value and version) of each key that one operation uses. */
-type Cells = ReadonlyMap<string, Cell>
+type Cells = ReadonlyMap<string, ModelKeyState>
 
 /** The keys that an operation reads or writes. */
-export function keysOf(input: KvInput): readonly string[] {
+export function operationKeys(input: KvInput): readonly string[] {
   if (input.f === 'multi-get') return input.keys
   if (input.f !== 'txn') return [input.key]
   const { compares, reads, writes } = input
@@ -28,19 +35,24 @@ export function stepKeyValue(
   const cell = cells.get(input.key)
   if (cell === undefined) return null
   const write: Write = (from, value, version) =>
-    isVersioned ? written(from, value, version) : writtenUnversioned(value)
+    isVersioned ? stateAfterWrite(from, value, version) : stateAfterUnversionedWrite(value)
   const next = stepCell(cell, input, output, write)
   return next === null ? null : next === cell ? cells : new Map([[input.key, next]])
 }
 
-type Write = (from: Cell, value: string | null, version: number | undefined) => Cell | null
+type Write = (from: ModelKeyState, value: string | null, version: number | undefined) => ModelKeyState | null
 type OneKeyInput = Exclude<KvInput, { f: 'multi-get' | 'txn' }>
 
-function stepCell(cell: Cell, input: OneKeyInput, output: KvOutput | null, write: Write): Cell | null {
+function stepCell(
+  cell: ModelKeyState,
+  input: OneKeyInput,
+  output: KvOutput | null,
+  write: Write,
+): ModelKeyState | null {
   const version = output?.version
   switch (input.f) {
     case 'get':
-      return output?.found === undefined ? cell : seen(cell, output.found)
+      return output?.found === undefined ? cell : stateAfterRead(cell, output.found)
     case 'put':
       return write(cell, input.value, version)
     case 'append':
@@ -55,10 +67,10 @@ function stepCell(cell: Cell, input: OneKeyInput, output: KvOutput | null, write
     }
     case 'cas': {
       if (output?.matched === false) {
-        const shown = output.current === undefined ? cell : seen(cell, output.current)
-        return shown !== null && canMiss(shown, input.expect) ? shown : null
+        const shown = output.current === undefined ? cell : stateAfterRead(cell, output.current)
+        return shown !== null && canConditionFail(shown, input.expect) ? shown : null
       }
-      const matching = met(cell, input.expect)
+      const matching = stateIfConditionHeld(cell, input.expect)
       return matching === null ? null : write(matching, input.value, version)
     }
   }
@@ -78,12 +90,12 @@ function stepTransaction(
     const seenCells = after
     const canFail = input.compares.some(({ key, expect }) => {
       const cell = seenCells.get(key)
-      return cell !== undefined && canMiss(cell, expect)
+      return cell !== undefined && canConditionFail(cell, expect)
     })
     return canFail ? after : null
   }
   for (const { key, expect } of input.compares) {
-    after = changed(after, key, (cell) => met(cell, expect))
+    after = changed(after, key, (cell) => stateIfConditionHeld(cell, expect))
     if (after === null) return null
   }
   // If a key is written several times, the last write wins. All writes get the transaction's version. Even if
@@ -93,8 +105,8 @@ function stepTransaction(
   const version = output?.version
   for (const [key, value] of writes) {
     after = changed(after, key, (cell) => {
-      if (!isVersioned) return writtenUnversioned(value)
-      return written(version === undefined ? { ...cell, version: newest } : cell, value, version)
+      if (!isVersioned) return stateAfterUnversionedWrite(value)
+      return stateAfterWrite(version === undefined ? { ...cell, version: newest } : cell, value, version)
     })
     if (after === null) return null
   }
@@ -104,19 +116,23 @@ function stepTransaction(
 function seenAll(
   cells: Cells,
   keys: readonly string[],
-  shown: readonly (KvVersioned | null)[],
+  shown: readonly (KvVersionedValue | null)[],
 ): Cells | null {
   let after: Cells | null = cells
   for (const [i, key] of keys.entries()) {
     const value = shown[i]
     if (value === undefined) continue // a transaction that was not applied may omit its reads
-    after = changed(after, key, (cell) => seen(cell, value))
+    after = changed(after, key, (cell) => stateAfterRead(cell, value))
     if (after === null) return null
   }
   return after
 }
 
-function changed(cells: Cells, key: string, change: (cell: Cell) => Cell | null): Cells | null {
+function changed(
+  cells: Cells,
+  key: string,
+  change: (cell: ModelKeyState) => ModelKeyState | null,
+): Cells | null {
   const cell = cells.get(key)
   const next = cell === undefined ? null : change(cell)
   if (next === null) return null

@@ -1,11 +1,11 @@
 import { Interner } from '../../interner.ts'
-import { factsOf, keyValueOf } from '../explain/facts.ts'
-import { IMPOSSIBLE, type Machine, StepCache } from '../machine.ts'
+import { extractOperationFacts, toKeyValueOperation } from '../explain/facts.ts'
+import { IMPOSSIBLE_STEP, type ModelStateMachine, StepCache } from '../machine.ts'
 import type { KvInput, KvOutput, Operation } from '../operations.ts'
-import { type Cell, cellPrint, cellWords } from './cell.ts'
-import { keysOf, stepKeyValue } from './key-value-step.ts'
-import type { Model, Part } from './model.ts'
-import { SeenValues } from './seen-values.ts'
+import { describeKeyState, keyStateFingerprint, type ModelKeyState } from './key-state.ts'
+import { operationKeys, stepKeyValue } from './key-value-step.ts'
+import type { HistoryPartition, SequentialModel } from './model.ts'
+import { ObservedValues } from './observed-values.ts'
 
 type KvOperation = Operation<KvInput, KvOutput>
 
@@ -13,13 +13,13 @@ type KvOperation = Operation<KvInput, KvOutput>
  * The model of a store with many keys, with or without versions. Two keys are checked separately unless
  * multi-key operations connect them.
  */
-export const keyValueModel: Model = {
+export const keyValueModel: SequentialModel = {
   partition: (operations) => partsOf(operations as readonly KvOperation[]),
-  machine: (operations, initial) => new KeyValueMachine(operations.map(keyValueOf), initial),
+  machine: (operations, initial) => new KeyValueMachine(operations.map(toKeyValueOperation), initial),
 }
 
 /** One value with the operations read, write and compare-and-set. */
-export const registerModel: Model = {
+export const registerModel: SequentialModel = {
   partition: (operations) => [{ name: 'all', operations }],
   machine: keyValueModel.machine,
 }
@@ -28,7 +28,7 @@ export const registerModel: Model = {
  * Splits a history into parts that can be checked independently. Operations that share a key, directly or
  * through other operations, are in the same part.
  */
-function partsOf(operations: readonly KvOperation[]): readonly Part[] {
+function partsOf(operations: readonly KvOperation[]): readonly HistoryPartition[] {
   const parents = new Map<string, string>()
   const rootOf = (key: string): string => {
     let root = key
@@ -41,7 +41,7 @@ function partsOf(operations: readonly KvOperation[]): readonly Part[] {
     return root
   }
   for (const { input } of operations) {
-    const [first = '', ...others] = keysOf(input)
+    const [first = '', ...others] = operationKeys(input)
     if (!parents.has(first)) parents.set(first, first)
     for (const other of others) {
       if (!parents.has(other)) parents.set(other, other)
@@ -50,7 +50,7 @@ function partsOf(operations: readonly KvOperation[]): readonly Part[] {
   }
   const parts = new Map<string, { keys: Set<string>; operations: KvOperation[] }>()
   for (const operation of operations) {
-    const keys = keysOf(operation.input)
+    const keys = operationKeys(operation.input)
     const root = rootOf(keys[0] ?? '')
     const part = parts.get(root) ?? { keys: new Set(), operations: [] }
     parts.set(root, part)
@@ -65,7 +65,7 @@ function partsOf(operations: readonly KvOperation[]): readonly Part[] {
 /**
  * The sequential model of a key-value store. A state has the value and version of each key, sorted by key.
  */
-class KeyValueMachine implements Machine {
+class KeyValueMachine implements ModelStateMachine {
   readonly start: number
   readonly step: (state: number, operation: number) => number
   readonly #operations: readonly KvOperation[]
@@ -75,18 +75,20 @@ class KeyValueMachine implements Machine {
   readonly #after: Int32Array
   readonly #isVersioned: boolean
   readonly #joinsKeys: boolean
-  readonly #seen: SeenValues
-  readonly #cells = new Interner<Cell>()
+  readonly #seen: ObservedValues
+  readonly #cells = new Interner<ModelKeyState>()
   readonly #states = new Interner<Int32Array>()
 
   constructor(operations: readonly KvOperation[], initial: string | null) {
     this.#operations = operations
-    this.#keys = [...new Set(operations.flatMap(({ input }) => keysOf(input)))].sort()
+    this.#keys = [...new Set(operations.flatMap(({ input }) => operationKeys(input)))].sort()
     const positions = new Map(this.#keys.map((key, i) => [key, i]))
-    this.#positions = operations.map(({ input }) => keysOf(input).map((key) => positions.get(key) ?? 0))
-    this.#reads = operations.map((operation) => factsOf(operation).isRead)
+    this.#positions = operations.map(({ input }) =>
+      operationKeys(input).map((key) => positions.get(key) ?? 0),
+    )
+    this.#reads = operations.map((operation) => extractOperationFacts(operation).isRead)
     this.#after = versionOrder(operations)
-    this.#seen = new SeenValues(operations)
+    this.#seen = new ObservedValues(operations)
     this.#joinsKeys = this.#positions.some((each) => each.length > 1)
     this.#isVersioned = operations.some(speaksOfVersions)
     const isExact = this.#isVersioned && initial === null
@@ -121,7 +123,7 @@ class KeyValueMachine implements Machine {
   describe(state: number): string {
     const cells = this.#states.value(state)
     const words = this.#keys.map((key, i) => {
-      const value = cellWords(this.#cells.value(cells[i] ?? 0))
+      const value = describeKeyState(this.#cells.value(cells[i] ?? 0))
       return key === '' ? `value ${value}` : `${key} = ${value}`
     })
     return words.join(', ')
@@ -130,13 +132,13 @@ class KeyValueMachine implements Machine {
   #step(state: number, index: number): number {
     const operation = this.#operations[index]
     const positions = this.#positions[index]
-    if (operation === undefined || positions === undefined) return IMPOSSIBLE
+    if (operation === undefined || positions === undefined) return IMPOSSIBLE_STEP
     const now = this.#states.value(state)
     const before = new Map(
       positions.map((position) => [this.#keys[position] ?? '', this.#cells.value(now[position] ?? 0)]),
     )
     const after = stepKeyValue(before, operation.input, operation.output, this.#isVersioned)
-    if (after === null) return IMPOSSIBLE
+    if (after === null) return IMPOSSIBLE_STEP
     if (after === before) return state
     const next = now.slice()
     for (const position of positions) {
@@ -147,13 +149,13 @@ class KeyValueMachine implements Machine {
     return this.#stateId(next)
   }
 
-  #told(key: string, cell: Cell): Cell {
+  #told(key: string, cell: ModelKeyState): ModelKeyState {
     const value = cell.value === null ? null : this.#seen.told(key, cell.value)
     return value === cell.value ? cell : { ...cell, value }
   }
 
-  #cellId(cell: Cell): number {
-    return this.#cells.id(cellPrint(cell), cell)
+  #cellId(cell: ModelKeyState): number {
+    return this.#cells.id(keyStateFingerprint(cell), cell)
   }
 
   #stateId(cells: Int32Array): number {
@@ -169,9 +171,9 @@ class KeyValueMachine implements Machine {
 function versionOrder(operations: readonly KvOperation[]): Int32Array {
   const chains = new Map<string, { operation: number; version: number; isRead: boolean; call: number }[]>()
   for (const [i, operation] of operations.entries()) {
-    const { isRead, shows, writes } = factsOf(operation)
+    const { isRead, shows, writes } = extractOperationFacts(operation)
     const [told] = isRead ? shows : writes
-    const isAlone = keysOf(operation.input).length === 1
+    const isAlone = operationKeys(operation.input).length === 1
     if (!isAlone || operation.output === null || told?.version === undefined || told.version === 0) continue
     const chain = chains.get(told.key) ?? []
     chains.set(told.key, chain)

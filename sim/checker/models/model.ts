@@ -1,8 +1,8 @@
-import type { Machine } from '../machine.ts'
+import type { ModelStateMachine } from '../machine.ts'
 import type { Operation } from '../operations.ts'
 
 /** Operations that are checked together: the operations of one key, or all. */
-export interface Part {
+export interface HistoryPartition {
   readonly name: string
   readonly operations: readonly Operation[]
 }
@@ -11,16 +11,16 @@ export interface Part {
  * A sequential specification. An order of operations is correct if running them one at a time in that order
  * gives the recorded answers.
  */
-export interface Model {
+export interface SequentialModel {
   /**
    * Splits a history into parts without common state. It is linearizable if each of them is (Herlihy & Wing
    * 1990, locality).
    */
-  partition(operations: readonly Operation[]): readonly Part[]
+  partition(operations: readonly Operation[]): readonly HistoryPartition[]
   /**
    * Builds the state machine for these operations.
    *
    * @param initial - the value before the first operation, or null for none.
    */
-  machine(operations: readonly Operation[], initial: string | null): Machine
+  machine(operations: readonly Operation[], initial: string | null): ModelStateMachine
 }

@@ -4,33 +4,33 @@
  * with the sessions (order.ts), and replays the writes on a model tree. Only the positions of writes with an
  * unknown outcome need a search.
  */
-import { planOf } from '../event-list.ts'
-import type { Budget } from '../limits.ts'
-import type { Part } from '../models/model.ts'
+import { indexHistory } from '../event-list.ts'
+import type { SearchBudget } from '../limits.ts'
+import type { HistoryPartition } from '../models/model.ts'
 import type { Operation } from '../operations.ts'
-import { type SearchResult, search } from '../search.ts'
-import type { PartVerdict } from '../verdict.ts'
+import { type SearchResult, searchLinearization } from '../search.ts'
+import type { PartitionVerdict } from '../verdict.ts'
 import {
-  type Bounds,
-  boundsOf,
-  hasChanged,
-  isWrite,
-  type OrderFault,
-  orderFault,
-  words,
-  zxidOf,
+  computeZxidLowerBounds,
+  describeZnodeOperation,
+  findZxidOrderViolation,
+  isSuccessfulWrite,
+  isZnodeWrite,
+  operationZxid,
+  type ZxidLowerBounds,
+  type ZxidOrderViolation,
 } from './order.ts'
-import { parentOf } from './tree.ts'
-import { TreeMachine, type ZnodeOperation } from './tree-machine.ts'
+import { parentZnodePath } from './tree.ts'
+import { type ZnodeOperation, ZnodeTreeStateMachine } from './tree-machine.ts'
 
-export function checkZnodes(
+export function checkZnodeHistory(
   history: readonly Operation[],
   partition: boolean,
-  budget: Budget,
-): readonly PartVerdict[] {
+  budget: SearchBudget,
+): readonly PartitionVerdict[] {
   const operations = history as readonly ZnodeOperation[]
-  const bounds = boundsOf(operations)
-  const fault = orderFault(operations, bounds)
+  const bounds = computeZxidLowerBounds(operations)
+  const fault = findZxidOrderViolation(operations, bounds)
   if (fault !== null) return [faultVerdict(operations, fault)]
   const parts = partition ? partsOf(operations) : [{ name: 'all', operations }]
   return parts.map((part) =>
@@ -42,11 +42,11 @@ export function checkZnodes(
  * Splits a history by the subtrees below the root, so that each can be checked separately. That is not
  * possible if an operation counts or lists the root's children.
  */
-function partsOf(operations: readonly ZnodeOperation[]): readonly Part[] {
+function partsOf(operations: readonly ZnodeOperation[]): readonly HistoryPartition[] {
   const isJoined = operations.some(
     ({ input }) =>
       (input.f === 'children' && input.path === '/') ||
-      (input.f === 'create' && input.sequential === true && parentOf(input.path) === '/'),
+      (input.f === 'create' && input.sequential === true && parentZnodePath(input.path) === '/'),
   )
   if (isJoined || operations.length === 0) return [{ name: 'all', operations }]
   const parts = new Map<string, ZnodeOperation[]>()
@@ -65,13 +65,13 @@ function partsOf(operations: readonly ZnodeOperation[]): readonly Part[] {
 function checkTree(
   name: string,
   operations: readonly ZnodeOperation[],
-  bounds: Bounds,
-  budget: Budget,
-): PartVerdict {
-  const plan = planOf(inZxidOrder(operations, bounds))
+  bounds: ZxidLowerBounds,
+  budget: SearchBudget,
+): PartitionVerdict {
+  const plan = indexHistory(inZxidOrder(operations, bounds))
   const ordered = plan.operations as readonly ZnodeOperation[]
-  const machine = new TreeMachine(ordered)
-  const found = search(plan, machine, budget, name)
+  const machine = new ZnodeTreeStateMachine(ordered)
+  const found = searchLinearization(plan, machine, budget, name)
   const wrong = found.outcome === 'not-linearizable' ? explain(operations, ordered, machine, found) : null
   return {
     name,
@@ -90,16 +90,24 @@ function checkTree(
  * happens exactly at its zxid. A write with an unknown outcome may never happen, or may happen after the
  * greatest zxid that any client had seen before its call.
  */
-function inZxidOrder(operations: readonly ZnodeOperation[], bounds: Bounds): readonly ZnodeOperation[] {
+function inZxidOrder(
+  operations: readonly ZnodeOperation[],
+  bounds: ZxidLowerBounds,
+): readonly ZnodeOperation[] {
   const answered = operations
     .filter(({ output }) => output !== null)
-    .sort((a, b) => zxidOf(a) - zxidOf(b) || Number(hasChanged(b)) - Number(hasChanged(a)) || a.call - b.call)
+    .sort(
+      (a, b) =>
+        operationZxid(a) - operationZxid(b) ||
+        Number(isSuccessfulWrite(b)) - Number(isSuccessfulWrite(a)) ||
+        a.call - b.call,
+    )
   const moments = answered.map((operation, i) => ({ ...operation, call: 2 * i, return: 2 * i + 1 }))
   const open = operations
-    .filter((operation) => operation.output === null && isWrite(operation))
+    .filter((operation) => operation.output === null && isZnodeWrite(operation))
     .map((operation) => {
       const bound = bounds.get(operation.id)
-      const first = bound === undefined ? 0 : countUpTo(answered, zxidOf(bound))
+      const first = bound === undefined ? 0 : countUpTo(answered, operationZxid(bound))
       return { ...operation, call: 2 * first - 0.5, return: Number.POSITIVE_INFINITY }
     })
   return [...moments, ...open]
@@ -111,7 +119,7 @@ function countUpTo(answered: readonly ZnodeOperation[], zxid: number): number {
   while (low < high) {
     const middle = (low + high) >>> 1
     const operation = answered[middle]
-    if (operation !== undefined && zxidOf(operation) <= zxid) low = middle + 1
+    if (operation !== undefined && operationZxid(operation) <= zxid) low = middle + 1
     else high = middle
   }
   return low
@@ -124,9 +132,9 @@ function countUpTo(answered: readonly ZnodeOperation[], zxid: number): number {
 function explain(
   operations: readonly ZnodeOperation[],
   ordered: readonly ZnodeOperation[],
-  machine: TreeMachine,
+  machine: ZnodeTreeStateMachine,
   found: SearchResult,
-): OrderFault {
+): ZxidOrderViolation {
   const taken = new Set(found.path)
   const stuck = ordered.find((_, index) => !taken.has(index))
   const original = operations.find(({ id }) => id === stuck?.id)
@@ -136,7 +144,7 @@ function explain(
   const told = stuck.output?.error ?? describeAnswer(stuck.output ?? {})
   const near = operations.filter((operation) => operation === original || isNear(operation, stuck))
   return {
-    reason: `${words(original)} was answered ${told} at zxid ${zxidOf(stuck)}, where the tree says ${expected}`,
+    reason: `${describeZnodeOperation(original)} was answered ${told} at zxid ${operationZxid(stuck)}, where the tree says ${expected}`,
     operations: near,
   }
 }
@@ -152,19 +160,24 @@ function describeAnswer(answer: object): string {
  * must concern the same znode, its parent or a child.
  */
 function isNear(operation: ZnodeOperation, to: ZnodeOperation): boolean {
-  if (!isWrite(operation) || !('path' in operation.input) || !('path' in to.input)) return false
-  if (operation.output !== null && (operation.output.error !== null || zxidOf(operation) > zxidOf(to)))
+  if (!isZnodeWrite(operation) || !('path' in operation.input) || !('path' in to.input)) return false
+  if (
+    operation.output !== null &&
+    (operation.output.error !== null || operationZxid(operation) > operationZxid(to))
+  )
     return false
   const [path, other] = [operation.output?.path ?? operation.input.path, to.input.path]
-  return path === other || parentOf(path) === other || path === parentOf(other)
+  return path === other || parentZnodePath(path) === other || path === parentZnodePath(other)
 }
 
-function faultVerdict(operations: readonly ZnodeOperation[], fault: OrderFault): PartVerdict {
+function faultVerdict(operations: readonly ZnodeOperation[], fault: ZxidOrderViolation): PartitionVerdict {
   const ids = new Set(fault.operations.map(({ id }) => id))
-  const first = Math.min(...fault.operations.map(zxidOf))
+  const first = Math.min(...fault.operations.map(operationZxid))
   const before = operations
-    .filter((operation) => operation.output !== null && !ids.has(operation.id) && zxidOf(operation) < first)
-    .sort((a, b) => zxidOf(a) - zxidOf(b))
+    .filter(
+      (operation) => operation.output !== null && !ids.has(operation.id) && operationZxid(operation) < first,
+    )
+    .sort((a, b) => operationZxid(a) - operationZxid(b))
   return {
     name: 'all',
     conclusion: 'not-linearizable',

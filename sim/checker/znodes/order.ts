@@ -3,24 +3,27 @@
  * session order for all operations.
  */
 import { isCompleted } from '../event-list.ts'
-import { labelOf } from '../explain/labels.ts'
+import { operationLabel } from '../explain/labels.ts'
 import type { ZnodeOperation } from './tree-machine.ts'
 
 /** Two operations that contradict each other, with the reason. */
-export interface OrderFault {
+export interface ZxidOrderViolation {
   readonly reason: string
   readonly operations: readonly ZnodeOperation[]
 }
 
-export const isWrite = ({ input: { f } }: ZnodeOperation): boolean =>
+export const isZnodeWrite = ({ input: { f } }: ZnodeOperation): boolean =>
   f === 'create' || f === 'set' || f === 'remove'
-export const zxidOf = ({ output }: ZnodeOperation): number => output?.zxid ?? 0
-export const hasChanged = (operation: ZnodeOperation): boolean =>
-  isWrite(operation) && operation.output !== null && operation.output.error === null
+export const operationZxid = ({ output }: ZnodeOperation): number => output?.zxid ?? 0
+export const isSuccessfulWrite = (operation: ZnodeOperation): boolean =>
+  isZnodeWrite(operation) && operation.output !== null && operation.output.error === null
 
 const byCall = (a: ZnodeOperation, b: ZnodeOperation) => a.call - b.call || a.id - b.id
 
-export function orderFault(operations: readonly ZnodeOperation[], bounds: Bounds): OrderFault | null {
+export function findZxidOrderViolation(
+  operations: readonly ZnodeOperation[],
+  bounds: ZxidLowerBounds,
+): ZxidOrderViolation | null {
   const completed = operations.filter(isCompleted)
   return sameZxid(completed) ?? sessionFault(completed) ?? timeFault(completed, bounds)
 }
@@ -29,9 +32,9 @@ export function orderFault(operations: readonly ZnodeOperation[], bounds: Bounds
  * For each operation X, the operation with the greatest zxid among those that were answered before X was
  * called.
  */
-export type Bounds = ReadonlyMap<number, ZnodeOperation>
+export type ZxidLowerBounds = ReadonlyMap<number, ZnodeOperation>
 
-export function boundsOf(operations: readonly ZnodeOperation[]): Bounds {
+export function computeZxidLowerBounds(operations: readonly ZnodeOperation[]): ZxidLowerBounds {
   const calls = [...operations].sort(byCall)
   const returns = operations.filter(isCompleted).sort((a, b) => a.return - b.return)
   const bounds = new Map<number, ZnodeOperation>()
@@ -39,35 +42,35 @@ export function boundsOf(operations: readonly ZnodeOperation[]): Bounds {
   let next = 0
   for (const operation of calls) {
     for (let end = returns[next]; end !== undefined && end.return < operation.call; end = returns[++next])
-      if (seen === null || zxidOf(end) > zxidOf(seen)) seen = end
+      if (seen === null || operationZxid(end) > operationZxid(seen)) seen = end
     if (seen !== null) bounds.set(operation.id, seen)
   }
   return bounds
 }
 
-function sameZxid(completed: readonly ZnodeOperation[]): OrderFault | null {
+function sameZxid(completed: readonly ZnodeOperation[]): ZxidOrderViolation | null {
   const writes = new Map<number, ZnodeOperation>()
-  for (const write of completed.filter(hasChanged)) {
-    const other = writes.get(zxidOf(write))
+  for (const write of completed.filter(isSuccessfulWrite)) {
+    const other = writes.get(operationZxid(write))
     if (other !== undefined)
       return fault(
-        `${words(other)} and ${words(write)} were given the same zxid ${zxidOf(write)}`,
+        `${describeZnodeOperation(other)} and ${describeZnodeOperation(write)} were given the same zxid ${operationZxid(write)}`,
         other,
         write,
       )
-    writes.set(zxidOf(write), write)
+    writes.set(operationZxid(write), write)
   }
   return null
 }
 
-function sessionFault(completed: readonly ZnodeOperation[]): OrderFault | null {
+function sessionFault(completed: readonly ZnodeOperation[]): ZxidOrderViolation | null {
   const newest = new Map<string, ZnodeOperation>()
   for (const operation of [...completed].sort(byCall)) {
     const before = newest.get(operation.process)
-    const isOld = before !== undefined && zxidOf(operation) < zxidOf(before)
+    const isOld = before !== undefined && operationZxid(operation) < operationZxid(before)
     if (isOld)
       return fault(
-        `${words(operation)} was answered at zxid ${zxidOf(operation)}, although its session had seen zxid ${zxidOf(before)} by ${words(before)}`,
+        `${describeZnodeOperation(operation)} was answered at zxid ${operationZxid(operation)}, although its session had seen zxid ${operationZxid(before)} by ${describeZnodeOperation(before)}`,
         before,
         operation,
       )
@@ -77,17 +80,17 @@ function sessionFault(completed: readonly ZnodeOperation[]): OrderFault | null {
 }
 
 /** Checks real-time order: a write or a sync must come after everything that was observed before its call. */
-function timeFault(completed: readonly ZnodeOperation[], bounds: Bounds): OrderFault | null {
+function timeFault(completed: readonly ZnodeOperation[], bounds: ZxidLowerBounds): ZxidOrderViolation | null {
   for (const operation of completed) {
-    if (!isWrite(operation) && operation.input.f !== 'sync') continue
+    if (!isZnodeWrite(operation) && operation.input.f !== 'sync') continue
     const before = bounds.get(operation.id)
     if (before === undefined) continue
-    const isLate = hasChanged(operation)
-      ? zxidOf(operation) <= zxidOf(before)
-      : zxidOf(operation) < zxidOf(before)
+    const isLate = isSuccessfulWrite(operation)
+      ? operationZxid(operation) <= operationZxid(before)
+      : operationZxid(operation) < operationZxid(before)
     if (isLate)
       return fault(
-        `${words(operation)} has zxid ${zxidOf(operation)}, although zxid ${zxidOf(before)} had been seen before it began, by ${words(before)}`,
+        `${describeZnodeOperation(operation)} has zxid ${operationZxid(operation)}, although zxid ${operationZxid(before)} had been seen before it began, by ${describeZnodeOperation(before)}`,
         before,
         operation,
       )
@@ -95,10 +98,10 @@ function timeFault(completed: readonly ZnodeOperation[], bounds: Bounds): OrderF
   return null
 }
 
-const fault = (reason: string, ...operations: readonly ZnodeOperation[]): OrderFault => ({
+const fault = (reason: string, ...operations: readonly ZnodeOperation[]): ZxidOrderViolation => ({
   reason,
   operations,
 })
 
-export const words = (operation: ZnodeOperation): string =>
-  `${labelOf(operation).split(' → ')[0]} (session ${operation.process}, ${operation.call} to ${operation.return})`
+export const describeZnodeOperation = (operation: ZnodeOperation): string =>
+  `${operationLabel(operation).split(' → ')[0]} (session ${operation.process}, ${operation.call} to ${operation.return})`

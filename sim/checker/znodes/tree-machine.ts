@@ -1,7 +1,13 @@
 import { Interner } from '../../interner.ts'
-import { IMPOSSIBLE, type Machine, StepCache } from '../machine.ts'
+import { IMPOSSIBLE_STEP, type ModelStateMachine, StepCache } from '../machine.ts'
 import type { Operation, ZnodeInput, ZnodeOutput } from '../operations.ts'
-import { agrees, EMPTY_TREE, type Outcome, run, type Tree } from './tree.ts'
+import {
+  applyZnodeOperation,
+  EMPTY_TREE,
+  type ModelZnodeTree,
+  outcomeMatchesAnswer,
+  type ZnodeOperationOutcome,
+} from './tree.ts'
 
 export type ZnodeOperation = Operation<ZnodeInput, ZnodeOutput>
 
@@ -19,11 +25,11 @@ interface State {
  * with that zxid must agree with it. A write with an unknown outcome can have happened only if an unused zxid
  * is left for it.
  */
-export class TreeMachine implements Machine {
+export class ZnodeTreeStateMachine implements ModelStateMachine {
   readonly start: number
   readonly step: (state: number, operation: number) => number
   readonly #operations: readonly ZnodeOperation[]
-  readonly #trees = new Interner<Tree>()
+  readonly #trees = new Interner<ModelZnodeTree>()
   readonly #states = new Interner<State>()
 
   constructor(operations: readonly ZnodeOperation[]) {
@@ -69,24 +75,24 @@ export class TreeMachine implements Machine {
   }
 
   /** Returns what the operation would do to the tree in this state, and what it would answer. */
-  outcome(state: number, operation: ZnodeOperation): Outcome {
-    return run(this.#trees.value(this.#states.value(state).tree), operation.input)
+  outcome(state: number, operation: ZnodeOperation): ZnodeOperationOutcome {
+    return applyZnodeOperation(this.#trees.value(this.#states.value(state).tree), operation.input)
   }
 
   #step(id: number, index: number): number {
     const operation = this.#operations[index]
-    if (operation === undefined) return IMPOSSIBLE
+    if (operation === undefined) return IMPOSSIBLE_STEP
     const { input, output } = operation
     const state = this.#states.value(id)
     const tree = this.#trees.value(state.tree)
-    const outcome = run(tree, input)
+    const outcome = applyZnodeOperation(tree, input)
     if (output === null) {
-      if (outcome.tree === tree) return IMPOSSIBLE
+      if (outcome.tree === tree) return IMPOSSIBLE_STEP
       return this.#idOf({ tree: this.#treeId(outcome.tree), zxid: state.zxid + 1 })
     }
-    if (!agrees(outcome, output)) return IMPOSSIBLE
+    if (!outcomeMatchesAnswer(outcome, output)) return IMPOSSIBLE_STEP
     const isWrite = output.error === null && outcome.tree !== tree
-    if (isWrite ? output.zxid <= state.zxid : output.zxid < state.zxid) return IMPOSSIBLE
+    if (isWrite ? output.zxid <= state.zxid : output.zxid < state.zxid) return IMPOSSIBLE_STEP
     if (!isWrite && output.zxid === state.zxid) return id
     return this.#idOf({ tree: isWrite ? this.#treeId(outcome.tree) : state.tree, zxid: output.zxid })
   }
@@ -95,7 +101,7 @@ export class TreeMachine implements Machine {
     return this.#states.id(`${state.tree} ${state.zxid}`, state)
   }
 
-  #treeId(tree: Tree): number {
+  #treeId(tree: ModelZnodeTree): number {
     const nodes = [...tree].map(([path, node]) => [path, node.data, node.dataVersion, node.createCount])
     nodes.sort((a, b) => (String(a[0]) < String(b[0]) ? -1 : 1))
     return this.#trees.id(JSON.stringify(nodes), tree)

@@ -4,17 +4,17 @@ import type { ZnodeInput, ZnodeOutput } from '../operations.ts'
  * The visible state of a znode. `createCount` counts all children ever created, and numbers sequential
  * znodes.
  */
-export interface Node {
+export interface ModelZnode {
   readonly data: string
   readonly dataVersion: number
   readonly createCount: number
 }
 
 /** Znodes by path. A tree is never changed in place. */
-export type Tree = ReadonlyMap<string, Node>
+export type ModelZnodeTree = ReadonlyMap<string, ModelZnode>
 
 /** The tree before the first operation: the root, and the znodes that always exist. */
-export const EMPTY_TREE: Tree = new Map(
+export const EMPTY_TREE: ModelZnodeTree = new Map(
   ['/', '/zookeeper', '/zookeeper/config', '/zookeeper/quota'].map((path) => [
     path,
     { data: '', dataVersion: 0, createCount: 0 },
@@ -26,14 +26,14 @@ const ANY_VERSION = -1
 const FORETOLD = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION', 'NOT_EMPTY']
 
 /** The effect of an operation on a tree: a new tree and an answer, or the errors that it may end with. */
-export interface Outcome {
-  readonly tree: Tree
+export interface ZnodeOperationOutcome {
+  readonly tree: ModelZnodeTree
   /** Possible errors; empty where the operation succeeds. */
   readonly errors: readonly string[]
   readonly answer: Omit<ZnodeOutput, 'zxid' | 'error'>
 }
 
-export function run(tree: Tree, input: ZnodeInput): Outcome {
+export function applyZnodeOperation(tree: ModelZnodeTree, input: ZnodeInput): ZnodeOperationOutcome {
   switch (input.f) {
     case 'sync':
       return { tree, errors: [], answer: {} }
@@ -61,7 +61,7 @@ export function run(tree: Tree, input: ZnodeInput): Outcome {
 }
 
 /** Whether the model's outcome matches the answer that the client received. */
-export function agrees(outcome: Outcome, told: ZnodeOutput): boolean {
+export function outcomeMatchesAnswer(outcome: ZnodeOperationOutcome, told: ZnodeOutput): boolean {
   if (told.error !== null) return !FORETOLD.includes(told.error) || outcome.errors.includes(told.error)
   if (outcome.errors.length > 0) return false
   const { path, version, data, children } = outcome.answer
@@ -74,13 +74,13 @@ export function agrees(outcome: Outcome, told: ZnodeOutput): boolean {
 const sortedNames = (names: readonly string[]): readonly string[] =>
   names.filter((name) => name !== 'zookeeper').sort()
 
-export function parentOf(path: string): string {
+export function parentZnodePath(path: string): string {
   const slash = path.lastIndexOf('/')
   return slash <= 0 ? '/' : path.slice(0, slash)
 }
 
-function create(tree: Tree, input: Extract<ZnodeInput, { f: 'create' }>): Outcome {
-  const parentPath = parentOf(input.path)
+function create(tree: ModelZnodeTree, input: Extract<ZnodeInput, { f: 'create' }>): ZnodeOperationOutcome {
+  const parentPath = parentZnodePath(input.path)
   const parent = tree.get(parentPath)
   if (parent === undefined) return failed(tree, ['NO_NODE'])
   const suffix = input.sequential === true ? String(parent.createCount).padStart(10, '0') : ''
@@ -92,7 +92,10 @@ function create(tree: Tree, input: Extract<ZnodeInput, { f: 'create' }>): Outcom
   return { tree: next, errors: [], answer: { path } }
 }
 
-function remove(tree: Tree, { path, version }: Extract<ZnodeInput, { f: 'remove' }>): Outcome {
+function remove(
+  tree: ModelZnodeTree,
+  { path, version }: Extract<ZnodeInput, { f: 'remove' }>,
+): ZnodeOperationOutcome {
   const node = tree.get(path)
   if (node === undefined) return failed(tree, ['NO_NODE'])
   const errors = [
@@ -105,7 +108,7 @@ function remove(tree: Tree, { path, version }: Extract<ZnodeInput, { f: 'remove'
   return { tree: next, errors: [], answer: {} }
 }
 
-function childrenOf(tree: Tree, path: string): readonly string[] {
+function childrenOf(tree: ModelZnodeTree, path: string): readonly string[] {
   const start = path === '/' ? '/' : `${path}/`
   const names = []
   for (const each of tree.keys())
@@ -114,5 +117,9 @@ function childrenOf(tree: Tree, path: string): readonly string[] {
   return sortedNames(names)
 }
 
-const fits = (version: number, node: Node) => version === ANY_VERSION || version === node.dataVersion
-const failed = (tree: Tree, errors: readonly string[]): Outcome => ({ tree, errors, answer: {} })
+const fits = (version: number, node: ModelZnode) => version === ANY_VERSION || version === node.dataVersion
+const failed = (tree: ModelZnodeTree, errors: readonly string[]): ZnodeOperationOutcome => ({
+  tree,
+  errors,
+  answer: {},
+})

@@ -6,8 +6,8 @@
  *     npm run bench failover -- --rounds 3 --only '^killed,' . ../before etcd zookeeper
  */
 import { parseArgs } from 'node:util'
-import { mdTable } from '../../../compare/report/markdown-table.ts'
-import { spreadOf, spreadText } from '../../../compare/statistics.ts'
+import { formatMarkdownTable } from '../../../compare/report/markdown-table.ts'
+import { formatMedianAndRange, medianAndRange } from '../../../compare/statistics.ts'
 import { etcdSystem } from '../../../compare/systems/etcd.ts'
 import { zookeeperSystem } from '../../../compare/systems/zookeeper.ts'
 import { type Figures, measure } from './measure.ts'
@@ -65,10 +65,10 @@ for (let round = 0; round < rounds; round++) {
 
 function tableOf(title: string, figure: keyof Figures): string {
   const cellOf = (runs: readonly Figures[]) => {
-    const spread = spreadOf(runs.flatMap((run) => run[figure] ?? []))
-    return spread === null ? '' : spreadText(spread, msText)
+    const spread = medianAndRange(runs.flatMap((run) => run[figure] ?? []))
+    return spread === null ? '' : formatMedianAndRange(spread, msText)
   }
-  return mdTable(
+  return formatMarkdownTable(
     [title, ...stores.map((store) => store.title)],
     rows.map(({ failure, cells }) => [nameOf(failure), ...cells.map(({ runs }) => cellOf(runs))]),
   )

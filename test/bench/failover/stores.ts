@@ -1,9 +1,9 @@
 /** The stores whose failover is measured: builds of Catenary, and the peers of `catenary compare`. */
 
 import { resolve } from 'node:path'
-import { openTarget } from '../../../compare/load/open-target.ts'
-import type { WireOperation } from '../../../compare/load/target.ts'
-import type { System } from '../../../compare/systems/system.ts'
+import { openLoadTarget } from '../../../compare/load/open-target.ts'
+import type { SingleRequestOperation } from '../../../compare/load/target.ts'
+import type { SystemUnderTest } from '../../../compare/systems/system.ts'
 import { localClusterOf } from '../local-cluster-of.ts'
 
 export interface Failure {
@@ -87,7 +87,7 @@ export function peer({
   warmUpMs,
 }: {
   title: string
-  system: System
+  system: SystemUnderTest
   warmUpMs: number
 }): Store {
   return {
@@ -99,8 +99,8 @@ export function peer({
       const running = await system.start({ directory, durability: 'durable', replicas: 3 })
       const members = await running.members()
       const spec = running.target({ name: 'client1', members, near: members })
-      const target = await openTarget(spec, { retries: true })
-      const submit = (operation: WireOperation) =>
+      const target = await openLoadTarget(spec, { retries: true })
+      const submit = (operation: SingleRequestOperation) =>
         new Promise<void>((done, fail) =>
           target.submit(operation, (error) => (error === null ? done() : fail(new Error(error)))),
         )

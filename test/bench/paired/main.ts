@@ -7,8 +7,8 @@
  * times, because one start can be luckier than another.
  */
 import { parseArgs } from 'node:util'
-import { mdTable } from '../../../compare/report/markdown-table.ts'
-import { medianOf, spreadOf, spreadText } from '../../../compare/statistics.ts'
+import { formatMarkdownTable } from '../../../compare/report/markdown-table.ts'
+import { formatMedianAndRange, medianAndRange, medianOrZero } from '../../../compare/statistics.ts'
 import { inSlices, ratiosOf } from '../slices.ts'
 import { type Figures, parseCount, parseSide, RunningSide, type Side } from './side.ts'
 import { WORKLOADS, type Workload } from './workloads.ts'
@@ -105,13 +105,15 @@ async function measureStart(plan: Plan): Promise<Map<string, Slices>> {
 function cell(starts: readonly Slices[], figure: string, side: number): string {
   const valuesOf = (slices: Slices, index: number) =>
     (slices[index] ?? []).map((figures) => figures[figure] ?? Number.NaN)
-  const median = (values: readonly number[]) => medianOf(values.filter(Number.isFinite))
+  const median = (values: readonly number[]) => medianOrZero(values.filter(Number.isFinite))
   const own = median(starts.flatMap((slices) => valuesOf(slices, side)))
   const value = Number(own.toPrecision(3)).toLocaleString('en')
-  const ratio = spreadOf(
+  const ratio = medianAndRange(
     starts.map((slices) => median(ratiosOf(valuesOf(slices, side), valuesOf(slices, 0)))),
   )
-  return side === 0 || ratio === null ? value : `${value}: ${spreadText(ratio, (each) => each.toFixed(2))}`
+  return side === 0 || ratio === null
+    ? value
+    : `${value}: ${formatMedianAndRange(ratio, (each) => each.toFixed(2))}`
 }
 
 let plan: Plan
@@ -132,4 +134,4 @@ const rows = [...plan.workloads.keys()].flatMap((name) => {
   return [...figures].map((figure) => [name, figure, ...plan.sides.map((_, i) => cell(own, figure, i))])
 })
 console.log('Each cell has the median, and its ratio to the first side with the range over the starts.\n')
-console.log(mdTable(['', '', ...plan.sides.map(({ name }) => name)], rows))
+console.log(formatMarkdownTable(['', '', ...plan.sides.map(({ name }) => name)], rows))

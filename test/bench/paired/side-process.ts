@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../../client/index.ts'
 import { type CpuQuota, openCpuQuota } from '../../../compare/cpu-quota.ts'
 import { LatencyHistogram } from '../../../compare/load/latencies.ts'
-import { textOf } from '../../../compare/process-cpu.ts'
+import { readFileOrEmpty } from '../../../compare/process-cpu.ts'
 import { localClusterOf } from '../local-cluster-of.ts'
 import { cpuUsOf } from '../slices.ts'
 import type { Figures, Order, Side } from './side.ts'
@@ -131,6 +131,8 @@ function serversCpuUs(): number {
 /** Returns the largest value of a field of `/proc/PID/status` among the servers. */
 function largestMib(field: string): number {
   const pattern = new RegExp(`^${field}:\\s+(\\d+)`, 'm')
-  const kib = cluster.servers.map(({ pid }) => Number(pattern.exec(textOf(`/proc/${pid}/status`))?.[1]))
+  const kib = cluster.servers.map(({ pid }) =>
+    Number(pattern.exec(readFileOrEmpty(`/proc/${pid}/status`))?.[1]),
+  )
   return Math.max(...kib) / 1024
 }

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { medianOf } from '../../../compare/statistics.ts'
+import { medianOrZero } from '../../../compare/statistics.ts'
 import { inSlices, ratiosOf } from '../slices.ts'
 import { fill, Load, type Slice } from './load.ts'
 import { ROWS, type Row } from './rows.ts'
@@ -42,7 +42,7 @@ const rounded = (number: number): string =>
   number.toLocaleString('en', { maximumSignificantDigits: number < 1 ? 2 : 3 })
 const ratesOf = (slices: readonly Slice[]): number[] => slices.map(({ perSecond }) => perSecond)
 const cpuText = (slices: readonly Slice[]): string =>
-  `${rounded(medianOf(slices.map(({ cpuUs }) => cpuUs)))} us`
+  `${rounded(medianOrZero(slices.map(({ cpuUs }) => cpuUs)))} us`
 
 async function measure(row: Row, redis: Server, builds: readonly Server[], rounds: number): Promise<void> {
   const loads = builds.map((server) => new Load(server, row))
@@ -50,12 +50,12 @@ async function measure(row: Row, redis: Server, builds: readonly Server[], round
   for (const load of [ofRedis, ...loads]) await load.warmUp()
   const [base = [], ...others] = await inSlices([ofRedis, ...loads, ofRedis], rounds, (load) => load.slice())
   const cells = others.map((slices, i) => {
-    const ratio = rounded(medianOf(ratiosOf(ratesOf(slices), ratesOf(base))))
+    const ratio = rounded(medianOrZero(ratiosOf(ratesOf(slices), ratesOf(base))))
     if (i === loads.length) return ratio
-    const slow = loads[i]?.isSlow ? `; ${rounded(medianOf(ratesOf(slices)))}/s, one at a time` : ''
+    const slow = loads[i]?.isSlow ? `; ${rounded(medianOrZero(ratesOf(slices)))}/s, one at a time` : ''
     return `${ratio} (${cpuText(slices)}${slow})`
   })
-  const rate = `${rounded(medianOf(ratesOf(base)))}/s (${cpuText(base)})`
+  const rate = `${rounded(medianOrZero(ratesOf(base)))}/s (${cpuText(base)})`
   printLine([row.title, String(row.target ?? ''), rate, ...cells])
 }
 

@@ -4,7 +4,7 @@ import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { freePorts } from '../../../launcher/free-ports.ts'
+import { findFreePorts } from '../../../launcher/free-ports.ts'
 import { localClusterOf } from '../local-cluster-of.ts'
 
 export interface Server {
@@ -33,7 +33,7 @@ export async function startBuild(build: string, directory: string, isProxy: bool
 export async function startRedis(directory: string): Promise<Server> {
   execFileSync('redis-server', ['--version']) // throws if it is not installed
   mkdirSync(directory)
-  const [port = 0] = await freePorts(1)
+  const [port = 0] = await findFreePorts(1)
   const settings = '--bind 127.0.0.1 --appendonly yes --appendfsync always --auto-aof-rewrite-percentage 0'
   const args = ['--port', String(port), '--dir', directory, '--save', '', ...settings.split(' ')]
   const child = spawn('redis-server', args, { stdio: ['ignore', 'pipe', 'inherit'] })

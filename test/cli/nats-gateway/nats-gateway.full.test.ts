@@ -3,7 +3,7 @@ import { connect, type Msg, type NatsConnection, RequestStrategy } from 'nats'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { type NatsGateway, openNatsGateway } from '../../../cli/nats-gateway/gateway.ts'
 import type { Client } from '../../../client/client.ts'
-import { connectOver } from '../../../client/connect.ts'
+import { connectOverTransport } from '../../../client/connect.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { createMemoryNetwork } from '../../support/memory-network.ts'
 import { type NatsServer, startNatsServer } from '../../support/nats-server.ts'
@@ -21,7 +21,7 @@ beforeAll(async () => {
   cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
   await cluster.listen('n1', (events) => network.open('n1', events))
   const options = { servers: ['n1'], transport: 'nats://test', timeoutMs: 2_000 }
-  client = await connectOver(options, (events) => network.open('client-1', events))
+  client = await connectOverTransport(options, (events) => network.open('client-1', events))
   const logger = {
     info: (_: object, text: string) => said.push(text),
     warn: (_: object, text: string) => said.push(text),

@@ -9,7 +9,7 @@ import { connect, type JetStreamManager, type NatsConnection } from 'nats'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type NatsGateway, openNatsGateway } from '../../../cli/nats-gateway/gateway.ts'
 import type { Client } from '../../../client/client.ts'
-import { connectOver } from '../../../client/connect.ts'
+import { connectOverTransport } from '../../../client/connect.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { createMemoryNetwork } from '../../support/memory-network.ts'
 import { type NatsServer, startNatsServer } from '../../support/nats-server.ts'
@@ -48,7 +48,7 @@ async function serve(cluster: string): Promise<Served> {
   const map = { ...fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]), clusterId: `id-${cluster}` }
   await new FakeCluster(map).listen('n1', (events) => network.open('n1', events))
   const options = { servers: ['n1'], transport: 'nats://test', timeoutMs: 2_000 }
-  const client = await connectOver(options, (events) => network.open('client-1', events))
+  const client = await connectOverTransport(options, (events) => network.open('client-1', events))
   const said: string[] = []
   const logger = {
     info: (_: object, text: string) => said.push(text),

@@ -6,8 +6,8 @@ import type {
 } from '../../../client/coordinator/api.ts'
 import { coordinator } from '../../../client/coordinator/client.ts'
 import { CoordinatorError } from '../../../client/coordinator/errors.ts'
-import { nodePlatformOver } from '../../../client/coordinator/node-platform.ts'
-import { coordinatorOver } from '../../../client/coordinator/session-client.ts'
+import { createNodePlatform } from '../../../client/coordinator/node-platform.ts'
+import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
 import { encodeReply } from '../../../protocol/zookeeper/packets.ts'
@@ -414,9 +414,9 @@ describe('subscriptions', () => {
 
   test('what a callback throws is a bug: told to whoever runs the client, not lost', async () => {
     const bugs: unknown[] = []
-    const client = coordinatorOver(
+    const client = openCoordinatorClient(
       { servers: first().address },
-      { ...nodePlatformOver(null), onBug: (error) => bugs.push(error) },
+      { ...createNodePlatform(null), onBug: (error) => bugs.push(error) },
     )
     clients.push(client)
     const connection = await first().accept()

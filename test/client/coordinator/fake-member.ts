@@ -1,7 +1,7 @@
 import { createServer, type Server, type Socket } from 'node:net'
 import { ZK_ERRORS, type ZkErrorName } from '../../../protocol/zookeeper/errors.ts'
-import { FrameSplitter } from '../../../protocol/zookeeper/frames.ts'
-import type { EventType, OpName, Request, RequestOf, Response } from '../../../protocol/zookeeper/ops.ts'
+import { PacketSplitter } from '../../../protocol/zookeeper/frames.ts'
+import type { EventType, OpName, RequestOf, ZkRequest, ZkResponse } from '../../../protocol/zookeeper/ops.ts'
 import { SYNC_CONNECTED } from '../../../protocol/zookeeper/ops.ts'
 import {
   decodeConnectRequest,
@@ -78,7 +78,7 @@ export class FakeMember {
 
 export interface Asked {
   readonly xid: number
-  readonly request: Request
+  readonly request: ZkRequest
 }
 
 export const PASSWORD = new Uint8Array(16).fill(7)
@@ -93,7 +93,7 @@ export class FakeConnection {
   constructor(socket: Socket, member: FakeMember) {
     this.#socket = socket
     this.closed = new Promise((resolve) => socket.on('close', () => resolve()))
-    const splitter = new FrameSplitter()
+    const splitter = new PacketSplitter()
     let first = true
     let resolveFirst: (request: ConnectRequest) => void = () => {}
     this.connectRequest = new Promise((resolve) => {
@@ -150,7 +150,7 @@ export class FakeConnection {
     return { xid, request: request as unknown as RequestOf<N> }
   }
 
-  reply(xid: number, zxid: number, response: Response): void {
+  reply(xid: number, zxid: number, response: ZkResponse): void {
     this.write(encodeReply({ xid, zxid, err: 0 }, response))
   }
 

@@ -8,7 +8,7 @@ import type { ClusterMap } from '../../../protocol/cluster.ts'
 import type { Consistency, Delegation, ReadCommand, WriteCommand } from '../../../protocol/commands.ts'
 import type { ErrorCode, StoreError } from '../../../protocol/errors.ts'
 import { asKey, asMillis, asRequestId, asSeq, asServerId } from '../../../protocol/ids.ts'
-import { slotOf } from '../../../protocol/slots.ts'
+import { slotOfKey } from '../../../protocol/slots.ts'
 
 export type Sent = { readonly to: string; readonly message: ClientMessage }
 /** Removes the field `nowMs` from each type in a union. */
@@ -87,7 +87,7 @@ export class Driver implements ClientOutbox {
 
   write(command: WriteCommand, timeoutMs = 10_000, lanes?: readonly number[]): number {
     const key = 'key' in command ? command.key : asKey('k')
-    const destination = { type: 'slot', slot: slotOf(key) } as const
+    const destination = { type: 'slot', slot: slotOfKey(key) } as const
     const write = { destination, command, timeoutMs, bytes: 10, ...(lanes && { lanes }) }
     return this.#submit((id) => ({ type: 'write', id, ...write }))
   }
@@ -105,7 +105,7 @@ export class Driver implements ClientOutbox {
   ): number {
     const { policy = 'spread', consistency = { type: 'strong' }, timeoutMs = 10_000, key = 'k' } = options
     const command: ReadCommand = { type: 'get', keys: [asKey(key)] }
-    const destination = { type: 'slot', slot: slotOf(asKey(key)) } as const
+    const destination = { type: 'slot', slot: slotOfKey(asKey(key)) } as const
     return this.#submit((id) => ({
       type: 'read',
       id,

@@ -4,8 +4,8 @@
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
-import { nodePlatformOver } from '../../../client/coordinator/node-platform.ts'
-import { coordinatorOver } from '../../../client/coordinator/session-client.ts'
+import { createNodePlatform } from '../../../client/coordinator/node-platform.ts'
+import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
 import {
   acquireLock,
   acquireReadLock,
@@ -83,9 +83,9 @@ test.each(Object.entries(MAKING))(
 test.each(Object.entries(WAITING))(
   '%s: who gives up goes on, although no coordinator says a word',
   async (_, recipe) => {
-    const client = coordinatorOver(
+    const client = openCoordinatorClient(
       { servers: '127.0.0.1:1', sessionTimeoutMs: 3_600_000 },
-      { ...nodePlatformOver(null), dial: () => ({ write: () => {}, destroy: () => {} }) },
+      { ...createNodePlatform(null), dial: () => ({ write: () => {}, destroy: () => {} }) },
     )
     const giveUp = new AbortController()
     const working = recipe(client, giveUp.signal)

@@ -1,9 +1,13 @@
 /** An ensemble in this process, with clients that a test can disconnect, kill, or make lose a reply. */
 
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
-import { nodePlatformOver } from '../../../client/coordinator/node-platform.ts'
-import type { Link, LinkEvents, SessionPlatform } from '../../../client/coordinator/platform.ts'
-import { coordinatorOver } from '../../../client/coordinator/session-client.ts'
+import { createNodePlatform } from '../../../client/coordinator/node-platform.ts'
+import type {
+  CoordinatorSocket,
+  CoordinatorSocketEvents,
+  SessionPlatform,
+} from '../../../client/coordinator/platform.ts'
+import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
 import type { Address } from '../../../protocol/transport.ts'
 import { Ensemble } from '../../coordinator/process/ensemble.ts'
 
@@ -12,7 +16,7 @@ const TICK_MS = 100
 /** A client whose network the test controls. */
 class Mortal {
   readonly client: CoordinatorClient
-  readonly #links = new Set<Link>()
+  readonly #links = new Set<CoordinatorSocket>()
   #dead = false
   #robbed = false
   #countdown = 0
@@ -20,10 +24,10 @@ class Mortal {
 
   constructor(servers: readonly string[], sessionTimeoutMs: number) {
     const platform: SessionPlatform = {
-      ...nodePlatformOver(null),
+      ...createNodePlatform(null),
       dial: (address, events) => this.#dial(address, events),
     }
-    this.client = coordinatorOver({ servers, sessionTimeoutMs }, platform)
+    this.client = openCoordinatorClient({ servers, sessionTimeoutMs }, platform)
   }
 
   /** Simulates a killed process: it is silent, and its session expires. */
@@ -48,12 +52,12 @@ class Mortal {
     this.#atReply = act
   }
 
-  #dial(address: Address, events: LinkEvents): Link {
+  #dial(address: Address, events: CoordinatorSocketEvents): CoordinatorSocket {
     if (this.#dead) {
       setImmediate(() => events.onClose('the network is cut'))
       return { write: () => {}, destroy: () => {} }
     }
-    const link = nodePlatformOver(null).dial(address, {
+    const link = createNodePlatform(null).dial(address, {
       onConnect: () => events.onConnect(),
       onData: (chunk) => {
         if (this.#dead) return

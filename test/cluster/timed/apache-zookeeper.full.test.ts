@@ -6,11 +6,11 @@ import { addTo } from '../../../client/recipes/counter.ts'
 import { enterBarrier } from '../../../client/recipes/double-barrier.ts'
 import { acquireLock, acquireSimpleLock } from '../../../client/recipes/lock.ts'
 import { dequeue, enqueue } from '../../../client/recipes/queue.ts'
-import { guardQuota } from '../../../coordinator/manager-process/quota-guard.ts'
-import { sessionBounds } from '../../../coordinator/process/listener-limits.ts'
+import { protectQuotaZnode } from '../../../coordinator/manager-process/quota-guard.ts'
+import { sessionTimeoutBounds } from '../../../coordinator/process/listener-limits.ts'
 import { negotiateTimeout } from '../../../coordinator/znodes/session-clock.ts'
-import { addressIn } from '../../../protocol/address.ts'
-import { treeAccess } from '../../../runtime/security/tree-access.ts'
+import { parseHostPort } from '../../../protocol/address.ts'
+import { deriveZnodeAccess } from '../../../runtime/security/znode-access.ts'
 import { RawClient } from '../../coordinator/process/raw-client.ts'
 import { withApacheZooKeeper } from '../../support/apache-zookeeper.ts'
 import {
@@ -123,7 +123,7 @@ async function recipesThere(clients: readonly [CoordinatorClient, CoordinatorCli
  * because so short a session may expire before a request is answered.
  */
 async function shortestSessionMs(server: string): Promise<number> {
-  const address = addressIn(server)
+  const address = parseHostPort(server)
   if (address === null) throw new Error(`${server} is not an address`)
   const client = await RawClient.connect(address, { timeoutMs: 1 })
   await client.hangUp()
@@ -152,16 +152,16 @@ test(
       for (const askedMs of [30_000, 40_000, 600_000]) {
         const client = coordinator({ servers: addresses, sessionTimeoutMs: askedMs })
         await client.sync()
-        expect(client.session.timeoutMs).toBe(negotiateTimeout(askedMs, sessionBounds({})))
+        expect(client.session.timeoutMs).toBe(negotiateTimeout(askedMs, sessionTimeoutBounds({})))
         await client.close()
       }
-      const access = treeAccess({ coordinatorPassword: SECRET })
+      const access = deriveZnodeAccess({ coordinatorPassword: SECRET })
       const [unauthenticated, operator] = [
         coordinator({ servers: addresses }),
         coordinator({ servers: addresses, ...access }),
       ]
       await operator.ensurePath('/catenary')
-      expect(await guardQuota(operator, access.acl ?? [])).toEqual({ isGuarded: true, deleted: [] })
+      expect(await protectQuotaZnode(operator, access.acl ?? [])).toEqual({ isGuarded: true, deleted: [] })
       await expectGuarded(unauthenticated, operator)
       await Promise.all([unauthenticated.close(), operator.close()])
     }),

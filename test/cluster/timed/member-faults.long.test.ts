@@ -7,10 +7,10 @@ import { spawn } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, describe, expect, test } from 'vitest'
-import { mdTable } from '../../../compare/report/markdown-table.ts'
+import { formatMarkdownTable } from '../../../compare/report/markdown-table.ts'
 import type { LocalCluster } from '../../../launcher/local-cluster.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import { SILENCE_MS } from '../../../protocol/cluster.ts'
+import { SILENCE_TIMEOUT_MS } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { chainFromJson, chainPath } from '../../../runtime/cluster-znodes.ts'
 import {
@@ -182,7 +182,9 @@ describe('one member', () => {
   const table: string[][] = []
   afterAll(() => {
     const head = ['dropped after', 'no write for', 'a second with 60 % of the writes by']
-    console.log(mdTable(['', ...head, 'writes from the fifth second on', 'failed requests'], table))
+    console.log(
+      formatMarkdownTable(['', ...head, 'writes from the fifth second on', 'failed requests'], table),
+    )
   })
 
   for (const row of ROWS) {
@@ -193,7 +195,7 @@ describe('one member', () => {
         servers: length + 1,
         replication: length,
         sessionTimeoutMs: SESSION_TIMEOUT_MS,
-        silenceMs: SILENCE_MS,
+        silenceMs: SILENCE_TIMEOUT_MS,
       }
       await withCluster({ ...shape, env: faults.env }, async (test) => {
         table.push([`${row.name}: ${position}`, ...(await runRow(row, position, test, faults))])
@@ -203,23 +205,26 @@ describe('one member', () => {
 })
 
 test('no healthy member leaves while all cores are saturated', { timeout: SATURATED_MS + 120_000 }, () =>
-  withCluster({ servers: 4, sessionTimeoutMs: SESSION_TIMEOUT_MS, silenceMs: SILENCE_MS }, async (test) => {
-    const seen = followChain(test)
-    const load = await ClusterLoad.start(test)
-    await until('the chain is known', () => seen.length > 0)
-    // Each of these processes ends by itself, also if the test is killed.
-    const spin = `for (const end = Date.now() + ${SATURATED_MS}; Date.now() < end; );`
-    const hogs = Array.from({ length: availableParallelism() }, () => spawn(process.execPath, ['-e', spin]))
-    const epochs = () => new Set(seen.map(({ config }) => config.epoch)).size
-    try {
-      const isOver = () => epochs() > 1 || hogs.every(({ exitCode }) => exitCode !== null)
-      await until('the time is over', isOver, SATURATED_MS + PATIENCE_MS)
-      load.cut('saturated')
-      expect(epochs(), `configurations: ${JSON.stringify(seen)}`).toBe(1)
-      await load.verify()
-    } finally {
-      for (const hog of hogs) hog.kill('SIGKILL')
-      await load.stop()
-    }
-  }),
+  withCluster(
+    { servers: 4, sessionTimeoutMs: SESSION_TIMEOUT_MS, silenceMs: SILENCE_TIMEOUT_MS },
+    async (test) => {
+      const seen = followChain(test)
+      const load = await ClusterLoad.start(test)
+      await until('the chain is known', () => seen.length > 0)
+      // Each of these processes ends by itself, also if the test is killed.
+      const spin = `for (const end = Date.now() + ${SATURATED_MS}; Date.now() < end; );`
+      const hogs = Array.from({ length: availableParallelism() }, () => spawn(process.execPath, ['-e', spin]))
+      const epochs = () => new Set(seen.map(({ config }) => config.epoch)).size
+      try {
+        const isOver = () => epochs() > 1 || hogs.every(({ exitCode }) => exitCode !== null)
+        await until('the time is over', isOver, SATURATED_MS + PATIENCE_MS)
+        load.cut('saturated')
+        expect(epochs(), `configurations: ${JSON.stringify(seen)}`).toBe(1)
+        await load.verify()
+      } finally {
+        for (const hog of hogs) hog.kill('SIGKILL')
+        await load.stop()
+      }
+    },
+  ),
 )

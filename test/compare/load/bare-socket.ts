@@ -2,7 +2,7 @@
 
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { decodeHello, encodeFrame, encodeHello, FrameSplitter, type Hello } from '../../../protocol/frame.ts'
-import { VERSIONS } from '../../../protocol/versions.ts'
+import { PROTOCOL_VERSIONS } from '../../../protocol/versions.ts'
 
 const HOST = '127.0.0.1'
 const FRAME_BYTES_MAX = 64 * 1024 * 1024
@@ -12,7 +12,7 @@ const HELLO: Hello = {
   cluster: 'bare',
   listens: false,
   auth: 'none',
-  versions: VERSIONS,
+  versions: PROTOCOL_VERSIONS,
 }
 
 type OnPayload = (payload: Uint8Array) => void

@@ -1,22 +1,22 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { openTarget } from '../../../compare/load/open-target.ts'
-import type { Target, WireOperation } from '../../../compare/load/target.ts'
+import { openLoadTarget } from '../../../compare/load/open-target.ts'
+import type { LoadTarget, SingleRequestOperation } from '../../../compare/load/target.ts'
 import { startFakeServer } from './fake-server.ts'
 
 async function startServer(...shape: Parameters<typeof startFakeServer>) {
   const { heard, spec } = await startFakeServer(...shape)
-  const target = await openTarget(spec)
+  const target = await openLoadTarget(spec)
   onTestFinished(() => target.close())
   return { heard, target }
 }
 
-const ask = (target: Target, ...operations: WireOperation[]) =>
+const ask = (target: LoadTarget, ...operations: SingleRequestOperation[]) =>
   Promise.all(
     operations.map((operation) => new Promise<string | null>((done) => target.submit(operation, done))),
   )
 
-const read = (key: string): WireOperation => ({ type: 'read', key })
-const update = (key: string): WireOperation => ({ type: 'update', key, value: new Uint8Array(3) })
+const read = (key: string): SingleRequestOperation => ({ type: 'read', key })
+const update = (key: string): SingleRequestOperation => ({ type: 'update', key, value: new Uint8Array(3) })
 
 describe('a load on the store', () => {
   test('is that of its own client: writes have numbers in a session of their chain', async () => {

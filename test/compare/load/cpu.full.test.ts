@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { type CpuQuota, openCpuQuota } from '../../../compare/cpu-quota.ts'
-import { cpuSecondsOf } from '../../../compare/process-cpu.ts'
+import { readCpuSeconds } from '../../../compare/process-cpu.ts'
 
 const hasProc = existsSync('/proc/self/stat')
 const spin = () => spawn(process.execPath, ['-e', 'for (;;);'], { stdio: 'ignore' })
@@ -15,11 +15,11 @@ describe('CPU time of a process', () => {
     const child = spin()
     try {
       const pid = child.pid ?? 0
-      await expect.poll(() => cpuSecondsOf(pid)).toBeGreaterThan(0.1)
+      await expect.poll(() => readCpuSeconds(pid)).toBeGreaterThan(0.1)
     } finally {
       child.kill('SIGKILL')
     }
-    expect(cpuSecondsOf(2 ** 22 + 1)).toBeNull()
+    expect(readCpuSeconds(2 ** 22 + 1)).toBeNull()
   })
 })
 
@@ -36,9 +36,9 @@ describe('a CPU quota', () => {
       quota.limit('spinning', child.pid ?? 0, 20)
       const folder = join(groupRoot(quota.version), ownGroup(child.pid ?? 0, quota.version))
       expect(folder).toContain('spinning')
-      const [before, beganMs] = [cpuSecondsOf(child.pid ?? 0) ?? 0, performance.now()]
+      const [before, beganMs] = [readCpuSeconds(child.pid ?? 0) ?? 0, performance.now()]
       await sleep(1000)
-      const share = ((cpuSecondsOf(child.pid ?? 0) ?? 0) - before) / ((performance.now() - beganMs) / 1000)
+      const share = ((readCpuSeconds(child.pid ?? 0) ?? 0) - before) / ((performance.now() - beganMs) / 1000)
       expect(share).toBeLessThan(0.35)
       quota.close()
       expect(existsSync(folder)).toBe(false)

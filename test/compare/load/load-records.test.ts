@@ -1,21 +1,21 @@
 import { expect, test } from 'vitest'
-import { insertAll } from '../../../compare/load/load-records.ts'
+import { insertInitialRecords } from '../../../compare/load/load-records.ts'
 import { runLoad } from '../../../compare/load/run-load.ts'
-import type { Target } from '../../../compare/load/target.ts'
-import { ycsb } from '../../../compare/workload/workloads.ts'
+import type { LoadTarget } from '../../../compare/load/target.ts'
+import { ycsbWorkload } from '../../../compare/workload/workloads.ts'
 import { shortLoad } from './short-load.ts'
 
 test('a load finds the records that were loaded first', async () => {
   const keys = new Set<string>()
-  const target: Target = {
+  const target: LoadTarget = {
     submit({ type, key }, done) {
       if (type === 'insert') keys.add(key)
       setImmediate(() => done(keys.has(key) ? null : `${key} is missing`))
     },
     close: async () => {},
   }
-  const workload = ycsb('A', { recordCount: 300, valueBytes: 100 })
-  await insertAll(target, workload)
+  const workload = ycsbWorkload('A', { recordCount: 300, valueBytes: 100 })
+  await insertInitialRecords(target, workload)
   expect(keys.size).toBe(300)
   const { figures } = await runLoad(shortLoad({ workload }), [target])
   expect(figures.errors).toBe(0)
@@ -24,7 +24,7 @@ test('a load finds the records that were loaded first', async () => {
 
 test('a target that fails in the middle of a load gives its first error', async () => {
   let count = 0
-  const target: Target = {
+  const target: LoadTarget = {
     submit(_, done) {
       const error = ++count < 10 ? null : `error ${count}`
       setImmediate(() => done(error))
@@ -35,15 +35,17 @@ test('a target that fails in the middle of a load gives its first error', async 
 })
 
 test('loading gives up with the last error, and at the signal', async () => {
-  const workload = ycsb('A', { recordCount: 10, valueBytes: 10 })
-  const failing: Target = {
+  const workload = ycsbWorkload('A', { recordCount: 10, valueBytes: 10 })
+  const failing: LoadTarget = {
     submit: (_, done) => setImmediate(() => done('no room')),
     close: async () => {},
   }
-  await expect(insertAll(failing, workload)).rejects.toThrow('was refused 20 times; the last time: no room')
-  const silent: Target = { submit() {}, close: async () => {} }
+  await expect(insertInitialRecords(failing, workload)).rejects.toThrow(
+    'was refused 20 times; the last time: no room',
+  )
+  const silent: LoadTarget = { submit() {}, close: async () => {} }
   const stop = new AbortController()
-  const loading = insertAll(silent, workload, stop.signal)
+  const loading = insertInitialRecords(silent, workload, stop.signal)
   stop.abort(new Error('enough'))
   await expect(loading).rejects.toThrow('enough')
 })

@@ -1,9 +1,9 @@
-import type { Load } from '../../../compare/load/task.ts'
-import { ycsb } from '../../../compare/workload/workloads.ts'
+import type { LoadSpec } from '../../../compare/load/load-spec.ts'
+import { ycsbWorkload } from '../../../compare/workload/workloads.ts'
 
 /** Builds a short closed loop of reads. `change` overrides its fields. */
-export const shortLoad = (change: Partial<Load> = {}): Load => ({
-  workload: ycsb('C', { recordCount: 100, valueBytes: 10 }),
+export const shortLoad = (change: Partial<LoadSpec> = {}): LoadSpec => ({
+  workload: ycsbWorkload('C', { recordCount: 100, valueBytes: 10 }),
   loop: { type: 'closed', outstanding: 4 },
   leadInMs: 50,
   measureMs: 200,

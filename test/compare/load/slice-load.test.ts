@@ -1,30 +1,34 @@
 /** The load of a slice, in virtual time. */
 import { describe, expect, test } from 'vitest'
 import { LatencyHistogram } from '../../../compare/load/latencies.ts'
-import { SliceLoad } from '../../../compare/load/slice-load.ts'
-import type { Target, WireOperation } from '../../../compare/load/target.ts'
-import type { Load } from '../../../compare/load/task.ts'
-import { mix, ycsb } from '../../../compare/workload/workloads.ts'
+import type { LoadSpec } from '../../../compare/load/load-spec.ts'
+import { SliceLoadRunner } from '../../../compare/load/slice-load.ts'
+import type { LoadTarget, SingleRequestOperation } from '../../../compare/load/target.ts'
+import { readWriteWorkload, ycsbWorkload } from '../../../compare/workload/workloads.ts'
 import { Scheduler } from '../../../sim/kernel/scheduler.ts'
 import { shortLoad } from './short-load.ts'
 
 /** Returns when a request is answered, and with which error. Null means never. */
-type Store = (operation: WireOperation, nowMs: number) => { atMs: number; error?: string } | null
+type Store = (operation: SingleRequestOperation, nowMs: number) => { atMs: number; error?: string } | null
 
 const answering =
   (ms: number): Store =>
   (_, nowMs) => ({ atMs: nowMs + ms })
 const open = (perSecond: number, outstandingMax = 1000) =>
   ({ type: 'open', perSecond, outstandingMax }) as const
-const halfWrites = mix(50, { valueBytes: 10, recordCount: 10 })
+const halfWrites = readWriteWorkload(50, { valueBytes: 10, recordCount: 10 })
 
-function run(change: Partial<Load>, store: Store, clients = 1) {
+function run(change: Partial<LoadSpec>, store: Store, clients = 1) {
   const scheduler = new Scheduler()
   const now = () => scheduler.nowUs / 1000
   const after = (ms: number, act: () => void) => void scheduler.after(Math.ceil(ms * 1000), act)
-  const seen = Array.from({ length: clients }, () => ({ sent: [] as WireOperation[], now: 0, most: 0 }))
+  const seen = Array.from({ length: clients }, () => ({
+    sent: [] as SingleRequestOperation[],
+    now: 0,
+    most: 0,
+  }))
   const targets = seen.map(
-    (client): Target => ({
+    (client): LoadTarget => ({
       submit(operation, done) {
         client.sent.push(operation)
         client.most = Math.max(client.most, ++client.now)
@@ -38,7 +42,7 @@ function run(change: Partial<Load>, store: Store, clients = 1) {
       close: async () => {},
     }),
   )
-  const load = new SliceLoad(shortLoad(change), targets, { now, after })
+  const load = new SliceLoadRunner(shortLoad(change), targets, { now, after })
   const tick = () => {
     load.issueDue()
     if (Number.isFinite(load.nextDueMs)) after(Math.max(0.001, load.nextDueMs - now()), tick)
@@ -98,7 +102,10 @@ describe('a closed loop', () => {
   })
 
   test('counts a read-modify-write as one write that lasts for both its requests', () => {
-    const workload = { ...ycsb('F', { recordCount: 10, valueBytes: 10 }), shares: { 'read-modify-write': 1 } }
+    const workload = {
+      ...ycsbWorkload('F', { recordCount: 10, valueBytes: 10 }),
+      shares: { 'read-modify-write': 1 },
+    }
     const result = run({ workload, loop: { type: 'closed', outstanding: 1 } }, answering(5))
     const [read, update] = result.seen[0]?.sent ?? []
     expect([read?.type, update?.type, update?.key]).toEqual(['read', 'update', read?.key])

@@ -1,6 +1,12 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { fnvHash64, type Hash64, keyName, remainder, toDecimal } from '../../../compare/workload/fnv-hash.ts'
+import {
+  fnvHash64,
+  type Hash64,
+  hashModulo,
+  hashToDecimal,
+  ycsbKeyName,
+} from '../../../compare/workload/fnv-hash.ts'
 
 function hashOf(value: number): Hash64 {
   const hash = { high: 0, low: 0 }
@@ -22,16 +28,16 @@ function slowHash(value: bigint): bigint {
 describe('FNV-1a of a number', () => {
   test('the keys of YCSB’s first records', () => {
     // These are the key names that the YCSB benchmark generates when its insert order is `hashed`.
-    expect(keyName(0)).toBe('user6284781860667377211')
-    expect(keyName(1)).toBe('user8517097267634966620')
-    expect(keyName(2)).toBe('user1820151046732198393')
+    expect(ycsbKeyName(0)).toBe('user6284781860667377211')
+    expect(ycsbKeyName(1)).toBe('user8517097267634966620')
+    expect(ycsbKeyName(2)).toBe('user1820151046732198393')
   })
 
   test('is the definition for any number', () => {
     fc.assert(
       fc.property(fc.maxSafeNat(), (value) => {
         expect(asBigInt(hashOf(value))).toBe(slowHash(BigInt(value)))
-        expect(toDecimal(hashOf(value))).toBe(slowHash(BigInt(value)).toString())
+        expect(hashToDecimal(hashOf(value))).toBe(slowHash(BigInt(value)).toString())
       }),
     )
   })
@@ -39,7 +45,7 @@ describe('FNV-1a of a number', () => {
   test('remainders are exact', () => {
     fc.assert(
       fc.property(fc.maxSafeNat(), fc.integer({ min: 1, max: 2 ** 37 }), (value, count) => {
-        expect(remainder(hashOf(value), count)).toBe(Number(slowHash(BigInt(value)) % BigInt(count)))
+        expect(hashModulo(hashOf(value), count)).toBe(Number(slowHash(BigInt(value)) % BigInt(count)))
       }),
     )
   })

@@ -1,18 +1,18 @@
 import { describe, expect, test } from 'vitest'
-import type { Operation } from '../../../compare/load/target.ts'
-import type { WorkloadSpec } from '../../../compare/load/task.ts'
-import { keyName } from '../../../compare/workload/fnv-hash.ts'
+import type { WorkloadSpec } from '../../../compare/load/load-spec.ts'
+import type { LoadOperation } from '../../../compare/load/target.ts'
+import { ycsbKeyName } from '../../../compare/workload/fnv-hash.ts'
 import { OperationStream } from '../../../compare/workload/operation-stream.ts'
-import { YCSB, type YcsbLetter, ycsb } from '../../../compare/workload/workloads.ts'
+import { YCSB_WORKLOADS, type YcsbLetter, ycsbWorkload } from '../../../compare/workload/workloads.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 const DRAWS = 20_000
 const spec = (change: Partial<WorkloadSpec>): WorkloadSpec => ({
-  ...ycsb('C', { recordCount: 100, valueBytes: 10 }),
+  ...ycsbWorkload('C', { recordCount: 100, valueBytes: 10 }),
   ...change,
 })
 
-function draw(workload: WorkloadSpec, count = DRAWS, seed = 5): Operation[] {
+function draw(workload: WorkloadSpec, count = DRAWS, seed = 5): LoadOperation[] {
   const stream = new OperationStream(workload, new Rng(seed))
   return Array.from({ length: count }, () => {
     const operation = stream.next()
@@ -23,9 +23,9 @@ function draw(workload: WorkloadSpec, count = DRAWS, seed = 5): Operation[] {
 
 describe('the operations of a workload', () => {
   test('each YCSB workload has its shares', () => {
-    for (const letter of Object.keys(YCSB) as YcsbLetter[]) {
-      const operations = draw(ycsb(letter, { recordCount: 1000, valueBytes: 10 }))
-      for (const [type, share] of Object.entries(YCSB[letter].shares))
+    for (const letter of Object.keys(YCSB_WORKLOADS) as YcsbLetter[]) {
+      const operations = draw(ycsbWorkload(letter, { recordCount: 1000, valueBytes: 10 }))
+      for (const [type, share] of Object.entries(YCSB_WORKLOADS[letter].shares))
         expect(
           operations.filter((operation) => operation.type === type).length / DRAWS,
           `${letter} ${type}`,
@@ -34,20 +34,20 @@ describe('the operations of a workload', () => {
   })
 
   test('a record is one value of 1,000 bytes by default, incompressible', () => {
-    const [first] = draw(ycsb('A', { recordCount: 10 })).filter(({ type }) => type === 'update')
+    const [first] = draw(ycsbWorkload('A', { recordCount: 10 })).filter(({ type }) => type === 'update')
     if (first?.type !== 'update') throw new Error('no update')
     expect(first.value.length).toBe(1000)
     expect(new Set(first.value).size).toBeGreaterThan(200)
   })
 
   test('the same seed draws the same operations, another one others', () => {
-    const workload = ycsb('E', { recordCount: 1000, valueBytes: 1 })
+    const workload = ycsbWorkload('E', { recordCount: 1000, valueBytes: 1 })
     expect(draw(workload, 100, 1)).toEqual(draw(workload, 100, 1))
     expect(draw(workload, 100, 1)).not.toEqual(draw(workload, 100, 2))
   })
 
   test('scan lengths are uniform from 1 to 100', () => {
-    const scans = draw(ycsb('E', { recordCount: 100, valueBytes: 1 })).flatMap((operation) =>
+    const scans = draw(ycsbWorkload('E', { recordCount: 100, valueBytes: 1 })).flatMap((operation) =>
       operation.type === 'scan' ? [operation.limit] : [],
     )
     expect(Math.min(...scans)).toBe(1)
@@ -56,9 +56,9 @@ describe('the operations of a workload', () => {
   })
 
   test('inserts are new records, one after another; the newest are read most', () => {
-    const operations = draw(ycsb('D', { recordCount: 1000, valueBytes: 1 }))
+    const operations = draw(ycsbWorkload('D', { recordCount: 1000, valueBytes: 1 }))
     const inserts = operations.filter(({ type }) => type === 'insert').map(({ key }) => key)
-    expect(inserts.slice(0, 3)).toEqual([keyName(1000), keyName(1001), keyName(1002)])
+    expect(inserts.slice(0, 3)).toEqual([ycsbKeyName(1000), ycsbKeyName(1001), ycsbKeyName(1002)])
     expect(new Set(inserts).size).toBe(inserts.length)
     const newest = new Set(inserts)
     const late = operations.slice(-1000).filter(({ type }) => type === 'read')
@@ -70,7 +70,7 @@ describe('the operations of a workload', () => {
       spec({ shares: { scan: 0.5, insert: 0.5 }, scanLengthMax: 5 }),
       new Rng(1),
     )
-    const there = new Set(Array.from({ length: 100 }, (_, i) => keyName(i)))
+    const there = new Set(Array.from({ length: 100 }, (_, i) => ycsbKeyName(i)))
     for (let i = 0; i < 5000; i++) {
       const operation = stream.next()
       if (operation.type === 'insert') {

@@ -1,6 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import { SCRAMBLED_ITEMS, SCRAMBLED_ZETA, scrambledZipfian } from '../../../compare/workload/key-chooser.ts'
-import { Zipfian, zeta } from '../../../compare/workload/zipfian.ts'
+import {
+  SCRAMBLED_ZIPFIAN_ITEM_COUNT,
+  SCRAMBLED_ZIPFIAN_ZETA,
+  scrambledZipfian,
+} from '../../../compare/workload/key-chooser.ts'
+import { ZipfianGenerator, zeta } from '../../../compare/workload/zipfian.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 const DRAWS = 200_000
@@ -30,14 +34,14 @@ describe('zeta', () => {
 
   test('YCSB’s constant of ten billion items', () => {
     // YCSB's constant is a sum of ten billion rounded terms, so it is only approximately equal.
-    expect(zeta(SCRAMBLED_ITEMS, 0.99)).toBeCloseTo(SCRAMBLED_ZETA, 6)
+    expect(zeta(SCRAMBLED_ZIPFIAN_ITEM_COUNT, 0.99)).toBeCloseTo(SCRAMBLED_ZIPFIAN_ZETA, 6)
   })
 })
 
 describe('zipfian', () => {
   test('frequencies follow 1 / rank^0.99', () => {
     const rng = new Rng(7)
-    const zipfian = new Zipfian(1000)
+    const zipfian = new ZipfianGenerator(1000)
     const found = shares(1000, () => zipfian.next(rng))
     const all = zeta(1000, 0.99)
     // The first two frequencies are exact, apart from sampling noise. Gray's approximation of the rest is
@@ -57,7 +61,7 @@ describe('zipfian', () => {
   test('stays within its items, however few', () => {
     for (const count of [1, 2, 3, 10]) {
       const rng = new Rng(count)
-      const zipfian = new Zipfian(count)
+      const zipfian = new ZipfianGenerator(count)
       const found = shares(count, () => zipfian.next(rng))
       expect(found.length).toBe(count)
       expect(found.every((share) => share > 0)).toBe(true)
@@ -65,7 +69,7 @@ describe('zipfian', () => {
   })
 
   test('grown is as made', () => {
-    const [grown, made] = [new Zipfian(10), new Zipfian(5000)]
+    const [grown, made] = [new ZipfianGenerator(10), new ZipfianGenerator(5000)]
     for (const count of [11, 500, 4999, 5000]) grown.grow(count)
     expect(grown.zeta).toBeCloseTo(made.zeta, 10)
     const [a, b] = [new Rng(3), new Rng(3)]
@@ -73,8 +77,8 @@ describe('zipfian', () => {
   })
 
   test('a draw of one item is no number of tricks: refuses what cannot be', () => {
-    expect(() => new Zipfian(0)).toThrow('at least 1')
-    expect(() => new Zipfian(10, { constant: 1 })).toThrow('not 1')
+    expect(() => new ZipfianGenerator(0)).toThrow('at least 1')
+    expect(() => new ZipfianGenerator(10, { constant: 1 })).toThrow('not 1')
   })
 })
 
@@ -88,8 +92,8 @@ describe('scrambled zipfian', () => {
     const first = Number(6284781860667377211n % 1000n)
     const second = Number(8517097267634966620n % 1000n)
     expect(found.indexOf(Math.max(...found))).toBe(first)
-    expect(found[first]).toBeCloseTo(1 / SCRAMBLED_ZETA, 2)
-    expect(found[second]).toBeCloseTo(0.5 ** 0.99 / SCRAMBLED_ZETA, 2)
+    expect(found[first]).toBeCloseTo(1 / SCRAMBLED_ZIPFIAN_ZETA, 2)
+    expect(found[second]).toBeCloseTo(0.5 ** 0.99 / SCRAMBLED_ZIPFIAN_ZETA, 2)
     expect(Math.min(...found)).toBeGreaterThan(0)
   })
 

@@ -1,7 +1,7 @@
 import pino from 'pino'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { coordinator } from '../../../client/coordinator/client.ts'
-import { changeCluster } from '../../../coordinator/manager-process/cluster-znode.ts'
+import { changeClusterOptions } from '../../../coordinator/manager-process/cluster-znode.ts'
 import type { Manager } from '../../../coordinator/manager-process/manager-loop.ts'
 import { startManager } from '../../../coordinator/manager-process/start-manager.ts'
 import { configFromJson } from '../../../protocol/chain-config.ts'
@@ -112,10 +112,13 @@ describe('one manager', () => {
     for (const id of ['n1', 'n2', 'n3', 'n4', 'n5']) await serve(id)
     await until(() => chain().split(' ').length, 3)
     const operator = coordinator({ servers: zk.address })
-    await changeCluster(operator, () => ({ replicationFactor: 5 }))
+    await changeClusterOptions(operator, () => ({ replicationFactor: 5 }))
     await until(() => chain().match(/n\d/g)?.length, 5)
     await until(() => /[*+-]/.test(chain()), false)
-    await changeCluster(operator, () => ({ replicationFactor: 4, chainReplicas: { [asChainId('c0')]: 2 } }))
+    await changeClusterOptions(operator, () => ({
+      replicationFactor: 4,
+      chainReplicas: { [asChainId('c0')]: 2 },
+    }))
     await until(() => chain().match(/^n\d n\d$/) !== null, true)
     expect(JSON.parse(zk.text('/catenary/cluster') ?? '')).toMatchObject({
       revision: 2,

@@ -1,16 +1,16 @@
 import { createServer, type Server, type Socket } from 'node:net'
-import { apply } from '../../../coordinator/znodes/apply.ts'
+import { applyToTree } from '../../../coordinator/znodes/apply.ts'
 import type { CommandOp } from '../../../coordinator/znodes/command.ts'
-import { NOBODY } from '../../../coordinator/znodes/identities.ts'
+import { NO_IDENTITIES } from '../../../coordinator/znodes/identities.ts'
 import { serveLocally } from '../../../coordinator/znodes/local-requests.ts'
-import { newTree, type Owner } from '../../../coordinator/znodes/tree.ts'
+import { newTree, type SessionOwner } from '../../../coordinator/znodes/tree.ts'
 import { WatchTable } from '../../../coordinator/znodes/watches.ts'
-import { FrameSplitter } from '../../../protocol/zookeeper/frames.ts'
+import { PacketSplitter } from '../../../protocol/zookeeper/frames.ts'
 import {
   isWriteRequest,
-  type Request,
-  type Response,
   SYNC_CONNECTED,
+  type ZkRequest,
+  type ZkResponse,
 } from '../../../protocol/zookeeper/ops.ts'
 import {
   decodeConnectRequest,
@@ -22,7 +22,7 @@ import {
 
 interface Connection {
   readonly socket: Socket
-  readonly owner: Owner
+  readonly owner: SessionOwner
   session: bigint
   order: number
 }
@@ -70,8 +70,8 @@ export class TinyCoordinator {
       if (connection.session === session) connection.socket.destroy()
   }
 
-  #apply(command: { op: CommandOp; session: bigint; owner: Owner | null; order: number }) {
-    const result = apply(this.tree, this.tree.zxid + 1, { timeWallMs: 0, identities: null, ...command })
+  #apply(command: { op: CommandOp; session: bigint; owner: SessionOwner | null; order: number }) {
+    const result = applyToTree(this.tree, this.tree.zxid + 1, { timeWallMs: 0, identities: null, ...command })
     for (const change of result.changes) {
       this.#watches.fire(change, ({ connection, type, path }) => {
         this.#connections
@@ -97,7 +97,7 @@ export class TinyCoordinator {
       this.#connections.delete(number)
       this.#watches.drop(number)
     })
-    const splitter = new FrameSplitter()
+    const splitter = new PacketSplitter()
     socket.on('data', (chunk) => {
       for (const packet of splitter.push(chunk)) {
         if (connection.session === 0n) this.#open(connection, packet)
@@ -125,7 +125,7 @@ export class TinyCoordinator {
     if (decoded.request.type === 'closeSession') connection.socket.end()
   }
 
-  #answer(connection: Connection, request: Request): { err: number; response: Response | null } {
+  #answer(connection: Connection, request: ZkRequest): { err: number; response: ZkResponse | null } {
     const { session, owner } = connection
     if (isWriteRequest(request)) {
       connection.order += 1
@@ -138,7 +138,7 @@ export class TinyCoordinator {
         watches: this.#watches,
         connection: owner.connection,
         session,
-        identities: NOBODY,
+        identities: NO_IDENTITIES,
         notify: ({ type, path }) =>
           connection.socket.write(encodeNotification({ type, state: SYNC_CONNECTED, path })),
       },

@@ -1,24 +1,24 @@
 import { expect, test } from 'vitest'
-import { evenSlots } from '../../../coordinator/manager/even-slots.ts'
+import { planEvenSlotMoves } from '../../../coordinator/manager/even-slots.ts'
 import { asChainId, type ChainId } from '../../../protocol/ids.ts'
 import {
+  countSlots,
   evenSlotRanges,
-  joinRanges,
-  rangesWithout,
+  mergeRanges,
   type SlotRange,
-  slotsIn,
+  subtractRanges,
 } from '../../../protocol/slots.ts'
 
 const owned = (...slots: (readonly SlotRange[])[]) =>
   new Map(slots.map((ranges, i): [ChainId, readonly SlotRange[]] => [asChainId(`c${i}`), ranges]))
 
 test('new chains get as many slots as the others keep', () => {
-  expect(evenSlots(owned([[0, 16_383]], []))).toEqual([{ to: 'c1', slots: [[8192, 16_383]] }])
-  expect(evenSlots(owned([[0, 8191]], [[8192, 16_383]], [], []))).toEqual([
+  expect(planEvenSlotMoves(owned([[0, 16_383]], []))).toEqual([{ to: 'c1', slots: [[8192, 16_383]] }])
+  expect(planEvenSlotMoves(owned([[0, 8191]], [[8192, 16_383]], [], []))).toEqual([
     { to: 'c2', slots: [[12_288, 16_383]] },
     { to: 'c3', slots: [[4096, 8191]] },
   ])
-  expect(evenSlots(owned([[0, 8191]], [[8192, 16_383]]))).toEqual([])
+  expect(planEvenSlotMoves(owned([[0, 8191]], [[8192, 16_383]]))).toEqual([])
 })
 
 test('every slot has one chain afterwards, whatever there was before, and then nothing is left to do', () => {
@@ -26,16 +26,16 @@ test('every slot has one chain afterwards, whatever there was before, and then n
     for (let after = before; after <= 9; after++) {
       const ranges = evenSlotRanges(before).map((range) => [range])
       let chains = owned(...Array.from({ length: after }, (_, i) => ranges[i] ?? []))
-      for (const { to, slots } of evenSlots(chains))
+      for (const { to, slots } of planEvenSlotMoves(chains))
         chains = new Map(
           [...chains].map(([chain, had]) => [
             chain,
-            chain === to ? joinRanges([...had, ...slots]) : rangesWithout(had, slots),
+            chain === to ? mergeRanges([...had, ...slots]) : subtractRanges(had, slots),
           ]),
         )
-      const counts = [...chains.values()].map(slotsIn)
+      const counts = [...chains.values()].map(countSlots)
       expect(Math.max(...counts) - Math.min(...counts)).toBeLessThanOrEqual(1)
-      expect(joinRanges([...chains.values()].flat())).toEqual([[0, 16_383]])
-      expect(evenSlots(chains)).toEqual([])
+      expect(mergeRanges([...chains.values()].flat())).toEqual([[0, 16_383]])
+      expect(planEvenSlotMoves(chains)).toEqual([])
     }
 })

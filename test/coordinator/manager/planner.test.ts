@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { checkProposal } from '../../../coordinator/manager/assertions.ts'
+import { canManagerSleep } from '../../../coordinator/manager/idle.ts'
 import { plan } from '../../../coordinator/manager/planner.ts'
-import { isAtRest } from '../../../coordinator/manager/rest.ts'
-import { newPlannerState, type Proposal } from '../../../coordinator/manager/view.ts'
+import { type ConfigProposal, newPlannerState } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
@@ -447,7 +447,7 @@ describe('the operator’s reset', () => {
 })
 
 describe('production assertions', () => {
-  const check = (before: ChainConfig, after: ChainConfig, step: Proposal['step'] = 'serve') =>
+  const check = (before: ChainConfig, after: ChainConfig, step: ConfigProposal['step'] = 'serve') =>
     checkProposal(view({ servers: three, chain: before }), {
       chain: C0,
       config: after,
@@ -473,7 +473,7 @@ describe('production assertions', () => {
 describe('at rest: only a change of the tree can change the next plan', () => {
   const rests = (sketch: ViewSketch, state = newPlannerState()) => {
     const seen = view(sketch)
-    return isAtRest(seen, state, plan(seen, state))
+    return canManagerSleep(seen, state, plan(seen, state))
   }
   const whole = { servers: three, chain: config(4, 'n1 n2 n3') }
 

@@ -1,7 +1,7 @@
 import { expect } from 'vitest'
 import { recoverChains } from '../../../coordinator/manager/recovery.ts'
-import type { Proposal } from '../../../coordinator/manager/view.ts'
-import { isUnused, servingMembers } from '../../../protocol/chain-config.ts'
+import type { ConfigProposal } from '../../../coordinator/manager/view.ts'
+import { hasNeverOwnedSlots, servingMembers } from '../../../protocol/chain-config.ts'
 import type { ChainId } from '../../../protocol/ids.ts'
 import { LEASE_MS } from '../../../protocol/leases.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
@@ -14,7 +14,7 @@ const STEPS = 500
  * Checks a configuration that a chain manager writes. The check uses the true state of the simulated servers,
  * and not the manager's view, which may be stale.
  */
-function checkWrite(world: World, chain: Chain, proposal: Proposal): void {
+function checkWrite(world: World, chain: Chain, proposal: ConfigProposal): void {
   const { config: after, step } = proposal
   const before = chain.config
   const where = `${after.chain}@${after.epoch} ${step}: ${proposal.reason} at ${world.nowMs}`
@@ -50,7 +50,7 @@ function checkWrite(world: World, chain: Chain, proposal: Proposal): void {
     const returns =
       step === 'return' &&
       servingMembers(before).some((m) => m.server === member.server) &&
-      (seed !== undefined || isUnused(before))
+      (seed !== undefined || hasNeverOwnedSlots(before))
     // The manager's view may be stale: the server may have died since, or even lost its disk.
     const server = world.server(member.server)
     if (step === 'return' && !(server?.up && server.registered === member.incarnation)) continue

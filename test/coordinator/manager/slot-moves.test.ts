@@ -3,23 +3,23 @@ import { checkProposal } from '../../../coordinator/manager/assertions.ts'
 import { plan } from '../../../coordinator/manager/planner.ts'
 import {
   type ChainView,
+  type ConfigProposal,
   type ManagerView,
   NO_ORDERS,
   newPlannerState,
-  type Proposal,
 } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig, SlotMove } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asMillis, asServerId } from '../../../protocol/ids.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
-import type { SlotOrder } from '../../../protocol/orders.ts'
-import { rangesText, type SlotRange } from '../../../protocol/slots.ts'
+import type { SlotMoveOrder } from '../../../protocol/orders.ts'
+import { formatSlotRanges, type SlotRange } from '../../../protocol/slots.ts'
 
 const [C0, C1] = [asChainId('c0'), asChainId('c1')]
 const LOW: SlotRange = [0, 8191]
 const HIGH: SlotRange = [8192, 16383]
 const MOVE: SlotMove = { number: 1, from: C0, to: C1, slots: [[0, 99]] }
-const ORDER: SlotOrder = { name: 'order-1', to: C1, slots: [[0, 99]] }
+const ORDER: SlotMoveOrder = { name: 'order-1', to: C1, slots: [[0, 99]] }
 
 const chain = (id: typeof C0, slots: readonly SlotRange[], more: Partial<ChainConfig> = {}): ChainConfig => ({
   chain: id,
@@ -51,7 +51,7 @@ function viewOf(
     reports = [],
     ofSource = reports,
   }: {
-    orders?: readonly SlotOrder[]
+    orders?: readonly SlotMoveOrder[]
     reports?: readonly ReplicaReport[]
     ofSource?: readonly ReplicaReport[]
   } = {},
@@ -97,8 +97,8 @@ function viewOf(
   }
 }
 
-const show = ({ config, pair, step }: Proposal) =>
-  `${step}: ${[config, pair?.config].map((one) => `${one?.chain}@${one?.epoch} ${rangesText(one?.slots ?? [])}${one?.moving ? ' moving' : ''} ${one?.moved?.number ?? 0}`).join(', ')}`
+const show = ({ config, pair, step }: ConfigProposal) =>
+  `${step}: ${[config, pair?.config].map((one) => `${one?.chain}@${one?.epoch} ${formatSlotRanges(one?.slots ?? [])}${one?.moving ? ' moving' : ''} ${one?.moved?.number ?? 0}`).join(', ')}`
 const planned = (view: ManagerView) => plan(view).proposals.map(show)
 const under = { moving: MOVE }
 

@@ -1,12 +1,13 @@
 import { expect, test } from 'vitest'
 import { chainIds } from '../../../coordinator/manager/placement.ts'
-import { evenWeights } from '../../../coordinator/manager/weigh-slots.ts'
-import { rangesText, type SlotRange } from '../../../protocol/slots.ts'
+import { planWeightedSlotMoves } from '../../../coordinator/manager/weigh-slots.ts'
+import { formatSlotRanges, type SlotRange } from '../../../protocol/slots.ts'
 
 const moves = (weights: number[], ...owned: SlotRange[][]) =>
-  evenWeights(new Map(chainIds(owned.length).map((chain, i) => [chain, owned[i] ?? []])), weights).map(
-    ({ from, to, slots }) => `${from} ${rangesText(slots)} ${to}`,
-  )
+  planWeightedSlotMoves(
+    new Map(chainIds(owned.length).map((chain, i) => [chain, owned[i] ?? []])),
+    weights,
+  ).map(({ from, to, slots }) => `${from} ${formatSlotRanges(slots)} ${to}`)
 
 test('heavy chains give whole ranges to light ones', () => {
   expect(moves([1, 1, 1, 1, 1, 0, 1], [[0, 6]], [], [])).toEqual(['c0 4-6 c2', 'c0 2-3 c1'])

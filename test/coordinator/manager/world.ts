@@ -1,13 +1,13 @@
+import { canManagerSleep } from '../../../coordinator/manager/idle.ts'
 import { plan } from '../../../coordinator/manager/planner.ts'
-import { isAtRest } from '../../../coordinator/manager/rest.ts'
 import type { ChainView, FenceView, FenceWrite, ManagerView } from '../../../coordinator/manager/view.ts'
 import {
+  type ConfigProposal,
   NO_ORDERS,
   newPlannerState,
   type PlannerState,
-  type Proposal,
 } from '../../../coordinator/manager/view.ts'
-import { type ChainConfig, isUnused } from '../../../protocol/chain-config.ts'
+import { type ChainConfig, hasNeverOwnedSlots } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import type { HealthReport } from '../../../protocol/health.ts'
 import {
@@ -79,7 +79,7 @@ interface Manager {
   electedAtMs: number
   stage: number
   view: ManagerView
-  proposals: Proposal[]
+  proposals: ConfigProposal[]
 }
 
 export interface WorldOptions {
@@ -291,7 +291,7 @@ export class World {
     const chain = this.chains.get(chainId)
     const config = chain && this.pick(chain.history.slice(-3))
     if (!chain || !config || config.epoch < chain.resetEpoch) return
-    if (isUnused(config)) return // the chain has no keys yet
+    if (hasNeverOwnedSlots(config)) return // the chain has no keys yet
     for (const { server: id, incarnation } of config.members) {
       const server = this.server(id)
       const replica =
@@ -363,7 +363,8 @@ export class World {
       const seen = { ...view, ...times }
       const next = plan(seen, manager.state)
       // Check only every sixteenth plan, because the check costs as much as planning.
-      if (this.#plans++ % 16 === 0 && isAtRest(seen, manager.state, next)) checkRest(seen, manager.state)
+      if (this.#plans++ % 16 === 0 && canManagerSleep(seen, manager.state, next))
+        checkRest(seen, manager.state)
       manager.proposals = [...next.proposals]
       for (const fence of next.fences) this.#writeFence(fence)
       for (const { chain } of next.endedMoves) {
@@ -431,7 +432,7 @@ export class World {
   }
 
   /** Writes a proposal with compare-and-set. The test's `checkWrite` checks every successful write. */
-  write(proposal: Proposal): void {
+  write(proposal: ConfigProposal): void {
     const chain: Chain = this.chains.get(proposal.chain) ?? {
       config: null,
       version: -1,
@@ -463,7 +464,7 @@ export class World {
     this.chains.set(proposal.chain, chain)
   }
 
-  onWrite: (chain: Chain, proposal: Proposal) => void = () => {}
+  onWrite: (chain: Chain, proposal: ConfigProposal) => void = () => {}
 
   // ---- healing ----
 

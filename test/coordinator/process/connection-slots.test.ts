@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { startManager } from '../../../coordinator/manager-process/start-manager.ts'
 import { digestIdOf } from '../../../protocol/zookeeper/digest.ts'
-import { treeAccess } from '../../../runtime/security/tree-access.ts'
+import { deriveZnodeAccess } from '../../../runtime/security/znode-access.ts'
 import { expectGuarded } from '../../support/quota-guard.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { Disconnected, Expired, RawClient } from './raw-client.ts'
@@ -93,7 +93,7 @@ test('a process of the cluster gets what an unauthenticated client has locked', 
   await unauthenticated.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=1', { acl })
   await unauthenticated.create(`${quota}/zookeeper_stats`, null, { acl })
 
-  const access = treeAccess({ coordinatorPassword: 'secret' })
+  const access = deriveZnodeAccess({ coordinatorPassword: 'secret' })
   const { host, port } = ensemble.addressOf(1)
   const servers = `${host}:${port}`
   const options = { chainCount: 1, replicationFactor: 1, durability: 'memory', replication: 'craq' } as const

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { Forwarder } from '../../../coordinator/process/forwarder.ts'
+import { LeaderForwarder } from '../../../coordinator/process/forwarder.ts'
 import { asMemberId, asProposalId, asTerm } from '../../../coordinator/raft/ids.ts'
-import { type Command, decodeCommand, encodeCommand } from '../../../coordinator/znodes/command.ts'
+import { decodeCommand, encodeCommand, type ZnodeCommand } from '../../../coordinator/znodes/command.ts'
 import { FrameError } from '../../../protocol/frame.ts'
 
 const SELF = asMemberId('coordinator-1')
@@ -9,7 +9,7 @@ const OTHER = asMemberId('coordinator-2')
 
 function forwarder() {
   const effects: string[] = []
-  const subject = new Forwarder({
+  const subject = new LeaderForwarder({
     self: SELF,
     number: 1,
     services: {
@@ -27,7 +27,7 @@ function forwarder() {
   return { subject, take: () => effects.splice(0) }
 }
 
-const command = (connection: number, order: number, member = 1): Command => ({
+const command = (connection: number, order: number, member = 1): ZnodeCommand => ({
   timeWallMs: 0,
   session: 5n,
   owner: { member, connection },

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ClientConnection, type ClientSocket } from '../../../coordinator/zookeeper/client-connection.ts'
 import { encodeFrame } from '../../../protocol/frame.ts'
-import { HeldBytes } from '../../../transport/held-bytes.ts'
+import { BufferMemoryLimit } from '../../../transport/buffer-memory-limit.ts'
 
 test('a client whose requests take long lets others have their turn, and then goes on in order', () => {
   let [nowMs, isPaused] = [0, false]
@@ -37,7 +37,7 @@ test('a client whose requests take long lets others have their turn, and then go
       closed: () => {},
     },
     packetBytesMax: 100,
-    held: new HeldBytes(1000),
+    held: new BufferMemoryLimit(1000),
   })
   const packets = (from: number) =>
     Buffer.concat([0, 1, 2, 3, 4].map((n) => encodeFrame(Uint8Array.of(from + n))))

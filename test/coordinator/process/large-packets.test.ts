@@ -1,21 +1,23 @@
 import { expect, test } from 'vitest'
 import { coordinator } from '../../../client/coordinator/client.ts'
-import { persistently } from '../../../client/recipes/persistence.ts'
-import { PACKET_BYTES_MOST } from '../../../protocol/zookeeper/frames.ts'
+import { retryOnConnectionLoss } from '../../../client/recipes/retry-and-wait.ts'
+import { PACKET_BYTES_CEILING } from '../../../protocol/zookeeper/frames.ts'
 import { Ensemble } from './ensemble.ts'
 
 test('the largest packet that --jute-max-buffer allows is written by way of a follower, and read at every member', async () => {
-  const ensemble = await Ensemble.start(3, { packetBytesMax: PACKET_BYTES_MOST, tickMs: 100 })
+  const ensemble = await Ensemble.start(3, { packetBytesMax: PACKET_BYTES_CEILING, tickMs: 100 })
   try {
     const follower = await ensemble.follower()
     const clients = ensemble.numbers.map((number) => {
       const { host, port } = ensemble.addressOf(number)
       return coordinator({ servers: `${host}:${port}`, sessionTimeoutMs: 20_000 })
     })
-    const data = new Uint8Array(PACKET_BYTES_MOST - 100).fill(7)
+    const data = new Uint8Array(PACKET_BYTES_CEILING - 100).fill(7)
     const writer = clients[follower - 1]
     // On a busy machine there may be an election meanwhile.
-    await persistently(async () => (await writer?.exists('/large')) ?? writer?.create('/large', data))
+    await retryOnConnectionLoss(
+      async () => (await writer?.exists('/large')) ?? writer?.create('/large', data),
+    )
     for (const client of clients) {
       await client.sync()
       const found = await client.getData('/large')

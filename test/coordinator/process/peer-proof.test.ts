@@ -3,7 +3,7 @@
  * Raft.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { linkProof, memberCredentials } from '../../../runtime/security/link-proof.ts'
+import { createLinkAuthentication, memberCredentials } from '../../../runtime/security/link-authentication.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
 import { openTcpDial } from '../../../transport/tcp-dial.ts'
 import { Ear } from '../../transport/fabrics.ts'
@@ -13,7 +13,7 @@ const secretOf = (fill: number) => new ClusterSecret(new Uint8Array(32).fill(fil
 
 let ensemble: Ensemble
 beforeAll(async () => {
-  ensemble = await Ensemble.start(3, { proof: linkProof(secretOf(1), null) })
+  ensemble = await Ensemble.start(3, { proof: createLinkAuthentication(secretOf(1), null) })
 })
 afterAll(() => ensemble.stop())
 

@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net'
 import type { Address } from '../../../protocol/transport.ts'
-import { FrameSplitter } from '../../../protocol/zookeeper/frames.ts'
-import type { OpName, Request, RequestOf, ResponseOf } from '../../../protocol/zookeeper/ops.ts'
+import { PacketSplitter } from '../../../protocol/zookeeper/frames.ts'
+import type { OpName, RequestOf, ResponseOf, ZkRequest } from '../../../protocol/zookeeper/ops.ts'
 import { XIDS } from '../../../protocol/zookeeper/ops.ts'
 import {
   decodeConnectResponse,
@@ -84,7 +84,7 @@ export class RawClient {
   ): Promise<RawClient> {
     const { session, timeoutMs = 4_000, lastZxid = 0, readOnly = false } = options
     const socket = connect(address.port, address.host)
-    const splitter = new FrameSplitter(64 * 1024 * 1024)
+    const splitter = new PacketSplitter(64 * 1024 * 1024)
     let client: RawClient | null = null
     socket.write(
       encodeConnectRequest({
@@ -138,7 +138,7 @@ export class RawClient {
     return new Promise<Reply>((resolve, reject) => {
       if (this.#socket.destroyed) return reject(new Disconnected(request.type))
       this.#waiting.push({ xid, type: request.type, resolve, reject })
-      this.#socket.write(encodeRequest(xid, request as Request))
+      this.#socket.write(encodeRequest(xid, request as ZkRequest))
     }) as Promise<Reply<N>>
   }
 

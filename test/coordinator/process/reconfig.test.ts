@@ -2,7 +2,11 @@ import { afterEach, describe, expect, test } from 'vitest'
 import type { Identification } from '../../../client/coordinator/api.ts'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import type { CoordinatorOptions } from '../../../coordinator/process/options.ts'
-import { configOf, electionPortBeside, textOfRow } from '../../../coordinator/znodes/ensemble-rows.ts'
+import {
+  formatEnsembleRow,
+  parseEnsembleConfig,
+  placeholderElectionPort,
+} from '../../../coordinator/znodes/ensemble-rows.ts'
 import { digestIdOf } from '../../../protocol/zookeeper/digest.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 
@@ -32,11 +36,11 @@ function rowOf(ensemble: Ensemble, number: number, role: 'participant' | 'observ
   const member = ensemble.members[number - 1]
   if (member === undefined) throw new RangeError(`${number}`)
   const { host, peerPort, clientPort } = member
-  return textOfRow({
+  return formatEnsembleRow({
     number,
     host,
     peerPort,
-    electionPort: electionPortBeside(peerPort),
+    electionPort: placeholderElectionPort(peerPort),
     role,
     clientHost: host,
     clientPort,
@@ -57,7 +61,7 @@ const configAt = (client: CoordinatorClient) =>
 
 async function toldConfig(client: CoordinatorClient) {
   await client.sync(CONFIG)
-  const config = configOf(new TextDecoder().decode((await client.getData(CONFIG)).data))
+  const config = parseEnsembleConfig(new TextDecoder().decode((await client.getData(CONFIG)).data))
   return config?.rows.map(({ number, role }) => `${number} ${role}`)
 }
 
@@ -124,7 +128,7 @@ describe('reconfig', () => {
     await founded(client)
     const [own] = ensemble.members
     const port = own?.peerPort ?? 0
-    const former = rowOf(ensemble, 1).replace(`${port}:${electionPortBeside(port)}`, `${port}:${port}`)
+    const former = rowOf(ensemble, 1).replace(`${port}:${placeholderElectionPort(port)}`, `${port}:${port}`)
     expect(new TextDecoder().decode((await client.reconfig({ joining: former })).data)).toContain(former)
     await eventually('it is corrected', async () => {
       const { data } = await client.getData(CONFIG)

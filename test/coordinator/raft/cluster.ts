@@ -10,8 +10,8 @@ import type { RaftEvent } from '../../../coordinator/raft/events.ts'
 import type { LogIndex, MemberId } from '../../../coordinator/raft/ids.ts'
 import { asLogIndex, asMemberId, asProposalId, asReadId } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../../coordinator/raft/limits.ts'
-import type { MemberRow, Membership } from '../../../coordinator/raft/membership.ts'
-import { membershipAt, newestOf } from '../../../coordinator/raft/membership.ts'
+import type { Membership, RaftMember } from '../../../coordinator/raft/membership.ts'
+import { membershipAt, newestMembership } from '../../../coordinator/raft/membership.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import { fromWire, toWire } from '../../../coordinator/raft/messages.ts'
 import { invariant } from '../../../protocol/invariants.ts'
@@ -19,8 +19,8 @@ import { deepFreeze } from '../../../sim/deep-freeze.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { RaftObserver } from '../../../sim/observer/raft-observer.ts'
 import type { CoordinatorView } from '../../../sim/observer/view.ts'
-import { type RaftEffect, type RaftEffects, RaftNode, withSnapshot } from '../../../sim/raft-node.ts'
-import { checkMajority, checkOnlyLeader, isSameEntry } from '../../../sim/rules/raft.ts'
+import { diskWithSnapshot, type RaftEffect, type RaftEffects, RaftNode } from '../../../sim/raft-node.ts'
+import { checkDurableOnMajority, checkElectionSafety, isSameEntry } from '../../../sim/rules/raft.ts'
 import { bytesOf, textOf } from './member.ts'
 
 const SMALL: RaftLimits = {
@@ -163,7 +163,9 @@ export class Cluster {
         goal = leader.member.raft.log.last
         for (const node of this.nodes) this.#read(node)
       }
-      const belongs = new Set(newestOf(leader?.member.raft.memberships ?? []).members.map(({ id }) => id))
+      const belongs = new Set(
+        newestMembership(leader?.member.raft.memberships ?? []).members.map(({ id }) => id),
+      )
       if (
         goal < Number.POSITIVE_INFINITY &&
         this.nodes.every(({ id, applied }) => applied >= goal || !belongs.has(id))
@@ -199,11 +201,11 @@ export class Cluster {
     const leaders = this.nodes.filter(({ member }) => member.raft.role.type === 'leader')
     const node = leaders[rng.below(leaders.length)]
     if (node === undefined) return
-    const { members } = newestOf(node.member.raft.memberships)
+    const { members } = newestMembership(node.member.raft.memberships)
     const { id } = this.#pick()
     const others = members.filter((row) => row.id !== id)
     const kept = members.find((row) => row.id === id)
-    const row: MemberRow = { id, voter: rng.chance(0.7), address: '' }
+    const row: RaftMember = { id, voter: rng.chance(0.7), address: '' }
     const changed = kept === undefined || rng.chance(0.4) ? [...others, row] : others
     this.#serial += 1
     const before = node.member.raft.memberships
@@ -314,7 +316,7 @@ export class Cluster {
     const torn = member.pending[survive]
     // A crash in the middle of an install: the snapshot is stored, but the old log is not deleted yet.
     if (torn?.type === 'install' && this.#rng.chance(0.5))
-      member.disk = withSnapshot(member.disk, torn.snapshot, true)
+      member.disk = diskWithSnapshot(member.disk, torn.snapshot, true)
     member.start(survive)
     const { index, digest } = readSnapshot(member.disk.snapshot.bytes)
     Object.assign(node, { applied: asLogIndex(index), digest, incarnation: node.incarnation + 1 })
@@ -419,7 +421,7 @@ export class Cluster {
   #onCommitted(entry: LogEntry, who: string): void {
     const voters = this.nodes.find(({ id }) => id === who)?.raft?.voters ?? []
     const disks = this.nodes.filter(({ id }) => voters.includes(id)).map(({ member }) => member.disk)
-    checkMajority(
+    checkDurableOnMajority(
       who,
       entry,
       disks,
@@ -435,7 +437,7 @@ export class Cluster {
    * restarted must not lead the same term again.
    */
   #checkElected({ id, incarnation }: Node, term: number): void {
-    checkOnlyLeader(`${id}/${incarnation}`, term, this.#leaders.get(term))
+    checkElectionSafety(`${id}/${incarnation}`, term, this.#leaders.get(term))
     this.#leaders.set(term, `${id}/${incarnation}`)
     this.counts.elections += 1
   }

@@ -3,9 +3,9 @@ import type { PersistRecord, RaftOutbox } from '../../../coordinator/raft/events
 import { asLogIndex, asMemberId, asTerm, asWriteId } from '../../../coordinator/raft/ids.ts'
 import { checkRaftLimits, DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import { RaftLog } from '../../../coordinator/raft/log.ts'
+import { PendingDiskWrites } from '../../../coordinator/raft/pending-disk-writes.ts'
 import { EMPTY_SNAPSHOT } from '../../../coordinator/raft/state.ts'
 import { step } from '../../../coordinator/raft/step.ts'
-import { WriteLedger } from '../../../coordinator/raft/write-ledger.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { A, B, diskOf, elect, logOf, Member } from './member.ts'
 
@@ -80,7 +80,7 @@ describe('determinism', () => {
 
 describe('the write ledger', () => {
   test('an older write does not make durable what was truncated after it', () => {
-    const ledger = new WriteLedger(asLogIndex(2))
+    const ledger = new PendingDiskWrites(asLogIndex(2))
     ledger.issueLog(asLogIndex(5))
     ledger.truncated(asLogIndex(3))
     ledger.issueLog(asLogIndex(4))

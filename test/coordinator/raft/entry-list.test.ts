@@ -1,12 +1,12 @@
 /** Compares the entry list with a plain array under random operations. */
 import { describe, expect, test } from 'vitest'
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
-import { EntryList, PACKED_TOGETHER } from '../../../coordinator/raft/entry-list.ts'
+import { COMMANDS_PER_BUFFER, EntryList } from '../../../coordinator/raft/entry-list.ts'
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 const ITERATIONS = 60
-const RUN = PACKED_TOGETHER
+const RUN = COMMANDS_PER_BUFFER
 
 function entryAt(index: number, rng: Rng): LogEntry {
   const kind = rng.below(20)

@@ -3,7 +3,7 @@ import type { RaftEvent } from '../../../coordinator/raft/events.ts'
 import { asLogIndex, asMemberId, asProposalId, asTerm, type MemberId } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../../coordinator/raft/limits.ts'
 import type { RaftMessage, RaftMessageType } from '../../../coordinator/raft/messages.ts'
-import type { Leader } from '../../../coordinator/raft/state.ts'
+import type { LeaderState } from '../../../coordinator/raft/state.ts'
 import {
   EMPTY_DISK,
   type RaftDisk,
@@ -58,7 +58,7 @@ export class Member extends RaftNode {
     })
   }
 
-  get leader(): Leader {
+  get leader(): LeaderState {
     if (this.raft.role.type !== 'leader') throw new Error(`${this.id} is ${this.raft.role.type}`)
     return this.raft.role
   }

@@ -2,14 +2,14 @@ import { describe, expect, test } from 'vitest'
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { RejectReason } from '../../../coordinator/raft/events.ts'
 import { asLogIndex, asMemberId, asProposalId, asTerm, type MemberId } from '../../../coordinator/raft/ids.ts'
-import { decodeMembership, encodeMembership, type MemberRow } from '../../../coordinator/raft/membership.ts'
+import { decodeMembership, encodeMembership, type RaftMember } from '../../../coordinator/raft/membership.ts'
 import { A, B, bytesOf, C, diskOf, type Effects, elect, Member } from './member.ts'
 
 const D = asMemberId('d')
-const voter = (id: MemberId): MemberRow => ({ id, voter: true, address: `at ${id}` })
-const learner = (id: MemberId): MemberRow => ({ ...voter(id), voter: false })
+const voter = (id: MemberId): RaftMember => ({ id, voter: true, address: `at ${id}` })
+const learner = (id: MemberId): RaftMember => ({ ...voter(id), voter: false })
 
-const change = (member: Member, ...members: MemberRow[]): Effects =>
+const change = (member: Member, ...members: RaftMember[]): Effects =>
   member.step({ type: 'change-membership', id: asProposalId(9), members })
 const refused = (effects: Effects): (RejectReason | undefined)[] =>
   effects.of('rejected').map(({ reason }) => reason)

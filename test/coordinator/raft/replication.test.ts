@@ -3,9 +3,9 @@ import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { MemberId } from '../../../coordinator/raft/ids.ts'
 import { asLogIndex, asMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import { RaftLog } from '../../../coordinator/raft/log.ts'
-import type { AppendEntries, Conflict } from '../../../coordinator/raft/messages.ts'
-import { nextAfterConflict } from '../../../coordinator/raft/replication.ts'
-import { EMPTY_SNAPSHOT, statusOf } from '../../../coordinator/raft/state.ts'
+import type { AppendConflict, AppendEntries } from '../../../coordinator/raft/messages.ts'
+import { nextIndexAfterConflict } from '../../../coordinator/raft/replication.ts'
+import { EMPTY_SNAPSHOT, raftStatus } from '../../../coordinator/raft/state.ts'
 import { A, B, C, diskOf, elect, logOf, Member } from './member.ts'
 
 interface Append {
@@ -30,7 +30,7 @@ const matched = (leader: Member, from: MemberId, index: number) =>
     round: 1,
     outcome: { type: 'matched', index: asLogIndex(index) },
   })
-const conflict = (leader: Member, from: MemberId, outcome: Omit<Conflict, 'type'>) =>
+const conflict = (leader: Member, from: MemberId, outcome: Omit<AppendConflict, 'type'>) =>
   leader.receive(from, {
     type: 'append-reply',
     term: leader.raft.term,
@@ -50,7 +50,7 @@ function backUp(leaderTerms: readonly number[], followerTerms: readonly number[]
   const prev = [leaderTerms.length, leaderTerms.at(-1) ?? 0] as const
   const outcome = outcomeOf(follower, append({ term: 7, prev }))
   if (outcome?.type !== 'conflict') throw new Error('no conflict')
-  return nextAfterConflict(new RaftLog(EMPTY_SNAPSHOT, logOf(...leaderTerms)), outcome)
+  return nextIndexAfterConflict(new RaftLog(EMPTY_SNAPSHOT, logOf(...leaderTerms)), outcome)
 }
 
 describe('fast backup (Raft §5.3, end), with the names XTerm, XIndex and XLen of MIT 6.824', () => {
@@ -337,7 +337,7 @@ describe('the pipeline (Raft thesis §10.2.1)', () => {
     const leader = new Member()
     elect(leader)
     matched(leader, B, 1)
-    expect(statusOf(leader.raft)).toMatchObject({
+    expect(raftStatus(leader.raft)).toMatchObject({
       role: 'leader',
       term: 1,
       leader: A,

@@ -3,7 +3,7 @@ import type { SnapshotMeta } from '../../../coordinator/raft/entry.ts'
 import type { SnapshotPart } from '../../../coordinator/raft/events.ts'
 import { asLogIndex, asMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import type { SnapshotChunk, SnapshotReply } from '../../../coordinator/raft/messages.ts'
-import { retainEntries } from '../../../coordinator/raft/snapshot.ts'
+import { trimRaftLogToBytes } from '../../../coordinator/raft/snapshot.ts'
 import { B, bytesOf, C, diskOf, elect, logOf, Member, textOf } from './member.ts'
 
 const metaOf = (lastIndex: number, lastTerm: number): SnapshotMeta => ({
@@ -118,7 +118,7 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
         outcome: { type: 'matched', index: asLogIndex(index) },
       })
     const baseAfterRetaining = () => {
-      retainEntries(leader.raft, 0)
+      trimRaftLogToBytes(leader.raft, 0)
       return leader.raft.log.base.lastIndex
     }
     emptyLog(leader)

@@ -2,18 +2,18 @@ import { describe, expect, test, vi } from 'vitest'
 import { isAllowed, OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
 import type { CommandOp } from '../../../coordinator/znodes/command.ts'
 import {
-  identitiesIn,
   identitiesOfAddress,
-  NOBODY,
-  SUPER,
+  NO_IDENTITIES,
+  parseIdentities,
+  SUPERUSER,
   withIdentity,
 } from '../../../coordinator/znodes/identities.ts'
-import { isInNetwork, networkOf } from '../../../coordinator/znodes/networks.ts'
+import { isInNetwork, parseNetwork } from '../../../coordinator/znodes/networks.ts'
 import {
   countDescendants,
-  ownEphemerals,
-  read,
+  listOwnEphemerals,
   readAcl,
+  readFromTree,
   readMulti,
   whoAmI,
 } from '../../../coordinator/znodes/reads.ts'
@@ -21,13 +21,13 @@ import { nodeAt } from '../../../coordinator/znodes/tree.ts'
 import { digestIdOf } from '../../../protocol/zookeeper/digest.ts'
 import { ZK_ERRORS, type ZkErrorName } from '../../../protocol/zookeeper/errors.ts'
 import { PERMS } from '../../../protocol/zookeeper/ops.ts'
-import type { Acl, Id } from '../../../protocol/zookeeper/records.ts'
+import type { Acl, AclIdentity } from '../../../protocol/zookeeper/records.ts'
 import { check, create, LOCALHOST, multi, OPEN, openTree, remove, setData, utf8 } from './tree-driver.ts'
 
-const digest = (text: string): Id => ({ scheme: 'digest', id: digestIdOf(text) })
+const digest = (text: string): AclIdentity => ({ scheme: 'digest', id: digestIdOf(text) })
 const ANN = withIdentity(LOCALHOST, digest('ann:1'))
 const BOB = withIdentity(LOCALHOST, digest('bob:2'))
-const ROOT_USER = withIdentity(LOCALHOST, SUPER)
+const ROOT_USER = withIdentity(LOCALHOST, SUPERUSER)
 const annMay = (perms: number): Acl[] => [{ perms, id: digest('ann:1') }]
 const setAcl = (path: string, acl: readonly Acl[], version = -1) =>
   ({ type: 'setACL', path, acl, version }) as const
@@ -160,10 +160,10 @@ describe('ACLs', () => {
     const { driver } = furnished()
     const { tree } = driver
     for (const type of ['getData', 'getChildren', 'getChildren2'] as const) {
-      expect(read(tree, { type, path: '/locked', watch: false }, BOB).err).toBe(ZK_ERRORS.NoAuth)
-      expect(read(tree, { type, path: '/locked', watch: false }, ANN).err).toBe(0)
+      expect(readFromTree(tree, { type, path: '/locked', watch: false }, BOB).err).toBe(ZK_ERRORS.NoAuth)
+      expect(readFromTree(tree, { type, path: '/locked', watch: false }, ANN).err).toBe(0)
     }
-    expect(read(tree, { type: 'exists', path: '/locked', watch: false }, BOB).err).toBe(0)
+    expect(readFromTree(tree, { type: 'exists', path: '/locked', watch: false }, BOB).err).toBe(0)
     expect(countDescendants(tree, '/locked', BOB).err).toBe(ZK_ERRORS.NoAuth)
   })
 
@@ -177,8 +177,12 @@ describe('ACLs', () => {
 describe('identities', () => {
   test('are kept in the order shown, once each', () => {
     const shown = withIdentity(withIdentity(ANN, digest('bob:2')), digest('ann:1'))
-    expect(identitiesIn(shown)).toEqual([{ scheme: 'ip', id: '127.0.0.1' }, digest('ann:1'), digest('bob:2')])
-    expect(whoAmI(withIdentity(shown, SUPER)).response).toMatchObject({
+    expect(parseIdentities(shown)).toEqual([
+      { scheme: 'ip', id: '127.0.0.1' },
+      digest('ann:1'),
+      digest('bob:2'),
+    ])
+    expect(whoAmI(withIdentity(shown, SUPERUSER)).response).toMatchObject({
       identities: [
         { scheme: 'ip', user: '127.0.0.1' },
         { scheme: 'digest', user: 'ann' },
@@ -186,7 +190,7 @@ describe('identities', () => {
         { scheme: 'super', user: '' },
       ],
     })
-    expect(identitiesIn(NOBODY)).toEqual([])
+    expect(parseIdentities(NO_IDENTITIES)).toEqual([])
     expect(identitiesOfAddress('::ffff:10.0.0.1')).toBe('ip:10.0.0.1')
   })
 
@@ -222,14 +226,14 @@ describe('identities', () => {
     '1:2',
     'host',
     '1.2.3.4/-1',
-  ])('no network: %s', (text) => expect(networkOf(text)).toBeNull())
+  ])('no network: %s', (text) => expect(parseNetwork(text)).toBeNull())
 
   test('an ACL of addresses', () => {
     const acl = [{ perms: PERMS.read, id: { scheme: 'ip', id: '127.0.0.0/8' } }]
     expect(isAllowed(acl, PERMS.read, LOCALHOST)).toBe(true)
     expect(isAllowed(acl, PERMS.write, LOCALHOST)).toBe(false)
     expect(isAllowed(acl, PERMS.read, identitiesOfAddress('10.0.0.1'))).toBe(false)
-    expect(isAllowed(OPEN_ACL, PERMS.admin, NOBODY)).toBe(true)
+    expect(isAllowed(OPEN_ACL, PERMS.admin, NO_IDENTITIES)).toBe(true)
   })
 })
 
@@ -239,7 +243,7 @@ describe('what a session and a subtree hold', () => {
     const other = driver.open({ member: 2, connection: 5 })
     for (const path of ['/a1', '/a2', '/b']) write(create(path, 1))
     driver.write(other, { member: 2, connection: 5 }, create('/a3', 1))
-    const paths = (prefix: string) => ownEphemerals(driver.tree, session, prefix).response
+    const paths = (prefix: string) => listOwnEphemerals(driver.tree, session, prefix).response
     expect(paths('/a')).toEqual({ type: 'getEphemerals', paths: ['/a1', '/a2'] })
     expect(paths('')).toEqual({ type: 'getEphemerals', paths: ['/a1', '/a2', '/b'] })
   })

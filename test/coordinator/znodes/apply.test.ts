@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { apply, sessionIdOf } from '../../../coordinator/znodes/apply.ts'
-import type { Command } from '../../../coordinator/znodes/command.ts'
-import { NOBODY } from '../../../coordinator/znodes/identities.ts'
+import { applyToTree, buildSessionId } from '../../../coordinator/znodes/apply.ts'
+import type { ZnodeCommand } from '../../../coordinator/znodes/command.ts'
+import { NO_IDENTITIES } from '../../../coordinator/znodes/identities.ts'
 import { isValidPath, sequenceSuffix } from '../../../coordinator/znodes/paths.ts'
-import { read } from '../../../coordinator/znodes/reads.ts'
+import { readFromTree } from '../../../coordinator/znodes/reads.ts'
 import { nodeAt } from '../../../coordinator/znodes/tree.ts'
 import { nextVersion } from '../../../coordinator/znodes/writes.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
@@ -16,7 +16,7 @@ describe('a new tree', () => {
   test('has four nodes; the root shows cversion -1', () => {
     const { tree } = new TreeDriver()
     expect([...tree.nodes.keys()]).toEqual(['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config'])
-    const root = read(tree, { type: 'exists', path: '/', watch: false }, NOBODY).response
+    const root = readFromTree(tree, { type: 'exists', path: '/', watch: false }, NO_IDENTITIES).response
     expect(root).toMatchObject({ stat: { czxid: 0, ctime: 0, cversion: -1, numChildren: 1, version: 0 } })
   })
 })
@@ -95,9 +95,13 @@ describe('the first check that fails decides', () => {
   test('reads never validate a path', () => {
     const { driver } = openTree()
     for (const path of ['none', '/a//b', '/a/', '/..']) {
-      expect(read(driver.tree, { type: 'getData', path, watch: false }, NOBODY).err).toBe(ZK_ERRORS.NoNode)
+      expect(readFromTree(driver.tree, { type: 'getData', path, watch: false }, NO_IDENTITIES).err).toBe(
+        ZK_ERRORS.NoNode,
+      )
     }
-    expect(read(driver.tree, { type: 'getChildren', path: '', watch: false }, NOBODY).err).toBe(0)
+    expect(
+      readFromTree(driver.tree, { type: 'getChildren', path: '', watch: false }, NO_IDENTITIES).err,
+    ).toBe(0)
   })
 
   test('valid paths', () => {
@@ -141,7 +145,7 @@ describe('Stat', () => {
   test('null data stays null, with length 0', () => {
     const { driver, write } = openTree()
     write(create2('/null'))
-    const answer = read(driver.tree, { type: 'getData', path: '/null', watch: false }, NOBODY)
+    const answer = readFromTree(driver.tree, { type: 'getData', path: '/null', watch: false }, NO_IDENTITIES)
     expect(answer.response).toMatchObject({ data: null, stat: { dataLength: 0 } })
   })
 
@@ -150,7 +154,9 @@ describe('Stat', () => {
     const request = create('/a')
     write(request)
     request.data.fill(0)
-    expect(read(driver.tree, { type: 'getData', path: '/a', watch: false }, NOBODY).response).toMatchObject({
+    expect(
+      readFromTree(driver.tree, { type: 'getData', path: '/a', watch: false }, NO_IDENTITIES).response,
+    ).toMatchObject({
       data: new TextEncoder().encode('x'),
     })
   })
@@ -281,8 +287,8 @@ describe('sessions', () => {
 
   test('ids: the server in the upper byte, then the time, then the zxid', () => {
     const timeWallMs = 0xab_1234_5678_9a
-    expect(sessionIdOf({ member: 127, zxid: 0x2_0003, timeWallMs })).toBe(0x7f12_3456_789a_0003n)
-    expect(sessionIdOf({ member: 1, zxid: 1, timeWallMs: 0 })).toBe(0x0100_0000_0000_0001n)
+    expect(buildSessionId({ member: 127, zxid: 0x2_0003, timeWallMs })).toBe(0x7f12_3456_789a_0003n)
+    expect(buildSessionId({ member: 1, zxid: 1, timeWallMs: 0 })).toBe(0x0100_0000_0000_0001n)
   })
 
   test('no id is given twice, also where the clock was set back', () => {
@@ -395,7 +401,7 @@ describe('sessions', () => {
 
   test('an entry that is not above the last one is our own bug', () => {
     const { tree } = openTree().driver
-    const noop: Command = {
+    const noop: ZnodeCommand = {
       timeWallMs: 0,
       session: 0n,
       owner: null,
@@ -403,6 +409,6 @@ describe('sessions', () => {
       identities: null,
       op: { type: 'noop' },
     }
-    expect(() => apply(tree, tree.zxid, noop)).toThrow(InvariantViolation)
+    expect(() => applyToTree(tree, tree.zxid, noop)).toThrow(InvariantViolation)
   })
 })

@@ -3,12 +3,12 @@
  * request.
  */
 import { expect, test } from 'vitest'
-import { apply, sessionIdOf } from '../../../coordinator/znodes/apply.ts'
+import { applyToTree, buildSessionId } from '../../../coordinator/znodes/apply.ts'
 import { type CommandOp, decodeCommand, encodeCommand } from '../../../coordinator/znodes/command.ts'
-import { NOBODY } from '../../../coordinator/znodes/identities.ts'
+import { NO_IDENTITIES } from '../../../coordinator/znodes/identities.ts'
 import { restoreTree, snapshotTree } from '../../../coordinator/znodes/snapshot.ts'
 import { newTree } from '../../../coordinator/znodes/tree.ts'
-import type { FieldType, Layout, Scalar } from '../../../protocol/zookeeper/jute.ts'
+import type { FieldType, RecordLayout, Scalar } from '../../../protocol/zookeeper/jute.ts'
 import type { MultiOp } from '../../../protocol/zookeeper/multi.ts'
 import { OPS, type WriteOpName } from '../../../protocol/zookeeper/ops.ts'
 
@@ -49,7 +49,7 @@ const edgesOf = (type: FieldType): readonly unknown[] => {
 }
 
 /** Builds one request for each boundary value of each field. The other fields have ordinary values. */
-const requestsOf = ({ fields }: Layout, ordinary: object): Record<string, unknown>[] =>
+const requestsOf = ({ fields }: RecordLayout, ordinary: object): Record<string, unknown>[] =>
   fields.flatMap(([name, type]) => edgesOf(type).map((value) => ({ ...ordinary, [name]: value })))
 
 const WRITES = (Object.keys(OPS) as (keyof typeof OPS)[]).filter((name) => OPS[name].isWrite) as WriteOpName[]
@@ -74,9 +74,9 @@ test.each(WRITES)('%s', (name) => {
   const tree = newTree()
   const owner = { member: 1, connection: 1 }
   let zxid = 1
-  const session = sessionIdOf({ member: owner.member, zxid, timeWallMs: LONG })
-  const command = { timeWallMs: LONG, owner, identities: NOBODY }
-  apply(tree, zxid, {
+  const session = buildSessionId({ member: owner.member, zxid, timeWallMs: LONG })
+  const command = { timeWallMs: LONG, owner, identities: NO_IDENTITIES }
+  applyToTree(tree, zxid, {
     ...command,
     session: 0n,
     order: 0,
@@ -88,7 +88,7 @@ test.each(WRITES)('%s', (name) => {
     const bytes = encodeCommand(written)
     const read = decodeCommand(bytes)
     expect(sameBytes(encodeCommand(read), bytes)).toBe(true)
-    apply(tree, ++zxid, read)
+    applyToTree(tree, ++zxid, read)
     if (i % 8 !== 0 && i < ops.length) continue
     const snapshot = snapshotTree(tree)
     expect(sameBytes(snapshotTree(restoreTree(snapshot)), snapshot)).toBe(true)

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { overduePaths, UNUSED_CONTAINER_MS } from '../../../coordinator/znodes/reaper.ts'
+import { expiredZnodePaths, UNUSED_CONTAINER_MS } from '../../../coordinator/znodes/reaper.ts'
 import { restoreTree, snapshotTree } from '../../../coordinator/znodes/snapshot.ts'
 import { nodeAt } from '../../../coordinator/znodes/tree.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
@@ -18,7 +18,7 @@ describe('containers', () => {
   test('go once their last child has gone, and are checked again at commit', () => {
     const { driver, write } = openTree()
     expect(write(container('/c'))).toMatchObject({ response: { type: 'createContainer', path: '/c' } })
-    const due = (nowMs = driver.timeWallMs) => overduePaths(driver.tree, nowMs, 10)
+    const due = (nowMs = driver.timeWallMs) => expiredZnodePaths(driver.tree, nowMs, 10)
     expect(due()).toEqual([])
     write(create('/c/a'))
     expect(due()).toEqual([])
@@ -37,8 +37,8 @@ describe('containers', () => {
     const { driver, write } = openTree()
     write(container('/c'))
     const born = driver.timeWallMs
-    expect(overduePaths(driver.tree, born + UNUSED_CONTAINER_MS, 10)).toEqual([])
-    expect(overduePaths(driver.tree, born + UNUSED_CONTAINER_MS + 1, 10)).toEqual(['/c'])
+    expect(expiredZnodePaths(driver.tree, born + UNUSED_CONTAINER_MS, 10)).toEqual([])
+    expect(expiredZnodePaths(driver.tree, born + UNUSED_CONTAINER_MS + 1, 10)).toEqual(['/c'])
   })
 
   test('nobody reaps an ordinary znode', () => {
@@ -57,13 +57,13 @@ describe('TTL znodes', () => {
     const born = driver.timeWallMs - 1
     expect(driver.stat('/t')?.ephemeralOwner).toBe(0n)
     expect(nodeAt(driver.tree, '/t-0000000001')?.ttlMs).toBe(5000)
-    expect(overduePaths(driver.tree, born + 1000, 10)).toEqual([])
-    expect(overduePaths(driver.tree, born + 1001, 10)).toEqual(['/t'])
+    expect(expiredZnodePaths(driver.tree, born + 1000, 10)).toEqual([])
+    expect(expiredZnodePaths(driver.tree, born + 1001, 10)).toEqual(['/t'])
     write(setData('/t'))
-    expect(overduePaths(driver.tree, born + 1001, 10)).toEqual([])
+    expect(expiredZnodePaths(driver.tree, born + 1001, 10)).toEqual([])
     write(create('/t/child'))
-    expect(overduePaths(driver.tree, born + 9999, 10)).toEqual(['/t-0000000001'])
-    expect(overduePaths(driver.tree, born + 9999, 0)).toEqual([])
+    expect(expiredZnodePaths(driver.tree, born + 9999, 10)).toEqual(['/t-0000000001'])
+    expect(expiredZnodePaths(driver.tree, born + 9999, 0)).toEqual([])
   })
 
   test('a multi that fails leaves none behind', () => {

@@ -1,7 +1,12 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { CommandOp } from '../../../coordinator/znodes/command.ts'
-import { type Identities, identitiesIn, SUPER, withIdentity } from '../../../coordinator/znodes/identities.ts'
+import {
+  type Identities,
+  parseIdentities,
+  SUPERUSER,
+  withIdentity,
+} from '../../../coordinator/znodes/identities.ts'
 import { restoreTree, snapshotTree } from '../../../coordinator/znodes/snapshot.ts'
 import type { ZnodeTree } from '../../../coordinator/znodes/tree.ts'
 import type { MultiOp } from '../../../protocol/zookeeper/multi.ts'
@@ -87,7 +92,7 @@ const WHO: readonly Identities[] = [
   LOCALHOST,
   withIdentity(LOCALHOST, digest('ann:1')),
   withIdentity(withIdentity(LOCALHOST, digest('ann:1')), digest('bob:2')),
-  withIdentity(LOCALHOST, SUPER),
+  withIdentity(LOCALHOST, SUPERUSER),
 ]
 const step = fc.record({
   ops: fc.oneof(
@@ -172,7 +177,7 @@ test('the tree and the specification’s tables agree on every outcome and state
             ? response.results.find((r) => r.type === 'error' && r.err !== 0)
             : undefined
         const code = failed?.type === 'error' ? failed.err : err
-        expect(code).toBe(model.do(ops, identitiesIn(who), driver.timeWallMs))
+        expect(code).toBe(model.do(ops, parseIdentities(who), driver.timeWallMs))
         seen.add(code)
       }
       expect(byPath(shown(driver.tree))).toEqual(byPath(model.shown()))

@@ -1,13 +1,13 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import type { Change } from '../../../coordinator/znodes/tree.ts'
+import type { ZnodeChange } from '../../../coordinator/znodes/tree.ts'
 import { WatchTable } from '../../../coordinator/znodes/watches.ts'
 import { WATCHER_TYPES, type WatcherType } from '../../../protocol/zookeeper/ops.ts'
 import { WatchList } from '../../models/watch-list.ts'
 import { MemberDriver } from './queue-driver.ts'
 import { create, OPEN, openTree, remove, setData } from './tree-driver.ts'
 
-function fired(watches: WatchTable, { type, path }: Pick<Change, 'type' | 'path'>): string[] {
+function fired(watches: WatchTable, { type, path }: Pick<ZnodeChange, 'type' | 'path'>): string[] {
   const events: string[] = []
   watches.fire({ type, path, acl: OPEN, parentAcl: OPEN }, (told) =>
     events.push(`${told.connection} ${told.type} ${told.path}`),
@@ -15,7 +15,7 @@ function fired(watches: WatchTable, { type, path }: Pick<Change, 'type' | 'path'
   return events
 }
 
-const steps = (watches: WatchTable, ...changes: [Change['type'], string][]) =>
+const steps = (watches: WatchTable, ...changes: [ZnodeChange['type'], string][]) =>
   changes.map(([type, path]) => fired(watches, { type, path }))
 
 describe('watches that stay', () => {
@@ -161,7 +161,7 @@ const step = fc.oneof(
   fc.record({ f: fc.constantFrom('remove', 'has'), path, connection, watcherType }),
   fc.record({
     f: fc.constant('fire' as const),
-    type: fc.constantFrom<Change['type']>('created', 'deleted', 'data-changed'),
+    type: fc.constantFrom<ZnodeChange['type']>('created', 'deleted', 'data-changed'),
     path: fc.constantFrom(...PATHS.slice(1)),
   }),
 )

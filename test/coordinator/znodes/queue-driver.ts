@@ -1,17 +1,17 @@
-import { apply } from '../../../coordinator/znodes/apply.ts'
-import type { Command } from '../../../coordinator/znodes/command.ts'
+import { applyToTree } from '../../../coordinator/znodes/apply.ts'
+import type { ZnodeCommand } from '../../../coordinator/znodes/command.ts'
 import { identitiesOfAddress } from '../../../coordinator/znodes/identities.ts'
-import type { QueueEvent, QueueOutbox } from '../../../coordinator/znodes/queue-events.ts'
+import type { RequestQueueEvent, RequestQueueOutbox } from '../../../coordinator/znodes/queue-events.ts'
 import { RequestQueue } from '../../../coordinator/znodes/request-queue.ts'
 import { newTree } from '../../../coordinator/znodes/tree.ts'
 import type { WatchTable } from '../../../coordinator/znodes/watches.ts'
 import { zkErrorName } from '../../../protocol/zookeeper/errors.ts'
-import type { Request, Response } from '../../../protocol/zookeeper/ops.ts'
+import type { ZkRequest, ZkResponse } from '../../../protocol/zookeeper/ops.ts'
 
 const EVENTS = ['', 'created', 'deleted', 'data-changed', 'children-changed']
 
 /** The ensemble's log, which the tests fill by hand. Every entry in it is committed. */
-export type Log = Command[]
+export type Log = ZnodeCommand[]
 
 /**
  * Runs the request queue of one coordinator without sockets. It returns the effects as text. Commands for the
@@ -23,8 +23,8 @@ export class MemberDriver {
   readonly #log: Log
   #effects: string[] = []
   /** Commands that this coordinator has forwarded to the leader, and that are not in the log yet. */
-  forwarded: Command[] = []
-  readonly replies: { connection: number; xid: number; err: number; response: Response | null }[] = []
+  forwarded: ZnodeCommand[] = []
+  readonly replies: { connection: number; xid: number; err: number; response: ZkResponse | null }[] = []
 
   constructor(log: Log, member = 1, watches?: WatchTable) {
     this.#log = log
@@ -37,7 +37,7 @@ export class MemberDriver {
   }
 
   /** Feeds one event to the member, and returns its effects. */
-  do(event: QueueEvent): string[] {
+  do(event: RequestQueueEvent): string[] {
     this.queue.step(event)
     return this.take()
   }
@@ -63,7 +63,7 @@ export class MemberDriver {
     })
   }
 
-  request(connection: number, xid: number, request: Request, bytes = 50): string[] {
+  request(connection: number, xid: number, request: ZkRequest, bytes = 50): string[] {
     return this.do({ type: 'request', connection, xid, request, bytes })
   }
 
@@ -77,7 +77,7 @@ export class MemberDriver {
     const zxid = this.tree.zxid + 1
     const command = this.#log[zxid - 1]
     if (command === undefined) return []
-    const result = apply(this.tree, zxid, { ...command, timeWallMs: zxid })
+    const result = applyToTree(this.tree, zxid, { ...command, timeWallMs: zxid })
     return this.do({ type: 'applied', command, result })
   }
 
@@ -95,7 +95,7 @@ export class MemberDriver {
     return [...this.tree.sessions.values()].find((s) => s.owner.connection === connection)?.id ?? 0n
   }
 
-  #outbox(): QueueOutbox {
+  #outbox(): RequestQueueOutbox {
     const say = (text: string) => this.#effects.push(text)
     return {
       forward: (command) => {
@@ -118,7 +118,7 @@ export class MemberDriver {
   }
 }
 
-function describeResponse(response: Response | null): string {
+function describeResponse(response: ZkResponse | null): string {
   switch (response?.type) {
     case 'getData':
       return `getData ${response.data === null ? 'null' : new TextDecoder().decode(response.data)}`

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { LIMITS } from '../../../coordinator/znodes/limits.ts'
+import { ZNODE_LIMITS } from '../../../coordinator/znodes/limits.ts'
 import { restoreTree, snapshotTree } from '../../../coordinator/znodes/snapshot.ts'
 import { WatchTable } from '../../../coordinator/znodes/watches.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
@@ -486,19 +486,20 @@ describe('commands that get lost or come twice', () => {
 describe('bounds', () => {
   test('reading pauses while too many requests wait, and goes on at half', () => {
     const { member } = openMember()
-    for (let xid = 1; xid < LIMITS.pendingRequestsPause; xid += 1) member.request(1, xid, create('/s', 2))
+    for (let xid = 1; xid < ZNODE_LIMITS.pendingRequestsPause; xid += 1)
+      member.request(1, xid, create('/s', 2))
     member.take()
     expect(member.request(1, 0, ping)).toEqual(['pause 1'])
     member.commit()
     const effects = member.applyAll()
     const resumedAt = effects.indexOf('resume 1')
-    expect(effects.slice(0, resumedAt).length).toBeGreaterThan(LIMITS.pendingRequestsPause / 2)
+    expect(effects.slice(0, resumedAt).length).toBeGreaterThan(ZNODE_LIMITS.pendingRequestsPause / 2)
     expect(effects.filter((effect) => !effect.startsWith('reply'))).toEqual(['resume 1'])
   })
 
   test('so do too many bytes', () => {
     const { member } = openMember()
-    member.request(1, 1, create('/a'), LIMITS.pendingBytesPause)
+    member.request(1, 1, create('/a'), ZNODE_LIMITS.pendingBytesPause)
     member.commit()
     expect(member.take()).toEqual([])
     expect(member.applyAll()).toEqual(['reply 1 xid=1 zxid=2 create /a', 'resume 1'])
@@ -506,7 +507,7 @@ describe('bounds', () => {
 
   test('who goes on regardless is closed', () => {
     const { member } = openMember()
-    for (let xid = 0; xid < LIMITS.pendingRequestsMax; xid += 1) member.request(1, xid, sync)
+    for (let xid = 0; xid < ZNODE_LIMITS.pendingRequestsMax; xid += 1) member.request(1, xid, sync)
     member.take()
     expect(member.request(1, 0, ping)).toEqual(['close 1'])
   })

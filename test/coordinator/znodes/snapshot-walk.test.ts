@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
-import { apply } from '../../../coordinator/znodes/apply.ts'
-import type { Command, CommandOp } from '../../../coordinator/znodes/command.ts'
+import { applyToTree } from '../../../coordinator/znodes/apply.ts'
+import type { CommandOp, ZnodeCommand } from '../../../coordinator/znodes/command.ts'
+import { IncrementalSnapshot } from '../../../coordinator/znodes/incremental-snapshot.ts'
 import { snapshotTree } from '../../../coordinator/znodes/snapshot.ts'
-import { SnapshotWalk } from '../../../coordinator/znodes/snapshot-walk.ts'
 import { newTree } from '../../../coordinator/znodes/tree.ts'
-import { joined } from '../../../protocol/joined.ts'
+import { concatBytes } from '../../../protocol/concat-bytes.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 const encoder = new TextEncoder()
@@ -19,16 +19,16 @@ class Writer {
   #session = 0n
   #order = 0
   #connection = 0
-  walk: SnapshotWalk | null = null
+  walk: IncrementalSnapshot | null = null
 
   constructor(seed: number) {
     this.#rng = new Rng(seed)
     this.#begin()
   }
 
-  #apply(command: Command): bigint {
+  #apply(command: ZnodeCommand): bigint {
     this.walk?.keep(command)
-    return apply(this.tree, this.tree.zxid + 1, command).opened
+    return applyToTree(this.tree, this.tree.zxid + 1, command).opened
   }
 
   #entry(op: CommandOp, session = this.#session, order = 0): bigint {
@@ -75,14 +75,14 @@ describe('a snapshot taken in slices', () => {
       const writer = new Writer(seed)
       for (let n = 0; n < 150; n += 1) writer.write()
       const whole = snapshotTree(writer.tree)
-      writer.walk = new SnapshotWalk(writer.tree)
+      writer.walk = new IncrementalSnapshot(writer.tree)
       for (let n = 0; n < 100; n += 1) writer.write()
       const parts: Uint8Array[] = []
       for (let part = writer.walk.next(); part !== null; part = writer.walk.next()) {
         parts.push(part)
         for (let n = 0; n < 10; n += 1) writer.write()
       }
-      expect(joined(parts), `seed ${seed}`).toEqual(whole)
+      expect(concatBytes(parts), `seed ${seed}`).toEqual(whole)
     }
   })
 
@@ -93,9 +93,9 @@ describe('a snapshot taken in slices', () => {
       const op = { type: 'create', path: `/n${n}`, data: null, acl: OPEN_ACL, flags: 0 } as const
       const owner = { member: 1, connection: 1 }
       const session = [...tree.sessions.keys()][0] ?? 0n
-      apply(tree, tree.zxid + 1, { timeWallMs: 1, session, owner, order: n + 1, identities: null, op })
+      applyToTree(tree, tree.zxid + 1, { timeWallMs: 1, session, owner, order: n + 1, identities: null, op })
     }
-    const walk = new SnapshotWalk(tree)
+    const walk = new IncrementalSnapshot(tree)
     let slices = 0
     while (walk.next() !== null) slices += 1
     expect(slices).toBe(6)

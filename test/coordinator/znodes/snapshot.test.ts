@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { apply } from '../../../coordinator/znodes/apply.ts'
+import { applyToTree } from '../../../coordinator/znodes/apply.ts'
 import {
-  type Command,
   type CommandOp,
   decodeCommand,
   encodeCommand,
   stampTime,
+  type ZnodeCommand,
 } from '../../../coordinator/znodes/command.ts'
 import { restoreTree, snapshotTree } from '../../../coordinator/znodes/snapshot.ts'
 import { newTree, type ZnodeTree } from '../../../coordinator/znodes/tree.ts'
@@ -54,7 +54,7 @@ const step = fc.record({
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
 /** Converts a random step into a command for the current state of the tree. */
-function commandOf(tree: ZnodeTree, { op, session: pick, wrongOwner, slip }: Step): Command {
+function commandOf(tree: ZnodeTree, { op, session: pick, wrongOwner, slip }: Step): ZnodeCommand {
   const timeWallMs = 1_000 + tree.zxid
   const sessions = [...tree.sessions.values()]
   const session = sessions[pick % Math.max(1, sessions.length)]
@@ -89,7 +89,7 @@ describe('one log, one tree', () => {
           const command = commandOf(direct, next)
           const decoded = decodeCommand(encodeCommand(command))
           expect(decoded).toEqual(command)
-          expect(apply(other, i + 1, decoded)).toEqual(apply(direct, i + 1, command))
+          expect(applyToTree(other, i + 1, decoded)).toEqual(applyToTree(direct, i + 1, command))
         }
         expect(snapshotTree(other)).toEqual(snapshotTree(direct))
         expect(restoreTree(snapshotTree(direct))).toEqual(direct)
@@ -117,7 +117,7 @@ function expectSound(tree: ZnodeTree): void {
 
 describe('commands as bytes', () => {
   const owner = { member: 3, connection: 1_700_000_000_000_001 }
-  const command: Command = {
+  const command: ZnodeCommand = {
     timeWallMs: 0,
     session: -5n,
     owner,

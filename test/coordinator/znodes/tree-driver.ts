@@ -1,7 +1,13 @@
-import { type ApplyResult, apply } from '../../../coordinator/znodes/apply.ts'
-import type { Command, CommandOp } from '../../../coordinator/znodes/command.ts'
+import { type ApplyResult, applyToTree } from '../../../coordinator/znodes/apply.ts'
+import type { CommandOp, ZnodeCommand } from '../../../coordinator/znodes/command.ts'
 import { identitiesOfAddress } from '../../../coordinator/znodes/identities.ts'
-import { newTree, nodeAt, type Owner, statOf, type ZnodeTree } from '../../../coordinator/znodes/tree.ts'
+import {
+  newTree,
+  nodeAt,
+  type SessionOwner,
+  type ZnodeTree,
+  znodeStat,
+} from '../../../coordinator/znodes/tree.ts'
 import type { WriteRequest } from '../../../protocol/zookeeper/ops.ts'
 import type { Acl, Stat } from '../../../protocol/zookeeper/records.ts'
 
@@ -30,16 +36,16 @@ export class TreeDriver {
   #timeWallMs = 1_700_000_000_000
   readonly #orders = new Map<string, number>()
 
-  entry(command: Omit<Command, 'timeWallMs'>): ApplyResult {
+  entry(command: Omit<ZnodeCommand, 'timeWallMs'>): ApplyResult {
     this.#timeWallMs += 1
-    return apply(this.tree, this.tree.zxid + 1, { ...command, timeWallMs: this.#timeWallMs })
+    return applyToTree(this.tree, this.tree.zxid + 1, { ...command, timeWallMs: this.#timeWallMs })
   }
 
   get timeWallMs(): number {
     return this.#timeWallMs
   }
 
-  open(owner: Owner, timeoutMs = 10_000): bigint {
+  open(owner: SessionOwner, timeoutMs = 10_000): bigint {
     return this.entry({
       session: 0n,
       owner,
@@ -49,7 +55,7 @@ export class TreeDriver {
     }).opened
   }
 
-  move(session: bigint, owner: Owner, timeoutMs = 10_000): ApplyResult {
+  move(session: bigint, owner: SessionOwner, timeoutMs = 10_000): ApplyResult {
     return this.entry({
       session,
       owner,
@@ -63,7 +69,7 @@ export class TreeDriver {
     return this.entry({ session, owner: null, order: 0, identities: null, op: { type: 'expire-session' } })
   }
 
-  write(session: bigint, owner: Owner, op: CommandOp, identities = LOCALHOST): ApplyResult {
+  write(session: bigint, owner: SessionOwner, op: CommandOp, identities = LOCALHOST): ApplyResult {
     const key = `${session} ${owner.member} ${owner.connection}`
     const order = (this.#orders.get(key) ?? 0) + 1
     this.#orders.set(key, order)
@@ -72,14 +78,14 @@ export class TreeDriver {
 
   stat(path: string): Stat | undefined {
     const node = nodeAt(this.tree, path)
-    return node === undefined ? undefined : statOf(node)
+    return node === undefined ? undefined : znodeStat(node)
   }
 }
 
 /** Creates a tree with one session, and a `write` function for that session. */
 export function openTree() {
   const driver = new TreeDriver()
-  const owner: Owner = { member: 1, connection: 1 }
+  const owner: SessionOwner = { member: 1, connection: 1 }
   const session = driver.open(owner)
   return {
     driver,

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest'
-import type { Change } from '../../../coordinator/znodes/tree.ts'
+import type { ZnodeChange } from '../../../coordinator/znodes/tree.ts'
 import { WatchTable } from '../../../coordinator/znodes/watches.ts'
 import { create, OPEN, openTree, remove, setData } from './tree-driver.ts'
 
 const NAMES = ['', 'created', 'deleted', 'data', 'children']
 
 /** Returns the events that one change triggers, as `connection:event path`. */
-function fired(watches: WatchTable, type: Change['type'], path: string): string[] {
+function fired(watches: WatchTable, type: ZnodeChange['type'], path: string): string[] {
   const events: string[] = []
   watches.fire({ type, path, acl: OPEN, parentAcl: OPEN }, (n) =>
     events.push(`${n.connection}:${NAMES[n.type]} ${n.path}`),
@@ -15,7 +15,10 @@ function fired(watches: WatchTable, type: Change['type'], path: string): string[
 }
 
 // Which watch each change triggers, according to ZooKeeper's table. The changed znode is /p/n.
-const TRIGGERS: Record<Change['type'], { nodeData: string[]; nodeChild: string[]; parentChild: string[] }> = {
+const TRIGGERS: Record<
+  ZnodeChange['type'],
+  { nodeData: string[]; nodeChild: string[]; parentChild: string[] }
+> = {
   created: { nodeData: ['1:created /p/n'], nodeChild: [], parentChild: ['1:children /p'] },
   deleted: {
     nodeData: ['1:deleted /p/n'],

@@ -2,7 +2,7 @@
  * The kinds of actions in the exhaustive search of a chain. An action is encoded as one number, which holds
  * its kind and up to two arguments: two servers, or a server and the index of an alternative.
  */
-export const KIND = {
+export const ACTION_KIND = {
   DELIVER: 0,
   LOSE: 1,
   SYNC: 2,
@@ -22,7 +22,7 @@ export const KIND = {
   RELEASE: 16,
 } as const
 
-export const code = (kind: number, a = 0, b = 0): number => (kind << 16) | (a << 8) | b
+export const encodeAction = (kind: number, a = 0, b = 0): number => (kind << 16) | (a << 8) | b
 
 /**
  * Returns the number of the component ("thing") that performs an action. There are at most four servers, so
@@ -32,18 +32,18 @@ export const code = (kind: number, a = 0, b = 0): number => (kind << 16) | (a <<
  * - 20 + server: the expiry of the server's session;
  * - 24: the manager.
  */
-export function thingOf(action: number): number {
+export function actingComponent(action: number): number {
   const [a, b] = [(action >> 8) & 255, action & 255]
   switch (action >> 16) {
-    case KIND.DELIVER:
-    case KIND.LOSE:
+    case ACTION_KIND.DELIVER:
+    case ACTION_KIND.LOSE:
       return a * 4 + b
-    case KIND.SYNC:
-    case KIND.FLUSH:
+    case ACTION_KIND.SYNC:
+    case ACTION_KIND.FLUSH:
       return a * 5
-    case KIND.TELL:
+    case ACTION_KIND.TELL:
       return 16 + a
-    case KIND.EXPIRE:
+    case ACTION_KIND.EXPIRE:
       return 20 + a
     default:
       return 24
@@ -62,27 +62,27 @@ function nameOfThing(thing: number, nameOf: NameOf): string {
 }
 
 /** Describes an action in words. */
-export function titleOf(action: number, nameOf: NameOf): string {
+export function describeChainAction(action: number, nameOf: NameOf): string {
   const first = (action >> 8) & 255
   const [a, b] = [nameOf(first), nameOf(action & 255)]
   const titles: Readonly<{ [kind: number]: string }> = {
-    [KIND.DELIVER]: `${a} is heard by ${b}`,
-    [KIND.LOSE]: `what ${a} sent last to ${b} is lost`,
-    [KIND.SYNC]: `the disk of ${a} syncs`,
-    [KIND.FLUSH]: `the store of ${a} is flushed`,
-    [KIND.TELL]: `${a} hears of the newest configuration`,
-    [KIND.PLAN]: 'the manager writes a configuration',
-    [KIND.EXPIRE]: `the session of ${a} ends`,
-    [KIND.WRITE]: `a client writes at ${a}`,
-    [KIND.READ]: `a client reads at ${a}`,
-    [KIND.CRASH]: `${a} crashes`,
-    [KIND.PARTITION]: `the lease of ${a} runs out`,
-    [KIND.START]: `${a} starts again (outcome ${action & 255} of the crash)`,
-    [KIND.RENEW]: `${a} opens its next session`,
-    [KIND.HASTY]: `the clock of ${a} runs ahead`,
-    [KIND.TIME]: 'time passes',
-    [KIND.HOLD]: `${nameOfThing(first, nameOf)} is held up`,
-    [KIND.RELEASE]: `${nameOfThing(first, nameOf)} goes on`,
+    [ACTION_KIND.DELIVER]: `${a} is heard by ${b}`,
+    [ACTION_KIND.LOSE]: `what ${a} sent last to ${b} is lost`,
+    [ACTION_KIND.SYNC]: `the disk of ${a} syncs`,
+    [ACTION_KIND.FLUSH]: `the store of ${a} is flushed`,
+    [ACTION_KIND.TELL]: `${a} hears of the newest configuration`,
+    [ACTION_KIND.PLAN]: 'the manager writes a configuration',
+    [ACTION_KIND.EXPIRE]: `the session of ${a} ends`,
+    [ACTION_KIND.WRITE]: `a client writes at ${a}`,
+    [ACTION_KIND.READ]: `a client reads at ${a}`,
+    [ACTION_KIND.CRASH]: `${a} crashes`,
+    [ACTION_KIND.PARTITION]: `the lease of ${a} runs out`,
+    [ACTION_KIND.START]: `${a} starts again (outcome ${action & 255} of the crash)`,
+    [ACTION_KIND.RENEW]: `${a} opens its next session`,
+    [ACTION_KIND.HASTY]: `the clock of ${a} runs ahead`,
+    [ACTION_KIND.TIME]: 'time passes',
+    [ACTION_KIND.HOLD]: `${nameOfThing(first, nameOf)} is held up`,
+    [ACTION_KIND.RELEASE]: `${nameOfThing(first, nameOf)} goes on`,
   }
   return titles[action >> 16] ?? '?'
 }

@@ -5,8 +5,8 @@ import { ERRORS } from '../../../protocol/errors.ts'
 import type { RequestId } from '../../../protocol/ids.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
 import { Interner, Memo } from '../../../sim/interner.ts'
-import { plainText } from '../canonical.ts'
-import { Broken } from '../search.ts'
+import { serializePlainData } from '../canonical.ts'
+import { GuaranteeViolationError } from '../search.ts'
 
 /** The state of a write, as its client knows it. */
 
@@ -19,7 +19,7 @@ interface Committed {
 }
 
 /** The part of the history that later checks depend on. */
-export interface Record {
+export interface ClientHistoryState {
   /** The committed entries, in commit order. */
   readonly order: readonly Committed[]
   readonly writes: readonly WriteState[]
@@ -32,7 +32,7 @@ export interface Record {
   readonly floor: number
 }
 
-export const READ_REQUESTS_FROM = 100
+export const FIRST_READ_REQUEST_ID = 100
 
 const nameOf = ({ epoch, seq }: Pick<Entry, 'epoch' | 'seq'>) => `${epoch}/${seq}`
 
@@ -45,21 +45,21 @@ const writeOf = (entry: Entry): number => entry.writes[0]?.value?.[0] ?? 0
  * read locally, that answer counts as observed. So every pair of local reads is checked, at any two replicas
  * and in every state.
  */
-export class Checker {
-  readonly #records = new Interner<Record>()
+export class ClientHistoryChecker {
+  readonly #records = new Interner<ClientHistoryState>()
   readonly #committed = new Memo<Entry, { readonly id: number; readonly isNew: boolean }>()
   readonly #replied = new Memo<object, number>()
-  readonly #writeSent = new Memo<Record, { readonly id: number; readonly write: number }>()
-  readonly #readSent = new Memo<Record, { readonly id: number; readonly request: number }>()
+  readonly #writeSent = new Memo<ClientHistoryState, { readonly id: number; readonly write: number }>()
+  readonly #readSent = new Memo<ClientHistoryState, { readonly id: number; readonly request: number }>()
   readonly #seen = new Map<number, number>()
   readonly #readless = new Map<number, number>()
 
-  record(id: number): Record {
+  record(id: number): ClientHistoryState {
     return this.#records.value(id)
   }
 
-  intern(record: Record): number {
-    return this.#records.id(plainText(record), deepFreeze(record))
+  intern(record: ClientHistoryState): number {
+    return this.#records.id(serializePlainData(record), deepFreeze(record))
   }
 
   begin(writes: number): number {
@@ -84,7 +84,7 @@ export class Checker {
     return this.#readSent.get(id, this.record(id), () => {
       const record = this.record(id)
       const next = { ...record, reads: [...record.reads, record.floor] }
-      return { id: this.intern(next), request: READ_REQUESTS_FROM + record.reads.length }
+      return { id: this.intern(next), request: FIRST_READ_REQUEST_ID + record.reads.length }
     })
   }
 
@@ -103,60 +103,73 @@ export class Checker {
     const known = record.order[entry.seq - 1]
     if (known !== undefined) {
       if (known.name === name) return { id, isNew: false }
-      throw new Broken(`CleanMeansCommitted: ${name} is called committed, and ${known.name} was`)
+      throw new GuaranteeViolationError(
+        `CleanMeansCommitted: ${name} is called committed, and ${known.name} was`,
+      )
     }
     if (entry.seq !== record.order.length + 1)
-      throw new Broken(
+      throw new GuaranteeViolationError(
         `CleanMeansCommitted: ${name} is called committed, the order ends at ${record.order.length}`,
       )
     const write = writeOf(entry)
     if (record.writes[write - 1] === 'refused')
-      throw new Broken(`write ${write} was refused, and it is committed`)
+      throw new GuaranteeViolationError(`write ${write} was refused, and it is committed`)
     return { id: this.intern({ ...record, order: [...record.order, { name, write }] }), isNew: true }
   }
 
   reply(id: number, request: RequestId, result: WriteResult | ReadResult | Failure): number {
     return this.#replied.get(id * 256 + request, result, () => {
       const record = this.record(id)
-      return request < READ_REQUESTS_FROM
+      return request < FIRST_READ_REQUEST_ID
         ? this.#onWriteReply(record, request, result)
-        : this.#onReadReply(record, request - READ_REQUESTS_FROM, result)
+        : this.#onReadReply(record, request - FIRST_READ_REQUEST_ID, result)
     })
   }
 
-  #onWriteReply(record: Record, write: number, result: WriteResult | ReadResult | Failure): number {
-    if (record.writes[write - 1] !== 'sent') throw new Broken(`write ${write} is answered twice`)
+  #onWriteReply(
+    record: ClientHistoryState,
+    write: number,
+    result: WriteResult | ReadResult | Failure,
+  ): number {
+    if (record.writes[write - 1] !== 'sent')
+      throw new GuaranteeViolationError(`write ${write} is answered twice`)
     if (result.type === 'failure') {
       const definite = ERRORS[result.code].outcome === 'definite'
       if (definite && record.order.some((entry) => entry.write === write))
-        throw new Broken(`write ${write} is refused, and it was committed`)
+        throw new GuaranteeViolationError(`write ${write} is refused, and it was committed`)
       return this.#setWrite(record, write - 1, definite ? 'refused' : 'unknown')
     }
     const version = result.type === 'written' ? result.version : 0
     if (record.order[version - 1]?.write !== write)
-      throw new Broken(`write ${write} is acknowledged at ${version}, and it is not committed there`)
+      throw new GuaranteeViolationError(
+        `write ${write} is acknowledged at ${version}, and it is not committed there`,
+      )
     const floor = Math.max(record.floor, version)
     return this.#setWrite({ ...record, floor }, write - 1, 'acknowledged')
   }
 
-  #onReadReply(record: Record, index: number, result: WriteResult | ReadResult | Failure): number {
+  #onReadReply(
+    record: ClientHistoryState,
+    index: number,
+    result: WriteResult | ReadResult | Failure,
+  ): number {
     const least = record.reads[index] ?? -1
-    if (least < 0) throw new Broken(`read ${index + 1} is answered twice`)
+    if (least < 0) throw new GuaranteeViolationError(`read ${index + 1} is answered twice`)
     const reads = record.reads.with(index, -1)
     if (result.type === 'failure') return this.intern({ ...record, reads })
-    if (result.type !== 'values') throw new Broken(`a read is answered with ${result.type}`)
-    if (!result.committed) throw new Broken('a strong read shows what is not committed')
+    if (result.type !== 'values') throw new GuaranteeViolationError(`a read is answered with ${result.type}`)
+    if (!result.committed) throw new GuaranteeViolationError('a strong read shows what is not committed')
     const [value] = result.values
     const shown = value?.version ?? 0
     if (shown > record.order.length)
-      throw new Broken(`a read shows version ${shown}, committed are ${record.order.length}`)
+      throw new GuaranteeViolationError(`a read shows version ${shown}, committed are ${record.order.length}`)
     if (shown < least)
-      throw new Broken(
+      throw new GuaranteeViolationError(
         `not linearizable: a read shows version ${shown}, ${least} had been seen before it began`,
       )
     const write = record.order[shown - 1]?.write ?? 0
     if (write !== (value?.value[0] ?? 0))
-      throw new Broken(`a read shows a value that was not written at ${shown}`)
+      throw new GuaranteeViolationError(`a read shows a value that was not written at ${shown}`)
     return this.intern({ ...record, reads, floor: Math.max(record.floor, shown) })
   }
 
@@ -166,7 +179,7 @@ export class Checker {
     if (known !== undefined) return known
     const record = this.record(id)
     if (commit < record.floor)
-      throw new Broken(
+      throw new GuaranteeViolationError(
         `not linearizable: a strong read at ${server} would show commit point ${commit}; ${record.floor} has been seen`,
       )
     const next = commit === record.floor ? id : this.intern({ ...record, floor: commit })
@@ -180,7 +193,7 @@ export class Checker {
     const writes = record.writes.map(
       (state, i): WriteState => (state === 'sent' && waiting(i + 1) ? 'unknown' : state),
     )
-    const reads = record.reads.map((least, i) => (waiting(READ_REQUESTS_FROM + i) ? -1 : least))
+    const reads = record.reads.map((least, i) => (waiting(FIRST_READ_REQUEST_ID + i) ? -1 : least))
     return this.intern({ ...record, writes, reads })
   }
 
@@ -197,7 +210,7 @@ export class Checker {
     return other
   }
 
-  #setWrite(record: Record, index: number, state: WriteState): number {
+  #setWrite(record: ClientHistoryState, index: number, state: WriteState): number {
     return this.intern({ ...record, writes: record.writes.with(index, state) })
   }
 }

@@ -6,21 +6,21 @@
 import { plan } from '../../../coordinator/manager/planner.ts'
 import {
   type ChainView,
+  type ConfigProposal,
+  currentReport,
   type FenceView,
   type ManagerView,
   NO_ORDERS,
   newPlannerState,
-  type Proposal,
-  validReport,
 } from '../../../coordinator/manager/view.ts'
 import type { Member } from '../../../protocol/chain-config.ts'
-import { type ChainConfig, memberOf } from '../../../protocol/chain-config.ts'
+import { type ChainConfig, findMember } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import { asEpoch, asIncarnation, asMillis, type ChainId, type ServerId } from '../../../protocol/ids.ts'
 import type { BrokenManager } from '../../../sim/broken/rule.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
 import { Interner, Memo } from '../../../sim/interner.ts'
-import { plainText } from '../canonical.ts'
+import { serializePlainData } from '../canonical.ts'
 import type { ServerSummary } from './server.ts'
 
 interface Registered {
@@ -29,7 +29,7 @@ interface Registered {
   readonly holds: ServerSummary['holds']
 }
 
-export interface Tree {
+export interface CoordinatorModelState {
   readonly config: ChainConfig
   /** Servers with a live session. */
   readonly servers: readonly Registered[]
@@ -44,7 +44,7 @@ export interface Tree {
  * The configuration that the manager would write now, or null if there is none. A string names an invariant
  * that the manager has violated.
  */
-type Planned = Proposal | string | null
+type Planned = ConfigProposal | string | null
 
 /**
  * Models the coordinators. Each distinct state is stored once and named by a number.
@@ -54,8 +54,8 @@ type Planned = Proposal | string | null
  * - The manager's planner remembers nothing between calls, and no time passes for it. So it suspects no
  *   server and waits for no grace period.
  */
-export class Coordinator {
-  readonly #trees = new Interner<Tree>()
+export class CoordinatorModel {
+  readonly #trees = new Interner<CoordinatorModelState>()
   readonly #planned: (Planned | undefined)[] = []
   readonly #reported = new Memo<ReplicaReport, number>()
   readonly #written = new Memo<ChainConfig, number>()
@@ -75,21 +75,22 @@ export class Coordinator {
     this.#broken = options.broken
   }
 
-  tree(id: number): Tree {
+  tree(id: number): CoordinatorModelState {
     return this.#trees.value(id)
   }
 
-  intern(tree: Tree): number {
+  intern(tree: CoordinatorModelState): number {
     const { config } = tree
     const reports = tree.reports
       .filter(({ epoch, server, incarnation }) => {
-        const member = memberOf(config, server) ?? (config.joining?.server === server ? config.joining : null)
+        const member =
+          findMember(config, server) ?? (config.joining?.server === server ? config.joining : null)
         return epoch === config.epoch && member?.incarnation === incarnation
       })
       .sort((a, b) => (a.server < b.server ? -1 : 1))
     const servers = [...tree.servers].sort((a, b) => (a.server < b.server ? -1 : 1))
     const kept = deepFreeze({ config, servers, reports })
-    return this.#trees.id(plainText(kept), kept)
+    return this.#trees.id(serializePlainData(kept), kept)
   }
 
   register(id: number, registered: Registered): number {
@@ -138,7 +139,7 @@ export class Coordinator {
     return planned
   }
 
-  #plan(tree: Tree): Planned {
+  #plan(tree: CoordinatorModelState): Planned {
     const isAlive = (server: string) => tree.servers.some((one) => one.server === server)
     const wrong = this.#broken.proposes?.(tree.config, isAlive) ?? null
     if (wrong !== null)
@@ -151,7 +152,7 @@ export class Coordinator {
       }
     try {
       const heads = new Map(this.#head === undefined ? [] : [[tree.config.chain, this.#head]])
-      const view = { ...viewOf([withMarks(tree)], this.#replication), orders: { ...NO_ORDERS, heads } }
+      const view = { ...toManagerView([withMarks(tree)], this.#replication), orders: { ...NO_ORDERS, heads } }
       const { proposals } = plan(view, newPlannerState({ signOfLifeMs: 0 }))
       const proposal = proposals.find(({ chain }) => chain === tree.config.chain)
       if (proposal === undefined) return null
@@ -168,8 +169,9 @@ export class Coordinator {
   }
 }
 
-const saidBy = ({ config, reports }: Tree, member: Member) => validReport(reports, config, member)?.state
-const isGone = ({ servers }: Tree, member: Member) =>
+const saidBy = ({ config, reports }: CoordinatorModelState, member: Member) =>
+  currentReport(reports, config, member)?.state
+const isGone = ({ servers }: CoordinatorModelState, member: Member) =>
   !servers.some(({ server, incarnation }) => server === member.server && incarnation === member.incarnation)
 
 /**
@@ -177,7 +179,7 @@ const isGone = ({ servers }: Tree, member: Member) =>
  * epoch for the mark would multiply the states. Such a mark only serves the fence and the signs of life, and
  * this model has neither.
  */
-function withMarks(tree: Tree): Tree {
+function withMarks(tree: CoordinatorModelState): CoordinatorModelState {
   const { members } = tree.config
   if (!members.some((member) => member.serving && !isGone(tree, member))) return tree
   const marked = members.map((member) => {
@@ -191,13 +193,13 @@ function withMarks(tree: Tree): Tree {
  * Returns a fence that is raised, with a lease that is over, for each member that answers no reads any more.
  * test/explore/lease-model.ts checks how the real manager gets to know that.
  */
-const fencesOf = (tree: Tree): [ServerId, FenceView][] =>
+const fencesOf = (tree: CoordinatorModelState): [ServerId, FenceView][] =>
   tree.config.members
     .filter((member) => isGone(tree, member) || ['left', 'failed'].includes(saidBy(tree, member) ?? ''))
     .map(({ server }) => [server, { isRaised: true, version: 1, leaseMs: 0 }])
 
 /** Returns the manager's view of these chains. The chains share no servers. */
-export function viewOf(trees: readonly Tree[], replication: number): ManagerView {
+export function toManagerView(trees: readonly CoordinatorModelState[], replication: number): ManagerView {
   const chains = new Map<ChainId, ChainView>()
   const servers = new Map<ServerId, ServerRegistration>()
   for (const { config, reports, servers: own } of trees) {

@@ -1,5 +1,5 @@
 /** Describes the steps of a server in words. */
-import { GIVEN_KEY, STATE_KEY } from '../../../chain/slots/slot-records.ts'
+import { HANDOVER_KEY, SLOT_STATE_KEY } from '../../../chain/slots/slot-records.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
@@ -50,8 +50,8 @@ export function printEffects(
 }
 
 const RECORDS = new Map([
-  [GIVEN_KEY, 'slots given up'],
-  [STATE_KEY, 'state of the move'],
+  [HANDOVER_KEY, 'slots given up'],
+  [SLOT_STATE_KEY, 'state of the move'],
 ])
 
 const printEntry = ({ epoch, seq, writes }: Entry) =>

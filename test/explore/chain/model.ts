@@ -21,41 +21,63 @@ import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { asEpoch, asIncarnation, asServerId, type ServerId } from '../../../protocol/ids.ts'
 import type { BrokenRule } from '../../../sim/broken/rule.ts'
 import { Interner } from '../../../sim/interner.ts'
-import { asItIs, LocalStates, type Sizes, type Wrap } from '../local-states.ts'
-import { Queues } from '../queues.ts'
-import { Broken, brokenBy, type Model, type Wrong } from '../search.ts'
-import { code, KIND, thingOf, titleOf } from './actions.ts'
-import { Checker } from './checker.ts'
-import { Coordinator } from './coordinator.ts'
-import { Covering } from './covering.ts'
-import { type ChainParts, Possible, type ServerStates } from './possible.ts'
-import { Prefixes } from './prefixes.ts'
-import { CRASHES, HASTES, PARTITIONS, RESTARTS, Row, TIMES, TIMES_MAX } from './row.ts'
-import { CHAIN_SCOPE, type ChainScope } from './scope.ts'
-import { CHAIN, serverMachine } from './server.ts'
-import { Steps } from './steps.ts'
+import {
+  identityWrapper,
+  type MachineWrapper,
+  ProcessStateCache,
+  type ProcessStateCounts,
+} from '../process-states.ts'
+import { LinkQueueInterner } from '../queues.ts'
+import {
+  applyAndFindViolation,
+  type ExplorableModel,
+  GuaranteeViolationError,
+  type StateViolation,
+} from '../search.ts'
+import { ACTION_KIND, actingComponent, describeChainAction, encodeAction } from './actions.ts'
+import { ClientHistoryChecker } from './checker.ts'
+import { CoordinatorModel } from './coordinator.ts'
+import { type ChainModelTables, EnabledActions, type ServerStates } from './enabled-actions.ts'
+import { type ChainScope, DEFAULT_CHAIN_SCOPE } from './scope.ts'
+import { MODEL_CHAIN_ID, serverMachine } from './server.ts'
+import {
+  CLOCK_JUMP_BUDGET_SHIFT,
+  CRASH_BUDGET_SHIFT,
+  PARTITION_BUDGET_SHIFT,
+  RESTART_BUDGET_SHIFT,
+  StateLayout,
+  TIME_STEP_BUDGET_SHIFT,
+  TIME_STEPS_MAX,
+} from './state-layout.ts'
+import { ChainActionExecutor } from './steps.ts'
+import { SubsumptionPruner } from './subsumption.ts'
+import { UpdatePropagationChecker } from './update-propagation.ts'
 
 const HEAL_TIMES_MAX = 40
 const HEAL_STEPS_MAX = 4000
 
-export class ChainModel implements Model {
+export class ChainModel implements ExplorableModel {
   readonly width: number
   readonly #scope: ChainScope
   readonly #ids: readonly ServerId[]
   readonly #packets = new Interner<ChainMessage | null>()
-  readonly #queues = new Queues()
+  readonly #queues = new LinkQueueInterner()
   readonly #locals: ServerStates
-  readonly #row: Row
-  readonly #possible: Possible
-  readonly #prefixes: Prefixes
-  readonly #coordinator: Coordinator
-  readonly #checker = new Checker()
-  readonly #covering: Covering
-  readonly #steps: Steps
+  readonly #row: StateLayout
+  readonly #possible: EnabledActions
+  readonly #prefixes: UpdatePropagationChecker
+  readonly #coordinator: CoordinatorModel
+  readonly #checker = new ClientHistoryChecker()
+  readonly #covering: SubsumptionPruner
+  readonly #steps: ChainActionExecutor
   readonly #initial: Int32Array
 
-  constructor(scope: Partial<ChainScope> = {}, broken: BrokenRule | null = null, wrap: Wrap = asItIs) {
-    this.#scope = { ...CHAIN_SCOPE, ...scope }
+  constructor(
+    scope: Partial<ChainScope> = {},
+    broken: BrokenRule | null = null,
+    wrap: MachineWrapper = identityWrapper,
+  ) {
+    this.#scope = { ...DEFAULT_CHAIN_SCOPE, ...scope }
     const { members, joins, rotations, snapshots } = this.#scope
     this.#ids = Array.from({ length: members + joins }, (_, i) => asServerId(`n${i + 1}`))
     this.#packets.id('down', null)
@@ -67,16 +89,16 @@ export class ChainModel implements Model {
       broken: broken?.replica ?? {},
       packets: this.#packets,
     })
-    this.#locals = new LocalStates(wrap(machine))
-    this.#coordinator = new Coordinator({
+    this.#locals = new ProcessStateCache(wrap(machine))
+    this.#coordinator = new CoordinatorModel({
       replication: members + joins,
       broken: broken?.manager ?? {},
       head: rotations > 0 ? this.#ids[rotations] : undefined,
     })
     if (this.#scope.holds !== null && this.#count > 4) throw new RangeError('holds: at most four servers')
-    this.#row = new Row(this.#count)
+    this.#row = new StateLayout(this.#count)
     this.width = this.#row.width
-    const parts: ChainParts = {
+    const parts: ChainModelTables = {
       scope: this.#scope,
       endsSessionsEarly: broken?.endsSessionsEarly === true,
       ids: this.#ids,
@@ -86,19 +108,19 @@ export class ChainModel implements Model {
       coordinator: this.#coordinator,
       checker: this.#checker,
     }
-    this.#possible = new Possible(parts)
-    this.#prefixes = new Prefixes(parts)
-    this.#covering = new Covering({
+    this.#possible = new EnabledActions(parts)
+    this.#prefixes = new UpdatePropagationChecker(parts)
+    this.#covering = new SubsumptionPruner({
       row: this.#row,
       holds: this.#scope.holds ?? 0,
-      things: (state) => this.#possible.progress(state).map(thingOf),
+      things: (state) => this.#possible.progress(state).map(actingComponent),
       withoutEndedReads: (checked) => this.#checker.withoutEndedReads(checked),
     })
-    this.#steps = new Steps(parts, this.#possible, this.#packets)
+    this.#steps = new ChainActionExecutor(parts, this.#possible, this.#packets)
     this.#initial = this.#begin()
   }
 
-  get sizes(): Sizes {
+  get sizes(): ProcessStateCounts {
     return this.#locals.sizes
   }
 
@@ -110,7 +132,7 @@ export class ChainModel implements Model {
   #begin(): Int32Array {
     const { members, writes, crashes, partitions, restarts, hasty } = this.#scope
     const config: ChainConfig = {
-      chain: CHAIN,
+      chain: MODEL_CHAIN_ID,
       epoch: asEpoch(1),
       members: this.#ids
         .slice(0, members)
@@ -124,19 +146,22 @@ export class ChainModel implements Model {
     state[this.#row.treeAt] = this.#coordinator.intern({ config, servers, reports: [] })
     state[this.#row.checkAt] = this.#checker.begin(writes)
     state[this.#row.budgetAt] =
-      (crashes << CRASHES) |
-      (partitions << PARTITIONS) |
-      (restarts << RESTARTS) |
-      (hasty << HASTES) |
-      (TIMES_MAX << TIMES)
+      (crashes << CRASH_BUDGET_SHIFT) |
+      (partitions << PARTITION_BUDGET_SHIFT) |
+      (restarts << RESTART_BUDGET_SHIFT) |
+      (hasty << CLOCK_JUMP_BUDGET_SHIFT) |
+      (TIME_STEPS_MAX << TIME_STEP_BUDGET_SHIFT)
     state[this.#row.holdsLeftAt] = this.#scope.holds ?? 0
-    for (let i = 0; i < members; i++) this.#steps.perform(this.#steps.next.slice(), code(KIND.TELL, i))
+    for (let i = 0; i < members; i++)
+      this.#steps.perform(this.#steps.next.slice(), encodeAction(ACTION_KIND.TELL, i))
     for (let step = 0; step < HEAL_STEPS_MAX; step++) {
-      const [action] = this.#possible.progress(this.#steps.next).filter((one) => one >> 16 !== KIND.PLAN)
+      const [action] = this.#possible
+        .progress(this.#steps.next)
+        .filter((one) => one >> 16 !== ACTION_KIND.PLAN)
       if (action === undefined) return this.#steps.next.slice()
       this.#steps.perform(this.#steps.next.slice(), action)
     }
-    throw new Broken('the chain never comes to rest at its beginning')
+    throw new GuaranteeViolationError('the chain never comes to rest at its beginning')
   }
 
   initial(): Int32Array {
@@ -156,12 +181,12 @@ export class ChainModel implements Model {
   }
 
   titleOf(action: number): string {
-    return titleOf(action, (server) => this.#ids[server] ?? 'nobody')
+    return describeChainAction(action, (server) => this.#ids[server] ?? 'nobody')
   }
 
   // Checks of a state.
 
-  check(state: Int32Array): Wrong | null {
+  check(state: Int32Array): StateViolation | null {
     const message = this.#prefixes.check(state)
     if (message !== null) return { message, after: [] }
     return this.#possible.progress(state).length === 0 ? this.#heals(state) : null
@@ -175,7 +200,7 @@ export class ChainModel implements Model {
    * Checks liveness in a state in which no message or disk write is pending. If no further fault happens,
    * timeouts and retries alone must repair the chain.
    */
-  #heals(state: Int32Array): Wrong | null {
+  #heals(state: Int32Array): StateViolation | null {
     let current = state.slice()
     let times = 0
     const after: number[] = []
@@ -186,8 +211,8 @@ export class ChainModel implements Model {
         if (wrong === null) return null
         if (++times > HEAL_TIMES_MAX) return { message: `does not heal: ${wrong}`, after }
       }
-      after.push(first ?? code(KIND.TIME))
-      const broken = brokenBy(this, current, first ?? code(KIND.TIME))
+      after.push(first ?? encodeAction(ACTION_KIND.TIME))
+      const broken = applyAndFindViolation(this, current, first ?? encodeAction(ACTION_KIND.TIME))
       if (broken !== null) return { message: broken, after }
       current = this.#steps.next.slice()
     }

@@ -36,7 +36,7 @@ export interface ChainScope {
   readonly holds: number | null
 }
 
-export const CHAIN_SCOPE: ChainScope = {
+export const DEFAULT_CHAIN_SCOPE: ChainScope = {
   members: 3,
   writes: 2,
   reads: 1,

@@ -1,12 +1,12 @@
 /** One data server in the exhaustive search: a real replica and its disk, and how both react to an event. */
 
-import { Delegations } from '../../../chain/client-caches/delegation-table.ts'
+import { DelegationTable } from '../../../chain/client-caches/delegation-table.ts'
 import type { LogRecord, ReplicaEvent } from '../../../chain/events.ts'
 import { createReplica } from '../../../chain/extensions.ts'
 import { CHAIN_LIMITS, type ChainLimits } from '../../../chain/limits.ts'
 import { Log } from '../../../chain/log.ts'
 import { isHead, isLeaseValid, isTail, type Replica, selfMember } from '../../../chain/state.ts'
-import { type Addressee, type ChainConfig, memberOf } from '../../../protocol/chain-config.ts'
+import { type ChainConfig, type ChainRecipient, findMember } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
 import type { ChangesResult, Failure, ReadResult, WriteResult } from '../../../protocol/commands.ts'
@@ -22,18 +22,18 @@ import {
   type ServerId,
 } from '../../../protocol/ids.ts'
 import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
-import { stepWithout } from '../../../sim/broken/broken-replica.ts'
+import { stepWithBrokenRule } from '../../../sim/broken/broken-replica.ts'
 import type { BrokenReplica } from '../../../sim/broken/rule.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
 import type { Interner } from '../../../sim/interner.ts'
-import type { HeldEntries } from '../../../sim/server/chain-log.ts'
-import { contentOf, ForgetfulStore } from '../../../sim/server/forgetful-store.ts'
-import { BareReplica, FOREVER } from '../../support/bare-replica.ts'
-import { type CanonicalRules, canonicalText, plainText } from '../canonical.ts'
-import type { LocalMachine } from '../local-states.ts'
+import { CrashableStore, dumpStoreContent } from '../../../sim/server/crashable-store.ts'
+import type { RecoverableEntries } from '../../../sim/server/manual-sync-wal.ts'
+import { FAR_FUTURE_MS, StandaloneReplica } from '../../support/bare-replica.ts'
+import { type CanonicalRules, serializeCanonically, serializePlainData } from '../canonical.ts'
+import type { ProcessStateMachine } from '../process-states.ts'
 
-export const CHAIN = asChainId('c0')
-export const KEY = asKey('k')
+export const MODEL_CHAIN_ID = asChainId('c0')
+export const MODEL_KEY = asKey('k')
 
 /** An event that may happen to one server. */
 export type ServerEvent =
@@ -102,7 +102,7 @@ export interface ServerSummary {
   readonly commit: number
   /** Requests of clients that wait at this server. */
   readonly waiting: readonly number[]
-  readonly surviving: Pick<HeldEntries, 'holds'>
+  readonly surviving: Pick<RecoverableEntries, 'holds'>
   /**
    * How far the server's log reaches, as the server reports it when it registers with the coordinators. Null
    * if it never was a member.
@@ -131,7 +131,7 @@ interface ServerOptions {
 }
 
 /** Time passes in steps of this length, each followed by a tick. */
-export const RETRY_MS = 250
+export const TIME_STEP_MS = 250
 /** The initial clock value. It is so late that a timestamp that was never set counts as long ago. */
 const BEGINNING_MS = 10_000
 
@@ -142,13 +142,13 @@ const BEGINNING_MS = 10_000
  *
  * A timestamp is written as its age. Once its timeout has passed, a greater age makes no difference, so the
  * age is capped at the timeout. Some timeouts are checked only at the next tick, when the age is one time
- * step greater, so their cap is one step lower. `test/explore/chain.full.test.ts` compares runs with and without
- * these rules.
+ * step greater, so their cap is one step lower. `test/explore/chain.full.test.ts` compares runs with and
+ * without these rules.
  */
 function rulesAt(nowMs: number): CanonicalRules {
   const { retryMs, heartbeatMs, stallMs } = CHAIN_LIMITS
   const age = (limitMs: number) => (at: unknown) => Math.min(limitMs, nowMs - Number(at))
-  const ageAtTick = (limitMs: number) => age(Math.max(0, limitMs - RETRY_MS))
+  const ageAtTick = (limitMs: number) => age(Math.max(0, limitMs - TIME_STEP_MS))
   return {
     properties: {
       counters: 'skip',
@@ -192,7 +192,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       if (value instanceof ShortLivedMap) return new Map(value)
       // No client of this model caches keys, so the table of delegations (permissions to cache) should be
       // empty. For any other object, return undefined, which makes the serializer throw.
-      return value instanceof Delegations && value.count === 0 ? {} : undefined
+      return value instanceof DelegationTable && value.count === 0 ? {} : undefined
     },
   }
 }
@@ -229,36 +229,39 @@ const withoutTime = (message: ChainMessage): ChainMessage => {
 
 export function serverMachine(
   options: ServerOptions,
-): LocalMachine<ServerNode, ServerEvent, ServerEffects, ServerSummary> {
+): ProcessStateMachine<ExploredServer, ServerEvent, ServerEffects, ServerSummary> {
   return {
-    create: (root) => new ServerNode(options, root),
+    create: (root) => new ExploredServer(options, root),
     apply: (node, event) => node.apply(event),
     canonical: (node) => {
       const { replica, log, store, incarnation, flushes } = node
       // The disk's log need not be part of the state. No server restarts, so the log is never read, and with
       // `sync` it has no unsynced records.
       if (options.durability === 'sync' && !options.restarts)
-        return canonicalText(replica && { replica, stored: contentOf(store) }, rulesAt(node.nowMs))
+        return serializeCanonically(
+          replica && { replica, stored: dumpStoreContent(store) },
+          rulesAt(node.nowMs),
+        )
       // This server is dead and will never restart. Keep only what the checker reads: its `incarnation`, and
       // the entries that survive a power cut (`surviving`).
       if (replica === null && !options.restarts) {
         const { epochs, base } = log.surviving
-        return plainText({ dead: [...epochs], base, incarnation })
+        return serializePlainData({ dead: [...epochs], base, incarnation })
       }
       const disk = {
         records: log.records,
         durable: log.durablePosition,
         incarnationStart: log.incarnationStart,
-        stored: [contentOf(store), store.hasUnflushed ? contentOf(store.flushed) : 'same'],
+        stored: [dumpStoreContent(store), store.hasUnflushed ? dumpStoreContent(store.flushed) : 'same'],
       }
-      return canonicalText({ replica, disk, incarnation, flushes }, rulesAt(node.nowMs))
+      return serializeCanonically({ replica, disk, incarnation, flushes }, rulesAt(node.nowMs))
     },
     summarize: (node) => summarize(node, options.broken),
   }
 }
 
 /** A replica whose effects are collected as data, for the model to carry out. */
-export class ServerNode extends BareReplica<ForgetfulStore> {
+export class ExploredServer extends StandaloneReplica<CrashableStore> {
   nowMs = BEGINNING_MS
   readonly #options: ServerOptions
   #effects: ServerEffects = { sends: [], others: [], notes: [] }
@@ -268,13 +271,13 @@ export class ServerNode extends BareReplica<ForgetfulStore> {
     const self = ids[root]
     if (self === undefined) throw new RangeError(`there is no server ${root}`)
     super({
-      chain: chains?.[root] ?? CHAIN,
+      chain: chains?.[root] ?? MODEL_CHAIN_ID,
       self,
       limits,
-      store: new ForgetfulStore(),
+      store: new CrashableStore(),
       core: (given) => {
         const replica = createReplica(given)
-        return { replica, step: (event, out) => stepWithout(broken, replica, deepFreeze(event), out) }
+        return { replica, step: (event, out) => stepWithBrokenRule(broken, replica, deepFreeze(event), out) }
       },
     })
     this.#options = options
@@ -318,7 +321,7 @@ export class ServerNode extends BareReplica<ForgetfulStore> {
         this.incarnation = asIncarnation(this.incarnation + 1)
         this.iterate([{ type: 'session-lost' }])
         this.iterate([{ type: 'incarnation', incarnation: this.incarnation }])
-        return this.iterate([{ type: 'lease', untilMs: FOREVER }])
+        return this.iterate([{ type: 'lease', untilMs: FAR_FUTURE_MS }])
       case 'time':
         this.nowMs += event.ms
         return this.iterate([{ type: 'tick' }])
@@ -349,7 +352,7 @@ export class ServerNode extends BareReplica<ForgetfulStore> {
     this.#effects.sends.push({ to: this.#options.ids.indexOf(to), packet: this.#packetOf(message) })
   }
 
-  tellChain(chain: ChainId, to: Addressee, message: ChainMessage): void {
+  tellChain(chain: ChainId, to: ChainRecipient, message: ChainMessage): void {
     if (typeof to === 'object') this.send(to.server, message)
     else this.#effects.others.push({ type: 'to-chain', chain, to, packet: this.#packetOf(message) })
   }
@@ -357,7 +360,7 @@ export class ServerNode extends BareReplica<ForgetfulStore> {
   #packetOf(message: ChainMessage): number {
     const { broken, packets } = this.#options
     const plain = deepFreeze(withoutTime((this.replica && broken.sends?.(this.replica, message)) ?? message))
-    return packets.id(plainText(plain), plain)
+    return packets.id(serializePlainData(plain), plain)
   }
 
   isSynced(): boolean {
@@ -382,7 +385,7 @@ export class ServerNode extends BareReplica<ForgetfulStore> {
  * Lists the disk states that a crash may leave: any prefix of the unsynced log, with or without the store's
  * unflushed writes.
  */
-function crashChoices({ log, store }: ServerNode): { records: number; batches: number }[] {
+function crashChoices({ log, store }: ExploredServer): { records: number; batches: number }[] {
   const choices: { records: number; batches: number }[] = []
   for (let records = 0; records <= log.unsynced; records++) {
     choices.push({ records, batches: 1 })
@@ -391,7 +394,7 @@ function crashChoices({ log, store }: ServerNode): { records: number; batches: n
   return choices
 }
 
-function summarize(node: ServerNode, { ignoresLease }: BrokenReplica): ServerSummary {
+function summarize(node: ExploredServer, { ignoresLease }: BrokenReplica): ServerSummary {
   const { replica, log, incarnation } = node
   const surviving = log.surviving
   const down = {
@@ -419,14 +422,14 @@ function summarize(node: ServerNode, { ignoresLease }: BrokenReplica): ServerSum
   const member = selfMember(replica)
   const takesReads = replica.serving && member !== null && !member.leaving
   const mayAnswer = isLeaseValid(replica) || ignoresLease === 'always'
-  const clean = isTail(replica) || !replica.log.isDirty(KEY)
+  const clean = isTail(replica) || !replica.log.isDirty(MODEL_KEY)
   const { memberEpoch } = replica.store.meta
   return {
     ...down,
     up: true,
     config: replica.config,
     epoch: replica.config?.epoch ?? 0,
-    named: replica.config !== null && namesServer(replica.config, node.id),
+    named: replica.config !== null && configIncludesServer(replica.config, node.id),
     serving: replica.serving,
     leased: isLeaseValid(replica),
     takesWrites: isHead(replica) && replica.serving,
@@ -443,8 +446,8 @@ function summarize(node: ServerNode, { ignoresLease }: BrokenReplica): ServerSum
   }
 }
 
-export const namesServer = (config: ChainConfig, server: ServerId): boolean =>
-  memberOf(config, server) !== null || config.joining?.server === server
+export const configIncludesServer = (config: ChainConfig, server: ServerId): boolean =>
+  findMember(config, server) !== null || config.joining?.server === server
 
 function waitingOf(replica: Replica): number[] {
   const reads = [...replica.waitingReads, ...replica.behindReads, ...(replica.query?.reads ?? [])]

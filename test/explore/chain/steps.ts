@@ -1,5 +1,5 @@
 import type { ReplicaEvent } from '../../../chain/events.ts'
-import { OPERATORS } from '../../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import {
@@ -12,29 +12,44 @@ import {
 } from '../../../protocol/ids.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
 import type { Interner } from '../../../sim/interner.ts'
-import { checkSurvives } from '../../../sim/rules/committed-entries.ts'
-import { plainText } from '../canonical.ts'
-import { Broken } from '../search.ts'
-import { KIND } from './actions.ts'
+import { checkEntrySurvivesPowerCut } from '../../../sim/rules/committed-entries.ts'
+import { serializePlainData } from '../canonical.ts'
+import { GuaranteeViolationError } from '../search.ts'
+import { ACTION_KIND } from './actions.ts'
 import { printEffects, printEvent } from './describe.ts'
-import type { ChainParts, Possible } from './possible.ts'
-import { at, CRASHES, EXPIRED, HASTES, leftOf, PARTITIONS, RESTARTS, TIMES } from './row.ts'
-import { KEY, RETRY_MS, type ServerEffects, type ServerEvent, type ServerSummary } from './server.ts'
+import type { ChainModelTables, EnabledActions } from './enabled-actions.ts'
+import {
+  MODEL_KEY,
+  type ServerEffects,
+  type ServerEvent,
+  type ServerSummary,
+  TIME_STEP_MS,
+} from './server.ts'
+import {
+  CLOCK_JUMP_BUDGET_SHIFT,
+  CRASH_BUDGET_SHIFT,
+  EXPIRED_FLAGS_SHIFT,
+  PARTITION_BUDGET_SHIFT,
+  RESTART_BUDGET_SHIFT,
+  remainingBudget,
+  stateValueAt,
+  TIME_STEP_BUDGET_SHIFT,
+} from './state-layout.ts'
 
 /** The packet that tells a server that a link is down. */
 const DOWN = 0
 
 /** Applies one action at a time to a state of the model, and stores the resulting state in `next`. */
-export class Steps {
+export class ChainActionExecutor {
   readonly next: Int32Array
   /** Lines that describe the current step, or null if no description is wanted. */
   #lines: string[] | null = null
-  readonly #parts: ChainParts
-  readonly #possible: Possible
+  readonly #parts: ChainModelTables
+  readonly #possible: EnabledActions
   readonly #packets: Interner<ChainMessage | null>
   readonly #tellings = new WeakMap<ChainConfig, number>()
 
-  constructor(parts: ChainParts, possible: Possible, packets: Interner<ChainMessage | null>) {
+  constructor(parts: ChainModelTables, possible: EnabledActions, packets: Interner<ChainMessage | null>) {
     this.#parts = parts
     this.#possible = possible
     this.#packets = packets
@@ -44,19 +59,19 @@ export class Steps {
   // Getters and setters for parts of the state that several kinds of action change.
 
   get #tree(): number {
-    return at(this.next, this.#parts.row.treeAt)
+    return stateValueAt(this.next, this.#parts.row.treeAt)
   }
   set #tree(tree: number) {
     this.next[this.#parts.row.treeAt] = tree
   }
   get #checked(): number {
-    return at(this.next, this.#parts.row.checkAt)
+    return stateValueAt(this.next, this.#parts.row.checkAt)
   }
   set #checked(checked: number) {
     this.next[this.#parts.row.checkAt] = checked
   }
   get #budget(): number {
-    return at(this.next, this.#parts.row.budgetAt)
+    return stateValueAt(this.next, this.#parts.row.budgetAt)
   }
   set #budget(budget: number) {
     this.next[this.#parts.row.budgetAt] = budget
@@ -67,7 +82,7 @@ export class Steps {
   }
 
   #server(server: number): ServerSummary {
-    return this.#parts.locals.summary(at(this.next, server))
+    return this.#parts.locals.summary(stateValueAt(this.next, server))
   }
 
   #id(server: number): ServerId {
@@ -82,40 +97,40 @@ export class Steps {
     const { row, coordinator } = this.#parts
     const [a, b] = [(action >> 8) & 255, action & 255]
     switch (action >> 16) {
-      case KIND.DELIVER:
+      case ACTION_KIND.DELIVER:
         this.#deliver(a, b)
         break
-      case KIND.LOSE:
+      case ACTION_KIND.LOSE:
         this.#lose(a, b)
         break
-      case KIND.SYNC:
+      case ACTION_KIND.SYNC:
         this.#do(a, 'sync', { type: 'sync' })
         break
-      case KIND.FLUSH:
+      case ACTION_KIND.FLUSH:
         this.#do(a, 'flush', { type: 'flush-store' })
         break
-      case KIND.TELL:
+      case ACTION_KIND.TELL:
         this.#tell(a)
         break
-      case KIND.PLAN:
+      case ACTION_KIND.PLAN:
         this.#plan()
         break
-      case KIND.EXPIRE:
-        if (!this.#possible.mayExpire(next, a)) this.#spend(PARTITIONS)
+      case ACTION_KIND.EXPIRE:
+        if (!this.#possible.mayExpire(next, a)) this.#spend(PARTITION_BUDGET_SHIFT)
         this.#tree = coordinator.expire(this.#tree, this.#id(a))
         break
-      case KIND.WRITE:
+      case ACTION_KIND.WRITE:
         this.#write(a)
         break
-      case KIND.READ:
+      case ACTION_KIND.READ:
         this.#read(a)
         break
-      case KIND.HOLD:
-        next[row.holdsLeftAt] = at(next, row.holdsLeftAt) - 1
-        next[row.heldAt] = at(next, row.heldAt) | (1 << a)
+      case ACTION_KIND.HOLD:
+        next[row.holdsLeftAt] = stateValueAt(next, row.holdsLeftAt) - 1
+        next[row.heldAt] = stateValueAt(next, row.heldAt) | (1 << a)
         return
-      case KIND.RELEASE:
-        next[row.heldAt] = at(next, row.heldAt) & ~(1 << a)
+      case ACTION_KIND.RELEASE:
+        next[row.heldAt] = stateValueAt(next, row.heldAt) & ~(1 << a)
         return
       default:
         this.#fault(action >> 16, a, b)
@@ -125,31 +140,31 @@ export class Steps {
 
   #fault(kind: number, a: number, b: number): void {
     switch (kind) {
-      case KIND.CRASH:
-        this.#spend(CRASHES)
+      case ACTION_KIND.CRASH:
+        this.#spend(CRASH_BUDGET_SHIFT)
         this.#crash(a)
         break
-      case KIND.PARTITION:
-        this.#spend(PARTITIONS)
-        this.#budget |= 1 << (EXPIRED + a)
+      case ACTION_KIND.PARTITION:
+        this.#spend(PARTITION_BUDGET_SHIFT)
+        this.#budget |= 1 << (EXPIRED_FLAGS_SHIFT + a)
         this.#step(a, 'expire-lease', { type: 'lease', untilMs: asMillis(0) })
         break
-      case KIND.START:
-        this.#spend(RESTARTS)
+      case ACTION_KIND.START:
+        this.#spend(RESTART_BUDGET_SHIFT)
         this.#do(a, `start${b}`, { type: 'start', choice: b })
         this.#register(a)
         break
-      case KIND.RENEW:
-        this.#spend(RESTARTS)
+      case ACTION_KIND.RENEW:
+        this.#spend(RESTART_BUDGET_SHIFT)
         this.#do(a, 'renew', { type: 'new-session' })
         this.#register(a)
         break
-      case KIND.HASTY:
-        this.#spend(HASTES)
+      case ACTION_KIND.HASTY:
+        this.#spend(CLOCK_JUMP_BUDGET_SHIFT)
         this.#pass(a)
         break
-      case KIND.TIME:
-        if (leftOf(this.#budget, TIMES) > 0) this.#spend(TIMES)
+      case ACTION_KIND.TIME:
+        if (remainingBudget(this.#budget, TIME_STEP_BUDGET_SHIFT) > 0) this.#spend(TIME_STEP_BUDGET_SHIFT)
         for (let i = 0; i < this.#count; i++) if (this.#server(i).up) this.#pass(i)
         break
       default:
@@ -162,12 +177,12 @@ export class Steps {
   }
 
   #pass(server: number): void {
-    this.#do(server, 'time', { type: 'time', ms: RETRY_MS })
+    this.#do(server, 'time', { type: 'time', ms: TIME_STEP_MS })
   }
 
   #deliver(from: number, to: number): void {
     const { queues, row } = this.#parts
-    const queue = at(this.next, row.link(from, to))
+    const queue = stateValueAt(this.next, row.link(from, to))
     const packet = queues.first(queue)
     this.next[row.link(from, to)] = queues.rest(queue)
     this.#move(to, this.#deliveryOf(from, packet))
@@ -179,7 +194,7 @@ export class Steps {
    */
   #lose(from: number, to: number): void {
     const { queues, row } = this.#parts
-    const list = queues.list(at(this.next, row.link(from, to)))
+    const list = queues.list(stateValueAt(this.next, row.link(from, to)))
     this.next[row.link(from, to)] = queues.of(list.slice(list.indexOf(DOWN, 1)))
   }
 
@@ -198,7 +213,7 @@ export class Steps {
     const { config } = this.#parts.coordinator.tree(this.#tree)
     const event =
       this.#tellings.get(config) ??
-      this.#parts.locals.event(`config ${plainText(config)}`, () => ({
+      this.#parts.locals.event(`config ${serializePlainData(config)}`, () => ({
         type: 'step',
         event: { type: 'config', config },
       }))
@@ -209,14 +224,14 @@ export class Steps {
   #plan(): void {
     const planned = this.#parts.coordinator.planned(this.#tree)
     if (planned === null) return
-    if (typeof planned === 'string') throw new Broken(planned)
+    if (typeof planned === 'string') throw new GuaranteeViolationError(planned)
     this.#lines?.push(`    manager: ${planned.reason}`)
     this.#tree = this.#parts.coordinator.write(this.#tree, planned.config)
   }
 
   #register(server: number): void {
     const { incarnation, holds } = this.#server(server)
-    this.#budget &= ~(1 << (EXPIRED + server))
+    this.#budget &= ~(1 << (EXPIRED_FLAGS_SHIFT + server))
     const registered = { server: this.#id(server), incarnation, holds }
     this.#tree = this.#parts.coordinator.register(this.#tree, registered)
   }
@@ -228,9 +243,9 @@ export class Steps {
     this.#step(server, `write ${write}`, {
       type: 'write',
       request: asRequestId(write),
-      owner: OPERATORS,
+      owner: OPERATOR_SESSION_OWNER,
       identity: null,
-      command: { type: 'put', key: KEY, value, expiry: { type: 'keep' }, condition: null },
+      command: { type: 'put', key: MODEL_KEY, value, expiry: { type: 'keep' }, condition: null },
     })
   }
 
@@ -240,7 +255,7 @@ export class Steps {
     this.#step(server, `read ${request}`, {
       type: 'read',
       request: asRequestId(request),
-      command: { type: 'get', keys: [KEY] },
+      command: { type: 'get', keys: [MODEL_KEY] },
       options: { consistency: { type: 'strong' }, atLeast: asSeq(0) },
     })
   }
@@ -262,7 +277,7 @@ export class Steps {
 
   #post(from: number, to: number, packet: number): void {
     const link = this.#parts.row.link(from, to)
-    this.next[link] = this.#parts.queues.push(at(this.next, link), packet)
+    this.next[link] = this.#parts.queues.push(stateValueAt(this.next, link), packet)
   }
 
   // Events.
@@ -289,8 +304,8 @@ export class Steps {
   #move(server: number, event: number): void {
     const { locals, ids } = this.#parts
     this.#lines?.push(`${this.#id(server)} <= ${printEvent(locals.eventOf(event))}`)
-    const outcome = locals.move(at(this.next, server), event)
-    if (typeof outcome === 'string') throw new Broken(outcome)
+    const outcome = locals.move(stateValueAt(this.next, server), event)
+    if (typeof outcome === 'string') throw new GuaranteeViolationError(outcome)
     this.next[server] = outcome.to
     const { sends, others } = outcome.effects
     if (this.#lines !== null) this.#lines.push(...printEffects(outcome.effects, ids, this.#packets))
@@ -308,7 +323,7 @@ export class Steps {
         this.#checked = checker.reply(this.#checked, effect.request, effect.result)
         return
       case 'to-chain':
-        throw new Broken(`there is no chain ${effect.chain}`)
+        throw new GuaranteeViolationError(`there is no chain ${effect.chain}`)
       case 'committed': {
         const { id, isNew } = checker.committed(this.#checked, effect.entry)
         this.#checked = id
@@ -323,7 +338,7 @@ export class Steps {
   // Checks of the invariants.
 
   #checkDurable(server: number, entry: Position): void {
-    checkSurvives(entry, this.#id(server), this.#server(server).config, (member) => {
+    checkEntrySurvivesPowerCut(entry, this.#id(server), this.#server(server).config, (member) => {
       const { surviving, incarnation } = this.#server(this.#parts.ids.indexOf(member.server))
       return incarnation !== member.incarnation || surviving.holds(entry) !== null
     })

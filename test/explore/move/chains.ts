@@ -1,32 +1,32 @@
 /** Two chains of real replicas, their links and their manager, and all that can happen to them. */
 import type { ReplicaEvent } from '../../../chain/events.ts'
 import { checkProposal } from '../../../coordinator/manager/assertions.ts'
-import { planSlots } from '../../../coordinator/manager/slot-moves.ts'
-import type { Proposal } from '../../../coordinator/manager/view.ts'
-import { type Addressee, addressed, type ChainConfig } from '../../../protocol/chain-config.ts'
+import { planSlotMoves } from '../../../coordinator/manager/slot-moves.ts'
+import type { ConfigProposal } from '../../../coordinator/manager/view.ts'
+import { type ChainConfig, type ChainRecipient, resolveRecipients } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { asEpoch, asIncarnation, asServerId, type ChainId, type ServerId } from '../../../protocol/ids.ts'
-import { rangesHave, slotOf } from '../../../protocol/slots.ts'
+import { rangesContain, slotOfKey } from '../../../protocol/slots.ts'
 import { Interner, Memo } from '../../../sim/interner.ts'
-import { plainText } from '../canonical.ts'
-import { Coordinator, viewOf } from '../chain/coordinator.ts'
+import { serializePlainData } from '../canonical.ts'
+import { CoordinatorModel, toManagerView } from '../chain/coordinator.ts'
 import { printEffects, printEvent } from '../chain/describe.ts'
-import type { ServerStates } from '../chain/possible.ts'
+import type { ServerStates } from '../chain/enabled-actions.ts'
 import {
-  RETRY_MS,
   type ServerEffects,
   type ServerEvent,
   type ServerSummary,
   serverMachine,
+  TIME_STEP_MS,
 } from '../chain/server.ts'
-import { LocalStates, type Outcome } from '../local-states.ts'
-import { Queues } from '../queues.ts'
-import { Broken } from '../search.ts'
-import type { Cell, Cells } from './cells.ts'
-import { CHAINS, KEYS, type MoveScope } from './scope.ts'
+import { ProcessStateCache, type ProcessTransition } from '../process-states.ts'
+import { LinkQueueInterner } from '../queues.ts'
+import { GuaranteeViolationError } from '../search.ts'
+import { MODEL_CHAIN_IDS, MODEL_KEYS, type MoveScope } from './scope.ts'
+import type { StateVariable, StateVector } from './state-vector.ts'
 
 /** Something that may happen next. */
-export interface Action {
+export interface MoveModelAction {
   readonly title: string
   /**
    * A `progress` action is a step of the servers, and a `client` action a step of a client. Both must
@@ -37,68 +37,69 @@ export interface Action {
   readonly perform: () => void
 }
 
-export const action = (
-  kind: Action['kind'],
+export const defineAction = (
+  kind: MoveModelAction['kind'],
   title: string,
-  isPossible: Action['isPossible'],
-  perform: Action['perform'],
-): Action => ({ kind, title, isPossible, perform })
+  isPossible: MoveModelAction['isPossible'],
+  perform: MoveModelAction['perform'],
+): MoveModelAction => ({ kind, title, isPossible, perform })
 
-export interface Chain {
+export interface ModelChain {
   readonly id: ChainId
-  readonly coordinator: Coordinator
+  readonly coordinator: CoordinatorModel
   /** The id of the coordinator's state for this chain. */
-  readonly tree: Cell
+  readonly tree: StateVariable
 }
 
-export interface Server {
+export interface ModelServer {
   readonly id: ServerId
-  readonly chain: Chain
-  /** The number that stands for the server's current state (see `LocalStates`). */
-  readonly local: Cell
+  readonly chain: ModelChain
+  /** The number that stands for the server's current state (see `ProcessStateCache`). */
+  readonly local: StateVariable
   /** The messages in flight to this server, by sender. */
-  readonly inbox: ReadonlyMap<ServerId, Cell>
+  readonly inbox: ReadonlyMap<ServerId, StateVariable>
 }
 
-export type Reply = Extract<ServerEffects['others'][number], { type: 'reply' }>
+export type ServerReplyEffect = Extract<ServerEffects['others'][number], { type: 'reply' }>
 
 /** Callbacks through which the chains notify the clients and the checker. */
-export interface Witness {
-  onReply(server: Server, reply: Reply): void
-  onDeath(server: Server): void
-  onPowerCut(chain: Chain): void
+export interface ChainEventCallbacks {
+  onReply(server: ModelServer, reply: ServerReplyEffect): void
+  onDeath(server: ModelServer): void
+  onPowerCut(chain: ModelChain): void
   onMoved(): void
 }
 
 /** Upper bound on the number of states in which a power cut may leave a head's disk. */
 const DISK_STATES_MAX = 64
 
-export const configOf = ({ coordinator, tree }: Chain): ChainConfig => coordinator.tree(tree.value).config
+export const currentChainConfig = ({ coordinator, tree }: ModelChain): ChainConfig =>
+  coordinator.tree(tree.value).config
 
-export class Chains {
-  readonly pair: readonly [Chain, Chain]
-  readonly servers: readonly Server[]
+export class ModelChains {
+  readonly pair: readonly [ModelChain, ModelChain]
+  readonly servers: readonly ModelServer[]
   readonly locals: ServerStates
   /** Lines that describe the current step, or null if no description is wanted. */
   lines: string[] | null = null
   /** Null while the initial state is prepared: no slot moves yet, and nothing is checked. */
-  witness: Witness | null = null
+  witness: ChainEventCallbacks | null = null
   readonly #scope: MoveScope
   readonly #ids: readonly ServerId[]
-  readonly #left: Readonly<Record<'crashes' | 'powerCuts' | 'hasty' | 'cancels' | 'cuts', Cell>>
+  readonly #left: Readonly<Record<'crashes' | 'powerCuts' | 'hasty' | 'cancels' | 'cuts', StateVariable>>
   /** The number of moves that have ended, and were not taken back. */
-  readonly #movesDone: Cell
+  readonly #movesDone: StateVariable
   /** 1 while no message passes between the two chains. */
-  readonly #isCut: Cell
+  readonly #isCut: StateVariable
   readonly #packets = new Interner<ChainMessage | null>()
-  readonly #queues = new Queues()
+  readonly #queues = new LinkQueueInterner()
   readonly #tellings = new Memo<ChainConfig, number>()
   readonly #moves = {
-    inTime: new Memo<object, Proposal | null>(),
-    overdue: new Memo<object, Proposal | null>(),
+    inTime: new Memo<object, ConfigProposal | null>(),
+    overdue: new Memo<object, ConfigProposal | null>(),
   }
 
-  constructor(scope: MoveScope, cells: Cells) {
+  constructor(scope: MoveScope, cells: StateVector) {
     const { members, targets, crashes, powerCuts, hasty, cancels, cuts } = scope
     const ids = Array.from({ length: members + targets }, (_, i) => asServerId(`n${i + 1}`))
     this.#scope = scope
@@ -113,8 +114,8 @@ export class Chains {
     this.#movesDone = cells.add(0)
     this.#isCut = cells.add(0)
     this.pair = [
-      newChain(CHAINS[0], ids.slice(0, members), [[0, 16_383]], cells),
-      newChain(CHAINS[1], ids.slice(members), [], cells),
+      newChain(MODEL_CHAIN_IDS[0], ids.slice(0, members), [[0, 16_383]], cells),
+      newChain(MODEL_CHAIN_IDS[1], ids.slice(members), [], cells),
     ]
     const chainOf = (index: number) => this.pair[index < members ? 0 : 1]
     const machine = serverMachine({
@@ -133,7 +134,7 @@ export class Chains {
       broken: {},
       packets: this.#packets,
     })
-    this.locals = new LocalStates(machine)
+    this.locals = new ProcessStateCache(machine)
     this.servers = ids.map((id, i) => ({
       id,
       chain: chainOf(i),
@@ -142,18 +143,19 @@ export class Chains {
     }))
   }
 
-  stateOf({ local }: Server): ServerSummary {
+  stateOf({ local }: ModelServer): ServerSummary {
     return this.locals.summary(local.value)
   }
 
-  headOf(chain: ChainId): Server | undefined {
+  headOf(chain: ChainId): ModelServer | undefined {
     return this.#addressed(chain, 'head')[0]
   }
 
-  #addressed(chain: ChainId, to: Addressee): Server[] {
+  #addressed(chain: ChainId, to: ChainRecipient): ModelServer[] {
     return this.servers.filter(
       (one) =>
-        one.chain.id === chain && addressed(to, configOf(one.chain)).some(({ server }) => server === one.id),
+        one.chain.id === chain &&
+        resolveRecipients(to, currentChainConfig(one.chain)).some(({ server }) => server === one.id),
     )
   }
 
@@ -170,13 +172,13 @@ export class Chains {
   }
 
   /** The chain that owns the moving key, according to the coordinators. */
-  get owner(): Chain {
+  get owner(): ModelChain {
     return this.pair[this.movesDone % 2 === 0 ? 0 : 1]
   }
 
   /** Returns the number that stands for this event. Equal events get the same number. */
   event(event: ServerEvent): number {
-    return this.locals.event(plainText(event), () => event)
+    return this.locals.event(serializePlainData(event), () => event)
   }
 
   /** Returns the number that stands for the event in which a replica handles `event`. */
@@ -185,13 +187,13 @@ export class Chains {
   }
 
   /** Returns what an event would do to a server, without changing the server. */
-  peek({ local }: Server, event: number): Outcome<ServerEffects> {
+  peek({ local }: ModelServer, event: number): ProcessTransition<ServerEffects> {
     const outcome = this.locals.move(local.value, event)
-    if (typeof outcome === 'string') throw new Broken(outcome)
+    if (typeof outcome === 'string') throw new GuaranteeViolationError(outcome)
     return outcome
   }
 
-  give(server: Server, event: number): void {
+  give(server: ModelServer, event: number): void {
     this.lines?.push(`${server.id} <= ${printEvent(this.locals.eventOf(event))}`)
     const { to, effects } = this.peek(server, event)
     server.local.value = to
@@ -206,7 +208,7 @@ export class Chains {
     }
   }
 
-  #post(from: Server, to: Server | undefined, packet: number): void {
+  #post(from: ModelServer, to: ModelServer | undefined, packet: number): void {
     if (this.#isCut.value === 1 && from.chain !== to?.chain) return
     const link = to !== undefined && this.stateOf(to).up ? to.inbox.get(from.id) : undefined
     if (link !== undefined) link.value = this.#queues.push(link.value, packet)
@@ -214,11 +216,11 @@ export class Chains {
 
   /** Advances time until every server retries its unanswered requests. */
   passTime(): void {
-    const time = this.event({ type: 'time', ms: RETRY_MS })
+    const time = this.event({ type: 'time', ms: TIME_STEP_MS })
     for (const server of this.servers) if (this.stateOf(server).up) this.give(server, time)
   }
 
-  actions(): Action[] {
+  actions(): MoveModelAction[] {
     return [
       ...this.servers.flatMap((server) => [
         ...this.#linksTo(server),
@@ -238,7 +240,7 @@ export class Chains {
    * Returns the manager's steps in a move, and the cut that stalls a move. No time passes for this manager. A
    * deadline may pass at any moment (`cancels`), and it surely passes during a cut.
    */
-  #stepsOfMoves(): Action[] {
+  #stepsOfMoves(): MoveModelAction[] {
     const { cancels, cuts } = this.#left
     const isCut = this.#isCut
     const mayTakeBack = () => this.#nextMove('overdue')?.step === 'cancel-move'
@@ -246,7 +248,8 @@ export class Chains {
       cancels.value--
       this.#move('overdue')
     }
-    const mayCut = () => cuts.value > 0 && isCut.value === 0 && configOf(this.pair[0]).moving !== undefined
+    const mayCut = () =>
+      cuts.value > 0 && isCut.value === 0 && currentChainConfig(this.pair[0]).moving !== undefined
     const cut = () => {
       cuts.value--
       isCut.value = 1
@@ -257,15 +260,20 @@ export class Chains {
         }
     }
     return [
-      action(
+      defineAction(
         'progress',
         'the manager begins a move, orders its handover, or ends it',
         () => this.#nextMove('inTime') !== null,
         () => this.#move('inTime'),
       ),
-      action('choice', 'the manager takes the move back', () => cancels.value > 0 && mayTakeBack(), cancel),
-      action('choice', 'the two chains are cut off from each other', mayCut, cut),
-      action(
+      defineAction(
+        'choice',
+        'the manager takes the move back',
+        () => cancels.value > 0 && mayTakeBack(),
+        cancel,
+      ),
+      defineAction('choice', 'the two chains are cut off from each other', mayCut, cut),
+      defineAction(
         'progress',
         'the deadline of the move passes',
         () => isCut.value === 1 && mayTakeBack(),
@@ -274,7 +282,7 @@ export class Chains {
     ]
   }
 
-  #linksTo(to: Server): Action[] {
+  #linksTo(to: ModelServer): MoveModelAction[] {
     return this.servers.flatMap((from, index) => {
       const link = to.inbox.get(from.id)
       if (link === undefined) return []
@@ -295,8 +303,8 @@ export class Chains {
         link.value = 0
       }
       return [
-        action('progress', `${to.id} hears ${from.id}`, () => link.value !== 0, deliver),
-        action(
+        defineAction('progress', `${to.id} hears ${from.id}`, () => link.value !== 0, deliver),
+        defineAction(
           'choice',
           `the last messages from ${from.id} to ${to.id} are lost`,
           () => link.value !== 0 && !this.stateOf(from).up,
@@ -306,36 +314,36 @@ export class Chains {
     })
   }
 
-  #workOf(server: Server): Action[] {
+  #workOf(server: ModelServer): MoveModelAction[] {
     const { id, local } = server
     const state = () => this.stateOf(server)
     const tick = this.event({ type: 'time', ms: 0 })
     const flush = this.event({ type: 'flush-store' })
     const sweeps = () => state().takesWrites && this.peek(server, tick).to !== local.value
     return [
-      action(
+      defineAction(
         'progress',
         `${id} flushes its store`,
         () => state().flushes,
         () => this.give(server, flush),
       ),
-      action('progress', `${id} looks for keys of other chains`, sweeps, () => this.give(server, tick)),
+      defineAction('progress', `${id} looks for keys of other chains`, sweeps, () => this.give(server, tick)),
     ]
   }
 
-  #tellingsOf(chain: Chain): Action[] {
+  #tellingsOf(chain: ModelChain): MoveModelAction[] {
     const own = this.servers.filter((server) => server.chain === chain)
-    const lags = (server: Server) =>
-      this.stateOf(server).up && this.stateOf(server).epoch < configOf(chain).epoch
+    const lags = (server: ModelServer) =>
+      this.stateOf(server).up && this.stateOf(server).epoch < currentChainConfig(chain).epoch
     return (this.#scope.everyOrder ? own.map((server) => [server]) : [own]).map((group) => {
       const links = group.flatMap(({ inbox }) => group.flatMap(({ id }) => inbox.get(id) ?? []))
       const isPossible = () => group.some(lags) && links.every((link) => link.value === 0)
-      return action(
+      return defineAction(
         'progress',
         `a configuration reaches ${group.map(({ id }) => id).join(' and ')}`,
         isPossible,
         () => {
-          const config = configOf(chain)
+          const config = currentChainConfig(chain)
           const event = this.#tellings.get(0, config, () => this.step({ type: 'config', config }))
           for (const server of group.filter(lags)) this.give(server, event)
         },
@@ -343,7 +351,7 @@ export class Chains {
     })
   }
 
-  #faultsOf(server: Server): Action[] {
+  #faultsOf(server: ModelServer): MoveModelAction[] {
     const { crashes, hasty } = this.#left
     const crash = () => {
       crashes.value--
@@ -351,13 +359,13 @@ export class Chains {
     }
     const hurry = () => {
       hasty.value--
-      this.give(server, this.event({ type: 'time', ms: RETRY_MS }))
+      this.give(server, this.event({ type: 'time', ms: TIME_STEP_MS }))
     }
     const mayCrash = () =>
       crashes.value > 0 && this.stateOf(server).up && this.#living(server.chain).length > 1
     return [
-      action('choice', `${server.id} crashes`, mayCrash, crash),
-      action(
+      defineAction('choice', `${server.id} crashes`, mayCrash, crash),
+      defineAction(
         'choice',
         `the clock of ${server.id} runs ahead`,
         () => hasty.value > 0 && this.stateOf(server).takesWrites,
@@ -366,11 +374,11 @@ export class Chains {
     ]
   }
 
-  #living(chain: Chain): Server[] {
+  #living(chain: ModelChain): ModelServer[] {
     return this.servers.filter((server) => server.chain === chain && this.stateOf(server).up)
   }
 
-  #kill(server: Server): void {
+  #kill(server: ModelServer): void {
     this.give(server, this.event({ type: 'crash' }))
     for (const link of server.inbox.values()) link.value = 0
     this.witness?.onDeath(server)
@@ -379,14 +387,14 @@ export class Chains {
   /**
    * Lists one action for each state in which a power cut may leave the head's disk. The head then restarts.
    */
-  #powerCutOf(chain: Chain): Action[] {
+  #powerCutOf(chain: ModelChain): MoveModelAction[] {
     const { powerCuts } = this.#left
     return Array.from({ length: powerCuts.value > 0 ? DISK_STATES_MAX : 0 }, (_, choice) => {
       const isPossible = () => {
         const head = powerCuts.value > 0 ? this.headOf(chain.id) : undefined
         return head !== undefined && this.stateOf(head).serving && choice < this.stateOf(head).crashChoices
       }
-      return action('choice', `${chain.id} has a power cut`, isPossible, () => {
+      return defineAction('choice', `${chain.id} has a power cut`, isPossible, () => {
         powerCuts.value--
         const living = this.#living(chain)
         for (const server of living) this.#kill(server)
@@ -400,15 +408,15 @@ export class Chains {
    * Returns the action that repairs a chain after a fault. The sessions of dead servers expire, a restarted
    * server registers, and the manager writes a new configuration.
    */
-  #repairOf(chain: Chain): Action {
+  #repairOf(chain: ModelChain): MoveModelAction {
     const { coordinator, tree } = chain
     const own = this.servers.filter((server) => server.chain === chain)
-    const hasDied = (server: Server) => {
+    const hasDied = (server: ModelServer) => {
       const { up, incarnation } = this.stateOf(server)
-      const member = configOf(chain).members.find((one) => one.server === server.id)
+      const member = currentChainConfig(chain).members.find((one) => one.server === server.id)
       return member !== undefined && (!up || member.incarnation !== incarnation)
     }
-    return action(
+    return defineAction(
       'progress',
       `the manager repairs ${chain.id}`,
       () => own.some(hasDied),
@@ -419,25 +427,25 @@ export class Chains {
           if (up) tree.value = coordinator.register(tree.value, { server: server.id, incarnation, holds })
         }
         const planned = coordinator.planned(tree.value) ?? `the manager cannot repair ${chain.id}`
-        if (typeof planned === 'string') throw new Broken(planned)
+        if (typeof planned === 'string') throw new GuaranteeViolationError(planned)
         this.#write(planned)
       },
     )
   }
 
-  #nextMove(when: 'inTime' | 'overdue'): Proposal | null {
+  #nextMove(when: 'inTime' | 'overdue'): ConfigProposal | null {
     if (this.witness === null || this.movesDone === this.#scope.moves) return null
     const [first, second] = this.pair
     return this.#moves[when].get(first.tree.value, second.coordinator.tree(second.tree.value), () => {
-      const slot = slotOf(KEYS[0])
+      const slot = slotOfKey(MODEL_KEYS[0])
       const order = {
         name: 'order',
-        to: (rangesHave(configOf(first).slots, slot) ? second : first).id,
+        to: (rangesContain(currentChainConfig(first).slots, slot) ? second : first).id,
         slots: [[slot, slot]],
       } as const
       const trees = this.pair.map(({ coordinator, tree }) => coordinator.tree(tree.value))
-      const view = { ...viewOf(trees, this.#scope.members), slotOrders: [order] }
-      const { proposal } = planSlots(view, when === 'overdue')
+      const view = { ...toManagerView(trees, this.#scope.members), slotOrders: [order] }
+      const { proposal } = planSlotMoves(view, when === 'overdue')
       if (proposal !== null) checkProposal(view, proposal)
       return proposal
     })
@@ -453,7 +461,7 @@ export class Chains {
     this.witness?.onMoved()
   }
 
-  #write(proposal: Proposal): void {
+  #write(proposal: ConfigProposal): void {
     this.lines?.push(`manager: ${proposal.reason}`)
     for (const { id, coordinator, tree } of this.pair) {
       const written = [proposal, proposal.pair].find((one) => one?.chain === id)
@@ -462,8 +470,13 @@ export class Chains {
   }
 }
 
-function newChain(id: ChainId, ids: readonly ServerId[], slots: ChainConfig['slots'], cells: Cells): Chain {
-  const coordinator = new Coordinator({ replication: ids.length, broken: {} })
+function newChain(
+  id: ChainId,
+  ids: readonly ServerId[],
+  slots: ChainConfig['slots'],
+  cells: StateVector,
+): ModelChain {
+  const coordinator = new CoordinatorModel({ replication: ids.length, broken: {} })
   const incarnation = asIncarnation(1)
   const members = ids.map((server) => ({ server, incarnation, serving: true, leaving: false }))
   // Pretend that the chain has already taken part in a slot move, because only then does a replica check that

@@ -2,19 +2,19 @@
 import type { ClientEvent, ClientOutbox, OperationResult } from '../../../client/core/events.ts'
 import { CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import { Routing } from '../../../client/core/routing.ts'
-import { type ClientState, createClientState, sessionOf } from '../../../client/core/state.ts'
+import { type ClientState, createClientState, getChainSession } from '../../../client/core/state.ts'
 import { step } from '../../../client/core/step.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
 import type { Failure, WriteResult } from '../../../protocol/commands.ts'
 import { asMillis, asRequestId, asRequestNumber, asSessionId, type Key } from '../../../protocol/ids.ts'
-import { slotOf } from '../../../protocol/slots.ts'
-import { FOREVER } from '../../support/bare-replica.ts'
-import { plainText } from '../canonical.ts'
-import type { LocalMachine } from '../local-states.ts'
-import { CHAINS } from './scope.ts'
+import { slotOfKey } from '../../../protocol/slots.ts'
+import { FAR_FUTURE_MS } from '../../support/bare-replica.ts'
+import { serializePlainData } from '../canonical.ts'
+import type { ProcessStateMachine } from '../process-states.ts'
+import { MODEL_CHAIN_IDS } from './scope.ts'
 
-export type ClientCause =
+export type ModelClientEvent =
   | { readonly type: 'increment'; readonly key: Key }
   | { readonly type: 'answer'; readonly result: WriteResult | Failure }
   /** The connection breaks while the client waits for the reply to its request. */
@@ -23,9 +23,9 @@ export type ClientCause =
   | { readonly type: 'woken' }
 
 /** An event of the client. Every event also delivers the newest configurations. */
-export type ClientNews = ClientCause & { readonly chains: readonly ChainConfig[] }
+export type ClientEventWithConfigs = ModelClientEvent & { readonly chains: readonly ChainConfig[] }
 
-export interface Try {
+export interface WriteAttempt {
   readonly to: string
   readonly message: Extract<ClientMessage, { type: 'write' }>
 }
@@ -34,25 +34,30 @@ export interface Try {
  * What the client did in its last step: it sent a request, or it returned a result. If both are null, the
  * client is pausing before a retry.
  */
-export interface ClientFault {
-  sent: Try | null
+export interface ClientStepOutput {
+  sent: WriteAttempt | null
   result: OperationResult | null
 }
 
-export interface ClientNode {
+export interface ExploredClient {
   state: ClientState
-  fault: ClientFault
+  fault: ClientStepOutput
 }
 
 /**
  * The client as a state machine for the search. `create` takes the id of the client's session, which both
  * chains have already opened.
  */
-export const CLIENT: LocalMachine<ClientNode, ClientNews, null, ClientFault> = {
+export const CLIENT_STATE_MACHINE: ProcessStateMachine<
+  ExploredClient,
+  ClientEventWithConfigs,
+  null,
+  ClientStepOutput
+> = {
   create(session) {
     const options = { bootstrap: [], rng: { next: () => 0 }, zone: null, exactlyOnce: true }
     const state = createClientState({ ...options, limits: CLIENT_LIMITS })
-    for (const chain of CHAINS) sessionOf(state, chain).open(asSessionId(session))
+    for (const chain of MODEL_CHAIN_IDS) getChainSession(state, chain).open(asSessionId(session))
     return { state, fault: { sent: null, result: null } }
   },
   apply(node, news) {
@@ -71,7 +76,7 @@ export const CLIENT: LocalMachine<ClientNode, ClientNews, null, ClientFault> = {
   // Serializes the client's state. It omits the cluster map, which every event replaces, and the fields that
   // only affect the length of the pause before a retry.
   canonical: ({ state, fault }) =>
-    plainText([
+    serializePlainData([
       fault.result,
       fault.sent && { to: fault.sent.to, ...fault.sent.message, call: 0 },
       [...state.sessions.values()].map((session) =>
@@ -93,17 +98,17 @@ const heard = ({ nowMs }: ClientState, message: ServerMessage): ClientEvent => (
   message,
 })
 
-function eventOf(state: ClientState, cause: ClientCause, sent: Try | null): ClientEvent {
+function eventOf(state: ClientState, cause: ModelClientEvent, sent: WriteAttempt | null): ClientEvent {
   const { nowMs } = state
   if (cause.type === 'increment') {
-    const destination = { type: 'slot', slot: slotOf(cause.key) } as const
+    const destination = { type: 'slot', slot: slotOfKey(cause.key) } as const
     const command = { type: 'increment', key: cause.key, by: 1 } as const
     const operation = {
       type: 'write',
       id: asRequestId(1),
       destination,
       command,
-      timeoutMs: FOREVER,
+      timeoutMs: FAR_FUTURE_MS,
       bytes: 0,
     } as const
     return { type: 'submit', nowMs, operation }
@@ -117,7 +122,7 @@ function eventOf(state: ClientState, cause: ClientCause, sent: Try | null): Clie
   return heard(state, { type: 'write-reply', call, result })
 }
 
-const outboxOf = (fault: ClientFault): ClientOutbox => ({
+const outboxOf = (fault: ClientStepOutput): ClientOutbox => ({
   send(to, message) {
     if (message.type === 'write') fault.sent = { to, message }
   },

@@ -1,15 +1,15 @@
-import type { Versioned } from '../../../protocol/commands.ts'
+import type { VersionedValue } from '../../../protocol/commands.ts'
 import type { Key } from '../../../protocol/ids.ts'
-import { Broken } from '../search.ts'
-import type { Cell, Cells } from './cells.ts'
+import { GuaranteeViolationError } from '../search.ts'
+import type { StateVariable, StateVector } from './state-vector.ts'
 
 /** The value and the version of a counter key, as a client sees them. Both are 0 for an absent key. */
-export interface Count {
+export interface VersionedCount {
   readonly count: number
   readonly version: number
 }
 
-export const countOf = (found: Versioned | null): Count => ({
+export const toVersionedCount = (found: VersionedValue | null): VersionedCount => ({
   count: Number(String.fromCharCode(...(found?.value ?? []))),
   version: found?.version ?? 0,
 })
@@ -19,20 +19,20 @@ export const countOf = (found: Versioned | null): Count => ({
  * linearizable if each returned count meets two conditions. It is at least every count that was returned
  * before the request began. And it is at most the number of increments that have begun.
  */
-export class Counter {
+export class CounterHistoryChecker {
   readonly key: Key
   /** The greatest count that a client has seen. */
-  readonly seen: Cell
+  readonly seen: StateVariable
   /** The value that the counter will have once all increments that have begun are done. */
-  readonly asked: Cell
+  readonly asked: StateVariable
   /** The key's version at the greatest count that a client has seen, or 0 if that version is unknown. */
-  readonly #version: Cell
+  readonly #version: StateVariable
   /** The count that must survive any power cut. */
-  readonly #onDisk: Cell
+  readonly #onDisk: StateVariable
   /** A flag (0 or 1) that is set after a power cut that may have lost increments. */
-  readonly #mayLose: Cell
+  readonly #mayLose: StateVariable
 
-  constructor(key: Key, cells: Cells) {
+  constructor(key: Key, cells: StateVector) {
     this.key = key
     this.seen = cells.add(1)
     this.asked = cells.add(1)
@@ -47,10 +47,10 @@ export class Counter {
    * @param least - the value of `seen` when the request began.
    * @throws {Broken} the answer is wrong.
    */
-  shown(by: string, { count, version }: Count, least = this.seen.value): void {
+  shown(by: string, { count, version }: VersionedCount, least = this.seen.value): void {
     const [seen, known] = [this.seen.value, this.#version.value]
     const wrong = (why: string) =>
-      new Broken(`${by} shows ${this.key} = ${count} in version ${version}: ${why}`)
+      new GuaranteeViolationError(`${by} shows ${this.key} = ${count} in version ${version}: ${why}`)
     if (count < least) throw wrong(`not linearizable, because ${least} was seen before`)
     if (count > this.asked.value) throw wrong('ExactlyOnce: an increment has counted twice')
     if (known > 0 && Math.sign(version - known) !== Math.sign(count - seen))
@@ -61,7 +61,7 @@ export class Counter {
   }
 
   /** Checks and records the answer to the newest increment. */
-  written(by: string, count: Count): void {
+  written(by: string, count: VersionedCount): void {
     this.shown(by, count, this.#mayLose.value > 0 ? this.seen.value : this.asked.value)
   }
 

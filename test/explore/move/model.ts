@@ -6,36 +6,36 @@
  * It leaves out what the model of one chain covers (`../chain/model.ts`): slow disks, joins, and leases that
  * expire. As in that model, time stands still while any server can take a step without it.
  */
-import { OPERATORS } from '../../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
 import type { WriteCommand } from '../../../protocol/commands.ts'
 import { asRequestId } from '../../../protocol/ids.ts'
-import { asItIs, type Sizes, type Wrap } from '../local-states.ts'
-import { brokenBy, type Model, type Wrong } from '../search.ts'
-import { Cells } from './cells.ts'
-import { type Action, action, Chains } from './chains.ts'
-import { Requests } from './requests.ts'
-import { CHAINS, KEYS, MOVE_SCOPE, type MoveScope } from './scope.ts'
+import { identityWrapper, type MachineWrapper, type ProcessStateCounts } from '../process-states.ts'
+import { applyAndFindViolation, type ExplorableModel, type StateViolation } from '../search.ts'
+import { defineAction, ModelChains, type MoveModelAction } from './chains.ts'
+import { ModelClientRequests } from './requests.ts'
+import { DEFAULT_MOVE_SCOPE, MODEL_CHAIN_IDS, MODEL_KEYS, type MoveScope } from './scope.ts'
+import { StateVector } from './state-vector.ts'
 
 const HEAL_STEPS_MAX = 1000
 
-export class MoveModel implements Model {
+export class MoveModel implements ExplorableModel {
   readonly width: number
   readonly after: Int32Array
   readonly #scope: MoveScope
-  readonly #chains: Chains
-  readonly #requests: Requests
-  readonly #actions: readonly Action[]
-  readonly #progress: readonly Action[]
-  readonly #time: Action
+  readonly #chains: ModelChains
+  readonly #requests: ModelClientRequests
+  readonly #actions: readonly MoveModelAction[]
+  readonly #progress: readonly MoveModelAction[]
+  readonly #time: MoveModelAction
   readonly #initial: Int32Array
 
-  constructor(scope: Partial<MoveScope> = {}, wrapClient: Wrap = asItIs) {
-    const cells = new Cells()
-    this.#scope = { ...MOVE_SCOPE, ...scope }
-    this.#chains = new Chains(this.#scope, cells)
-    this.#requests = new Requests(this.#scope, this.#chains, cells, wrapClient)
+  constructor(scope: Partial<MoveScope> = {}, wrapClient: MachineWrapper = identityWrapper) {
+    const cells = new StateVector()
+    this.#scope = { ...DEFAULT_MOVE_SCOPE, ...scope }
+    this.#chains = new ModelChains(this.#scope, cells)
+    this.#requests = new ModelClientRequests(this.#scope, this.#chains, cells, wrapClient)
     const waitsForTime = () => this.#isQuiet && this.#chains.isWaiting
-    this.#time = action('choice', 'time passes', waitsForTime, () => this.#chains.passTime())
+    this.#time = defineAction('choice', 'time passes', waitsForTime, () => this.#chains.passTime())
     this.#actions = [...this.#chains.actions(), ...this.#requests.actions(), this.#time]
     this.#progress = this.#actions.filter(({ kind }) => kind === 'progress')
     this.after = cells.row
@@ -44,7 +44,7 @@ export class MoveModel implements Model {
     this.#initial = this.after.slice()
   }
 
-  get sizes(): Sizes {
+  get sizes(): ProcessStateCounts {
     return this.#chains.locals.sizes
   }
 
@@ -59,15 +59,20 @@ export class MoveModel implements Model {
       while (!this.#isQuiet) this.#progress.find(({ isPossible }) => isPossible())?.perform()
     }
     runUntilQuiet()
-    for (const head of CHAINS.flatMap((chain) => chains.headOf(chain) ?? [])) {
+    for (const head of MODEL_CHAIN_IDS.flatMap((chain) => chains.headOf(chain) ?? [])) {
       const commands: WriteCommand[] = Array(this.#scope.writes).fill({ type: 'open-session' })
       if (head.chain === chains.owner) {
         // Append 8 entries that write nothing, so that the keys get versions above the other chain's last
         // seq. This tests that a key's version does not decrease when the key moves there.
         commands.push(...Array(8).fill({ type: 'settle' }))
-        for (const key of KEYS) commands.push({ type: 'increment', key, by: 1 })
+        for (const key of MODEL_KEYS) commands.push({ type: 'increment', key, by: 1 })
       }
-      const write = { type: 'write', request: asRequestId(0), owner: OPERATORS, identity: null } as const
+      const write = {
+        type: 'write',
+        request: asRequestId(0),
+        owner: OPERATOR_SESSION_OWNER,
+        identity: null,
+      } as const
       for (const command of commands) chains.give(head, chains.step({ ...write, command }))
     }
     runUntilQuiet()
@@ -108,11 +113,12 @@ export class MoveModel implements Model {
    * Checks liveness: once the servers are idle, time and retries alone must finish the moves and serve every
    * client.
    */
-  check(state: Int32Array): Wrong | null {
+  check(state: Int32Array): StateViolation | null {
     this.after.set(state)
     if (!this.#isQuiet) return null
     const after: number[] = []
-    const first = (kind: Action['kind']) => this.#actions.find((one) => one.kind === kind && one.isPossible())
+    const first = (kind: MoveModelAction['kind']) =>
+      this.#actions.find((one) => one.kind === kind && one.isPossible())
     for (;;) {
       const unfinished =
         this.#chains.movesDone < this.#scope.moves ? 'a move does not end' : this.#requests.unserved
@@ -121,7 +127,7 @@ export class MoveModel implements Model {
       const next = first('progress') ?? (this.#chains.isWaiting ? null : first('client')) ?? this.#time
       const index = this.#actions.indexOf(next)
       after.push(index)
-      const message = brokenBy(this, this.after, index)
+      const message = applyAndFindViolation(this, this.after, index)
       if (message !== null) return { message, after }
     }
   }

@@ -1,33 +1,33 @@
 /** The clients' writes and reads in the exhaustive search of a slot move, and the checks of their answers. */
-import { OPERATORS } from '../../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asRequestId, NO_SEQ } from '../../../protocol/ids.ts'
 import { Interner, Memo } from '../../../sim/interner.ts'
-import { plainText } from '../canonical.ts'
-import { LocalStates, type Wrap } from '../local-states.ts'
-import { Queues } from '../queues.ts'
-import { Broken } from '../search.ts'
-import type { Cell, Cells } from './cells.ts'
+import { serializePlainData } from '../canonical.ts'
+import { type MachineWrapper, ProcessStateCache } from '../process-states.ts'
+import { LinkQueueInterner } from '../queues.ts'
+import { GuaranteeViolationError } from '../search.ts'
 import {
-  type Action,
-  action,
-  type Chain,
-  type Chains,
-  configOf,
-  type Reply,
-  type Server,
-  type Witness,
+  type ChainEventCallbacks,
+  currentChainConfig,
+  defineAction,
+  type ModelChain,
+  type ModelChains,
+  type ModelServer,
+  type MoveModelAction,
+  type ServerReplyEffect,
 } from './chains.ts'
 import {
-  CLIENT,
-  type ClientCause,
-  type ClientFault,
-  type ClientNews,
-  type ClientNode,
-  type Try,
+  CLIENT_STATE_MACHINE,
+  type ClientEventWithConfigs,
+  type ClientStepOutput,
+  type ExploredClient,
+  type ModelClientEvent,
+  type WriteAttempt,
 } from './client.ts'
-import { type Count, Counter, countOf } from './counter.ts'
-import { KEYS, type MoveScope } from './scope.ts'
+import { CounterHistoryChecker, toVersionedCount, type VersionedCount } from './counter.ts'
+import { MODEL_KEYS, type MoveScope } from './scope.ts'
+import type { StateVariable, StateVector } from './state-vector.ts'
 
 /**
  * The state of the client's current attempt to write. Besides these negative codes, a value of 0 or more is
@@ -42,23 +42,23 @@ const NOBODY = -1
 const LATE = asRequestId(0)
 const READ = asRequestId(1)
 
-export class Requests implements Witness {
-  readonly #chains: Chains
-  readonly #counters: readonly [moves: Counter, stays: Counter]
-  readonly #left: Readonly<Record<'writes' | 'reads' | 'retries', Cell>>
+export class ModelClientRequests implements ChainEventCallbacks {
+  readonly #chains: ModelChains
+  readonly #counters: readonly [moves: CounterHistoryChecker, stays: CounterHistoryChecker]
+  readonly #left: Readonly<Record<'writes' | 'reads' | 'retries', StateVariable>>
   /**
    * The write in progress: the state of its client, the counter key that it increments, and the state of its
    * newest attempt.
    */
-  readonly #write: Readonly<Record<'client' | 'counter' | 'try', Cell>>
+  readonly #write: Readonly<Record<'client' | 'counter' | 'try', StateVariable>>
   /** The read in progress: its server, and the lowest count that it may return. */
-  readonly #read: Readonly<Record<'server' | 'counter' | 'least', Cell>>
+  readonly #read: Readonly<Record<'server' | 'counter' | 'least', StateVariable>>
   /** The queue of write attempts that their client has given up, but that may still reach a server. */
-  readonly #late: Cell
-  readonly #clients: LocalStates<ClientNode, ClientNews, null, ClientFault>
-  readonly #queues = new Queues()
-  readonly #causes = new Interner<ClientCause>()
-  readonly #tries = new Interner<Try['message']>()
+  readonly #late: StateVariable
+  readonly #clients: ProcessStateCache<ExploredClient, ClientEventWithConfigs, null, ClientStepOutput>
+  readonly #queues = new LinkQueueInterner()
+  readonly #causes = new Interner<ModelClientEvent>()
+  readonly #tries = new Interner<WriteAttempt['message']>()
   readonly #configs = new Interner<ChainConfig>()
   /** Caches the numbers of recurring objects, so that each is serialized only once. */
   readonly #numbers = new Memo<object, number>()
@@ -67,54 +67,64 @@ export class Requests implements Witness {
    * A cache. For each state of a server, it holds the value of each counter key that the server would return
    * without asking another server.
    */
-  readonly #shown: (readonly (Count | null)[] | undefined)[] = []
+  readonly #shown: (readonly (VersionedCount | null)[] | undefined)[] = []
   readonly #lost = this.#cause({ type: 'lost' })
 
-  constructor({ writes, reads, retries }: MoveScope, chains: Chains, cells: Cells, wrap: Wrap) {
+  constructor(
+    { writes, reads, retries }: MoveScope,
+    chains: ModelChains,
+    cells: StateVector,
+    wrap: MachineWrapper,
+  ) {
     this.#chains = chains
-    this.#clients = new LocalStates(wrap(CLIENT))
-    this.#counters = [new Counter(KEYS[0], cells), new Counter(KEYS[1], cells)]
+    this.#clients = new ProcessStateCache(wrap(CLIENT_STATE_MACHINE))
+    this.#counters = [
+      new CounterHistoryChecker(MODEL_KEYS[0], cells),
+      new CounterHistoryChecker(MODEL_KEYS[1], cells),
+    ]
     this.#left = { writes: cells.add(writes), reads: cells.add(reads), retries: cells.add(retries) }
     this.#write = { client: cells.add(NOBODY), counter: cells.add(), try: cells.add(TRY.none) }
     this.#read = { server: cells.add(NOBODY), counter: cells.add(), least: cells.add() }
     this.#late = cells.add()
     const options = { consistency: { type: 'strong' }, atLeast: NO_SEQ } as const
-    this.#readEvents = KEYS.map((key) =>
+    this.#readEvents = MODEL_KEYS.map((key) =>
       chains.step({ type: 'read', request: READ, command: { type: 'get', keys: [key] }, options }),
     )
   }
 
-  actions(): Action[] {
+  actions(): MoveModelAction[] {
     const { client, try: newest } = this.#write
     const { writes, retries } = this.#left
     const woken = this.#cause({ type: 'woken' })
     const mayRetry = () => retries.value > 0 && newest.value !== TRY.none && newest.value !== this.#lost
     return [
-      ...KEYS.map((key, counter) => {
+      ...MODEL_KEYS.map((key, counter) => {
         const cause = this.#cause({ type: 'increment', key })
         const isPossible = () => client.value === NOBODY && writes.value > 0
-        return action('choice', `a client increments "${key}"`, isPossible, () => this.#begin(counter, cause))
+        return defineAction('choice', `a client increments "${key}"`, isPossible, () =>
+          this.#begin(counter, cause),
+        )
       }),
-      action(
+      defineAction(
         'client',
         'its try arrives',
         () => newest.value === TRY.sent,
         () => this.#arrive(),
       ),
-      action(
+      defineAction(
         'client',
         'the client hears of its try',
         () => newest.value >= 0,
         () => this.#tell(newest.value),
       ),
-      action(
+      defineAction(
         'client',
         'the client has paused',
         () => client.value !== NOBODY && newest.value === TRY.none,
         () => this.#tell(woken),
       ),
-      action('choice', 'the client loses its connection', mayRetry, () => this.#retry()),
-      action(
+      defineAction('choice', 'the client loses its connection', mayRetry, () => this.#retry()),
+      defineAction(
         'choice',
         'an old try arrives',
         () => this.#late.value !== 0,
@@ -126,7 +136,7 @@ export class Requests implements Witness {
 
   // Writes.
 
-  get #sent(): Try | null {
+  get #sent(): WriteAttempt | null {
     const client = this.#write.client.value
     return client === NOBODY ? null : this.#clients.summary(client).sent
   }
@@ -139,17 +149,19 @@ export class Requests implements Witness {
     return READ + 1 + this.#left.retries.value
   }
 
-  #counter({ value }: Cell): Counter {
+  #counter({ value }: StateVariable): CounterHistoryChecker {
     return this.#counters[value === 0 ? 0 : 1]
   }
 
-  #cause(cause: ClientCause): number {
-    return this.#causes.id(plainText(cause), cause)
+  #cause(cause: ModelClientEvent): number {
+    return this.#causes.id(serializePlainData(cause), cause)
   }
 
   #begin(counter: number, cause: number): void {
     const session = this.#left.writes.value--
-    this.#write.client.value = this.#numbers.get(session, CLIENT, () => this.#clients.root(session))
+    this.#write.client.value = this.#numbers.get(session, CLIENT_STATE_MACHINE, () =>
+      this.#clients.root(session),
+    )
     this.#write.counter.value = counter
     this.#counter(this.#write.counter).asked.value++
     this.#tell(cause)
@@ -157,13 +169,13 @@ export class Requests implements Witness {
 
   #tell(cause: number): void {
     const { client, counter, try: newest } = this.#write
-    const chains = this.#chains.pair.map(configOf)
+    const chains = this.#chains.pair.map(currentChainConfig)
     const map = chains.map((config) =>
-      this.#numbers.get(0, config, () => this.#configs.id(plainText(config), config)),
+      this.#numbers.get(0, config, () => this.#configs.id(serializePlainData(config), config)),
     )
     const news = this.#clients.event(`${cause} ${map}`, () => ({ ...this.#causes.value(cause), chains }))
     const outcome = this.#clients.move(client.value, news)
-    if (typeof outcome === 'string') throw new Broken(outcome)
+    if (typeof outcome === 'string') throw new GuaranteeViolationError(outcome)
     const { sent, result } = this.#clients.summary(outcome.to)
     client.value = result === null ? outcome.to : NOBODY
     newest.value = sent === null ? TRY.none : TRY.sent
@@ -171,9 +183,15 @@ export class Requests implements Witness {
     if (result !== null) counter.value = 0
   }
 
-  #eventOf(message: Try['message'], id: number): number {
+  #eventOf(message: WriteAttempt['message'], id: number): number {
     const { identity, command } = message
-    const write = { type: 'write', request: asRequestId(id), owner: OPERATORS, identity, command } as const
+    const write = {
+      type: 'write',
+      request: asRequestId(id),
+      owner: OPERATOR_SESSION_OWNER,
+      identity,
+      command,
+    } as const
     return this.#numbers.get(id, message, () => this.#chains.step(write))
   }
 
@@ -188,7 +206,7 @@ export class Requests implements Witness {
   #retry(): void {
     const sent = this.#sent
     if (sent !== null && this.#write.try.value === TRY.sent) {
-      const number = () => this.#tries.id(plainText({ ...sent.message, call: 0 }), sent.message)
+      const number = () => this.#tries.id(serializePlainData({ ...sent.message, call: 0 }), sent.message)
       this.#late.value = this.#queues.push(this.#late.value, this.#numbers.get(0, sent, number))
     }
     this.#left.retries.value--
@@ -208,7 +226,7 @@ export class Requests implements Witness {
 
   // Reads.
 
-  #readsAt(server: Server, index: number): Action[] {
+  #readsAt(server: ModelServer, index: number): MoveModelAction[] {
     const { reads } = this.#left
     const read = this.#read
     return this.#readEvents.map((event, counter) => {
@@ -217,13 +235,18 @@ export class Requests implements Witness {
         return sends.length > 0 || others.some(({ type }) => type === 'to-chain')
       }
       const isPossible = () => reads.value > 0 && read.server.value === NOBODY && asksAnother()
-      return action('choice', `a client reads "${KEYS[counter]}" at ${server.id}`, isPossible, () => {
-        reads.value--
-        read.server.value = index
-        read.counter.value = counter
-        read.least.value = this.#counter(read.counter).seen.value
-        this.#chains.give(server, event)
-      })
+      return defineAction(
+        'choice',
+        `a client reads "${MODEL_KEYS[counter]}" at ${server.id}`,
+        isPossible,
+        () => {
+          reads.value--
+          read.server.value = index
+          read.counter.value = counter
+          read.least.value = this.#counter(read.counter).seen.value
+          this.#chains.give(server, event)
+        },
+      )
     })
   }
 
@@ -232,14 +255,14 @@ export class Requests implements Witness {
     this.#read.counter.value = this.#read.least.value = 0
   }
 
-  #shownAt(server: Server): readonly (Count | null)[] {
+  #shownAt(server: ModelServer): readonly (VersionedCount | null)[] {
     const shown =
       this.#shown[server.local.value] ??
       this.#readEvents.map((event) => {
         const reply = this.#chains
           .peek(server, event)
           .effects.others.find((effect) => effect.type === 'reply')
-        return reply?.result.type === 'values' ? countOf(reply.result.values[0] ?? null) : null
+        return reply?.result.type === 'values' ? toVersionedCount(reply.result.values[0] ?? null) : null
       })
     this.#shown[server.local.value] = shown
     return shown
@@ -247,7 +270,7 @@ export class Requests implements Witness {
 
   // Checks of the servers' answers.
 
-  #ownerOf(counter: Counter): Chain {
+  #ownerOf(counter: CounterHistoryChecker): ModelChain {
     return counter === this.#counters[0] ? this.#chains.owner : this.#chains.pair[0]
   }
 
@@ -264,7 +287,7 @@ export class Requests implements Witness {
           if (count === null) return
           const owner = this.#ownerOf(counter)
           if (server.chain !== owner)
-            throw new Broken(
+            throw new GuaranteeViolationError(
               `OneOwner: ${server.id} of ${server.chain.id} shows "${counter.key}", which belongs to ${owner.id}`,
             )
           counter.shown(server.id, count)
@@ -278,7 +301,7 @@ export class Requests implements Witness {
     if (this.#write.client.value !== NOBODY) return 'a write is not answered'
     if (this.#read.server.value !== NOBODY) return 'a read is not answered'
     for (const server of this.#chains.servers) {
-      const isHidden = (counter: Counter, i: number) =>
+      const isHidden = (counter: CounterHistoryChecker, i: number) =>
         this.#ownerOf(counter) === server.chain && this.#shownAt(server)[i] === null
       if (this.#chains.stateOf(server).up && this.#counters.some(isHidden))
         return `${server.id} does not show a key of its chain`
@@ -290,16 +313,22 @@ export class Requests implements Witness {
    * Checks that a write's outcome is already committed when the server sends it to the client. To find out,
    * it simulates a retry of the write: the head answers a retry immediately only if the outcome is committed.
    */
-  #checkCommitted(server: Server, { message }: Try): void {
+  #checkCommitted(server: ModelServer, { message }: WriteAttempt): void {
     const { others } = this.#chains.peek(server, this.#eventOf(message, LATE)).effects
     if (!others.some(({ type }) => type === 'reply'))
-      throw new Broken(`ExactlyOnce: ${server.id} tells an outcome that its chain may still forget`)
+      throw new GuaranteeViolationError(
+        `ExactlyOnce: ${server.id} tells an outcome that its chain may still forget`,
+      )
   }
 
-  onReply(server: Server, { request, result }: Reply): void {
+  onReply(server: ModelServer, { request, result }: ServerReplyEffect): void {
     const { id } = server
     if (result.type === 'values')
-      this.#counter(this.#read.counter).shown(id, countOf(result.values[0] ?? null), this.#read.least.value)
+      this.#counter(this.#read.counter).shown(
+        id,
+        toVersionedCount(result.values[0] ?? null),
+        this.#read.least.value,
+      )
     if (request === READ || result.type === 'values' || result.type === 'page') return this.#endRead()
     if (request !== this.#awaited) return
     if (result.type !== 'failure' && this.#sent !== null) this.#checkCommitted(server, this.#sent)
@@ -308,13 +337,13 @@ export class Requests implements Witness {
     this.#write.try.value = this.#numbers.get(0, result, () => this.#cause({ type: 'answer', result }))
   }
 
-  onDeath(server: Server): void {
+  onDeath(server: ModelServer): void {
     if (this.#chains.servers[this.#read.server.value] === server) this.#endRead()
     if (this.#write.try.value === TRY.taken && this.#sent?.to === server.id)
       this.#write.try.value = this.#lost
   }
 
-  onPowerCut(chain: Chain): void {
+  onPowerCut(chain: ModelChain): void {
     for (const counter of this.#counters) if (this.#ownerOf(counter) === chain) counter.onPowerCut()
   }
 

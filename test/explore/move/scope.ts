@@ -47,7 +47,7 @@ export interface MoveScope {
   readonly everyOrder: boolean
 }
 
-export const MOVE_SCOPE: MoveScope = {
+export const DEFAULT_MOVE_SCOPE: MoveScope = {
   members: 2,
   targets: 2,
   moves: 1,
@@ -62,7 +62,7 @@ export const MOVE_SCOPE: MoveScope = {
   everyOrder: false,
 }
 
-export const CHAINS = [asChainId('c0'), asChainId('c1')] as const
+export const MODEL_CHAIN_IDS = [asChainId('c0'), asChainId('c1')] as const
 
 /** Both keys are counters that begin at 1 in the first chain. Only the slot of the first key moves. */
-export const KEYS = [asKey('moves'), asKey('stays')] as const
+export const MODEL_KEYS = [asKey('moves'), asKey('stays')] as const

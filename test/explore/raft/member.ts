@@ -6,15 +6,15 @@ import { asProposalId, type MemberId } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../../coordinator/raft/limits.ts'
 import { RaftLog } from '../../../coordinator/raft/log.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
+import { PendingDiskWrites } from '../../../coordinator/raft/pending-disk-writes.ts'
 import type { Raft } from '../../../coordinator/raft/state.ts'
-import { WriteLedger } from '../../../coordinator/raft/write-ledger.ts'
 import type { BrokenRaft } from '../../../sim/broken/rule.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
 import type { Interner } from '../../../sim/interner.ts'
 import { type RaftEffects, RaftNode } from '../../../sim/raft-node.ts'
-import type { HeldEntry } from '../../../sim/rules/raft.ts'
-import { type CanonicalRules, canonicalText, plainText } from '../canonical.ts'
-import type { LocalMachine } from '../local-states.ts'
+import type { EntryWithPreviousTerm } from '../../../sim/rules/raft.ts'
+import { type CanonicalRules, serializeCanonically, serializePlainData } from '../canonical.ts'
+import type { ProcessStateMachine } from '../process-states.ts'
 
 export type MemberEvent =
   | { readonly type: 'step'; readonly event: RaftEvent }
@@ -44,7 +44,7 @@ export interface MemberSummary {
   readonly canQuiet: boolean
   /** Number of writes that have not reached the disk yet. */
   readonly pending: number
-  readonly log: readonly HeldEntry[]
+  readonly log: readonly EntryWithPreviousTerm[]
   /** The log as text, each entry as `index/term/command`. */
   readonly text: string
   readonly disk: readonly LogEntry[]
@@ -94,9 +94,9 @@ function rulesOf({ lastDurable }: RaftNode): CanonicalRules {
     open: (value) => {
       if (value instanceof RaftLog)
         return { snapshot: value.snapshot, base: value.base, entries: logOf(value), bytes: null }
-      // `WriteLedger` tracks the member's disk writes. Leave out its pending writes, because they are
+      // `PendingDiskWrites` tracks the member's disk writes. Leave out its pending writes, because they are
       // serialized with the disk.
-      return value instanceof WriteLedger
+      return value instanceof PendingDiskWrites
         ? { last: value.durableLast, all: value.lastPending === null }
         : undefined
     },
@@ -110,7 +110,7 @@ const logOf = (log: RaftLog): LogEntry[] => {
 
 export function memberMachine(
   options: MemberOptions,
-): LocalMachine<ExploredMember, MemberEvent, MemberEffects, MemberSummary> {
+): ProcessStateMachine<ExploredMember, MemberEvent, MemberEffects, MemberSummary> {
   return {
     create: (root) => createMember(options, root),
     apply: (member, event) => {
@@ -121,7 +121,10 @@ export function memberMachine(
     canonical: ({ node }) => {
       const { up, raft, disk, pending, held } = node
       const { hardState, entries } = disk
-      return canonicalText({ raft: up ? raft : null, hardState, entries, pending, held }, rulesOf(node))
+      return serializeCanonically(
+        { raft: up ? raft : null, hardState, entries, pending, held },
+        rulesOf(node),
+      )
     },
     summarize: ({ node }) => summarize(node),
   }
@@ -131,7 +134,7 @@ function createMember({ ids, broken, packets }: MemberOptions, root: number): Ex
   const id = ids[root]
   if (id === undefined) throw new RangeError(`there is no member ${root}`)
   const send = (to: MemberId, message: RaftMessage) => {
-    const packet = packets.id(plainText(message), deepFreeze(message))
+    const packet = packets.id(serializePlainData(message), deepFreeze(message))
     member.effects.sends.push({ to: ids.indexOf(to), packet })
   }
   const node = new RaftNode({
@@ -204,9 +207,9 @@ function summarize({ up, raft, disk, pending }: RaftNode): MemberSummary {
     canSync: pending.length > 0,
     canQuiet: role.type === 'follower' && leader !== null && electionElapsed < LIMITS.electionTicksMin,
     log: entries.map((entry, i) => ({ entry, previousTerm: entries[i - 1]?.term ?? null })),
-    text: entries.map(nameOf).join(' '),
+    text: entries.map(describeRaftEntry).join(' '),
   }
 }
 
-export const nameOf = ({ index, term, command }: LogEntry): string =>
+export const describeRaftEntry = ({ index, term, command }: LogEntry): string =>
   `${index}/${term}/${command?.join() ?? '-'}`

@@ -20,23 +20,33 @@ import { deepFreeze } from '../../../sim/deep-freeze.ts'
 import { Interner } from '../../../sim/interner.ts'
 import {
   type CommittedEntry,
-  checkComplete,
-  checkMajority,
-  checkMatching,
-  checkOnlyLeader,
+  checkDurableOnMajority,
+  checkElectionSafety,
+  checkLeaderCompleteness,
+  checkLogMatching,
   isSameEntry,
 } from '../../../sim/rules/raft.ts'
-import { plainText } from '../canonical.ts'
-import { asItIs, LocalStates, type Sizes, type Wrap } from '../local-states.ts'
-import { Queues } from '../queues.ts'
-import { Broken, brokenBy, type Model, type Wrong } from '../search.ts'
+import { serializePlainData } from '../canonical.ts'
 import {
+  identityWrapper,
+  type MachineWrapper,
+  ProcessStateCache,
+  type ProcessStateCounts,
+} from '../process-states.ts'
+import { LinkQueueInterner } from '../queues.ts'
+import {
+  applyAndFindViolation,
+  type ExplorableModel,
+  GuaranteeViolationError,
+  type StateViolation,
+} from '../search.ts'
+import {
+  describeRaftEntry,
   type ExploredMember,
   type MemberEffects,
   type MemberEvent,
   type MemberSummary,
   memberMachine,
-  nameOf,
 } from './member.ts'
 
 export interface RaftScope {
@@ -51,7 +61,7 @@ export interface RaftScope {
   readonly network: 'any' | 'fifo'
 }
 
-export const RAFT_SCOPE: RaftScope = {
+export const DEFAULT_RAFT_SCOPE: RaftScope = {
   members: 3,
   entries: 2,
   crashes: 1,
@@ -85,28 +95,32 @@ const leftOf = (budget: number, which: number): number => (budget >> which) & 15
 const HEAL_ROUNDS_MAX = 30
 const HEAL_STEPS_MAX = 3000
 
-export class RaftModel implements Model {
+export class RaftModel implements ExplorableModel {
   readonly width: number
   readonly #scope: RaftScope
   readonly #ids: readonly MemberId[]
   readonly #packets = new Interner<RaftMessage>()
-  readonly #queues = new Queues()
-  readonly #locals: LocalStates<ExploredMember, MemberEvent, MemberEffects, MemberSummary>
+  readonly #queues = new LinkQueueInterner()
+  readonly #locals: ProcessStateCache<ExploredMember, MemberEvent, MemberEffects, MemberSummary>
   readonly #histories = new Interner<History>()
   readonly after: Int32Array
   #lines: string[] | null = null
 
-  constructor(scope: Partial<RaftScope> = {}, broken: BrokenRule | null = null, wrap: Wrap = asItIs) {
-    this.#scope = { ...RAFT_SCOPE, ...scope }
+  constructor(
+    scope: Partial<RaftScope> = {},
+    broken: BrokenRule | null = null,
+    wrap: MachineWrapper = identityWrapper,
+  ) {
+    this.#scope = { ...DEFAULT_RAFT_SCOPE, ...scope }
     this.#ids = Array.from({ length: this.#scope.members }, (_, i) => asMemberId(`m${i + 1}`))
-    this.#locals = new LocalStates(
+    this.#locals = new ProcessStateCache(
       wrap(memberMachine({ ids: this.#ids, broken: broken?.raft, packets: this.#packets })),
     )
     this.width = this.#count * (1 + this.#count) + 2
     this.after = new Int32Array(this.width)
   }
 
-  get sizes(): Sizes {
+  get sizes(): ProcessStateCounts {
     return this.#locals.sizes
   }
 
@@ -136,7 +150,7 @@ export class RaftModel implements Model {
   }
 
   #intern(history: History): number {
-    return this.#histories.id(plainText(history), deepFreeze(history))
+    return this.#histories.id(serializePlainData(history), deepFreeze(history))
   }
 
   actions(state: Int32Array): number[] {
@@ -253,7 +267,7 @@ export class RaftModel implements Model {
     this.#lines?.push(`${this.#ids[member]} <= ${printEvent(this.#locals.eventOf(event))}`)
     const before = this.#member(this.after, member)
     const outcome = this.#locals.move(at(this.after, member), event)
-    if (typeof outcome === 'string') throw new Broken(outcome)
+    if (typeof outcome === 'string') throw new GuaranteeViolationError(outcome)
     this.after[member] = outcome.to
     const { sends, applied } = outcome.effects
     for (const { to, packet } of sends) {
@@ -268,15 +282,17 @@ export class RaftModel implements Model {
     if (now.text === before.text) return
     for (let other = 0; other < this.#count; other++) {
       const { log } = this.#member(this.after, other)
-      if (other !== member) for (const held of now.log) checkMatching(who, held, log[held.entry.index - 1])
+      if (other !== member) for (const held of now.log) checkLogMatching(who, held, log[held.entry.index - 1])
     }
   }
 
   #checkLeader(who: string, { term, log }: MemberSummary): void {
     const history = this.#histories.value(at(this.after, this.#historyAt))
-    checkOnlyLeader(who, term, history.leaders[term])
+    checkElectionSafety(who, term, history.leaders[term])
     if (term in history.leaders) return
-    checkComplete(who, term, history.committed, (entry) => isSameEntry(entry, log[entry.index - 1]?.entry))
+    checkLeaderCompleteness(who, term, history.committed, (entry) =>
+      isSameEntry(entry, log[entry.index - 1]?.entry),
+    )
     this.after[this.#historyAt] = this.#intern({ ...history, leaders: { ...history.leaders, [term]: who } })
   }
 
@@ -288,22 +304,24 @@ export class RaftModel implements Model {
     const history = this.#histories.value(at(this.after, this.#historyAt))
     if (isSameEntry(entry, history.committed[entry.index - 1]?.entry)) return
     if (entry.index !== history.committed.length + 1) {
-      const applied = history.committed.map((one) => nameOf(one.entry)).join(' ')
-      throw new Broken(`StateMachineSafety: ${who} applies ${nameOf(entry)} after [${applied}]`)
+      const applied = history.committed.map((one) => describeRaftEntry(one.entry)).join(' ')
+      throw new GuaranteeViolationError(
+        `StateMachineSafety: ${who} applies ${describeRaftEntry(entry)} after [${applied}]`,
+      )
     }
-    checkMajority(who, entry, this.#ids, (_, i) =>
+    checkDurableOnMajority(who, entry, this.#ids, (_, i) =>
       this.#member(this.after, i).disk.some((stored) => isSameEntry(entry, stored)),
     )
     const committed = [...history.committed, { entry, inTerm: term }]
     this.after[this.#historyAt] = this.#intern({ ...history, committed })
   }
 
-  check(state: Int32Array): Wrong | null {
+  check(state: Int32Array): StateViolation | null {
     return this.#progress(state).length === 0 ? this.#heals(state) : null
   }
 
   /** Checks liveness: without further faults, a fair schedule elects one leader and makes all logs equal. */
-  #heals(state: Int32Array): Wrong | null {
+  #heals(state: Int32Array): StateViolation | null {
     let current = state.slice()
     const after: number[] = []
     for (let round = 0; round < HEAL_ROUNDS_MAX; ) {
@@ -312,7 +330,7 @@ export class RaftModel implements Model {
       const action = this.#restart(current) ?? this.#progress(current)[0] ?? this.#promotion(current, round)
       if (resting) round++
       after.push(action)
-      const message = brokenBy(this, current, action)
+      const message = applyAndFindViolation(this, current, action)
       if (message !== null) return { message, after }
       current = this.after.slice()
       if (after.length > HEAL_STEPS_MAX) return { message: 'does not heal: it never comes to rest', after }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { gradeStudent, gradeText } from '../../../learn/grade/grade.ts'
+import { formatGrade, gradeStudent } from '../../../learn/grade/grade.ts'
 import { testSkeleton } from './skeletons.ts'
 import { solution } from './solved-labs.ts'
 import { inProcess } from './students.ts'
@@ -7,7 +7,7 @@ import { inProcess } from './students.ts'
 test.each([1, 2, 3, 4])('a right solution of lab %i gets all points in 80 seeds', async (lab) => {
   const { grade } = await gradeStudent(inProcess(solution(lab, null)), 80)
   expect(grade).toMatchObject({ passed: true, points: 100, pointsMax: 100 })
-  expect(gradeText(grade)).not.toContain('FAILED')
+  expect(formatGrade(grade)).not.toContain('FAILED')
 })
 
 testSkeleton('lab-2.py')

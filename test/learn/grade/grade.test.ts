@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import type { Out } from '../../../learn/grade/contract.ts'
-import { type Grade, gradeStudent, gradeText, violatedIn } from '../../../learn/grade/grade.ts'
-import type { Exports } from '../../../learn/grade/module-replica.ts'
+import { formatGrade, type Grade, gradeStudent, violatedProperties } from '../../../learn/grade/grade.ts'
+import type { StudentModuleExports } from '../../../learn/grade/module-replica.ts'
 import type { PropertyId } from '../../../learn/grade/properties.ts'
-import { type BoardState, StudentBoard } from '../../../learn/grade/student-board.ts'
+import { StudentBoardBackend, type StudentBoardState } from '../../../learn/grade/student-board.ts'
 import { LABS, solution } from './solved-labs.ts'
 import { inProcess } from './students.ts'
 
@@ -11,13 +11,14 @@ import { inProcess } from './students.ts'
  * Grades with few seeds. The real command runs these seeds and more, so it finds every bug that is found
  * here.
  */
-const grade = async (exports: Exports, seeds = 4) => (await gradeStudent(inProcess(exports), seeds)).grade
-const violated = (found: Grade) => violatedIn(found).map(({ id }) => id)
+const grade = async (exports: StudentModuleExports, seeds = 4) =>
+  (await gradeStudent(inProcess(exports), seeds)).grade
+const violated = (found: Grade) => violatedProperties(found).map(({ id }) => id)
 
 test.each([1, 2, 3, 4])('a right solution of lab %i gets all points', async (lab) => {
   const found = await grade(solution(lab, null), 10)
   expect(found).toMatchObject({ passed: true, points: 100, pointsMax: 100 })
-  expect(gradeText(found)).not.toContain('FAILED')
+  expect(formatGrade(found)).not.toContain('FAILED')
 })
 
 const EXPECTED: Readonly<Record<string, readonly [violated: PropertyId[], points: number, seeds?: number]>> =
@@ -49,11 +50,11 @@ test.each(LABS.flatMap(({ MUTANTS }, i) => MUTANTS.map((name) => [name, i + 1] a
     const [ids, points, seeds] = EXPECTED[name] ?? []
     const found = await grade(solution(lab, name), seeds)
     expect([violated(found), found.points]).toEqual([ids, points])
-    const board = new StudentBoard(async () => inProcess(solution(lab, name)))
-    for (const { text, detail, steps } of violatedIn(found)) {
+    const board = new StudentBoardBackend(async () => inProcess(solution(lab, name)))
+    for (const { text, detail, steps } of violatedProperties(found)) {
       expect(steps.length).toBeLessThan(40)
       const moves = steps.slice(1).map(({ move }) => move)
-      const { violations } = (await board.answer({ type: 'replay', moves })) as BoardState
+      const { violations } = (await board.answer({ type: 'replay', moves })) as StudentBoardState
       expect(violations).toContainEqual({ text, detail, step: moves.length })
     }
   },
@@ -95,9 +96,9 @@ describe('what a student may hand in', () => {
       log: () => [],
     })
     const found = await grade({ lab, createReplica }, 1)
-    expect(violatedIn(found).find((one) => one.id === id)?.detail).toContain(detail)
+    expect(violatedProperties(found).find((one) => one.id === id)?.detail).toContain(detail)
     expect(found.points).toBe(id === 'runs' ? 0 : 5)
-    expect(gradeText(found).split('\n').length).toBeLessThan(250)
+    expect(formatGrade(found).split('\n').length).toBeLessThan(250)
   })
 
   test('lab 4: no result, and a leader that does not go back', async () => {
@@ -107,7 +108,7 @@ describe('what a student may hand in', () => {
 })
 
 test('the board makes only possible moves, and goes on after a wrong request', async () => {
-  const board = new StudentBoard(async () => inProcess(solution(1, null)))
+  const board = new StudentBoardBackend(async () => inProcess(solution(1, null)))
   await expect(board.answer(null)).rejects.toThrow('the type of a request')
   const put = { type: 'put', at: 'n1', key: 'x' }
   for (const wrong of [null, { ...put, at: 'n2' }, { type: 'deliver', at: 'n3', from: 'n2' }])

@@ -1,7 +1,7 @@
 /** Tests students' replicas that run as real processes, and the grader's messages when they misbehave. */
 import { existsSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { gradeText } from '../../../learn/grade/grade.ts'
+import { formatGrade } from '../../../learn/grade/grade.ts'
 import { gradeFile, handIn } from './students.ts'
 
 const grade = (file: string, timeoutMs?: number) => gradeFile(file, 2, timeoutMs)
@@ -22,11 +22,11 @@ test.each([
 ])('a program that %s is told so', async (_, text, message) => {
   const found = await grade(script(text))
   expect(found).toMatchObject({ points: 0, runs: 1 })
-  expect(gradeText(found)).toMatch(message)
+  expect(formatGrade(found)).toMatch(message)
 })
 
 test('a program that hangs is told so', async () => {
-  expect(gradeText(await grade(script(''), 50))).toMatch(/did not finish the event "start".*flush/s)
+  expect(formatGrade(await grade(script(''), 50))).toMatch(/did not finish the event "start".*flush/s)
 })
 
 test('the processes that a program has started end with it', async () => {

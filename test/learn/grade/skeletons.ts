@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { gradeText, violatedIn } from '../../../learn/grade/grade.ts'
+import { formatGrade, violatedProperties } from '../../../learn/grade/grade.ts'
 import { gradeFile, handIn, solved } from './students.ts'
 
 /** Defines the tests of a skeleton in another language. By default they use all seeds of the grader. */
@@ -9,11 +9,13 @@ export function testSkeleton(name: 'lab-2.py' | 'lab-3.go', seeds?: number): voi
     test('the skeleton says what is missing', async () => {
       const found = await grade(`docs/labs/skeletons/replica${name.slice(-3)}`)
       expect(found.points).toBe(0)
-      expect(violatedIn(found)).toMatchObject([{ id: 'runs', detail: expect.stringContaining('your turn') }])
+      expect(violatedProperties(found)).toMatchObject([
+        { id: 'runs', detail: expect.stringContaining('your turn') },
+      ])
     })
 
     test('the solved skeleton gets all points', async () => {
-      expect(gradeText(await grade(handIn(name, solved(name))))).toContain('100 of 100 points')
+      expect(formatGrade(await grade(handIn(name, solved(name))))).toContain('100 of 100 points')
     })
 
     test('an error of syntax is named with its line', async () => {

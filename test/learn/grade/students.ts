@@ -5,24 +5,30 @@ import { tmpdir } from 'node:os'
 import { extname, join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import { gradeStudent } from '../../../learn/grade/grade.ts'
-import type { LoadedStudent } from '../../../learn/grade/load-student.ts'
-import { loadStudent } from '../../../learn/grade/load-student.ts'
-import { type Exports, labOf, moduleReplica } from '../../../learn/grade/module-replica.ts'
-import { type Effect, readEffect } from '../../../learn/grade/protocol.ts'
+import type { LoadedSubmission } from '../../../learn/grade/load-student.ts'
+import { loadSubmission } from '../../../learn/grade/load-student.ts'
+import {
+  adaptModuleToLineProtocol,
+  detectLabNumber,
+  type StudentModuleExports,
+} from '../../../learn/grade/module-replica.ts'
+import { parseEffectLine, type StudentEffect } from '../../../learn/grade/protocol.ts'
 
 /** The timeout for one event. It is long, for the tests that do not expect a timeout. */
 export const PATIENCE_MS = 120_000
 
 /** Runs a module with the grader's line protocol, but in this process. */
-export function inProcess(exports: Exports): LoadedStudent {
-  const effects: Effect[] = []
+export function inProcess(exports: StudentModuleExports): LoadedSubmission {
+  const effects: StudentEffect[] = []
   const write = (line: string) => {
-    const effect = readEffect(line)
+    const effect = parseEffectLine(line)
     effects.push(typeof effect === 'string' ? { type: 'error', text: effect } : effect)
   }
-  const replicas = new Map(['n1', 'n2', 'n3', 'n4'].map((name) => [name, moduleReplica(exports, write)]))
+  const replicas = new Map(
+    ['n1', 'n2', 'n3', 'n4'].map((name) => [name, adaptModuleToLineProtocol(exports, write)]),
+  )
   return {
-    lab: labOf(exports),
+    lab: detectLabNumber(exports),
     close: () => {},
     turn: async (name, event) => {
       replicas.get(name)?.(JSON.stringify(event))
@@ -52,6 +58,6 @@ export function solved(solution: 'lab-2.py' | 'lab-3.go'): string {
 
 /** Grades a file as the command does, with this many seeds. */
 export async function gradeFile(file: string, seeds?: number, timeoutMs = PATIENCE_MS) {
-  const student = await loadStudent(file, timeoutMs)
+  const student = await loadSubmission(file, timeoutMs)
   return (await gradeStudent(student, seeds).finally(student.close)).grade
 }

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { decodeTrace, encodeTrace, traceFrames } from '../../../learn/page/stage/trace.ts'
+import { decodeTrace, encodeTrace, traceToFrames } from '../../../learn/page/stage/trace.ts'
 
 const trace = {
   title: 'lab 3, failures',
@@ -43,7 +43,7 @@ describe('the trace of a graded run', () => {
   })
 
   test('is drawn: who spoke to whom, who is down, and the failure at the end', () => {
-    const frames = traceFrames(trace)
+    const frames = traceToFrames(trace)
     expect(frames.map(({ arrows: [arrow] }) => arrow && `${arrow.from} ${arrow.to}`)).toEqual([
       'client-2 n1',
       'n1 n2',

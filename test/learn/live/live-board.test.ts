@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { readStatus } from '../../../learn/live/read-status.ts'
+import { parseProcessStatus } from '../../../learn/live/read-status.ts'
 import type { LiveSnapshot } from '../../../learn/live/snapshot.ts'
-import { flowsOf, growth } from '../../../learn/page/ui/live/flow.ts'
-import { liveBoard, whyIsSilent } from '../../../learn/page/ui/live/live-board.ts'
+import { computeLinkTraffic, counterRatePerSecond } from '../../../learn/page/ui/live/flow.ts'
+import { missingStatusReason, snapshotToLiveBoard } from '../../../learn/page/ui/live/live-board.ts'
 import { shortNumber } from '../../../learn/page/ui/live/short-number.ts'
 import { coordinatorStatus, serverStatus } from './fake-cluster.ts'
 
@@ -22,9 +22,9 @@ function snapshot(atMs: number, grown: number, incarnation = 1): LiveSnapshot {
       counters: { writes: 0, versionQueries: 2 * grown },
       successor: name === 'n1' ? { server: 'n2', lag: 3, hopMs: 1.5 } : null,
     }))
-    return readStatus(JSON.stringify({ ...status, incarnation, replicas }), `${name}:1`)
+    return parseProcessStatus(JSON.stringify({ ...status, incarnation, replicas }), `${name}:1`)
   })
-  const coordinator = readStatus(
+  const coordinator = parseProcessStatus(
     JSON.stringify({
       ...coordinatorStatus('coordinator-1'),
       votedFor: 'coordinator-1',
@@ -44,7 +44,7 @@ function snapshot(atMs: number, grown: number, incarnation = 1): LiveSnapshot {
 
 test('a snapshot as the board draws a run', () => {
   const seen = snapshot(1, 0)
-  const { servers, coordinators, configs } = liveBoard(seen, null, MOMENT)
+  const { servers, coordinators, configs } = snapshotToLiveBoard(seen, null, MOMENT)
   expect(configs[0]?.members.map(({ server }) => server)).toEqual(['n1', 'n2', 'n3'])
   expect(servers.map(({ name, state }) => `${name} ${state}`)).toEqual(['n1 up', 'n2 up', 'n3 silent'])
   expect(servers[0]).toMatchObject({
@@ -60,7 +60,10 @@ test('a snapshot as the board draws a run', () => {
     manages: true,
     raft: { role: 'leader', log: [{ index: 7, term: 2 }] },
   })
-  expect([whyIsSilent(seen, 'n1'), whyIsSilent(seen, 'n3')]).toEqual([null, expect.stringContaining('asked')])
+  expect([missingStatusReason(seen, 'n1'), missingStatusReason(seen, 'n3')]).toEqual([
+    null,
+    expect.stringContaining('asked'),
+  ])
 })
 
 test('servers that are only in other chains are left out', () => {
@@ -73,7 +76,7 @@ test('servers that are only in other chains are left out', () => {
     slots: [],
     moving: null,
   }
-  const { servers } = liveBoard({ ...seen, chains: [...seen.chains, other] }, 'c1', MOMENT)
+  const { servers } = snapshotToLiveBoard({ ...seen, chains: [...seen.chains, other] }, 'c1', MOMENT)
   expect(servers.map(({ name }) => name)).toEqual(['n2'])
 })
 
@@ -91,23 +94,23 @@ test('a process that is silent has no role', () => {
     })),
     coordinators: seen.coordinators.map((each) => ({ ...each, answers: false, role: 'silent' as const })),
   }
-  const { servers, coordinators } = liveBoard(silent, null, MOMENT)
+  const { servers, coordinators } = snapshotToLiveBoard(silent, null, MOMENT)
   expect(servers[0]).toMatchObject({ state: 'silent', lease: null, replicas: [] })
   expect(coordinators[0]).toMatchObject({ state: 'silent', raft: null, manages: false })
-  expect(whyIsSilent(silent, 'n1')).toBe('refused')
+  expect(missingStatusReason(silent, 'n1')).toBe('refused')
 })
 
 test('what travels on links, of two looks', () => {
   const [before, now] = [snapshot(1000, 0), snapshot(3000, 50)]
   const [chain] = now.chains
   if (chain === undefined) throw new Error('no chain')
-  expect(flowsOf(before, now, chain)).toEqual([
+  expect(computeLinkTraffic(before, now, chain)).toEqual([
     { from: 'n1', to: 'n2', entriesPerSecond: 25, acksPerSecond: 25, hopMs: 1.5, lag: 3 },
     { from: 'n2', to: 'n3', entriesPerSecond: null, acksPerSecond: 25, hopMs: null, lag: null },
   ])
-  expect(flowsOf(null, now, chain)[0]?.entriesPerSecond).toBeNull()
+  expect(computeLinkTraffic(null, now, chain)[0]?.entriesPerSecond).toBeNull()
   const queries = (later: LiveSnapshot) =>
-    growth(before, later, { server: 'n1', chain }, ({ versionQueries }) => versionQueries)
+    counterRatePerSecond(before, later, { server: 'n1', chain }, ({ versionQueries }) => versionQueries)
   expect([queries(now), queries(snapshot(3000, 50, 2))], 'another incarnation counts anew').toEqual([
     50,
     null,

@@ -1,8 +1,12 @@
 import { describe, expect, test } from 'vitest'
-import { readStatus } from '../../../learn/live/read-status.ts'
-import { ratesOf, requestTimesOf, timesBetween } from '../../../learn/live/request-times.ts'
+import { describeClusterChanges } from '../../../learn/live/cluster-changes.ts'
+import { parseProcessStatus } from '../../../learn/live/read-status.ts'
+import {
+  computeLiveRates,
+  extractRequestHistograms,
+  subtractRequestHistograms,
+} from '../../../learn/live/request-times.ts'
 import type { LiveChain, LiveSnapshot } from '../../../learn/live/snapshot.ts'
-import { storyOf } from '../../../learn/live/story.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { coordinatorStatus, requestTimes, serverStatus } from './fake-cluster.ts'
 
@@ -24,16 +28,17 @@ const chain = (
   chains: [{ chain: 'c0', epoch, members, joining, slots: [], moving: null }],
 })
 const server = (more: object) => {
-  const answer = readStatus(JSON.stringify({ ...serverStatus('n1'), ...more }), 'a:1')
+  const answer = parseProcessStatus(JSON.stringify({ ...serverStatus('n1'), ...more }), 'a:1')
   if (answer?.type !== 'server') throw new Error('not a server')
   return { ...NOTHING, servers: [{ ...answer.server, rates: null }] }
 }
 const coordinator = (...args: Parameters<typeof coordinatorStatus>) => {
-  const answer = readStatus(JSON.stringify(coordinatorStatus(...args)), 'a:1')
+  const answer = parseProcessStatus(JSON.stringify(coordinatorStatus(...args)), 'a:1')
   if (answer?.type !== 'coordinator') throw new Error('not a coordinator')
   return { ...NOTHING, coordinators: [answer.coordinator] }
 }
-const texts = (before: LiveSnapshot, after: LiveSnapshot) => storyOf(before, after).map(({ text }) => text)
+const texts = (before: LiveSnapshot, after: LiveSnapshot) =>
+  describeClusterChanges(before, after).map(({ text }) => text)
 
 describe('the story', () => {
   test('of a demotion is told once, in the words of the manager', () => {
@@ -104,12 +109,16 @@ describe('the story', () => {
 })
 
 test('rates and latencies are those of the time between two readings', () => {
-  const before = requestTimesOf({ requests: [requestTimes('get', 1000, 0), requestTimes('put', 7, 0)] })
-  const after = requestTimesOf({ requests: [requestTimes('get', 1090, 10), requestTimes('put', 7, 0)] })
-  const between = timesBetween(before, after)
-  const rates = between && ratesOf([between], 2)
+  const before = extractRequestHistograms({
+    requests: [requestTimes('get', 1000, 0), requestTimes('put', 7, 0)],
+  })
+  const after = extractRequestHistograms({
+    requests: [requestTimes('get', 1090, 10), requestTimes('put', 7, 0)],
+  })
+  const between = subtractRequestHistograms(before, after)
+  const rates = between && computeLiveRates([between], 2)
   expect(rates).toMatchObject({ readsPerSecond: 50, writesPerSecond: 0, writeP50Ms: null })
   expect(rates?.readP50Ms).toBeLessThanOrEqual(1)
   expect(rates?.readP99Ms).toBeGreaterThan(1)
-  expect(timesBetween(after, before), 'a process that has started anew').toBeNull()
+  expect(subtractRequestHistograms(after, before), 'a process that has started anew').toBeNull()
 })

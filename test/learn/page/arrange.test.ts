@@ -1,9 +1,18 @@
 import { describe, expect, test } from 'vitest'
-import { arrange, type Dot, wrap } from '../../../learn/page/ui/figure/arrange.ts'
-import { areNeighbours, curveOf, dotOn, layOut } from '../../../learn/page/ui/figure/geometry.ts'
+import {
+  arrangeDotsAndLabels,
+  type DotToArrange,
+  wrapLabelText,
+} from '../../../learn/page/ui/figure/arrange.ts'
+import {
+  areNeighbours,
+  dotPositionOnCurve,
+  layOutFigure,
+  messageCurve,
+} from '../../../learn/page/ui/figure/geometry.ts'
 
 const LABEL = { width: 40, height: 12 }
-const dot = (x: number, y: number, more: Partial<Dot> = {}): Dot => ({
+const dot = (x: number, y: number, more: Partial<DotToArrange> = {}): DotToArrange => ({
   x,
   y,
   way: 'n1 n2',
@@ -16,18 +25,23 @@ const dot = (x: number, y: number, more: Partial<Dot> = {}): Dot => ({
 
 describe('messages that are close to each other', () => {
   test('of one way: one stands for the others, unless somebody looks at them', () => {
-    const positions = arrange([dot(50, 50), dot(52, 50), dot(54, 50, { chosen: true }), dot(55, 50)], [], 500)
+    const positions = arrangeDotsAndLabels(
+      [dot(50, 50), dot(52, 50), dot(54, 50, { chosen: true }), dot(55, 50)],
+      [],
+      500,
+    )
     expect(positions.map(({ behind }) => behind)).toEqual([2, null, 0, null])
   })
 
   test('of two ways: both are shown', () => {
-    const positions = arrange([dot(50, 50), dot(52, 50, { way: 'n2 n1' })], [], 500)
+    const positions = arrangeDotsAndLabels([dot(50, 50), dot(52, 50, { way: 'n2 n1' })], [], 500)
     expect(positions.map(({ behind }) => behind)).toEqual([0, 0])
   })
 })
 
 describe('a label', () => {
-  const labelOf = (...args: Parameters<typeof arrange>) => arrange(...args).map(({ label }) => label)
+  const labelOf = (...args: Parameters<typeof arrangeDotsAndLabels>) =>
+    arrangeDotsAndLabels(...args).map(({ label }) => label)
 
   test('takes the first side that is free, and none where none is', () => {
     expect(labelOf([dot(100, 50)], [], 500)).toEqual([{ x: 30, y: 0 }])
@@ -51,17 +65,17 @@ describe('a label', () => {
 
   test('is broken between words, then within them', () => {
     const size = { characters: 8, linesMax: 3 }
-    expect(wrap('append 7', size)).toEqual(['append 7'])
-    expect(wrap('append 7..9, durable 12', size)).toEqual(['append', '7..9,', '…'])
-    expect(wrap('version-query', size)).toEqual(['version-', 'query'])
-    expect(wrap('acknowledgement 1', size)).toEqual(['acknowl…', '1'])
+    expect(wrapLabelText('append 7', size)).toEqual(['append 7'])
+    expect(wrapLabelText('append 7..9, durable 12', size)).toEqual(['append', '7..9,', '…'])
+    expect(wrapLabelText('version-query', size)).toEqual(['version-', 'query'])
+    expect(wrapLabelText('acknowledgement 1', size)).toEqual(['acknowl…', '1'])
   })
 })
 
 test('on a phone, the servers stand one below the other, and the clients beside them', () => {
   const chain = ['n1', 'n2', 'n3']
   const clients = ['client-1', 'client-2']
-  const { boxes, height } = layOut({
+  const { boxes, height } = layOutFigure({
     width: 360,
     scale: 1,
     taller: () => 0,
@@ -85,7 +99,7 @@ test('on a phone, the servers stand one below the other, and the clients beside 
 describe.each([1440, 1066, 906, 800])('%i pixels', (width) => {
   const names = (name: string, count: number) => Array.from({ length: count }, (_, i) => `${name}${i + 1}`)
   const servers = names('n', 5)
-  const layout = layOut({
+  const layout = layOutFigure({
     width,
     scale: 1,
     taller: () => 0,
@@ -105,7 +119,7 @@ describe.each([1440, 1066, 906, 800])('%i pixels', (width) => {
         expect(apart, `${name} and ${other}`).toBe(true)
         if (!areNeighbours(layout, name, other) && a.row === b.row) continue
         for (const t of [0, 0.5, 1]) {
-          const { x, y } = dotOn(curveOf(layout, name, other), t)
+          const { x, y } = dotPositionOnCurve(messageCurve(layout, name, other), t)
           const inside = boxes.filter(
             ([, box]) => x > box.x && x < box.x + box.width && y > box.y && y < box.y + box.height,
           )

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { gzipSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
-import { Board } from '../../../learn/page/board/board.ts'
+import { SimulationBoard } from '../../../learn/page/board/board.ts'
 import { CHAPTERS } from '../../../learn/page/chapters/chapters.ts'
 import { encodeTrace } from '../../../learn/page/stage/trace.ts'
 import { act, hashOf, PAGE_FILE, pagesFromDisk, press, ready, step } from './open-page.ts'
@@ -186,10 +186,10 @@ describe('a share link', () => {
     await page.getByRole('button', { name: 'Share' }).click()
     const link = await page.getByLabel('link to this run').inputValue()
     const hash = await hashOf(page)
-    const recording = Board.fromLink(link.replace('#run=', ''))
+    const recording = SimulationBoard.fromLink(link.replace('#run=', ''))
     if ('error' in recording) throw new Error(recording.error)
     const { options, actions, untilMs } = recording
-    const board = await Board.open(options, actions, { untilMs })
+    const board = await SimulationBoard.open(options, actions, { untilMs })
     expect(board.hash).toBe(hash)
     await press(page, 'close')
     const again = await open({ hash: link })

@@ -1,5 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import { type AddedField, endMessage, readAdded, writeAdded } from '../../../protocol/codec/added-fields.ts'
+import {
+  type AddedField,
+  readAddedField,
+  skipUnknownFields,
+  writeAddedField,
+} from '../../../protocol/codec/added-fields.ts'
 import { decodeBatch } from '../../../protocol/codec/batch.ts'
 import { encodeChainBatch } from '../../../protocol/codec/chain-codec.ts'
 import { encodeClientBatch, encodeServerBatch } from '../../../protocol/codec/client-codec.ts'
@@ -20,7 +25,7 @@ const text = (tag: number, isRequired = false): AddedField<string> => ({
  */
 function added(...fields: AddedField<string>[]): Uint8Array {
   const to = beginPayload()
-  for (const field of fields) writeAdded(to, field, valueFor(field))
+  for (const field of fields) writeAddedField(to, field, valueFor(field))
   return to.end()
 }
 
@@ -57,17 +62,17 @@ describe.each([
 test('a reader finds the fields that it knows among others, and those that were left out are undefined', () => {
   const reader = new FieldReader(added(text(1), text(3, true), text(6), text(9)))
   const known = [text(3, true), text(4, true), text(6)]
-  expect(known.map((field) => readAdded(reader, field))).toEqual([
+  expect(known.map((field) => readAddedField(reader, field))).toEqual([
     valueFor(text(3)),
     undefined,
     valueFor(text(6)),
   ])
-  endMessage(reader)
+  skipUnknownFields(reader)
   expect(reader.done).toBe(true)
 })
 
 test('a known field with a wrong length is refused', () => {
   const reader = new FieldReader(added(text(1)))
   const shorter = { ...text(1), read: () => String(reader.byte()) }
-  expect(() => readAdded(reader, shorter)).toThrow(/wrong length/)
+  expect(() => readAddedField(reader, shorter)).toThrow(/wrong length/)
 })

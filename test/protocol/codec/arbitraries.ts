@@ -10,11 +10,11 @@ import type {
   Expiry,
   Mutation,
   ReadResult,
-  Versioned,
+  VersionedValue,
   WriteCommand,
   WriteResult,
 } from '../../../protocol/commands.ts'
-import type { Entry, Origin, SessionChange } from '../../../protocol/entry.ts'
+import type { Entry, EntryOrigin, SessionChange } from '../../../protocol/entry.ts'
 import { ERRORS, type ErrorCode } from '../../../protocol/errors.ts'
 import {
   asChainId,
@@ -68,7 +68,11 @@ const key = fc
   )
   .map((codes) => asKey(String.fromCharCode(...codes)))
 
-const versioned: Arbitrary<Versioned> = fc.record({ value: bytes, version: seq, expiresAtWallMs: millis })
+const versioned: Arbitrary<VersionedValue> = fc.record({
+  value: bytes,
+  version: seq,
+  expiresAtWallMs: millis,
+})
 const expiry: Arbitrary<Expiry> = one<Expiry>(
   fc.record({ type: kind('set'), atWallMs: millis }),
   fc.constant<Expiry>({ type: 'set', atWallMs: asMillis(0) }),
@@ -261,7 +265,7 @@ export const serverMessage: Arbitrary<ServerMessage> = one<ServerMessage>(
   fc.record({ type: kind('read-reply'), call, result: delegatedValue }),
 )
 
-const origin: Arbitrary<Origin> = fc.record({
+const origin: Arbitrary<EntryOrigin> = fc.record({
   session,
   requestNumber,
   answeredBelow: requestNumber,

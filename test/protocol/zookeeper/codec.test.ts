@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { FrameSplitter, PACKET_BYTES_MAX } from '../../../protocol/zookeeper/frames.ts'
+import { PACKET_BYTES_MAX, PacketSplitter } from '../../../protocol/zookeeper/frames.ts'
 import { JuteError, JuteReader, JuteWriter } from '../../../protocol/zookeeper/jute.ts'
-import type { OpName, Request, Response } from '../../../protocol/zookeeper/ops.ts'
+import type { OpName, ZkRequest, ZkResponse } from '../../../protocol/zookeeper/ops.ts'
 import { OPS } from '../../../protocol/zookeeper/ops.ts'
 import {
   decodeConnectRequest,
@@ -31,7 +31,7 @@ const stat = {
   pzxid: -1,
 }
 
-const REQUESTS: { [N in OpName]: Extract<Request, { type: N }> } = {
+const REQUESTS: { [N in OpName]: Extract<ZkRequest, { type: N }> } = {
   create: { type: 'create', path: '/é', data: null, acl, flags: 3 },
   create2: { type: 'create2', path: '/a', data: new Uint8Array(0), acl: [], flags: 0 },
   delete: { type: 'delete', path: '/a', version: -1 },
@@ -91,7 +91,7 @@ const REQUESTS: { [N in OpName]: Extract<Request, { type: N }> } = {
   closeSession: { type: 'closeSession' },
 }
 
-const RESPONSES: { [N in OpName]: Extract<Response, { type: N }> } = {
+const RESPONSES: { [N in OpName]: Extract<ZkResponse, { type: N }> } = {
   create: { type: 'create', path: '/a' },
   create2: { type: 'create2', path: '/a', stat },
   delete: { type: 'delete' },
@@ -267,7 +267,7 @@ describe('frames', () => {
     const cuts = fc.array(fc.integer({ min: 0, max: joined.length }), { maxLength: 40 })
     fc.assert(
       fc.property(cuts, (unsorted) => {
-        const splitter = new FrameSplitter()
+        const splitter = new PacketSplitter()
         const at = [0, ...unsorted.sort((a, b) => a - b), joined.length]
         const packets = at.slice(1).flatMap((end, i) => splitter.push(joined.subarray(at[i], end)))
         expect(packets).toEqual(stream.map((frame) => frame.subarray(4)))
@@ -281,17 +281,17 @@ describe('frames', () => {
       writer.int(length)
       return writer.take()
     }
-    const splitter = new FrameSplitter()
+    const splitter = new PacketSplitter()
     expect(splitter.push(header(PACKET_BYTES_MAX))).toEqual([])
     expect(splitter.push(new Uint8Array(PACKET_BYTES_MAX))[0]).toHaveLength(PACKET_BYTES_MAX)
-    expect(() => new FrameSplitter().push(header(PACKET_BYTES_MAX + 1))).toThrow(JuteError)
-    expect(() => new FrameSplitter().push(header(-1))).toThrow(JuteError)
-    expect(() => new FrameSplitter().push(new TextEncoder().encode('ruok'))).toThrow(JuteError)
+    expect(() => new PacketSplitter().push(header(PACKET_BYTES_MAX + 1))).toThrow(JuteError)
+    expect(() => new PacketSplitter().push(header(-1))).toThrow(JuteError)
+    expect(() => new PacketSplitter().push(new TextEncoder().encode('ruok'))).toThrow(JuteError)
   })
 
   test('packets are copies: reusing the chunk does not change them', () => {
     const chunk = Uint8Array.from(joined)
-    const packets = new FrameSplitter().push(chunk)
+    const packets = new PacketSplitter().push(chunk)
     chunk.fill(0)
     expect(packets[0]).toEqual(stream[0]?.subarray(4))
   })

@@ -1,6 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
-import { EVENT_TYPES, type Request, type Response, SYNC_CONNECTED } from '../../../protocol/zookeeper/ops.ts'
+import {
+  EVENT_TYPES,
+  SYNC_CONNECTED,
+  type ZkRequest,
+  type ZkResponse,
+} from '../../../protocol/zookeeper/ops.ts'
 import {
   decodeConnectRequest,
   decodeConnectResponse,
@@ -38,7 +43,7 @@ const ROOT_STAT: Stat = {
 }
 
 // Recorded from ZooKeeper 3.8.0 (test vectors of the protocol's specification).
-const REQUESTS: Record<string, { xid: number; request: Request; hex: string }> = {
+const REQUESTS: Record<string, { xid: number; request: ZkRequest; hex: string }> = {
   'exists /': {
     xid: 1,
     request: { type: 'exists', path: '/', watch: false },
@@ -83,7 +88,7 @@ const REQUESTS: Record<string, { xid: number; request: Request; hex: string }> =
   closeSession: { xid: 7, request: { type: 'closeSession' }, hex: '00000008 00000007 fffffff5' },
 }
 
-type ReplyVector = { header: [number, number, number]; response: Response | null; hex: string }
+type ReplyVector = { header: [number, number, number]; response: ZkResponse | null; hex: string }
 const REPLIES: Record<string, ReplyVector> = {
   'exists /': {
     header: [1, 1, 0],

@@ -4,13 +4,13 @@
  */
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import type { ScanOptions } from '../../../chain/store/clean-store.ts'
-import type { Versioned } from '../../../protocol/commands.ts'
+import type { VersionedValue } from '../../../protocol/commands.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import { asChainId, asMillis, type Key } from '../../../protocol/ids.ts'
-import { SleepWatch } from '../../../protocol/sleep-watch.ts'
+import { SuspendDetector } from '../../../protocol/suspend-detector.ts'
 import type { Timers } from '../../../protocol/timers.ts'
 import { openRedisListener } from '../../../redis/listener/node-listener.ts'
-import { mixed } from '../../../redis/resp/numbers.ts'
+import { mixBits } from '../../../redis/resp/numbers.ts'
 import { LocalStore } from '../../../redis/routing/local-store.ts'
 import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
 import { startSoloServer, VolatileStore } from '../../support/solo-server.ts'
@@ -41,7 +41,7 @@ export interface CountedServer {
 class CountingStore extends VolatileStore {
   cost = { items: 0, bytes: 0 }
   /** What each changed key held before. Null while changes are kept. */
-  #before: Map<Key, Versioned | null> | null = null
+  #before: Map<Key, VersionedValue | null> | null = null
 
   #count(key: Key, value: Uint8Array | null | undefined): void {
     this.cost.items++
@@ -112,10 +112,10 @@ export async function startCountedServer(): Promise<CountedServer> {
   let draws = 0
   const solo = await startSoloServer({
     proxies: true,
-    rng: { next: () => mixed(++draws) / 2 ** 32 },
+    rng: { next: () => mixBits(++draws) / 2 ** 32 },
     ports: {
       openStore: () => store,
-      clock: new SleepWatch({ monotonicMs: () => 0, wallMs: () => NOW_MS }),
+      clock: new SuspendDetector({ monotonicMs: () => 0, wallMs: () => NOW_MS }),
       timers,
     },
   })
@@ -148,7 +148,9 @@ export async function startCountedServer(): Promise<CountedServer> {
     return [...replies, ...(await askAll(rest))]
   }
 
-  /** Returns the newest committed seq. Asking the server for it also applies the entries that it has delayed. */
+  /**
+   * Returns the newest committed seq. Asking the server for it also applies the entries that it has delayed.
+   */
   const applied = (): number => solo.listener.store.committed(asChainId('c0'))
 
   /** Ticks until the head writes nothing more. */

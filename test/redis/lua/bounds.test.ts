@@ -1,7 +1,7 @@
 /** No script may use much time or memory, or leave any state for the next script. */
 import { expect, test } from 'vitest'
 import { Interpreter } from '../../../redis/lua/interpreter.ts'
-import { ScriptStopped } from '../../../redis/lua/time-budget.ts'
+import { ScriptLimitError } from '../../../redis/lua/time-budget.ts'
 import { ReplyError } from '../../../redis/resp/reply-error.ts'
 import { ReplyWriter } from '../../../redis/resp/reply-writer.ts'
 import { countedTime } from './counted-time.ts'
@@ -44,7 +44,7 @@ const ENDLESS = [
 ]
 
 test.each(ENDLESS)('a script that needs too much is stopped: %s', (source) => {
-  expect(() => run(source)).toThrow(ScriptStopped)
+  expect(() => run(source)).toThrow(ScriptLimitError)
   expect(run('return 7')).toBe(':7\r\n')
 })
 

@@ -3,10 +3,10 @@
  */
 import { expect, test } from 'vitest'
 import { Interpreter } from '../../../redis/lua/interpreter.ts'
-import type { Machine } from '../../../redis/lua/machine.ts'
+import type { LuaVm } from '../../../redis/lua/lua-vm.ts'
 import { nodeScriptTimer } from '../../../redis/lua/node-script-timer.ts'
-import { countingTimer, type ScriptTimer } from '../../../redis/lua/script-timer.ts'
-import { ScriptStarved, ScriptStopped, TimeBudget } from '../../../redis/lua/time-budget.ts'
+import { deterministicScriptTimer, type ScriptTimer } from '../../../redis/lua/script-timer.ts'
+import { ScriptCpuStarvedError, ScriptLimitError, TimeBudget } from '../../../redis/lua/time-budget.ts'
 import { ReplyWriter } from '../../../redis/resp/reply-writer.ts'
 
 const LARGE = "('x'):rep(20000)"
@@ -25,7 +25,7 @@ function run(interpreter: Interpreter, source: string, timer: ScriptTimer, onCom
 /** Creates a timer that expires when it is checked for the `last`-th time. */
 function upAtLook(last: number): ScriptTimer {
   let looks = 0
-  return { ...countingTimer(), nowMs: () => 10 * ++looks, cpuMs: () => (looks < last ? 0 : 1000) }
+  return { ...deterministicScriptTimer(), nowMs: () => 10 * ++looks, cpuMs: () => (looks < last ? 0 : 1000) }
 }
 
 test.each([
@@ -58,13 +58,13 @@ test.each([
     hasEnded = true
     return 0
   }
-  const moreLibraries = (_: Machine) => {
+  const moreLibraries = (_: LuaVm) => {
     machines++
     return { test: { block } }
   }
   const interpreter = new Interpreter({ moreLibraries })
   const timer = { ...nodeScriptTimer, nowMs: () => 0 }
-  expect(() => run(interpreter, `pcall(test.block, ${LARGE}) return 1`, timer)).toThrow(ScriptStopped)
+  expect(() => run(interpreter, `pcall(test.block, ${LARGE}) return 1`, timer)).toThrow(ScriptLimitError)
   expect(run(interpreter, 'return 7', timer)).toBe(':7\r\n')
   expect({ machines, hasEnded }).toEqual({ machines: 2, hasEnded: false })
 })
@@ -89,7 +89,7 @@ test('no command runs under the timer, wherever the script calls it', () => {
     table.sort({${LARGE}, ${LARGE}}, call)
     pcall(call, ${LARGE})
     load(call, ${LARGE})`
-  run(new Interpreter(), source, { ...countingTimer(), runFor }, () => depths.push(depth))
+  run(new Interpreter(), source, { ...deterministicScriptTimer(), runFor }, () => depths.push(depth))
   expect(timed).toBe(4)
   expect(depths).toEqual([0, 0, 0, 0])
 })
@@ -99,7 +99,7 @@ test('a busy machine stops no script: small calls need no timer, and only CPU ti
   const busy = { nowMs: () => (nowMs += 1000), cpuMs: () => nowMs / 1e6, runFor: () => null }
   const small = "for i = 1, 100 do redis.call('set', 'k', cjson.encode({i, 'text'})) end return 1"
   expect(run(new Interpreter(), small, busy)).toBe(':1\r\n')
-  expect(() => run(new Interpreter(), `cjson.encode(${LARGE})`, busy)).toThrow(ScriptStarved)
+  expect(() => run(new Interpreter(), `cjson.encode(${LARGE})`, busy)).toThrow(ScriptCpuStarvedError)
 })
 
 test.each([
@@ -109,5 +109,7 @@ test.each([
   "local s = ('x'):rep(4 * 2^20) return #struct.pack('c0c0c0', s, s, s)",
   "local s = ('x'):rep(4 * 2^20) return redis.call('del', s, s, s)",
 ])('a size is checked before the memory is taken: %s', (source) => {
-  expect(() => run(new Interpreter(), source, countingTimer())).toThrow('needs a string of more than')
+  expect(() => run(new Interpreter(), source, deterministicScriptTimer())).toThrow(
+    'needs a string of more than',
+  )
 })

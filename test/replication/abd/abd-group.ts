@@ -3,7 +3,12 @@ import assert from 'node:assert/strict'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import { asKey, asMillis, type RequestId } from '../../../protocol/ids.ts'
 import type { AbdMessage } from '../../../replication/abd/core/messages.ts'
-import { type Abd, type AbdEvent, type AbdOptions, createAbd } from '../../../replication/abd/core/state.ts'
+import {
+  type AbdEvent,
+  type AbdOptions,
+  type AbdState,
+  createAbd,
+} from '../../../replication/abd/core/state.ts'
 import { step } from '../../../replication/abd/core/step.ts'
 import { decodeAbdMessage, encodeAbdMessage } from '../../../replication/abd/wire.ts'
 import { Registers } from '../../../replication/leaderless/registers.ts'
@@ -20,7 +25,7 @@ export class AbdGroup extends Stage<number, AbdMessage> {
   readonly #options: Pick<AbdOptions, 'memberCount' | 'writesBack' | 'limits'>
   /** A store holds exactly what is synced, so it stands for the disk. */
   readonly #disks: MemoryStore[] = []
-  readonly #cores: Abd[] = []
+  readonly #cores: AbdState[] = []
   #incarnations = 0
 
   constructor(options: GroupOptions = {}) {
@@ -32,7 +37,7 @@ export class AbdGroup extends Stage<number, AbdMessage> {
     }
   }
 
-  core(member: number): Abd {
+  core(member: number): AbdState {
     const abd = this.#cores[member]
     assert(abd !== undefined)
     return abd

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { ChainLimits } from '../../../chain/limits.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
-import { type ChainConfig, memberOf } from '../../../protocol/chain-config.ts'
+import { type ChainConfig, findMember } from '../../../protocol/chain-config.ts'
 import { STRONG_READ, type WriteCommand } from '../../../protocol/commands.ts'
 import {
   asChainId,
@@ -15,9 +15,9 @@ import {
   type RequestId,
 } from '../../../protocol/ids.ts'
 import type { HermesMessage } from '../../../replication/hermes/core/messages.ts'
-import { createHermes, type Hermes } from '../../../replication/hermes/core/state.ts'
+import { createHermes, type HermesState } from '../../../replication/hermes/core/state.ts'
 import { type HermesEvent, step } from '../../../replication/hermes/core/step.ts'
-import { HERMES_MESSAGES } from '../../../replication/hermes/wire.ts'
+import { HERMES_CODEC } from '../../../replication/hermes/wire.ts'
 import { Registers } from '../../../replication/leaderless/registers.ts'
 import type { KvInput } from '../../../sim/checker/operations.ts'
 import { bytesOf, type Parcel, Stage } from '../leaderless/stage.ts'
@@ -31,13 +31,13 @@ export class HermesGroup extends Stage<string, HermesMessage> {
   config: ChainConfig = { chain: CHAIN, epoch: asEpoch(0), members: [], joining: null, slots: [] }
   readonly names: readonly string[]
   readonly #limits: Partial<ChainLimits>
-  readonly #servers = new Map<string, { readonly core: Hermes; readonly disk: MemoryStore }>()
+  readonly #servers = new Map<string, { readonly core: HermesState; readonly disk: MemoryStore }>()
   #nowMs = 0
 
   /** Starts the servers, and makes all of them serving members with a lease. */
   constructor(names: readonly string[] = ['n1', 'n2', 'n3'], limits: Partial<ChainLimits> = {}) {
     super(({ from, to, message }) => {
-      const sent = HERMES_MESSAGES.unpack(HERMES_MESSAGES.pack(message))
+      const sent = HERMES_CODEC.unpack(HERMES_CODEC.pack(message))
       this.iterate(to, { type: 'message', from: asServerId(from), message: sent })
     })
     this.names = names
@@ -47,7 +47,7 @@ export class HermesGroup extends Stage<string, HermesMessage> {
     this.settle()
   }
 
-  core(name: string): Hermes {
+  core(name: string): HermesState {
     return this.#servers.get(name)?.core ?? assert.fail(`there is no server ${name}`)
   }
 
@@ -119,13 +119,13 @@ export class HermesGroup extends Stage<string, HermesMessage> {
       return { server: self, incarnation, serving: !word.endsWith('*'), leaving: false }
     })
     this.config = { ...this.config, epoch: asEpoch(this.config.epoch + 1), members }
-    for (const name of this.names) if (memberOf(this.config, asServerId(name)) === null) this.endLease(name)
+    for (const name of this.names) if (findMember(this.config, asServerId(name)) === null) this.endLease(name)
     for (const name of told ?? members.map(({ server }) => server)) this.tell(name)
   }
 
   /** Tells a server the newest configuration. A member then gets a lease. */
   tell(name: string): void {
-    const untilMs = asMillis(memberOf(this.config, asServerId(name)) === null ? 0 : Number.MAX_SAFE_INTEGER)
+    const untilMs = asMillis(findMember(this.config, asServerId(name)) === null ? 0 : Number.MAX_SAFE_INTEGER)
     this.iterate(name, { type: 'config', config: this.config }, { type: 'lease', untilMs })
   }
 

@@ -2,7 +2,7 @@
  * Random walks over bare Hermes cores, with lost, late and repeated messages, drops, joins and power cuts.
  */
 import { expect, test } from 'vitest'
-import { type Member, memberOf } from '../../../protocol/chain-config.ts'
+import { findMember, type Member } from '../../../protocol/chain-config.ts'
 import { asServerId, type RequestId } from '../../../protocol/ids.ts'
 import type { KvInput } from '../../../sim/checker/operations.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
@@ -34,7 +34,7 @@ function drawInput(rng: Rng, number: number): KvInput {
 /** Does what the manager would do next for a server: it joins, begins to serve, or is dropped. */
 function manage(group: HermesGroup, name: string, mayDrop: boolean): void {
   const { members, epoch } = group.config
-  const member = memberOf(group.config, asServerId(name))
+  const member = findMember(group.config, asServerId(name))
   const others = members.filter((other) => other !== member)
   const { lastReport } = group.core(name)
   if (member === null) {
@@ -66,7 +66,7 @@ function walk(seed: number): void {
     if (!rng.chance(lossShare)) group.deliverLate([parcel])
   }
   const cutPower = (name: string) => {
-    if (memberOf(group.config, asServerId(name))?.serving !== true) return
+    if (findMember(group.config, asServerId(name))?.serving !== true) return
     const behind = group.config.members.filter(({ serving }) => !serving).map(({ server }) => server)
     owed = []
     group.cutPower(name, behind)

@@ -1,11 +1,16 @@
 import { expect, test } from 'vitest'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import { asEpoch, asKey, type Key } from '../../../protocol/ids.ts'
-import { fromStored, type Register, toStored, UNWRITTEN } from '../../../replication/leaderless/register.ts'
+import {
+  decodeStoredRegister,
+  encodeStoredRegister,
+  type Register,
+  UNWRITTEN_REGISTER,
+} from '../../../replication/leaderless/register.ts'
 import { type RegisterRecord, Registers } from '../../../replication/leaderless/registers.ts'
 import { compareTags, NO_TAG, type Tag, versionOfTag } from '../../../replication/leaderless/tag.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
-import { ForgetfulStore } from '../../../sim/server/forgetful-store.ts'
+import { CrashableStore } from '../../../sim/server/crashable-store.ts'
 
 const KEY = asKey('k')
 const WALL_MS = 1_800_000_000_000
@@ -31,7 +36,7 @@ test('a higher tag never has a lower version', () => {
 test('the store tells an empty value from a tombstone, and keeps large numbers', () => {
   for (const value of [null, new Uint8Array(0), new Uint8Array(5000).fill(7)]) {
     const register = { ...registerOf(2 ** 36 + 1, null), value }
-    expect(fromStored(toStored(register))).toEqual(register)
+    expect(decodeStoredRegister(encodeStoredRegister(register))).toEqual(register)
   }
 })
 
@@ -45,7 +50,7 @@ test('the writes of an iteration share one record, and count as synced only when
   ])
   registers.put(asKey('other'), registerOf(1, 1))
   expect(registers.takeRecords().map(({ number }) => number)).toEqual([1])
-  expect([registers.synced(KEY), registers.syncPointOf(KEY)]).toEqual([UNWRITTEN, 1])
+  expect([registers.synced(KEY), registers.syncPointOf(KEY)]).toEqual([UNWRITTEN_REGISTER, 1])
   registers.put(KEY, registerOf(4, 2))
   registers.onDurable(1)
   expect([registers.synced(KEY), registers.newest(KEY)]).toEqual([registerOf(3, 1), registerOf(4, 2)])
@@ -81,7 +86,7 @@ test('a trimmed log without its store is forgotten, but not what is written afte
   write(first, 1)
   write(first, 2)
   const second = restartWithoutStore()
-  expect([second.memberEpoch, second.newest(KEY)]).toEqual([0, UNWRITTEN])
+  expect([second.memberEpoch, second.newest(KEY)]).toEqual([0, UNWRITTEN_REGISTER])
   write(second, 3)
   const third = restartWithoutStore()
   expect([third.memberEpoch, third.synced(KEY)]).toEqual([3, registerOf(3, 3)])
@@ -91,7 +96,7 @@ test.each([1, 2, 3, 4, 5])(
   'registers agree with a map across power cuts and a trimmed log (seed %i)',
   (seed) => {
     const rng = new Rng(seed)
-    const store = new ForgetfulStore()
+    const store = new CrashableStore()
     let registers = new Registers(store)
     let log: RegisterRecord[] = []
     let now: Content = { keys: new Map(), memberEpoch: 0 }

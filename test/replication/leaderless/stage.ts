@@ -5,12 +5,12 @@
  * The scenarios also run in mutant builds (test/mutants/tell-story.ts), so they must not import vitest.
  */
 import assert from 'node:assert/strict'
-import type { Failure, ReadResult, Versioned, WriteResult } from '../../../protocol/commands.ts'
+import type { Failure, ReadResult, VersionedValue, WriteResult } from '../../../protocol/commands.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
 import { asRequestId, type RequestId } from '../../../protocol/ids.ts'
-import { check } from '../../../sim/checker/check.ts'
+import { checkLinearizability } from '../../../sim/checker/check.ts'
 import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
-import { HistoryRecorder, operationsOf } from '../../../sim/client/history.ts'
+import { eventsToOperations, HistoryRecorder } from '../../../sim/client/history.ts'
 
 /** Scenarios by title. Each one throws if its history is not linearizable. */
 export type Stories = Readonly<Record<string, () => Promise<void>>>
@@ -98,13 +98,15 @@ export class Stage<Name, Message> {
 
   /** @throws an error with the checker's explanation, unless the history so far is linearizable. */
   assertLinearizable(): void {
-    const { conclusion, parts } = check(operationsOf(this.#history.events), { model: 'key-value' })
+    const { conclusion, parts } = checkLinearizability(eventsToOperations(this.#history.events), {
+      model: 'key-value',
+    })
     const reasons = parts.flatMap(({ reason }) => reason ?? [])
     if (conclusion !== 'linearizable') throw new Error(`${conclusion}: ${reasons.join('\n')}`)
   }
 }
 
-const foundOf = (found: Versioned | null) => found && { value: new TextDecoder().decode(found.value) }
+const foundOf = (found: VersionedValue | null) => found && { value: new TextDecoder().decode(found.value) }
 
 function outputOf(input: KvInput, result: ReadResult | WriteResult): KvOutput {
   if (result.type === 'values') return { found: foundOf(result.values[0] ?? null) }

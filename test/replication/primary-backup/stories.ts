@@ -3,13 +3,13 @@ import assert from 'node:assert/strict'
 import type { ReplicaOptions } from '../../../chain/extensions.ts'
 import { createPrimaryBackup } from '../../../replication/primary-backup/state.ts'
 import { step } from '../../../replication/primary-backup/step.ts'
-import type { Core } from '../../support/bare-replica.ts'
+import type { ProtocolCore } from '../../support/bare-replica.ts'
 import { replayScenario, scenarioFiles } from '../../support/scenario-file.ts'
 import { ScenarioWorld } from '../../support/scenario-world.ts'
 
 export const primaryBackup = (localReads: boolean) => ({
   siblings: true,
-  core: (options: ReplicaOptions): Core => {
+  core: (options: ReplicaOptions): ProtocolCore => {
     const state = createPrimaryBackup({ ...options, localReads })
     return { replica: state.replica, step: (event, out) => step(state, event, out) }
   },

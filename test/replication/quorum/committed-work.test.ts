@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { CommittedWork } from '../../../replication/quorum/committed-work.ts'
+import { CommandApplier } from '../../../replication/quorum/command-applier.ts'
 import { handScheduler } from '../../support/scheduler.ts'
 
 test('committed programs run one in each iteration, and nothing overtakes them', () => {
   const { scheduler, clock, iterate } = handScheduler()
-  const work = new CommittedWork(scheduler)
+  const work = new CommandApplier(scheduler)
   const ran: string[] = []
   const commit = (name: string, ms: number) =>
     work.run(

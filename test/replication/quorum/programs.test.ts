@@ -1,15 +1,15 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { CHAIN_LIMITS } from '../../../chain/limits.ts'
-import { answerCall } from '../../../chain/programs/programs.ts'
+import { runReadOnlyProgram } from '../../../chain/programs/programs.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
-import { toArguments } from '../../../client/arguments.ts'
-import { OPERATORS } from '../../../protocol/access.ts'
-import { RESERVED } from '../../../protocol/collections.ts'
+import { packRedisArguments } from '../../../client/arguments.ts'
+import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
+import { RESERVED_KEYS_START } from '../../../protocol/collections.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
-import { encodeProgram, programAnswerOf } from '../../../protocol/programs.ts'
+import { encodeProgram, programAnswerFromResult } from '../../../protocol/programs.ts'
 import { decodeCommand, encodeCommand } from '../../../replication/quorum/commands.ts'
 import { Housekeeping } from '../../../replication/quorum/housekeeping.ts'
-import { applied } from '../../../replication/quorum/state-machine.ts'
+import { commandToEntry } from '../../../replication/quorum/state-machine.ts'
 import { runProgram } from '../../support/program-host.ts'
 
 type Requests = readonly (readonly string[])[]
@@ -19,7 +19,7 @@ const wallMs = asMillis(1_000)
 
 const programOf = (requests: Requests) =>
   encodeProgram(
-    requests.map((parts) => toArguments([...parts])),
+    requests.map((parts) => packRedisArguments([...parts])),
     { keys: [asKey('k')], protocol: 3, watched: new Map() },
   )
 
@@ -28,8 +28,8 @@ function memberAfter(...programs: readonly Requests[]) {
   const store = new MemoryStore()
   const outcomes = programs.map((requests, index) => {
     const command = programOf(requests)
-    const write = { type: 'write', wallMs, owner: OPERATORS, identity: null, command } as const
-    const outcome = applied(store, { epoch: asEpoch(1), seq: asSeq(index + 1) }, write, RULES)
+    const write = { type: 'write', wallMs, owner: OPERATOR_SESSION_OWNER, identity: null, command } as const
+    const outcome = commandToEntry(store, { epoch: asEpoch(1), seq: asSeq(index + 1) }, write, RULES)
     store.apply(outcome.entry)
     return outcome
   })
@@ -67,10 +67,10 @@ describe('a quorum', () => {
     for (let seq = 3; seq < 10; seq++)
       for (const command of housekeeping.due(store, CHAIN_LIMITS, wallMs, wallMs)) {
         const at = { epoch: asEpoch(1), seq: asSeq(seq) }
-        store.apply(applied(store, at, decodeCommand(encodeCommand(command)), RULES).entry)
+        store.apply(commandToEntry(store, at, decodeCommand(encodeCommand(command)), RULES).entry)
         housekeeping.done()
       }
-    expect(store.scan({ prefix: RESERVED, after: null, limit: 100 })).toHaveLength(1)
+    expect(store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 100 })).toHaveLength(1)
   })
 
   test.each([
@@ -83,7 +83,7 @@ describe('a quorum', () => {
       [name, script, '1', 'k'],
     ])
     expect(last?.entry.writes).toEqual([])
-    const answer = last?.answer?.type === 'read-back' ? programAnswerOf(last.answer) : null
+    const answer = last?.answer?.type === 'read-back' ? programAnswerFromResult(last.answer) : null
     expect(answer?.type === 'refused' && Buffer.from(answer.reason).toString()).toContain(
       '--replication raft',
     )
@@ -92,8 +92,8 @@ describe('a quorum', () => {
   test('runs a script that is sent as a read, because only one member does', () => {
     const { store } = memberAfter([['SET', 'k', 'v']])
     const call = programOf([['EVAL_RO', "return redis.call('GET', KEYS[1])", '1', 'k']])
-    const result = answerCall(call, { ...RULES, store, wallMs }, asSeq(1))
-    const answer = result.type === 'values' ? programAnswerOf(result) : null
+    const result = runReadOnlyProgram(call, { ...RULES, store, wallMs }, asSeq(1))
+    const answer = result.type === 'values' ? programAnswerFromResult(result) : null
     expect(answer?.type === 'replies' && Buffer.concat(answer.replies).toString()).toBe('$1\r\nv\r\n')
   })
 })

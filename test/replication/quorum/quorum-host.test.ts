@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { toArguments } from '../../../client/arguments.ts'
-import { OPERATORS } from '../../../protocol/access.ts'
-import { RESERVED } from '../../../protocol/collections.ts'
+import { packRedisArguments } from '../../../client/arguments.ts'
+import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
+import { RESERVED_KEYS_START } from '../../../protocol/collections.ts'
 import { asKey } from '../../../protocol/ids.ts'
 import { encodeProgram } from '../../../protocol/programs.ts'
 import { get, NAMES, type Node, othersOf, put, QuorumWorld } from './quorum-world.ts'
@@ -45,14 +45,14 @@ describe('a member of a quorum', () => {
     const leader = await world.elected()
     const call = async (...parts: string[]) => {
       const options = { keys: [asKey('h')], protocol: 3, watched: new Map() } as const
-      const command = encodeProgram([toArguments(parts)], options)
-      const write = { type: 'write', owner: OPERATORS, identity: null, command } as const
+      const command = encodeProgram([packRedisArguments(parts)], options)
+      const write = { type: 'write', owner: OPERATOR_SESSION_OWNER, identity: null, command } as const
       expect(await world.ask(leader, (request) => ({ ...write, request }))).toMatchObject({
         type: 'read-back',
       })
     }
     const partsOf = ({ host }: Node) =>
-      host.store.scan({ prefix: RESERVED, after: null, limit: 100_000 }).length
+      host.store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 100_000 }).length
     const fields = Array.from({ length: 10_000 }, (_, i) => [`f${i}`, 'x']).flat()
     await call('HSET', 'h', ...fields)
     await call(...ending)

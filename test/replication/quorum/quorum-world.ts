@@ -1,4 +1,4 @@
-import { OPERATORS } from '../../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
 import {
   asChainId,
   asKey,
@@ -12,7 +12,7 @@ import {
 import { QuorumHost } from '../../../replication/quorum/quorum-host.ts'
 import type { HostEvent, HostOptions } from '../../../server/hosting/replica-host.ts'
 import { SimCluster } from '../../../sim/cluster.ts'
-import { CALM } from '../../../sim/cluster-shape.ts'
+import { FAULT_FREE_ENVIRONMENT } from '../../../sim/cluster-shape.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { runProgram } from '../../support/program-host.ts'
 
@@ -60,7 +60,7 @@ export class QuorumWorld extends SimCluster {
     super({
       rng: new Rng(1),
       shape: { replication: lease ? 'raft-lease' : 'raft', clients: 0 },
-      environment: { ...CALM, slowMessageShare: 0, slowSyncShare: 0 },
+      environment: { ...FAULT_FREE_ENVIRONMENT, slowMessageShare: 0, slowSyncShare: 0 },
       makeHost: () => (options) => {
         const node = new Node(options, lease)
         nodes.set(node.name, node)
@@ -123,7 +123,13 @@ export function put(world: QuorumWorld, node: Node, key: string, value: string):
   const bytes = new TextEncoder().encode(value)
   const expiry = { type: 'set', atWallMs: asMillis(0) } as const
   const command = { type: 'put', key: asKey(key), value: bytes, expiry, condition: null } as const
-  return world.ask(node, (request) => ({ type: 'write', request, owner: OPERATORS, identity: null, command }))
+  return world.ask(node, (request) => ({
+    type: 'write',
+    request,
+    owner: OPERATOR_SESSION_OWNER,
+    identity: null,
+    command,
+  }))
 }
 
 export async function get(world: QuorumWorld, node: Node, key: string, weak = false) {

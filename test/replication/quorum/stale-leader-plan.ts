@@ -1,4 +1,4 @@
-import type { Fault, FaultAction, FaultPlan, Target } from '../../../sim/faults/plan.ts'
+import type { Fault, FaultPlan, FaultTargetSelector, ScheduledFault } from '../../../sim/faults/plan.ts'
 import type { SimulationOptions } from '../../../sim/simulate.ts'
 
 /**
@@ -13,10 +13,10 @@ import type { SimulationOptions } from '../../../sim/simulate.ts'
  * 4. Other clients read at the old leader, whose lease is still valid for a while.
  */
 export function staleLeaderRun(seed: number): SimulationOptions & { readonly plan: FaultPlan } {
-  const memberAt = (role: 'head' | 'middle' | 'tail'): Target => ({ role, chain: 'c0' })
+  const memberAt = (role: 'head' | 'middle' | 'tail'): FaultTargetSelector => ({ role, chain: 'c0' })
   const strikeMs = 2500 + ((seed * 173) % 400)
-  const actions: FaultAction[] = []
-  const at = (atMs: number, kind: FaultAction['kind'], fault: Fault) => actions.push({ atMs, kind, fault })
+  const actions: ScheduledFault[] = []
+  const at = (atMs: number, kind: ScheduledFault['kind'], fault: Fault) => actions.push({ atMs, kind, fault })
   const [from, to] = [memberAt('head'), memberAt('tail')]
   at(1000, 'slow-link', { type: 'slow-link', from, to, factor: 1e6, forMs: strikeMs + 1500 })
   at(strikeMs, 'crash', { type: 'crash', targets: [memberAt('middle')], downMs: [5] })
@@ -29,7 +29,7 @@ export function staleLeaderRun(seed: number): SimulationOptions & { readonly pla
   for (const burstMs of [100, ...[300, 500, 650, 800, 1000, 1100, 1200, 1300].map((ms) => strikeMs + ms)])
     for (let client = 0; client < CLIENTS; client++)
       at(burstMs + 7 * client, 'client-burst', { type: 'client-burst', client, requests: 3 })
-  const named = (name: string): Target => ({ role: 'process', name })
+  const named = (name: string): FaultTargetSelector => ({ role: 'process', name })
   for (const [a, b] of ['n1 n2', 'n1 n3', 'n2 n3'].map((pair) => pair.split(' ')))
     at(strikeMs + 2700, 'link-break', { type: 'link-break', a: named(a ?? ''), b: named(b ?? '') })
   actions.sort((a, b) => a.atMs - b.atMs)

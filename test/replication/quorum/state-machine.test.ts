@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { CHAIN_LIMITS } from '../../../chain/limits.ts'
-import { noPrograms } from '../../../chain/programs/programs.ts'
+import { noOpProgramRunner } from '../../../chain/programs/programs.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
-import { OPERATORS } from '../../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
 import type { WriteCommand } from '../../../protocol/commands.ts'
 import {
   asEpoch,
@@ -14,7 +14,7 @@ import {
   type SessionId,
 } from '../../../protocol/ids.ts'
 import type { QuorumCommand } from '../../../replication/quorum/commands.ts'
-import { applied } from '../../../replication/quorum/state-machine.ts'
+import { commandToEntry } from '../../../replication/quorum/state-machine.ts'
 
 const KEY = asKey('k')
 const value = (text: string) => new TextEncoder().encode(text)
@@ -26,7 +26,10 @@ class Machine {
 
   apply(command: QuorumCommand | null, limits = CHAIN_LIMITS) {
     const at = { epoch: asEpoch(1), seq: asSeq(++this.#index) }
-    const { entry, answer } = applied(this.store, at, command, { limits, programRunner: noPrograms })
+    const { entry, answer } = commandToEntry(this.store, at, command, {
+      limits,
+      programRunner: noOpProgramRunner,
+    })
     this.store.apply(entry)
     return answer
   }
@@ -45,7 +48,13 @@ class Machine {
             answeredBelow: asRequestNumber(request.below ?? 1),
             ...(request.after !== undefined && { after: [asRequestNumber(request.after)] }),
           }
-    return this.apply({ type: 'write', wallMs: asMillis(wallMs), owner: OPERATORS, identity, command })
+    return this.apply({
+      type: 'write',
+      wallMs: asMillis(wallMs),
+      owner: OPERATOR_SESSION_OWNER,
+      identity,
+      command,
+    })
   }
 }
 
@@ -105,7 +114,7 @@ describe('the state machine of a quorum', () => {
     const open: QuorumCommand = {
       type: 'write',
       wallMs: asMillis(0),
-      owner: OPERATORS,
+      owner: OPERATOR_SESSION_OWNER,
       identity: null,
       command: { type: 'open-session' },
     }

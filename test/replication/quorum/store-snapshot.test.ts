@@ -3,9 +3,9 @@ import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import { asEpoch, asKey, asMillis, asRequestNumber, asSeq, asSessionId } from '../../../protocol/ids.ts'
 import {
-  metaOf,
   replaceStore,
   StoreSnapshots,
+  storeSnapshotMeta,
   storeToBytes,
 } from '../../../replication/quorum/store-snapshot.ts'
 
@@ -37,9 +37,9 @@ describe('a store as bytes', () => {
   test('replaces what another store held', () => {
     const store = filled(2_500)
     const other = filled(7)
-    replaceStore(other, storeToBytes(store), metaOf(store))
+    replaceStore(other, storeToBytes(store), storeSnapshotMeta(store))
     expect(contentOf(other)).toEqual(contentOf(store))
-    expect(metaOf(other)).toEqual({ lastIndex: 2_501, lastTerm: 2 })
+    expect(storeSnapshotMeta(other)).toEqual({ lastIndex: 2_501, lastTerm: 2 })
   })
 
   test('an empty one empties the other', () => {

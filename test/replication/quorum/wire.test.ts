@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
-import { OPERATORS } from '../../../protocol/access.ts'
+import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
 import { CodecError } from '../../../protocol/codec/fields.ts'
 import { asKey, asMillis, asRequestNumber, asSessionId } from '../../../protocol/ids.ts'
 import { decodeCommand, encodeCommand, type QuorumCommand } from '../../../replication/quorum/commands.ts'
@@ -75,7 +75,7 @@ describe('commands', () => {
     {
       type: 'write',
       wallMs: asMillis(1),
-      owner: OPERATORS,
+      owner: OPERATOR_SESSION_OWNER,
       identity: {
         session: asSessionId(8),
         requestNumber: asRequestNumber(300),
@@ -87,7 +87,7 @@ describe('commands', () => {
     {
       type: 'write',
       wallMs: asMillis(1_700_000_000_000.5),
-      owner: OPERATORS,
+      owner: OPERATOR_SESSION_OWNER,
       identity: {
         session: asSessionId(8),
         requestNumber: asRequestNumber(3),
@@ -104,7 +104,7 @@ describe('commands', () => {
     {
       type: 'write',
       wallMs: asMillis(0),
-      owner: OPERATORS,
+      owner: OPERATOR_SESSION_OWNER,
       identity: null,
       command: { type: 'open-session' },
     },

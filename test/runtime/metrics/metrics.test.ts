@@ -11,11 +11,11 @@ import { packageVersion } from '../../../runtime/package-version.ts'
 import {
   kindOfRead,
   kindOfWrite,
-  ListenerTimes,
-  requestStatusOf,
+  ListenerLatencies,
+  requestStatistics,
 } from '../../../server/clients/listener-times.ts'
 import { serverMetrics } from '../../../server/status/metrics.ts'
-import { unreadyReason } from '../../../server/status/readiness.ts'
+import { whyServerNotReady } from '../../../server/status/readiness.ts'
 import { CLUSTER } from '../../support/cluster-options.ts'
 import {
   type ReplicaFields,
@@ -65,8 +65,8 @@ const status = (of: ReplicaFields = {}, more: Partial<DataServerStatus> = {}) =>
     ...more,
   })
 
-function timesOfTwoIterations(): ListenerTimes {
-  const listener = new ListenerTimes()
+function timesOfTwoIterations(): ListenerLatencies {
+  const listener = new ListenerLatencies()
   const read = kindOfRead({ type: 'get', keys: [asKey('k')] }, { type: 'strong' })
   const write = kindOfWrite({ type: 'append', key: asKey('k'), value: new Uint8Array() })
   listener.arrived(1_000_000)
@@ -83,7 +83,7 @@ function timesOfTwoIterations(): ListenerTimes {
 
 const pageOfServer = () =>
   serverMetrics(() => ({
-    status: status({ adoptedConfigurations: 4 }, requestStatusOf({ native: timesOfTwoIterations() })),
+    status: status({ adoptedConfigurations: 4 }, requestStatistics({ native: timesOfTwoIterations() })),
     syncTimes: new LatencyHistogram(),
     certificateSeconds: 86_400,
   }))
@@ -170,7 +170,7 @@ test.each([
   ['dropped, and needed again', status({ members: OTHERS, serving: false }), /short of members/],
   ['dropped, and replaced', status({ members: [...OTHERS, ...OTHERS, ...OTHERS], serving: false }), null],
 ])('/readyz of a data server: %s', (_, of, reason) => {
-  const found = unreadyReason(of)
+  const found = whyServerNotReady(of)
   if (reason === null) expect(found).toBeNull()
   else expect(found).toMatch(reason)
 })

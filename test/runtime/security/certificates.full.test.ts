@@ -11,11 +11,11 @@ import { type CoordinatorClient, coordinator } from '../../../client/coordinator
 import { type DevStore, startDevStore } from '../../../launcher/dev-store.ts'
 import { LOOPBACK } from '../../../launcher/forwarder.ts'
 import { asKey } from '../../../protocol/ids.ts'
-import { guardOf } from '../../../runtime/security/guard.ts'
-import { newRecord } from '../../../runtime/security/passwords.ts'
+import { createAccessControl } from '../../../runtime/security/access-control.ts'
+import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { NodeTls } from '../../../runtime/security/tls.ts'
-import { CERTIFIED_TREE } from '../../../runtime/security/tree-access.ts'
 import { userToJson } from '../../../runtime/security/user-znode.ts'
+import { CERTIFICATE_ZNODE_ACCESS } from '../../../runtime/security/znode-access.ts'
 import { httpGet } from '../../../transport/http-get.ts'
 import type { TlsOptions } from '../../../transport/tls-options.ts'
 import { type Certificate, CertificateAuthority, pemOf } from '../../support/certificates.ts'
@@ -44,7 +44,7 @@ beforeAll(async () => {
   await operator.ensurePath('/catenary/users')
   await operator.create(
     '/catenary/users/ann',
-    userToJson({ grants, record: await newRecord('unused', 4096) }),
+    userToJson({ grants, record: await newPasswordRecord('unused', 4096) }),
   )
 }, 30_000)
 
@@ -59,7 +59,7 @@ const session = (certificate: Certificate) =>
   coordinator({
     servers: `${LOOPBACK}:${cluster.ports.coordinator}`,
     tls: as(certificate),
-    ...CERTIFIED_TREE,
+    ...CERTIFICATE_ZNODE_ACCESS,
   })
 
 async function dial(certificate: Certificate, connectTimeoutMs = 10_000): Promise<Client> {
@@ -93,7 +93,7 @@ test('a member’s does everything, a user’s what he may, and who is no user d
 
 test('the cluster’s tree opens to members alone', async () => {
   const { acl } = await operator.getAcl('/catenary/users/ann')
-  expect(acl).toEqual(CERTIFIED_TREE.acl)
+  expect(acl).toEqual(CERTIFICATE_ZNODE_ACCESS.acl)
   const ann = session(ANN)
   await expect(ann.getChildren('/catenary')).rejects.toMatchObject({ code: 'NO_AUTH' })
   await ann.close()
@@ -142,6 +142,6 @@ test('who is asked for a member’s certificate and has a user’s hears nothing
 
 test('a process whose certificate is not a member’s does not start', () => {
   const tls = new NodeTls(files(ANN), silent)
-  expect(() => guardOf({ secret: null, tls, logger: silent })).toThrow(/must have OU=member/)
+  expect(() => createAccessControl({ secret: null, tls, logger: silent })).toThrow(/must have OU=member/)
   tls.close()
 })

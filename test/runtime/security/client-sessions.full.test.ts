@@ -17,8 +17,8 @@ import type { Transport } from '../../../protocol/transport.ts'
 import { openRedisListener } from '../../../redis/listener/node-listener.ts'
 import { LocalStore } from '../../../redis/routing/local-store.ts'
 import { ProxyStore } from '../../../redis/routing/proxy-store.ts'
-import { linkProof, memberCredentials } from '../../../runtime/security/link-proof.ts'
-import { newRecord } from '../../../runtime/security/passwords.ts'
+import { createLinkAuthentication, memberCredentials } from '../../../runtime/security/link-authentication.ts'
+import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
 import { openClientTransport } from '../../../transport/open-client.ts'
 import { startNatsServer } from '../../support/nats-server.ts'
@@ -35,7 +35,7 @@ const people = new Map<string, Principal>()
 let solo: SoloServer
 const closing: (() => unknown)[] = []
 beforeAll(async () => {
-  const record = await newRecord(password)
+  const record = await newPasswordRecord(password)
   const who = { ann: ['write:ann/'], mallory: ['write:mallory/'], reader: ['read:'] }
   for (const [name, grants] of Object.entries(who)) welcome(name, '1', ...grants)
   const find = (name: string) => {
@@ -43,7 +43,7 @@ beforeAll(async () => {
     return principal === undefined ? null : { ...record, principal }
   }
   solo = await startSoloServer({
-    native: { cluster, proof: linkProof(secret, { find }), onProtocolError: () => {} },
+    native: { cluster, proof: createLinkAuthentication(secret, { find }), onProtocolError: () => {} },
   })
 })
 afterAll(async () => {

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { MEMBER, type Principal } from '../../../protocol/access.ts'
+import { CLUSTER_PRINCIPAL, type Principal } from '../../../protocol/access.ts'
 import { type HttpListener, openHttpListener } from '../../../runtime/http/listener.ts'
-import type { Claim } from '../../../runtime/security/logins.ts'
+import type { LoginAttempt } from '../../../runtime/security/logins.ts'
 import { basicAuthorization, memberAuthorization } from '../../../transport/basic-authorization.ts'
 
 const ANN: Principal = { name: 'ann', member: false, grants: [] }
-const asked: Claim[] = []
+const asked: LoginAttempt[] = []
 let listener: HttpListener
 
 beforeAll(async () => {
@@ -21,7 +21,8 @@ beforeAll(async () => {
       check: async (claim) => {
         asked.push(claim)
         if (claim.password === 'many') return 'busy'
-        if (claim.name === MEMBER.name) return claim.password === 'derived' ? MEMBER : 'refused'
+        if (claim.name === CLUSTER_PRINCIPAL.name)
+          return claim.password === 'derived' ? CLUSTER_PRINCIPAL : 'refused'
         return claim.password === 'ge:heim ü' ? ANN : 'refused'
       },
     },

@@ -1,8 +1,8 @@
 import { beforeAll, describe, expect, test } from 'vitest'
-import { MEMBER, type Principal } from '../../../protocol/access.ts'
+import { CLUSTER_PRINCIPAL, type Principal } from '../../../protocol/access.ts'
 import type { ScramRecord } from '../../../protocol/scram.ts'
-import { Logins } from '../../../runtime/security/logins.ts'
-import { newRecord } from '../../../runtime/security/passwords.ts'
+import { LoginChecker } from '../../../runtime/security/logins.ts'
+import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 
 const ANN: Principal = { name: 'ann', member: false, grants: [] }
 const REFUSAL_MS = 50
@@ -22,12 +22,12 @@ const users = {
     return name === 'ann' ? { ...record, principal: ANN } : null
   },
 }
-const newLogins = () => new Logins({ users, memberPassword: 'derived', logger, refusalMs: REFUSAL_MS })
+const newLogins = () => new LoginChecker({ users, memberPassword: 'derived', logger, refusalMs: REFUSAL_MS })
 const claim = (name: string, password: string, remote = '10.0.0.1') =>
   ({ name, password, remote, listener: 'redis' }) as const
 
 beforeAll(async () => {
-  record = await newRecord('right', 4096)
+  record = await newPasswordRecord('right', 4096)
 })
 
 describe('logins in plain words', () => {
@@ -49,7 +49,7 @@ describe('logins in plain words', () => {
   })
 
   test('processes of the cluster say what comes from the secret', async () => {
-    expect(await newLogins().check(claim('member', 'derived'))).toBe(MEMBER)
+    expect(await newLogins().check(claim('member', 'derived'))).toBe(CLUSTER_PRINCIPAL)
   })
 
   test('who waits keeps nobody waiting, and an address that tries too many is not heard', async () => {
@@ -96,7 +96,7 @@ describe('logins in plain words', () => {
   })
 
   test('before the users are known nobody is refused by mistake', async () => {
-    const logins = new Logins({
+    const logins = new LoginChecker({
       users: { ...users, isComplete: () => false },
       memberPassword: 'derived',
       logger,
@@ -116,7 +116,7 @@ describe('logins in plain words', () => {
 
   test('a user who is replaced meanwhile is not let in', async () => {
     let principal: Principal = ANN
-    const logins = new Logins({
+    const logins = new LoginChecker({
       users: { find: () => ({ ...record, principal }) },
       memberPassword: 'derived',
       logger,

@@ -11,18 +11,18 @@ import { inspect, promisify } from 'node:util'
 import { Redis } from 'ioredis'
 import { pino } from 'pino'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { lookAtAll } from '../../../cli/health/look.ts'
-import { targetOf } from '../../../cli/target/target.ts'
+import { collectHealthFindings } from '../../../cli/health/collect-findings.ts'
+import { resolveClusterTarget } from '../../../cli/target/target.ts'
 import { connect } from '../../../client/connect.ts'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { type DevStore, startDevStore } from '../../../launcher/dev-store.ts'
 import { LOOPBACK } from '../../../launcher/forwarder.ts'
 import { asKey } from '../../../protocol/ids.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
-import { newRecord } from '../../../runtime/security/passwords.ts'
+import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { type ClusterSecret, readSecretFile } from '../../../runtime/security/secret.ts'
-import { treeAccess } from '../../../runtime/security/tree-access.ts'
 import { userToJson } from '../../../runtime/security/user-znode.ts'
+import { deriveZnodeAccess } from '../../../runtime/security/znode-access.ts'
 import { memberAuthorization } from '../../../transport/basic-authorization.ts'
 import { httpGet } from '../../../transport/http-get.ts'
 import type { TlsOptions } from '../../../transport/tls-options.ts'
@@ -61,10 +61,10 @@ beforeAll(async () => {
     logger,
   })
   ports = cluster.ports
-  operator = coordinator({ servers: `${LOOPBACK}:${ports.coordinator}`, tls, ...treeAccess(secret) })
+  operator = coordinator({ servers: `${LOOPBACK}:${ports.coordinator}`, tls, ...deriveZnodeAccess(secret) })
   const json = userToJson({
     grants: [{ role: 'admin', prefix: asKey('') }],
-    record: await newRecord(PASSWORD),
+    record: await newPasswordRecord(PASSWORD),
   })
   await operator.ensurePath('/catenary/users')
   await operator.create('/catenary/users/ann', json)
@@ -164,7 +164,7 @@ test('catenary health sees every process, and how long its certificate lasts', a
     'tls-cert': member.cert,
     'tls-key': member.key,
   }
-  const { certificates, coordinators } = await lookAtAll(targetOf(args))
+  const { certificates, coordinators } = await collectHealthFindings(resolveClusterTarget(args))
   expect(coordinators).toMatchObject([{ serves: true, version: packageVersion() }])
   expect([...certificates.keys()]).toEqual([`coordinator ${LOOPBACK}:${ports.coordinator}`, 'n1'])
   for (const days of certificates.values()) expect(days).toBeGreaterThanOrEqual(0)

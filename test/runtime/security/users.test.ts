@@ -1,16 +1,16 @@
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
-import { mayOver, ownerOf, type Principal } from '../../../protocol/access.ts'
+import { hasRoleOnPrefix, type Principal, sessionOwnerName } from '../../../protocol/access.ts'
 import { asKey } from '../../../protocol/ids.ts'
-import { isPasswordOf, newRecord } from '../../../runtime/security/passwords.ts'
-import { problemOfName, userFromJson, userToJson } from '../../../runtime/security/user-znode.ts'
+import { newPasswordRecord, verifyPassword } from '../../../runtime/security/passwords.ts'
+import { userFromJson, userToJson, whyInvalidUserName } from '../../../runtime/security/user-znode.ts'
 import { Users } from '../../../runtime/security/users.ts'
 
 const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
 const FEW = 4096
 
 const json = async (password: string, ...grants: string[]) => {
-  const { salt, iterations, storedKey, serverKey } = await newRecord(password, FEW)
+  const { salt, iterations, storedKey, serverKey } = await newPasswordRecord(password, FEW)
   const base64 = (bytes: Uint8Array) => Buffer.from(bytes).toString('base64')
   return JSON.stringify({
     grants,
@@ -23,14 +23,14 @@ const json = async (password: string, ...grants: string[]) => {
 
 describe('what is kept of a password', () => {
   test('is a record of SCRAM-SHA-256, as RFC 5802 §3 makes it', async () => {
-    const record = await newRecord('pencil', FEW)
+    const record = await newPasswordRecord('pencil', FEW)
     const salted = pbkdf2Sync('pencil', record.salt, FEW, 32, 'sha256')
     const hmac = (text: string) => createHmac('sha256', salted).update(text).digest()
     expect(Buffer.from(record.serverKey)).toEqual(hmac('Server Key'))
     expect(Buffer.from(record.storedKey)).toEqual(createHash('sha256').update(hmac('Client Key')).digest())
-    expect(await isPasswordOf(record, 'pencil')).toBe(true)
-    expect(await isPasswordOf(record, 'Pencil')).toBe(false)
-    expect(record.salt).not.toEqual((await newRecord('pencil', FEW)).salt)
+    expect(await verifyPassword(record, 'pencil')).toBe(true)
+    expect(await verifyPassword(record, 'Pencil')).toBe(false)
+    expect(record.salt).not.toEqual((await newPasswordRecord('pencil', FEW)).salt)
   })
 
   test('a znode says what was written into it', async () => {
@@ -62,10 +62,10 @@ describe('what is kept of a password', () => {
       )
     for (const text of ['', 'null', '[]', '7', '{', '{}', '"ann"', '\0'])
       expect(userFromJson(text)).toBe(null)
-    expect(problemOfName('member')).toMatch(/servers/)
+    expect(whyInvalidUserName('member')).toMatch(/servers/)
     for (const name of ['', '..', 'a/b', 'a b', '-a', 'ä', 'x'.repeat(65)])
-      expect(problemOfName(name)).not.toBe(null)
-    for (const name of ['ann', 'default', 'a.b@c-d_1']) expect(problemOfName(name)).toBe(null)
+      expect(whyInvalidUserName(name)).not.toBe(null)
+    for (const name of ['ann', 'default', 'a.b@c-d_1']) expect(whyInvalidUserName(name)).toBe(null)
   })
 })
 
@@ -77,7 +77,7 @@ describe('users change in the hands of who holds them', () => {
     const first = await json('one', 'read:a/')
     users.learn('ann', first)
     const ann = users.find('ann')?.principal as Principal
-    const may = (role: 'read' | 'write') => mayOver(ann, role, asKey('a/1'))
+    const may = (role: 'read' | 'write') => hasRoleOnPrefix(ann, role, asKey('a/1'))
     expect([may('read'), may('write')]).toEqual([true, false])
     users.learn('ann', JSON.stringify({ ...JSON.parse(first), grants: ['write:a/'] }))
     expect(users.find('ann')?.principal).toBe(ann)
@@ -97,7 +97,7 @@ describe('users change in the hands of who holds them', () => {
     const ownerAfter = (...learnt: string[]) => {
       const users = new Users(silent)
       for (const text of learnt) users.learn('ann', text)
-      return ownerOf(users.find('ann')?.principal as Principal)
+      return sessionOwnerName(users.find('ann')?.principal as Principal)
     }
     const owner = ownerAfter(first)
     expect(ownerAfter(JSON.stringify({ ...JSON.parse(first), grants: ['write:a/'] }))).toBe(owner)

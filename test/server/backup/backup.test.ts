@@ -8,22 +8,27 @@ import { join } from 'node:path'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { readBackup, targetOf } from '../../../cli/backup/backup-file.ts'
+import { readBackup, resolveBackupPath } from '../../../cli/backup/backup-file.ts'
+import { LegacyBackupItemConverter } from '../../../cli/backup/legacy-item-converter.ts'
 import { restoreBackup } from '../../../cli/backup/restore-backup.ts'
-import { SavedParts } from '../../../cli/backup/saved-parts.ts'
 import { takeBackup } from '../../../cli/backup/take-backup.ts'
-import type { ClusterTree } from '../../../cli/cluster/cluster-tree.ts'
+import type { ClusterMetadata } from '../../../cli/cluster/cluster-tree.ts'
 import { Client } from '../../../client/client.ts'
 import { connect } from '../../../client/index.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import { MEMBERS, partsOf, TRIMS, tombstoneOf } from '../../../protocol/collections.ts'
+import {
+  MEMBER_KEY_LETTERS,
+  partKeyPrefix,
+  TRIM_KEYS_START,
+  tombstoneKey,
+} from '../../../protocol/collections.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId } from '../../../protocol/ids.ts'
-import { evenSlotRanges, slotOf } from '../../../protocol/slots.ts'
+import { evenSlotRanges, slotOfKey } from '../../../protocol/slots.ts'
 import { type HttpListener, openHttpListener } from '../../../runtime/http/listener.ts'
 import { openDataDirectory } from '../../../runtime/storage/data-directory.ts'
 import { backupRoute } from '../../../server/backup/backup-listener.ts'
-import { decodeItems, memberNameIn } from '../../../server/backup/format.ts'
-import { savedItems } from '../../../server/backup/saved-items.ts'
+import { decodeItemBlock, memberNameOfItem } from '../../../server/backup/format.ts'
+import { itemsToBackUp } from '../../../server/backup/saved-items.ts'
 import type { DataServer } from '../../../server/data-server.ts'
 import { openDataServer } from '../../../server/process/open-data-server.ts'
 import { runProgram } from '../../support/program-host.ts'
@@ -39,7 +44,7 @@ interface Running {
   readonly server: DataServer
   readonly http: HttpListener
   readonly client: Client
-  readonly tree: ClusterTree
+  readonly tree: ClusterMetadata
   close(): Promise<void>
 }
 
@@ -106,7 +111,7 @@ async function start(name: string, clusterId: string, chains = 2): Promise<Runni
     servers: new Map([['n1', registration]]),
     drains: [],
     notes: [],
-  } as unknown as ClusterTree
+  } as unknown as ClusterMetadata
   const close = async () => {
     await client.close()
     await http.close()
@@ -131,7 +136,7 @@ afterAll(async () => {
 
 /** For each chain, a Redis hash tag that places a key on that chain. */
 const TAGS = [0, 1].map((chain) => {
-  for (let n = 0; ; n++) if (Math.floor(slotOf(`t${n}` as never) / 8192) === chain) return `t${n}`
+  for (let n = 0; ; n++) if (Math.floor(slotOfKey(`t${n}` as never) / 8192) === chain) return `t${n}`
 })
 const account = (tag: string, i: number) => `{${tag}}/${String(i).padStart(4, '0')}`
 
@@ -173,7 +178,7 @@ async function itemsOf(file: string) {
   const summary = await readBackup(file, {
     onBlock: async ({ type, payload }) => {
       if (type !== 'items') return
-      for (const { key, value, expiresAtWallMs, version } of decodeItems(payload))
+      for (const { key, value, expiresAtWallMs, version } of decodeItemBlock(payload))
         items.set(key, { text: Buffer.from(value).toString('latin1'), expiresAtWallMs, version })
     },
   })
@@ -230,13 +235,13 @@ describe('a backup', () => {
     expect(readFileSync(file, 'utf8')).toBe('mine')
 
     const [chain] = from.tree.chains
-    const lost = { ...from.tree, chains: [{ ...chain, chain: 'c7' }] } as ClusterTree
+    const lost = { ...from.tree, chains: [{ ...chain, chain: 'c7' }] } as ClusterMetadata
     const before = readdirSync(path)
     await expect(takeBackup(join(path, 'lost'), async () => lost)).rejects.toThrow(
       /no replica of the chain "c7"/,
     )
     expect(readdirSync(path)).toEqual(before)
-    expect(targetOf(path, new Date('2030-01-31T12:00:00.123Z'))).toBe(
+    expect(resolveBackupPath(path, new Date('2030-01-31T12:00:00.123Z'))).toBe(
       join(path, 'catenary-20300131T120000Z.backup'),
     )
   })
@@ -259,7 +264,7 @@ describe('a backup', () => {
         ['n1', n1],
         ['n2', { ...n1, httpPort: (breaks.address() as AddressInfo).port }],
       ]),
-    } as unknown as ClusterTree
+    } as unknown as ClusterMetadata
     const file = join(path, 'second-try.backup')
     const troubles: string[] = []
     const { end } = await takeBackup(file, async () => tree, {
@@ -426,14 +431,15 @@ test.each(['list', 'zset'] as const)(
         {},
       )
       // The background work takes several iterations, so this loop cannot miss its record.
-      while (store.scan({ prefix: TRIMS, after: null, limit: 1 }).length === 0) await nextIteration()
+      while (store.scan({ prefix: TRIM_KEYS_START, after: null, limit: 1 }).length === 0)
+        await nextIteration()
       const snapshot = store.openSnapshot()
       if (snapshot === null) throw new Error('c0 has no snapshot')
       await trimmed
 
       const saved: string[] = []
-      for (const item of savedItems(snapshot, evenSlotRanges(1))) {
-        const name = item && memberNameIn(item)
+      for (const item of itemsToBackUp(snapshot, evenSlotRanges(1))) {
+        const name = item && memberNameOfItem(item)
         if (item === null || name === null) continue
         saved.push(type === 'list' ? Buffer.from(item.value).toString() : name)
         if (saved.length === 10) await add(names.slice(0, 500))
@@ -456,9 +462,10 @@ test('an old backup brings back no fields that a deleted hash of the same key ha
     version,
     expiresAtWallMs: asMillis(expiresAtWallMs),
   })
-  const field = (born: number, name: string) => item(`${partsOf(key, asSeq(born))}${MEMBERS.hash}1234${name}`)
-  const hashes = new SavedParts()
-  const records = [item(tombstoneOf(key, asSeq(3))), field(3, 'old'), field(7, 'a'), field(7, 'b')].flatMap(
+  const field = (born: number, name: string) =>
+    item(`${partKeyPrefix(key, asSeq(born))}${MEMBER_KEY_LETTERS.hash}1234${name}`)
+  const hashes = new LegacyBackupItemConverter()
+  const records = [item(tombstoneKey(key, asSeq(3))), field(3, 'old'), field(7, 'a'), field(7, 'b')].flatMap(
     (each) => hashes.take(each),
   )
   expect([...records, ...hashes.end()]).toEqual([

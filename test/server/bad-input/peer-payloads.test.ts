@@ -1,8 +1,11 @@
 /** Tests small payloads that would make the msgpack decoder use far too much time or memory. */
 import { Packr } from 'msgpackr'
 import { describe, expect, test } from 'vitest'
-import { checkShape } from '../../../coordinator/process/msgpack-shape.ts'
-import { decodePayload, encodePayload } from '../../../coordinator/process/peer-messages.ts'
+import { checkMsgpackShape } from '../../../coordinator/process/msgpack-shape.ts'
+import {
+  decodeCoordinatorPayload,
+  encodeCoordinatorPayload,
+} from '../../../coordinator/process/peer-messages.ts'
 import { FrameError } from '../../../protocol/frame.ts'
 
 const bytes = (...parts: readonly (number | readonly number[])[]) => Uint8Array.from(parts.flat())
@@ -26,8 +29,8 @@ describe('a payload of a peer that is refused before it is unpacked', () => {
     ['nothing', bytes(), /cut short/],
     ['two payloads', bytes(0x91, 0xa0, 0x91, 0xa0), /after its end/],
   ])('%s', (_, payload, sense) => {
-    expect(() => decodePayload(payload)).toThrow(FrameError)
-    expect(() => decodePayload(payload)).toThrow(sense)
+    expect(() => decodeCoordinatorPayload(payload)).toThrow(FrameError)
+    expect(() => decodeCoordinatorPayload(payload)).toThrow(sense)
   })
 })
 
@@ -51,7 +54,7 @@ test('every kind of value that coordinators send passes', () => {
   const binaries = [0, 1, 300, 70_000].map((length) => new Uint8Array(length))
   const values = [null, true, false, ...numbers, ...texts, ...binaries]
   for (const value of [...values, values, [[values], [], [[]]], Array.from({ length: 70_000 }, () => 1)])
-    expect(() => checkShape(packr.pack([value]))).not.toThrow()
-  const said = encodePayload('', [[102, new Uint8Array(16)]])
-  expect(decodePayload(said).messages).toEqual([{ type: 'heard', sessions: [0n, 0n] }])
+    expect(() => checkMsgpackShape(packr.pack([value]))).not.toThrow()
+  const said = encodeCoordinatorPayload('', [[102, new Uint8Array(16)]])
+  expect(decodeCoordinatorPayload(said).messages).toEqual([{ type: 'heard', sessions: [0n, 0n] }])
 })

@@ -1,18 +1,18 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { BatchShare } from '../../../server/storage/lmdb/batch-share.ts'
+import { BatchMemoryQuota } from '../../../server/storage/lmdb/batch-memory-quota.ts'
 
 const STEP = 1 / 1024
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
 afterEach(() => void vi.useRealTimers())
 
-function sharesOf(count: number): BatchShare[] {
-  const all = new Set<BatchShare>()
-  return Array.from({ length: count }, () => new BatchShare(all))
+function sharesOf(count: number): BatchMemoryQuota[] {
+  const all = new Set<BatchMemoryQuota>()
+  return Array.from({ length: count }, () => new BatchMemoryQuota(all))
 }
 
 /** Lets these stores write equally fast. @returns the sizes of the batches that they complete. */
-function batchesOf(busy: readonly BatchShare[], count: number): number[] {
+function batchesOf(busy: readonly BatchMemoryQuota[], count: number): number[] {
   const stores = busy.map((share) => ({ share, size: 0 }))
   const batches: number[] = []
   while (batches.length < count)

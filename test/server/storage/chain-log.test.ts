@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { LogRecord } from '../../../chain/events.ts'
 import { asChainId, asEpoch, asSeq, type ChainId } from '../../../protocol/ids.ts'
-import type { ServerWal, StoredRecord } from '../../../server/ports.ts'
+import type { ServerWal, StoredRecord } from '../../../server/environment.ts'
 import { ChainLog } from '../../../server/storage/chain-log.ts'
 
 /** A log in memory that records up to where it was truncated. */

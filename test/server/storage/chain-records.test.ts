@@ -10,9 +10,9 @@ import type { LogRecord } from '../../../chain/events.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
 import { openWal } from '../../../runtime/storage/wal/wal.ts'
-import type { CopyMark } from '../../../server/ports.ts'
+import type { LogCopyMarker } from '../../../server/environment.ts'
 import { ChainLog } from '../../../server/storage/chain-log.ts'
-import { recordWriter, storedRecords } from '../../../server/storage/chain-records.ts'
+import { decodeWalRecord, recordWriter } from '../../../server/storage/chain-records.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-chain-records-'))
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
@@ -57,8 +57,8 @@ describe('records', () => {
     await wal.close()
 
     const again = open()
-    const stored = again.records.flatMap((record) => [...storedRecords(record)])
-    const shown = (chain: string, record: LogRecord | CopyMark) =>
+    const stored = again.records.flatMap((record) => [...decodeWalRecord(record)])
+    const shown = (chain: string, record: LogRecord | LogCopyMarker) =>
       record.type === 'entry'
         ? [chain, record.entry.seq, record.entry.writes[0]?.key, record.entry.writes[0]?.value?.length]
         : [chain, record]

@@ -1,13 +1,13 @@
 import type {
   CleanStore,
-  Due,
+  ExpiringKey,
   SessionRecord,
   SessionResults,
-  SessionUse,
+  SessionUsage,
   StoredItem,
   StoreMeta,
 } from '../../../chain/store/clean-store.ts'
-import type { Versioned } from '../../../protocol/commands.ts'
+import type { VersionedValue } from '../../../protocol/commands.ts'
 import { type Entry, resultBytes } from '../../../protocol/entry.ts'
 import {
   asSessionId,
@@ -32,7 +32,7 @@ export class StoreModel implements CleanStore {
     return this.#items.toSorted((a, b) => (a.key < b.key ? -1 : 1))
   }
 
-  get(key: Key): Versioned | null {
+  get(key: Key): VersionedValue | null {
     const found = this.#items.find((item) => item.key === key)
     if (found === undefined) return null
     const { value, version, expiresAtWallMs } = found
@@ -87,7 +87,7 @@ export class StoreModel implements CleanStore {
     this.meta = { ...this.meta, ...meta }
   }
 
-  expired(wallMs: Millis, limit: number, from?: Due): Due[] {
+  expired(wallMs: Millis, limit: number, from?: ExpiringKey): ExpiringKey[] {
     return this.items()
       .map(({ key, expiresAtWallMs: at }) => ({ key, at }))
       .filter(({ at }) => at > 0 && at <= wallMs)
@@ -130,7 +130,7 @@ export class StoreModel implements CleanStore {
     return this.#sessions.length
   }
 
-  sessionUse(owner?: string): SessionUse {
+  sessionUse(owner?: string): SessionUsage {
     const used = this.#sessions.filter((record) => owner === undefined || record.owner === owner)
     const results = used.flatMap(({ origins }) => origins.map(({ origin }) => origin.result))
     return { count: used.length, bytes: results.reduce((sum, result) => sum + 200 + resultBytes(result), 0) }

@@ -1,15 +1,15 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { check } from '../../../sim/checker/check.ts'
-import { Dependence } from '../../../sim/checker/explain/dependence.ts'
-import { factsOf } from '../../../sim/checker/explain/facts.ts'
+import { checkLinearizability } from '../../../sim/checker/check.ts'
+import { WriteDependencies } from '../../../sim/checker/explain/dependence.ts'
+import { extractOperationFacts } from '../../../sim/checker/explain/facts.ts'
 import type { KvInput, KvOutput, Operation } from '../../../sim/checker/operations.ts'
 import { isLinearizable } from './brute-force.ts'
 import { type Call, callsOf, record } from './workload.ts'
 
 const twist = fc.option(fc.nat(20), { nil: null })
 const examine = (operations: readonly Operation[], partition: boolean) =>
-  check(operations, { model: 'transactions', partition }).conclusion
+  checkLinearizability(operations, { model: 'transactions', partition }).conclusion
 
 /**
  * Removes the calls that have a condition on a key's version. Such a condition cannot be checked in a history
@@ -98,7 +98,7 @@ describe('explanations', () => {
         fc.array(fc.nat(8), { minLength: 1, maxLength: 3 }),
         (calls, isVersioned, seeds) => {
           const operations = record(isVersioned ? calls : withoutVersions(calls), { isVersioned })
-          const dependence = new Dependence(operations.map(factsOf))
+          const dependence = new WriteDependencies(operations.map(extractOperationFacts))
           const dropped = dependence.closure(seeds, () => true)
           const rest = operations.filter((_, i) => !dropped.has(i))
           expect(examine(rest, true)).toBe('linearizable')
@@ -113,7 +113,7 @@ describe('explanations', () => {
     fc.assert(
       fc.property(callsOf({ severalKeys: false, maxLength: 12 }), fc.nat(20), (calls, changed) => {
         const operations = record(withoutVersions(calls), { isVersioned: false, twist: changed })
-        for (const part of check(operations, { model: 'key-value' }).parts) {
+        for (const part of checkLinearizability(operations, { model: 'key-value' }).parts) {
           if (part.conclusion !== 'not-linearizable') continue
           seen++
           const smallest = (part.smallest ?? []) as readonly Operation<KvInput, KvOutput>[]

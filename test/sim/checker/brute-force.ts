@@ -1,4 +1,10 @@
-import type { KvExpect, KvInput, KvOutput, KvVersioned, Operation } from '../../../sim/checker/operations.ts'
+import type {
+  KvInput,
+  KvOutput,
+  KvVersionedValue,
+  KvWriteCondition,
+  Operation,
+} from '../../../sim/checker/operations.ts'
 
 /** One possible state of the store. If no client has seen a key's version, the version is a guess. */
 type Store = ReadonlyMap<string, { readonly value: string | null; readonly version: number }>
@@ -56,20 +62,20 @@ function run(
   const answer = (output ?? {}) as {
     version?: number
     number?: number
-    found?: KvVersioned | null
+    found?: KvVersionedValue | null
     matched?: boolean
-    current?: KvVersioned | null
-    values?: readonly (KvVersioned | null)[]
+    current?: KvVersionedValue | null
+    values?: readonly (KvVersionedValue | null)[]
     applied?: boolean
-    reads?: readonly (KvVersioned | null)[]
+    reads?: readonly (KvVersionedValue | null)[]
   }
   const isOpen = output === null
   const version = answer.version ?? guess
-  const shows = (key: string, shown: KvVersioned | null) =>
+  const shows = (key: string, shown: KvVersionedValue | null) =>
     shown === null
       ? at(key).value === null
       : at(key).value === shown.value && (shown.version === undefined || at(key).version === shown.version)
-  const meets = (key: string, expect: KvExpect) =>
+  const meets = (key: string, expect: KvWriteCondition) =>
     'version' in expect
       ? at(key).value !== null && at(key).version === expect.version
       : at(key).value === expect.value

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { check } from '../../../sim/checker/check.ts'
+import { checkLinearizability } from '../../../sim/checker/check.ts'
 import { HistoryError } from '../../../sim/checker/formats/history.ts'
 import { readHistory } from '../../../sim/checker/formats/read-history.ts'
 
@@ -161,7 +161,7 @@ describe('Jepsen’s logs', () => {
   test('a cas may fail although the register has the value that it expects', () => {
     const text = jepsen('0 :invoke :write 1', '0 :ok :write 1', '0 :invoke :cas [1 2]', '0 :fail :cas [1 2]')
     const { operations, model, initial } = readHistory(text)
-    expect(check(operations, { model, initial }).conclusion).toBe('linearizable')
+    expect(checkLinearizability(operations, { model, initial }).conclusion).toBe('linearizable')
   })
 
   test.each([

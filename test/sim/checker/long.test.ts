@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { check } from '../../../sim/checker/check.ts'
+import { checkLinearizability } from '../../../sim/checker/check.ts'
 import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
 import { historyOf, op } from './histories.ts'
 
@@ -49,7 +49,7 @@ test.each([
   ['right', null, 'linearizable'],
   ['wrong at the end', 4900, 'not-linearizable'],
 ] as const)('5,000 operations of ten clients on one key: %s', (_, wrongAt, expected) => {
-  const { conclusion, parts } = check(longHistory(5000, wrongAt), { model: 'key-value' })
+  const { conclusion, parts } = checkLinearizability(longHistory(5000, wrongAt), { model: 'key-value' })
   expect(conclusion).toBe(expected)
   if (wrongAt !== null) expect(parts[0]?.smallest?.length).toBeLessThan(10)
 })

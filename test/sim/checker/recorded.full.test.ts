@@ -6,7 +6,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { check } from '../../../sim/checker/check.ts'
+import { checkLinearizability } from '../../../sim/checker/check.ts'
 import { readHistory } from '../../../sim/checker/formats/read-history.ts'
 
 const FOLDER = process.env['CATENARY_TEST_HISTORIES'] ?? ''
@@ -17,7 +17,7 @@ const filesIn = (folder: string) =>
 
 function examine(path: string, options: { partition?: boolean } = {}) {
   const { operations, model, initial } = readHistory(readFileSync(join(FOLDER, path), 'utf8'))
-  return check(operations, { model, initial, ...options }).conclusion
+  return checkLinearizability(operations, { model, initial, ...options }).conclusion
 }
 
 describe.skipIf(FOLDER === '')('recorded by Jepsen: one register of etcd', () => {

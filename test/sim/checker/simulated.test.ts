@@ -1,18 +1,19 @@
 /** Checks the checker on a history that the simulator has recorded. */
 import { beforeAll, expect, test } from 'vitest'
-import { check } from '../../../sim/checker/check.ts'
+import { checkLinearizability } from '../../../sim/checker/check.ts'
 import type { KvInput, KvOutput, Operation } from '../../../sim/checker/operations.ts'
-import { operationsOf } from '../../../sim/client/history.ts'
+import { eventsToOperations } from '../../../sim/client/history.ts'
 import { simulate } from '../../../sim/simulate.ts'
 
 let history: readonly Operation<KvInput, KvOutput>[]
 
 beforeAll(async () => {
   const run = await simulate({ seed: 1, faultSeconds: 5, faults: ['crash'], redis: false })
-  history = operationsOf(run.history) as typeof history
+  history = eventsToOperations(run.history) as typeof history
 })
 
-const verdictOn = (operations: typeof history) => check(operations, { model: 'transactions' }).conclusion
+const verdictOn = (operations: typeof history) =>
+  checkLinearizability(operations, { model: 'transactions' }).conclusion
 
 test('the history of a cluster with crashes is linearizable', () => {
   expect(history.length).toBeGreaterThan(100)

@@ -1,5 +1,11 @@
 import fc from 'fast-check'
-import type { KvExpect, KvInput, KvOutput, KvVersioned, Operation } from '../../../sim/checker/operations.ts'
+import type {
+  KvInput,
+  KvOutput,
+  KvVersionedValue,
+  KvWriteCondition,
+  Operation,
+} from '../../../sim/checker/operations.ts'
 
 type KvOperation = Operation<KvInput, KvOutput>
 
@@ -17,7 +23,7 @@ export interface Call {
 
 const key = fc.constantFrom('x', 'y')
 const value = fc.constantFrom('1', '2', '3')
-const expectation: fc.Arbitrary<KvExpect> = fc.oneof(
+const expectation: fc.Arbitrary<KvWriteCondition> = fc.oneof(
   fc.record({ value: fc.option(value, { nil: null }) }),
   fc.record({ version: fc.integer({ min: 1, max: 6 }) }),
 )
@@ -170,13 +176,13 @@ class CorrectStore {
     }
   }
 
-  #show(of: string): KvVersioned | null {
+  #show(of: string): KvVersionedValue | null {
     const found = this.#values.get(of)
     if (found === undefined) return null
     return this.#isVersioned ? { ...found } : { value: found.value }
   }
 
-  #meets(of: string, expect: KvExpect): boolean {
+  #meets(of: string, expect: KvWriteCondition): boolean {
     const found = this.#values.get(of)
     if ('version' in expect)
       return found !== undefined && this.#isVersioned && found.version === expect.version

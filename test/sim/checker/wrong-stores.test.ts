@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { check } from '../../../sim/checker/check.ts'
-import type { KvInput, KvOutput, KvVersioned, Operation } from '../../../sim/checker/operations.ts'
+import { checkLinearizability } from '../../../sim/checker/check.ts'
+import type { KvInput, KvOutput, KvVersionedValue, Operation } from '../../../sim/checker/operations.ts'
 import { historyOf, op } from './histories.ts'
 import { callsOf, record } from './workload.ts'
 
@@ -18,7 +18,7 @@ interface WrongStore {
 /** Builders of answers, with or without versions. */
 interface Tell {
   readonly found: (value: string, version: number) => KvOutput
-  readonly shown: (value: string, version: number) => KvVersioned
+  readonly shown: (value: string, version: number) => KvVersionedValue
   readonly done: (version: number) => KvOutput
 }
 
@@ -169,7 +169,7 @@ describe.each([
   ['without versions', PLAIN, false],
 ] as const)('wrong stores, %s', (_, tell, isVersioned) => {
   test.each(WRONG)('$mistake', ({ story, says }) => {
-    const alone = check(historyOf(story(tell)), { model: 'transactions' })
+    const alone = checkLinearizability(historyOf(story(tell)), { model: 'transactions' })
     expect(alone.conclusion).toBe('not-linearizable')
     expect(alone.parts.find(({ conclusion }) => conclusion === 'not-linearizable')?.reason).toMatch(says)
     fc.assert(
@@ -179,7 +179,7 @@ describe.each([
           : calls.filter((call) => !JSON.stringify(call).includes('"version"'))
         const others = record(usable, { isVersioned })
         const operations = amid(story(tell), others, at, stretch)
-        const verdict = check(operations, { model: 'transactions', partition })
+        const verdict = checkLinearizability(operations, { model: 'transactions', partition })
         expect(verdict.conclusion).toBe('not-linearizable')
         const wrong = verdict.parts.find(({ conclusion }) => conclusion === 'not-linearizable')
         expect(wrong?.smallest?.length).toBeLessThanOrEqual(story(tell).length)
@@ -197,7 +197,7 @@ describe('right stores with operations that stay open for long', () => {
           ({ input }) => isVersioned || !JSON.stringify(input).includes('"version"'),
         )
         const operations = record(usable, { isVersioned })
-        expect(check(operations, { model: 'transactions' }).conclusion).toBe('linearizable')
+        expect(checkLinearizability(operations, { model: 'transactions' }).conclusion).toBe('linearizable')
       }),
       { numRuns: 300 },
     )
@@ -211,17 +211,19 @@ describe('right stores with operations that stay open for long', () => {
   ]
 
   test('a write takes effect long after its client gave up', () => {
-    expect(check(historyOf(late), { model: 'key-value' }).conclusion).toBe('linearizable')
+    expect(checkLinearizability(historyOf(late), { model: 'key-value' }).conclusion).toBe('linearizable')
   })
 
   test('the first read that shows its version fixes it', () => {
     const again = op('d', 95, 96, get('k'), { found: { value: 'two', version: 8 } })
-    expect(check(historyOf([...late, again]), { model: 'key-value' }).conclusion).toBe('not-linearizable')
+    expect(checkLinearizability(historyOf([...late, again]), { model: 'key-value' }).conclusion).toBe(
+      'not-linearizable',
+    )
   })
 
   test('its version is newer than that of any write before it', () => {
     const story = [...late.slice(0, 3), op('c', 90, 91, get('k'), { found: { value: 'two', version: 1 } })]
-    expect(check(historyOf(story), { model: 'key-value' }).conclusion).toBe('not-linearizable')
+    expect(checkLinearizability(historyOf(story), { model: 'key-value' }).conclusion).toBe('not-linearizable')
   })
 })
 
@@ -239,7 +241,10 @@ describe('limits', () => {
   test('a key that is wrong is found beside one that would take for ever', () => {
     const [key, wrong] = ['z', { found: { value: 'never written' } }]
     const both = historyOf([...operations, op('s', 0, 1, get(key), wrong)])
-    const { conclusion, parts } = check(both, { model: 'key-value', limits: { configurationsMax: 100_000 } })
+    const { conclusion, parts } = checkLinearizability(both, {
+      model: 'key-value',
+      limits: { configurationsMax: 100_000 },
+    })
     expect(conclusion).toBe('not-linearizable')
     expect(parts.map((part) => part.conclusion)).toEqual(['unknown', 'not-linearizable'])
   })
@@ -254,7 +259,7 @@ describe('limits', () => {
     ]
     const limits = { configurationsMax: 1000 }
     const examine = (last: ReturnType<typeof op>) =>
-      check(historyOf([...appends, ...reset, last]), { model: 'key-value', limits }).conclusion
+      checkLinearizability(historyOf([...appends, ...reset, last]), { model: 'key-value', limits }).conclusion
     expect(examine(op('a', 105, 106, get('k'), { found: { value: 'x' } }))).toBe('linearizable')
   })
 
@@ -263,7 +268,7 @@ describe('limits', () => {
     ['memory', { cacheBytesMax: 100_000 }, /what is remembered/],
     ['time', { expired: () => true }, /time was over/],
   ] as const)('%s: unknown, and why', (_, limits, reason) => {
-    const { conclusion, parts } = check(operations, { model: 'key-value', limits })
+    const { conclusion, parts } = checkLinearizability(operations, { model: 'key-value', limits })
     expect(conclusion).toBe('unknown')
     expect(parts[0]?.reason).toMatch(reason)
     expect(parts[0]?.longestPrefix.length).toBeGreaterThan(0)

@@ -1,8 +1,13 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { check } from '../../../sim/checker/check.ts'
+import { checkLinearizability } from '../../../sim/checker/check.ts'
 import type { Operation, ZnodeInput, ZnodeOutput } from '../../../sim/checker/operations.ts'
-import { agrees, EMPTY_TREE, run, type Tree } from '../../../sim/checker/znodes/tree.ts'
+import {
+  applyZnodeOperation,
+  EMPTY_TREE,
+  type ModelZnodeTree,
+  outcomeMatchesAnswer,
+} from '../../../sim/checker/znodes/tree.ts'
 import { historyOf, op } from './histories.ts'
 
 type Draft = Omit<Operation<ZnodeInput, ZnodeOutput>, 'id'>
@@ -16,7 +21,7 @@ const done = (zxid: number, more: object = {}): ZnodeOutput => ({ zxid, error: n
 const data = (zxid: number, text: string, version: number): ZnodeOutput => done(zxid, { data: text, version })
 const failed = (zxid: number, error: string): ZnodeOutput => ({ zxid, error })
 const examine = (story: readonly Draft[], partition = true) =>
-  check(historyOf(story), { model: 'znodes', partition })
+  checkLinearizability(historyOf(story), { model: 'znodes', partition })
 
 const A1 = op('s1', 0, 1, create('/a', 'one'), done(5, { path: '/a' }))
 const A2 = op('s1', 2, 3, set('/a', 'two'), done(7, { version: 1 }))
@@ -206,7 +211,7 @@ const calls = fc.array(
 test('whatever a right ensemble does, with replicas that lag and answers that get lost', () => {
   fc.assert(
     fc.property(calls, fc.boolean(), (made, partition) => {
-      const trees: Tree[] = [EMPTY_TREE]
+      const trees: ModelZnodeTree[] = [EMPTY_TREE]
       const seen = new Map<string, number>()
       const story = made.map(({ session, input: asked, lag, isOpen, happens }, i): Draft => {
         const isWrite = asked.f === 'create' || asked.f === 'set' || asked.f === 'remove'
@@ -214,7 +219,7 @@ test('whatever a right ensemble does, with replicas that lag and answers that ge
         const newest = trees.length - 1
         if (isLost && !happens) return op(`${session}-${i}`, 2 * i, 0, asked)
         const at = isWrite || asked.f === 'sync' ? newest : Math.max(seen.get(session) ?? 0, newest - lag)
-        const { tree, errors, answer } = run(trees[at] ?? EMPTY_TREE, asked)
+        const { tree, errors, answer } = applyZnodeOperation(trees[at] ?? EMPTY_TREE, asked)
         if (isWrite) trees.push(tree)
         const zxid = isWrite ? newest + 1 : at
         if (isLost) return op(`${session}-${i}`, 2 * i, 0, asked)
@@ -235,5 +240,5 @@ test('whatever a right ensemble does, with replicas that lag and answers that ge
 })
 
 test('an unknown error is believed', () => {
-  expect(agrees(run(EMPTY_TREE, create('/a')), failed(3, 'NO_AUTH'))).toBe(true)
+  expect(outcomeMatchesAnswer(applyZnodeOperation(EMPTY_TREE, create('/a')), failed(3, 'NO_AUTH'))).toBe(true)
 })

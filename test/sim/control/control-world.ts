@@ -2,7 +2,7 @@ import { type ChainConfig, configFromJson } from '../../../protocol/chain-config
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import { asIncarnation, asServerId, type Incarnation } from '../../../protocol/ids.ts'
 import type { MembershipServer } from '../../../server/membership/membership-ports.ts'
-import type { SimSite } from '../../../sim/control/session-platform.ts'
+import type { SimProcessContext } from '../../../sim/control/session-platform.ts'
 import { SimManager } from '../../../sim/control/sim-manager.ts'
 import { SimMembership } from '../../../sim/control/sim-membership.ts'
 import type { SimProcess } from '../../../sim/kernel/process.ts'
@@ -75,7 +75,7 @@ export interface ManagerProcess {
  */
 export class PretendServer implements MembershipServer {
   readonly process: SimProcess
-  readonly #site: SimSite
+  readonly #site: SimProcessContext
   readonly #coordinators: readonly string[]
   readonly id
   readonly clock
@@ -105,7 +105,7 @@ export class PretendServer implements MembershipServer {
   onConfig: (config: ChainConfig) => void = () => {}
   onServer: () => void = () => {}
 
-  constructor(site: SimSite, coordinators: readonly string[]) {
+  constructor(site: SimProcessContext, coordinators: readonly string[]) {
     const { process } = site
     this.process = process
     this.#site = site

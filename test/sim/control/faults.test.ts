@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { configFromJson, memberOf } from '../../../protocol/chain-config.ts'
+import { configFromJson, findMember } from '../../../protocol/chain-config.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { ControlWorld, type ManagerProcess, type PretendServer } from './control-world.ts'
 
@@ -62,7 +62,7 @@ class FaultyWorld extends ControlWorld {
     const config = configFromJson(this.text('/catenary/chains/c0') ?? '')
     if (!hasLease || !isMember || config === null || config.epoch < this.#epoch) return
     this.#epoch = config.epoch
-    expect(memberOf(config, id), id).not.toBeNull()
+    expect(findMember(config, id), id).not.toBeNull()
   }
 
   healEverything(): void {

@@ -2,14 +2,14 @@
 
 import { expect, test } from 'vitest'
 import { SimCluster } from '../../../sim/cluster.ts'
-import { leaderOf } from '../../../sim/faults/targets.ts'
+import { findRaftLeader } from '../../../sim/faults/targets.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 async function started(seed: number, coordinators = 3) {
   const cluster = new SimCluster({ rng: new Rng(seed), shape: { coordinators, clients: 0 } })
   expect(await cluster.begin()).toBe(true)
   await cluster.seconds(0.5)
-  const leader = () => leaderOf(cluster.view) ?? expect.fail('there is no leader')
+  const leader = () => findRaftLeader(cluster.view) ?? expect.fail('there is no leader')
   const managers = () => [...cluster.managers].filter(([, one]) => one.status().leads).map(([name]) => name)
   return { cluster, leader, managers }
 }

@@ -3,10 +3,10 @@
  * servers without data. lease.test.ts runs them, and the mutants of sim/broken/lease-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'
-import { configFromJson, memberOf } from '../../../protocol/chain-config.ts'
+import { configFromJson, findMember } from '../../../protocol/chain-config.ts'
 import { LEASE_MS } from '../../../protocol/leases.ts'
 import { DRIFT_BOUND } from '../../../protocol/timers.ts'
-import { fenceFromJson, fencePath, leasePath, statedMsFromJson } from '../../../runtime/cluster-znodes.ts'
+import { fenceFromJson, fencePath, leaseMsFromJson, leasePath } from '../../../runtime/cluster-znodes.ts'
 import { ControlWorld, type ManagerProcess, type PretendServer } from './control-world.ts'
 
 /** A chain of three, in which the rules of the lease of n1 are checked every millisecond. */
@@ -27,7 +27,7 @@ class Story {
   }
 
   get statedMs(): number {
-    return statedMsFromJson(this.world.text(leasePath('n1')) ?? '')
+    return leaseMsFromJson(this.world.text(leasePath('n1')) ?? '')
   }
 
   readonly isFenced = (): boolean => fenceFromJson(this.world.text(fencePath('n1')) ?? '').isRaised
@@ -36,7 +36,7 @@ class Story {
   /** The incarnation of n1 that the configuration names, or 0. */
   get #memberIncarnation(): number {
     const config = configFromJson(this.world.text('/catenary/chains/c0') ?? '')
-    return (config && memberOf(config, this.n1.id)?.incarnation) ?? 0
+    return (config && findMember(config, this.n1.id)?.incarnation) ?? 0
   }
 
   async setFence(isRaised: boolean): Promise<void> {

@@ -13,14 +13,14 @@
  */
 import { expect } from 'vitest'
 import type { KvInput } from '../../../sim/checker/operations.ts'
-import { operationsOf } from '../../../sim/client/history.ts'
+import { eventsToOperations } from '../../../sim/client/history.ts'
 import { SimCluster } from '../../../sim/cluster.ts'
-import { faultTargetOf } from '../../../sim/cluster-faults.ts'
-import { CALM, type ClusterShape } from '../../../sim/cluster-shape.ts'
+import { createClusterFaultControls } from '../../../sim/cluster-faults.ts'
+import { type ClusterShape, FAULT_FREE_ENVIRONMENT } from '../../../sim/cluster-shape.ts'
 import { Nemesis } from '../../../sim/faults/nemesis.ts'
 import type { Fault } from '../../../sim/faults/plan.ts'
-import { resolve } from '../../../sim/faults/targets.ts'
-import { checkStore, finish } from '../../../sim/finish.ts'
+import { resolveFaultTarget } from '../../../sim/faults/targets.ts'
+import { checkStoreClients, finishSimulation } from '../../../sim/finish.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { Trace, type TraceReader } from '../../../sim/kernel/trace.ts'
 
@@ -69,8 +69,15 @@ export class Bench {
 
   private constructor(cluster: SimCluster, seed: number) {
     this.cluster = cluster
-    const plan = { seed, durationMs: 0, clients: 0, kinds: [], environment: CALM, actions: [] }
-    this.#nemesis = new Nemesis(faultTargetOf(cluster), plan)
+    const plan = {
+      seed,
+      durationMs: 0,
+      clients: 0,
+      kinds: [],
+      environment: FAULT_FREE_ENVIRONMENT,
+      actions: [],
+    }
+    this.#nemesis = new Nemesis(createClusterFaultControls(cluster), plan)
     const { chains } = cluster.observer
     const onConfig = chains.onConfig.bind(chains)
     chains.onConfig = (before, config) => {
@@ -83,7 +90,7 @@ export class Bench {
 
   /** The server that has this position now, as the target of a fault. */
   at(role: Position): { readonly role: 'process'; readonly name: string } {
-    const name = resolve(faultTargetOf(this.cluster), { role, chain: 'c0' })
+    const name = resolveFaultTarget(createClusterFaultControls(this.cluster), { role, chain: 'c0' })
     return { role: 'process', name: name ?? expect.fail(`the chain has no ${role}`) }
   }
 
@@ -123,8 +130,8 @@ export class Bench {
 
   /** Checks, while the faults last, that all keys can be read, and that the history is linearizable. */
   async check(): Promise<void> {
-    await finish(this.cluster)
-    checkStore(this.cluster)
+    await finishSimulation(this.cluster)
+    checkStoreClients(this.cluster)
     expect(this.cluster.failure).toBeNull()
   }
 
@@ -138,7 +145,7 @@ export class Bench {
   }
 
   #spans(kind: 'read' | 'write'): Span[] {
-    return operationsOf(this.cluster.history.events)
+    return eventsToOperations(this.cluster.history.events)
       .filter(({ input }) => READS.includes((input as KvInput).f) === (kind === 'read'))
       .map((one) => ({
         fromMs: (one.call - this.#faultUs) / 1000,

@@ -3,9 +3,9 @@
  * mutants of sim/broken/health-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'
-import { serversOf } from '../../../protocol/chain-config.ts'
+import { toServerIds } from '../../../protocol/chain-config.ts'
 import { SimCluster } from '../../../sim/cluster.ts'
-import { checkStore, finish } from '../../../sim/finish.ts'
+import { checkStoreClients, finishSimulation } from '../../../sim/finish.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 /** Starts a chain without a spare, and lets its clients work for a second. */
@@ -23,13 +23,13 @@ async function begin(servers: number) {
 
 /** Checks that `server` soon forms the chain alone, commits writes, and has lost none. */
 async function mustCarry(cluster: SimCluster, server: string): Promise<void> {
-  const isAlone = () => serversOf(cluster.config('c0')?.members ?? []).join() === server
+  const isAlone = () => toServerIds(cluster.config('c0')?.members ?? []).join() === server
   assert.ok(await cluster.until(isAlone, 5), cluster.failure?.what ?? `${server} is not the only member`)
   const log = cluster.observer.chains.committed('c0')
   const { last } = log
   assert.ok(await cluster.until(() => log.last > last, 5), cluster.failure?.what ?? 'no write commits')
-  await finish(cluster)
-  checkStore(cluster)
+  await finishSimulation(cluster)
+  checkStoreClients(cluster)
   assert.equal(cluster.failure?.what, undefined)
 }
 
@@ -71,7 +71,7 @@ export const CARRIER_STORIES = {
     operator.drain(tail.name)
     await cluster.seconds(2)
     const newest = cluster.config('c0')
-    assert.deepEqual(serversOf(newest?.members ?? []), [head.name])
+    assert.deepEqual(toServerIds(newest?.members ?? []), [head.name])
 
     for (const one of coordinators) cluster.process(one.name)?.crash()
     for (const one of coordinators) one.wipe()
@@ -98,8 +98,8 @@ export const CARRIER_STORIES = {
     operator.recover(cluster.servers)
     assert.ok(await cluster.until(isChanged, 40), cluster.failure?.what ?? 'the operator recovers nothing')
     for (const { name } of [tail, spare]) operator.undrain(name)
-    await finish(cluster)
-    checkStore(cluster)
+    await finishSimulation(cluster)
+    checkStoreClients(cluster)
     assert.equal(cluster.failure?.what, undefined)
   },
 }

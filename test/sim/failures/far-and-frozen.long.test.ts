@@ -2,12 +2,12 @@
 import { expect, test } from 'vitest'
 import type { ReadPolicy } from '../../../client/core/events.ts'
 import { asKey, asMillis } from '../../../protocol/ids.ts'
-import { slotOf } from '../../../protocol/slots.ts'
+import { slotOfKey } from '../../../protocol/slots.ts'
 import { Bench, FOR_EVER, POSITIONS } from './bench.ts'
 
 /** A key that the bench's own clients do not use. */
 const KEY = asKey('timed')
-const BASE = { destination: { type: 'slot', slot: slotOf(KEY) }, timeoutMs: 10_000, bytes: 1 } as const
+const BASE = { destination: { type: 'slot', slot: slotOfKey(KEY) }, timeoutMs: 10_000, bytes: 1 } as const
 const read = (policy: ReadPolicy) =>
   ({ type: 'read', command: { type: 'get', keys: [KEY] }, consistency: { type: 'strong' }, policy }) as const
 const WRITE = {

@@ -1,7 +1,7 @@
 /** The check of progress fails exactly if a chain could go on, and does not. */
 import { expect, test } from 'vitest'
 import type { Fault } from '../../../sim/faults/plan.ts'
-import { demandProgress } from '../../../sim/progress.ts'
+import { checkLiveness } from '../../../sim/liveness.ts'
 import { Bench, FOR_EVER } from './bench.ts'
 
 const forMs = FOR_EVER
@@ -15,7 +15,7 @@ async function failureOf(
   const bench = await Bench.begin({ shape: { clients: 0 } })
   if (!hasManager) for (const manager of bench.cluster.managers.values()) manager.stop()
   bench.inject({ type: 'hung-disk', target: bench.at('tail'), forMs }, ...others(bench))
-  await demandProgress(bench.cluster)
+  await checkLiveness(bench.cluster)
   return bench.cluster.failure?.what
 }
 

@@ -3,15 +3,19 @@
  * chain must get over it by itself, and in time. Only the faulty member may leave.
  */
 import { describe, expect, test } from 'vitest'
-import type { Fault, Target } from '../../../sim/faults/plan.ts'
+import type { Fault, FaultTargetSelector } from '../../../sim/faults/plan.ts'
 import { Bench, FOR_EVER, POSITIONS } from './bench.ts'
 
 const forMs = FOR_EVER
 /** A write of the healthy chain takes a few milliseconds. */
 const QUICK_MS = 50
 
-const crash = (...targets: Target[]): Fault => ({ type: 'crash', targets, downMs: targets.map(() => forMs) })
-const cut = (target: Target, mute: 'out' | 'in' | 'both'): Fault => ({
+const crash = (...targets: FaultTargetSelector[]): Fault => ({
+  type: 'crash',
+  targets,
+  downMs: targets.map(() => forMs),
+})
+const cut = (target: FaultTargetSelector, mute: 'out' | 'in' | 'both'): Fault => ({
   type: 'server-cut',
   target,
   mute,
@@ -19,7 +23,7 @@ const cut = (target: Target, mute: 'out' | 'in' | 'both'): Fault => ({
 })
 
 /** Faults that stop all writes, and the time within which writes must go on. */
-const STALLS: readonly (readonly [string, number, (target: Target) => Fault])[] = [
+const STALLS: readonly (readonly [string, number, (target: FaultTargetSelector) => Fault])[] = [
   ['is killed', 380, (target) => crash(target)],
   ['freezes', 900, (target) => ({ type: 'pause', target, forMs })],
   ['vanishes', 900, (target) => ({ type: 'vanish', target, forMs })],
@@ -32,7 +36,7 @@ const STALLS: readonly (readonly [string, number, (target: Target) => Fault])[] 
 ]
 
 /** Faults that make every write slow. */
-const DRAGS: readonly (readonly [string, (target: Target) => Fault])[] = [
+const DRAGS: readonly (readonly [string, (target: FaultTargetSelector) => Fault])[] = [
   ['needs 200 ms more for each sync', (target) => ({ type: 'slow-sync', target, extraMs: 200, forMs })],
   ['needs 100 ms more on its links', (target) => ({ type: 'distance', target, extraMs: 100, forMs })],
 ]

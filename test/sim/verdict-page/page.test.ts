@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { check } from '../../../sim/checker/check.ts'
+import { checkLinearizability } from '../../../sim/checker/check.ts'
 import type { Verdict } from '../../../sim/checker/verdict.ts'
-import { spaced } from '../../../sim/verdict-page/excerpt.ts'
-import { CHARACTER } from '../../../sim/verdict-page/history-chart.ts'
+import { layOutOperations } from '../../../sim/verdict-page/excerpt.ts'
+import { CHARACTER_WIDTH_PX } from '../../../sim/verdict-page/history-chart.ts'
 import { renderPage } from '../../../sim/verdict-page/render.ts'
-import { smallestSteps, wholeSteps } from '../../../sim/verdict-page/steps.ts'
+import { explainFullHistory, explainShrunkHistory } from '../../../sim/verdict-page/steps.ts'
 import {
   HOSTILE,
   hostile,
@@ -19,7 +19,7 @@ import {
 
 const pageOf = (verdict: Verdict) => renderPage(verdict, { title: 'A run', source: 'seed 42' })
 const partIn = ({ parts }: Verdict) => parts[0] ?? expect.fail('the verdict has no part')
-const stepsOf = (verdict: Verdict) => wholeSteps(verdict.model, partIn(verdict))
+const stepsOf = (verdict: Verdict) => explainFullHistory(verdict.model, partIn(verdict))
 
 test('each step of the order has the state after it', () => {
   const remarks = stepsOf(lectureLinearizable()).map(({ remark }) => remark)
@@ -27,8 +27,8 @@ test('each step of the order has the state after it', () => {
 })
 
 test('the smallest failing history ends with the read that contradicts the state', () => {
-  const part = partIn(check(partIn(lectureCycle()).operations, { model: 'key-value' }))
-  const steps = smallestSteps('key-value', part.smallest ?? [])
+  const part = partIn(checkLinearizability(partIn(lectureCycle()).operations, { model: 'key-value' }))
+  const steps = explainShrunkHistory('key-value', part.smallest ?? [])
   expect(steps.map(({ position }) => position)).toEqual([1, 2, 3, 4, 5, null])
   expect(steps.filter(({ isCulprit }) => isCulprit)).toMatchObject([
     { remark: expect.stringMatching(/^read \d, but here the value is \d$/) },
@@ -41,7 +41,7 @@ test('where states cannot be followed, all operations that contradict each other
     ['s2', { f: 'set', path: '/a', data: '2', version: 0 }, { zxid: 2, error: null, version: 1 }, 6, 9],
     ['s2', { f: 'read', path: '/a' }, { zxid: 1, error: null, data: '1', version: 0 }, 15, 17],
   ])
-  const steps = stepsOf(check(operations, { model: 'znodes' }))
+  const steps = stepsOf(checkLinearizability(operations, { model: 'znodes' }))
   expect(steps.map(({ isCulprit }) => isCulprit)).toEqual([false, true, true])
 })
 
@@ -56,19 +56,19 @@ test('a search that was ended calls nothing wrong', () => {
 
 test('bars overlap exactly if their operations do, and the labels of a client do not', () => {
   const steps = stepsOf(mixed())
-  const bars = spaced(steps).operations
+  const bars = layOutOperations(steps).operations
   const timesOf = (id: number) => steps.find(({ operation }) => operation.id === id)?.operation
   expect(bars).toHaveLength(steps.length)
   for (const a of bars)
     for (const b of bars) {
       expect((a.to ?? Infinity) < b.from).toBe(Number(timesOf(a.id)?.return) < Number(timesOf(b.id)?.call))
       if (a.client === b.client && a.from < b.from)
-        expect(a.from + a.text.length * CHARACTER).toBeLessThan(b.from)
+        expect(a.from + a.text.length * CHARACTER_WIDTH_PX).toBeLessThan(b.from)
     }
 })
 
 test('of 1,000 operations, the page shows those around the failure', () => {
-  const verdict = check(partIn(long(1000, 1, 0)).operations, { model: 'key-value' })
+  const verdict = checkLinearizability(partIn(long(1000, 1, 0)).operations, { model: 'key-value' })
   const [smallest, whole = ''] = pageOf(verdict).split('The whole history: 40 of 1,000 operations')
   expect(smallest).toMatch(/read v0, but here the value is v[1-9]/)
   expect(whole.match(/<rect/g)).toHaveLength(40)

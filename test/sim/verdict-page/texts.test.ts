@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { labelOf } from '../../../sim/checker/explain/labels.ts'
-import { escapeHtml, valueText, visible } from '../../../sim/checker/explain/text.ts'
+import { operationLabel } from '../../../sim/checker/explain/labels.ts'
+import { escapeHtml, escapeUnprintable, formatLabelValue } from '../../../sim/checker/explain/text.ts'
 import { found, get, put } from './verdicts.ts'
 
 test('what stands in a bar', () => {
@@ -33,17 +33,17 @@ test('what stands in a bar', () => {
     [{ f: 'dance' }, {}, '{"f":"dance"}'],
   ]
   for (const [input, output, label] of rows) {
-    expect(labelOf({ id: 0, process: 'c', input, output, call: 0, return: 1 })).toBe(label)
+    expect(operationLabel({ id: 0, process: 'c', input, output, call: 0, return: 1 })).toBe(label)
   }
 })
 
 describe('texts', () => {
   test('bytes are shown as text where they are, else spelled out', () => {
-    expect(visible('gr\xc3\xbcn')).toBe('grün')
-    expect(visible('\xff\n\0')).toBe('\\xff\\n\\x00')
-    expect(visible('\u202e')).toBe('\\u{202e}')
-    expect(visible('\\x41')).toBe('\\\\x41')
-    expect(valueText('x'.repeat(99), 9)).toBe('xxxxxxxx…')
+    expect(escapeUnprintable('gr\xc3\xbcn')).toBe('grün')
+    expect(escapeUnprintable('\xff\n\0')).toBe('\\xff\\n\\x00')
+    expect(escapeUnprintable('\u202e')).toBe('\\u{202e}')
+    expect(escapeUnprintable('\\x41')).toBe('\\\\x41')
+    expect(formatLabelValue('x'.repeat(99), 9)).toBe('xxxxxxxx…')
   })
 
   test('nothing gets out of its quotes', () => {
@@ -51,7 +51,7 @@ describe('texts', () => {
       fc.property(fc.array(fc.integer({ min: 0, max: 0x20ff }), { maxLength: 40 }), (codes) => {
         const text = String.fromCharCode(...codes)
         expect(escapeHtml(text)).not.toMatch(/[<>"']/)
-        expect(visible(text)).not.toMatch(/[\0-\x1f\x7f]/)
+        expect(escapeUnprintable(text)).not.toMatch(/[\0-\x1f\x7f]/)
       }),
     )
   })

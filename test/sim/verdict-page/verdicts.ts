@@ -1,5 +1,5 @@
 import type { KvInput, KvOutput, ModelName, Operation } from '../../../sim/checker/operations.ts'
-import type { Conclusion, PartVerdict, Verdict } from '../../../sim/checker/verdict.ts'
+import type { Conclusion, PartitionVerdict, Verdict } from '../../../sim/checker/verdict.ts'
 
 /** `[process, input, output, call, return]`. An unanswered operation has no output and no return time. */
 export type Row = readonly [string, unknown, unknown, number, number?]
@@ -31,7 +31,7 @@ interface PartShape {
   readonly smallest?: readonly Operation[] | null
 }
 
-export function partOf(shape: PartShape): PartVerdict {
+export function partOf(shape: PartShape): PartitionVerdict {
   return {
     name: 'x',
     conclusion: 'linearizable',
@@ -43,7 +43,7 @@ export function partOf(shape: PartShape): PartVerdict {
   }
 }
 
-export function verdictOf(model: ModelName, parts: readonly PartVerdict[]): Verdict {
+export function verdictOf(model: ModelName, parts: readonly PartitionVerdict[]): Verdict {
   const has = (conclusion: Conclusion) => parts.some((part) => part.conclusion === conclusion)
   return {
     conclusion: has('not-linearizable') ? 'not-linearizable' : has('unknown') ? 'unknown' : 'linearizable',
@@ -129,7 +129,7 @@ export function long(count: number, keys: number, bad: number | null): Verdict {
   return verdictOf('key-value', parts)
 }
 
-function longPart(name: string, count: number, bad: boolean): PartVerdict {
+function longPart(name: string, count: number, bad: boolean): PartitionVerdict {
   const rows: Row[] = []
   let value: string | null = null
   const staleAt = Math.floor(count * 0.7)

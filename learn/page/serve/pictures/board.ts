@@ -1,17 +1,24 @@
 /** Draws the stops of a run on the simulated cluster, for the exported guide. */
 import { escapeHtml } from '../../../../sim/checker/explain/text.ts'
-import { isAboutCoordinators, type Stop } from '../../board/stop.ts'
-import { type Plot, recordRun } from '../../board/told-run.ts'
+import { type GuidedRunScript, recordGuidedRun } from '../../board/guided-run.ts'
+import { isAboutCoordinators, type TutorialStop } from '../../board/stop.ts'
 import {
   type BoardVerdict,
   type BoardView,
   type ClientView,
   type CoordinatorView,
-  isCoordinating,
-  leaseFraction,
+  isCoordinatorMessage,
   type ReplicaView,
+  remainingLeaseFraction,
 } from '../../board/view.ts'
-import { type Arrow, type DrawnStop, drawMachines, drawVerdict, type Machine, span } from './parts.ts'
+import {
+  type CaptionedPicture,
+  htmlSpan,
+  type MachineCard,
+  type MessageArrow,
+  renderCheckerVerdict,
+  renderMachineCards,
+} from './parts.ts'
 
 const OPERATIONS_MAX = 3
 const SLOTS_MAX = 6
@@ -26,8 +33,8 @@ interface Details {
   readonly disks: boolean
 }
 
-export async function drawBoard(plot: Plot): Promise<DrawnStop[]> {
-  const { board, stops } = await recordRun(plot)
+export async function renderBoardPictures(plot: GuidedRunScript): Promise<CaptionedPicture[]> {
+  const { board, stops } = await recordGuidedRun(plot)
   const told = stops.map(({ say }) => say).join(' ')
   const details = {
     epochs: /epoch|configuration/i.test(told),
@@ -42,7 +49,7 @@ export async function drawBoard(plot: Plot): Promise<DrawnStop[]> {
 
 function drawMoment(
   { view, verdict }: { readonly view: BoardView; readonly verdict: BoardVerdict },
-  stop: Stop,
+  stop: TutorialStop,
   details: Details,
 ): string {
   const hasCoordinators =
@@ -53,23 +60,26 @@ function drawMoment(
     hasCoordinators ? view.coordinators.map(coordinatorOf) : [],
   ]
   const marked = rows.map((row) => row.map((machine) => withCutLinks(machine, view)))
-  const picture = drawMachines(marked, arrowsOf(view, hasCoordinators), stop.look)
-  return picture + (verdict.conclusion === 'not-linearizable' ? drawVerdict(false) : '')
+  const picture = renderMachineCards(marked, arrowsOf(view, hasCoordinators), stop.look)
+  return picture + (verdict.conclusion === 'not-linearizable' ? renderCheckerVerdict(false) : '')
 }
 
 /** Adds to a card whom the machine cannot reach. The coordinators are left out: they may not be drawn. */
-function withCutLinks(machine: Machine, { links, coordinators }: BoardView): Machine {
+function withCutLinks(machine: MachineCard, { links, coordinators }: BoardView): MachineCard {
   const isCoordinator = (name: string) => coordinators.some((each) => each.name === name)
   const unreached = links
     .filter(({ from, to, cut }) => cut && from === machine.name && isCoordinator(from) === isCoordinator(to))
     .map(({ to }) => to)
   if (unreached.length === 0) return machine
-  return { ...machine, lines: [...machine.lines, span('troubled', `cannot reach ${unreached.join(', ')}`)] }
+  return {
+    ...machine,
+    lines: [...machine.lines, htmlSpan('troubled', `cannot reach ${unreached.join(', ')}`)],
+  }
 }
 
 /** Returns one arrow for each direction that has messages. Its label names the oldest of them. */
-function arrowsOf({ messages }: BoardView, hasCoordinators: boolean): Arrow[] {
-  const shown = messages.filter((each) => !each.routine && (hasCoordinators || !isCoordinating(each)))
+function arrowsOf({ messages }: BoardView, hasCoordinators: boolean): MessageArrow[] {
+  const shown = messages.filter((each) => !each.routine && (hasCoordinators || !isCoordinatorMessage(each)))
   return shown.flatMap((message) => {
     const { from, to, held } = message
     const together = shown.filter((each) => each.from === from && each.to === to)
@@ -81,7 +91,7 @@ function arrowsOf({ messages }: BoardView, hasCoordinators: boolean): Arrow[] {
 }
 
 /** Returns the servers. The members of a single chain are in its order, and the others keep their columns. */
-function serversOf({ servers, configs, atMs }: BoardView, details: Details): Machine[] {
+function serversOf({ servers, configs, atMs }: BoardView, details: Details): MachineCard[] {
   const members = configs.length === 1 ? (configs[0]?.members.map(({ server }) => server) ?? []) : []
   const ordered = members.flatMap((member) => servers.find(({ name }) => name === member) ?? [])
   return servers
@@ -91,10 +101,12 @@ function serversOf({ servers, configs, atMs }: BoardView, details: Details): Mac
       state,
       successor: members.includes(name) ? members[members.indexOf(name) + 1] : undefined,
       lines: [
-        slowMs > 0 ? span('bad', 'slow') : '',
-        clockRate === 1 ? '' : span('bad', `clock ×${clockRate}`),
+        slowMs > 0 ? htmlSpan('bad', 'slow') : '',
+        clockRate === 1 ? '' : htmlSpan('bad', `clock ×${clockRate}`),
         ...(state === 'crashed' ? [] : replicas.flatMap((each) => linesOf(each, details, configs.length))),
-        details.leases ? span('soft', leaseFraction(lease, atMs) > 0 ? 'has a lease' : 'no lease') : '',
+        details.leases
+          ? htmlSpan('soft', remainingLeaseFraction(lease, atMs) > 0 ? 'has a lease' : 'no lease')
+          : '',
       ],
     }))
 }
@@ -102,34 +114,34 @@ function serversOf({ servers, configs, atMs }: BoardView, details: Details): Mac
 function linesOf(replica: ReplicaView, details: Details, chainCount: number): string[] {
   const { role, chain, epoch, keys, durable, last, waitingReads } = replica
   return [
-    span('soft', `${ROLE_WORDS[role] ?? role}${chainCount > 1 ? ` of ${chain}` : ''}`),
-    details.epochs && epoch > 0 ? span('soft', `epoch ${epoch}`) : '',
+    htmlSpan('soft', `${ROLE_WORDS[role] ?? role}${chainCount > 1 ? ` of ${chain}` : ''}`),
+    details.epochs && epoch > 0 ? htmlSpan('soft', `epoch ${epoch}`) : '',
     ...keys.map(({ key, versions, slot }) => {
-      const values = versions.map(({ value, state }) => span(`value ${state}`, value ?? '∅'))
-      return `${escapeHtml(key)} ${values.join(' ')}${slot === undefined ? '' : ` ${span('soft', slot)}`}`
+      const values = versions.map(({ value, state }) => htmlSpan(`value ${state}`, value ?? '∅'))
+      return `${escapeHtml(key)} ${values.join(' ')}${slot === undefined ? '' : ` ${htmlSpan('soft', slot)}`}`
     }),
-    details.disks && last > durable ? span('soft', `${last - durable} not on disk`) : '',
+    details.disks && last > durable ? htmlSpan('soft', `${last - durable} not on disk`) : '',
     waitingReads === 0 ? '' : `${waitingReads} ${waitingReads === 1 ? 'read waits' : 'reads wait'}`,
   ]
 }
 
-const clientOf = ({ name, state, operations }: ClientView, { culprits }: BoardVerdict): Machine => ({
+const clientOf = ({ name, state, operations }: ClientView, { culprits }: BoardVerdict): MachineCard => ({
   name,
   state,
   lines: operations
     .filter(({ id }, i) => i >= operations.length - OPERATIONS_MAX || culprits.includes(id))
     .map(({ id, text, state, answer }) =>
-      span(
+      htmlSpan(
         culprits.includes(id) ? 'bad' : 'operation',
         `${SIGNS[state]} ${text}${answer === null ? '' : ` → ${answer}`}`,
       ),
     ),
 })
 
-function coordinatorOf({ name, state, raft }: CoordinatorView): Machine {
+function coordinatorOf({ name, state, raft }: CoordinatorView): MachineCard {
   if (raft === null) return { name, state, lines: [] }
   const slots = raft.log
     .slice(-SLOTS_MAX)
-    .map(({ term, committed }) => span(committed ? 'slot committed' : 'slot', term))
-  return { name, state, lines: [span('soft', `${raft.role}, term ${raft.term}`), slots.join('')] }
+    .map(({ term, committed }) => htmlSpan(committed ? 'slot committed' : 'slot', term))
+  return { name, state, lines: [htmlSpan('soft', `${raft.role}, term ${raft.term}`), slots.join('')] }
 }

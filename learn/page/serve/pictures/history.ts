@@ -1,29 +1,36 @@
 /** Draws a history as bars on a time axis, for the exported guide. */
-import { type Bar, type BarVerdict, checkBars, nameOf, TIME_END } from '../../chapters/bars.ts'
-import { type DrawnStop, drawVerdict, percent, span } from './parts.ts'
+import {
+  type BarHistoryVerdict,
+  barLabel,
+  checkBarsLinearizable,
+  type OperationBar,
+  TIME_AXIS_END,
+} from '../../chapters/bars.ts'
+import { type CaptionedPicture, cssPercent, htmlSpan, renderCheckerVerdict } from './parts.ts'
 
 /** Draws the history twice: as a question, and with the checker's answer. */
-export function drawHistory(bars: readonly Bar[]): DrawnStop[] {
-  const verdict = checkBars(bars)
+export function renderHistoryPictures(bars: readonly OperationBar[]): CaptionedPicture[] {
+  const verdict = checkBarsLinearizable(bars)
   return [
     { say: 'Is this history linearizable? Time runs from left to right.', picture: drawBars(bars, null) },
     {
       say: `The checker says: ${verdict.why}.`,
-      picture: drawBars(bars, verdict) + drawVerdict(verdict.isLinearizable),
+      picture: drawBars(bars, verdict) + renderCheckerVerdict(verdict.isLinearizable),
     },
   ]
 }
 
-function drawBars(bars: readonly Bar[], verdict: BarVerdict | null): string {
+function drawBars(bars: readonly OperationBar[], verdict: BarHistoryVerdict | null): string {
   const rows = bars.map((bar, i) => {
     const { client, kind, value, from, to } = bar
     const classes = `bar ${kind}${verdict?.culprits.includes(i) ? ' culprit' : ''}`
-    const style = `margin-left:${percent(from / TIME_END)};width:${percent((to - from) / TIME_END)}`
+    const style = `margin-left:${cssPercent(from / TIME_AXIS_END)};width:${cssPercent((to - from) / TIME_AXIS_END)}`
     const at = verdict?.points.find(({ index }) => index === i)?.at
-    const point = at === undefined ? '' : `<i class="point" style="left:${percent(at / TIME_END)}"></i>`
-    const text = span('name', nameOf(bar)) + span('spoken', `, from time ${from} to time ${to}`)
+    const point =
+      at === undefined ? '' : `<i class="point" style="left:${cssPercent(at / TIME_AXIS_END)}"></i>`
+    const text = htmlSpan('name', barLabel(bar)) + htmlSpan('spoken', `, from time ${from} to time ${to}`)
     const drawn = `<div class="${classes}" style="${style}">${text}</div>`
-    return `${span('soft', `${client} ${kind}s ${value}`)}<div class="track">${drawn}${point}</div>`
+    return `${htmlSpan('soft', `${client} ${kind}s ${value}`)}<div class="track">${drawn}${point}</div>`
   })
   return `<div class="history">${rows.join('')}</div>`
 }

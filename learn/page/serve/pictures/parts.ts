@@ -2,13 +2,13 @@
 import { escapeHtml } from '../../../../sim/checker/explain/text.ts'
 
 /** One stop of a run: its sentence as plain text, and its picture as HTML. */
-export interface DrawnStop {
+export interface CaptionedPicture {
   readonly say: string
   readonly picture: string
 }
 
 /** A process, which is drawn as a card. */
-export interface Machine {
+export interface MachineCard {
   readonly name: string
   /** `down`, `cut-off` and the like are written on the card. `up` is not. */
   readonly state: string
@@ -18,7 +18,7 @@ export interface Machine {
   readonly successor?: string | undefined
 }
 
-export interface Arrow {
+export interface MessageArrow {
   readonly from: string
   readonly to: string
   readonly label: string
@@ -27,22 +27,23 @@ export interface Arrow {
 }
 
 /** Returns an element that holds plain text. */
-export const span = (classes: string, text: string | number): string =>
+export const htmlSpan = (classes: string, text: string | number): string =>
   `<span class="${classes}">${escapeHtml(String(text))}</span>`
 
-export const percent = (share: number): string => `${Math.round(1000 * Math.min(1, share)) / 10}%`
+export const cssPercent = (share: number): string => `${Math.round(1000 * Math.min(1, share)) / 10}%`
 
 /**
  * Draws rows of machines. A message is drawn beneath the first row that has its sender or its receiver.
  *
  * @param look - the machines (`n1`) and directions (`n2>n1`) that get a yellow frame.
  */
-export function drawMachines(
-  rows: readonly (readonly Machine[])[],
-  arrows: readonly Arrow[],
+export function renderMachineCards(
+  rows: readonly (readonly MachineCard[])[],
+  arrows: readonly MessageArrow[],
   look: readonly string[],
 ): string {
-  const rowOf = ({ from, to }: Arrow) => rows.find((row) => row.some(({ name }) => [from, to].includes(name)))
+  const rowOf = ({ from, to }: MessageArrow) =>
+    rows.find((row) => row.some(({ name }) => [from, to].includes(name)))
   const drawn = rows.map((row) => {
     if (row.length === 0) return ''
     const names = row.map(({ name }) => name)
@@ -53,7 +54,7 @@ export function drawMachines(
   return drawn.join('')
 }
 
-function drawCard(machine: Machine, neighbour: string | undefined, look: readonly string[]): string {
+function drawCard(machine: MachineCard, neighbour: string | undefined, look: readonly string[]): string {
   const { name, state, lines, successor } = machine
   const classes = [
     'card',
@@ -61,13 +62,13 @@ function drawCard(machine: Machine, neighbour: string | undefined, look: readonl
     ...(successor !== undefined && successor === neighbour ? ['linked'] : []),
     ...(look.includes(name) ? ['looked-at'] : []),
   ]
-  const all = [state === 'up' ? '' : span('bad', state), ...lines].filter((line) => line !== '')
+  const all = [state === 'up' ? '' : htmlSpan('bad', state), ...lines].filter((line) => line !== '')
   const content = all.map((line) => `<p>${line}</p>`).join('')
   return `<div class="${classes.join(' ')}"><b>${escapeHtml(name)}</b>${content}</div>`
 }
 
 /** Draws a message between two columns, or in one column if its other end is in a row further down. */
-function drawArrow(arrow: Arrow, names: readonly string[], look: readonly string[]): string {
+function drawArrow(arrow: MessageArrow, names: readonly string[], look: readonly string[]): string {
   const { from, to, label, trouble } = arrow
   const [start, end] = [names.indexOf(from), names.indexOf(to)]
   const columns = [start, end].filter((column) => column >= 0)
@@ -78,9 +79,9 @@ function drawArrow(arrow: Arrow, names: readonly string[], look: readonly string
     `<div class="message ${way}${marks}" style="--from:${first + 1};--span:${count}">${html}</div>`
   if (start < 0) return element('up', `${text} <small>from ${escapeHtml(from)}</small>`)
   if (end < 0) return element('down', `${text} <small>to ${escapeHtml(to)}</small>`)
-  return element(start < end ? 'right' : 'left', span('spoken', `${from} to ${to}: `) + text)
+  return element(start < end ? 'right' : 'left', htmlSpan('spoken', `${from} to ${to}: `) + text)
 }
 
 /** Writes the checker's verdict beneath a picture. */
-export const drawVerdict = (isLinearizable: boolean): string =>
-  `<p class="verdict">${isLinearizable ? span('good', '✓ Linearizable') : span('bad', '✕ Not linearizable')}</p>`
+export const renderCheckerVerdict = (isLinearizable: boolean): string =>
+  `<p class="verdict">${isLinearizable ? htmlSpan('good', '✓ Linearizable') : htmlSpan('bad', '✕ Not linearizable')}</p>`

@@ -1,20 +1,20 @@
 /** Draws the stops of a race from its stills, for the exported guide. */
 import { escapeHtml } from '../../../../sim/checker/explain/text.ts'
 import type { RaceScenario } from '../../chapters/chapter.ts'
-import { indexOfPosition, PROTOCOLS } from '../../race/conditions.ts'
-import type { ShownLane } from '../../race/record.ts'
-import { decodeStills } from '../../race/stills.ts'
-import { type DrawnStop, percent, span } from './parts.ts'
+import { RACE_PROTOCOLS, replicaIndexAtPosition } from '../../race/conditions.ts'
+import type { DisplayedLane } from '../../race/record.ts'
+import { decodePrecomputedLanes } from '../../race/stills.ts'
+import { type CaptionedPicture, cssPercent, htmlSpan } from './parts.ts'
 
 /** @param stills - the text of the race's file in race/stills/. */
-export function drawRace(race: RaceScenario, stills: string): DrawnStop[] {
-  const all = decodeStills(race, stills)
+export function renderRacePictures(race: RaceScenario, stills: string): CaptionedPicture[] {
+  const all = decodePrecomputedLanes(race, stills)
   return race.stops.map(({ atMs, text, look }) => {
     const lanes = all.filter(({ recordedMs }) => recordedMs === atMs)
     if (lanes.length === 0) throw new Error(`The race ${race.id} has no still of this stop: ${text}`)
     const longestMs = Math.max(1, ...lanes.flatMap(timesOf).map(({ ms }) => ms ?? 0))
     const cards = lanes.map((lane) => {
-      const title = escapeHtml(PROTOCOLS[lane.protocol].title)
+      const title = escapeHtml(RACE_PROTOCOLS[lane.protocol].title)
       const classes = look.includes(lane.protocol) ? 'card looked-at' : 'card'
       return `<div class="${classes}"><b>${title}</b>${drawLoads(lane)}${drawTimes(lane, longestMs)}</div>`
     })
@@ -23,7 +23,7 @@ export function drawRace(race: RaceScenario, stills: string): DrawnStop[] {
 }
 
 /** Returns the median times of the reads and the writes: for each site, if there are two. */
-function timesOf(lane: ShownLane) {
+function timesOf(lane: DisplayedLane) {
   const { figures } = lane.viewAt(lane.recordedMs)
   return (['read', 'write'] as const).flatMap((kind) => {
     const { median, medianAtA, medianAtB } = figures[kind]
@@ -35,24 +35,25 @@ function timesOf(lane: ShownLane) {
   })
 }
 
-function drawLoads(lane: ShownLane): string {
+function drawLoads(lane: DisplayedLane): string {
   const { conditions, recordedMs } = lane
   const { crash } = conditions
-  const dead = crash !== null && crash.atMs <= recordedMs ? indexOfPosition(crash.position, conditions) : null
+  const dead =
+    crash !== null && crash.atMs <= recordedMs ? replicaIndexAtPosition(crash.position, conditions) : null
   const boxes = lane.viewAt(recordedMs).busy.map(({ read, write, other }, replica) => {
-    if (replica === dead) return span('bad', '✕')
+    if (replica === dead) return htmlSpan('bad', '✕')
     const load = Math.min(1, read + write + other)
-    return `<span style="--load:${percent(load)}">${Math.round(100 * load)}%</span>`
+    return `<span style="--load:${cssPercent(load)}">${Math.round(100 * load)}%</span>`
   })
   return `<div class="loads">${boxes.join('')}</div>`
 }
 
-function drawTimes(lane: ShownLane, longestMs: number): string {
+function drawTimes(lane: DisplayedLane, longestMs: number): string {
   const bars = timesOf(lane).map(({ kind, name, ms }) => {
-    if (ms === null) return `<p>${span('soft', `${name}: no answer yet`)}</p>`
-    const bar = `<i class="time ${kind}" style="width:${percent(ms / longestMs)}"></i>`
+    if (ms === null) return `<p>${htmlSpan('soft', `${name}: no answer yet`)}</p>`
+    const bar = `<i class="time ${kind}" style="width:${cssPercent(ms / longestMs)}"></i>`
     return `<p>${name}: <b>${Math.round(ms)} ms</b>${bar}</p>`
   })
   const { waiting } = lane.viewAt(lane.recordedMs).figures
-  return `${bars.join('')}<p>${span('soft', `waiting requests: ${waiting}`)}</p>`
+  return `${bars.join('')}<p>${htmlSpan('soft', `waiting requests: ${waiting}`)}</p>`
 }

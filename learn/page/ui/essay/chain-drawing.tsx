@@ -1,11 +1,11 @@
 /** Draws three servers, two clients and the messages between them. Sizes are units of a picture 360 wide. */
-import { leaseFraction } from '../../board/view.ts'
-import type { MessagePicture, OperationPicture, Picture, ServerPicture } from '../../essay/picture.ts'
-import { READER, WRITER } from '../../essay/runs.ts'
-import { type Curve, type Point, pointOn } from '../figure/geometry.ts'
+import { remainingLeaseFraction } from '../../board/view.ts'
+import type { EssayPicture, MessagePicture, OperationPicture, ServerPicture } from '../../essay/picture.ts'
+import { READING_CLIENT, WRITING_CLIENT } from '../../essay/runs.ts'
+import { type Curve, type Point, pointOnCurve } from '../figure/geometry.ts'
 
 /** The ideas that the text has introduced before a figure. The figure shows no others. */
-export interface Introduced {
+export interface IntroducedConcepts {
   readonly dirty?: boolean
   readonly coordinator?: boolean
   readonly lease?: boolean
@@ -13,13 +13,19 @@ export interface Introduced {
 
 const CARD = { width: 80, top: 46, bottom: 122 }
 const CLIENT_Y = 196
-const X: Readonly<Record<string, number>> = { n1: 44, n2: 180, n3: 316, [WRITER]: 44, [READER]: 300 }
+const X: Readonly<Record<string, number>> = {
+  n1: 44,
+  n2: 180,
+  n3: 316,
+  [WRITING_CLIENT]: 44,
+  [READING_CLIENT]: 300,
+}
 const xOf = (name: string) => X[name] ?? 180
 
 interface DrawingProps {
-  readonly picture: Picture
+  readonly picture: EssayPicture
   readonly nowMs: number
-  readonly introduced: Introduced
+  readonly introduced: IntroducedConcepts
   /** The processes to highlight. */
   readonly look: readonly string[]
   readonly label: string
@@ -56,11 +62,21 @@ export function ChainDrawing({ picture, nowMs, introduced, look, label }: Drawin
           />
         </g>
       ))}
-      <g class={marked(WRITER)}>
-        <Client x={xOf(WRITER)} width={80} title="writer" operations={operations[WRITER] ?? []} />
+      <g class={marked(WRITING_CLIENT)}>
+        <Client
+          x={xOf(WRITING_CLIENT)}
+          width={80}
+          title="writer"
+          operations={operations[WRITING_CLIENT] ?? []}
+        />
       </g>
-      <g class={marked(READER)}>
-        <Client x={xOf(READER)} width={112} title="reader" operations={operations[READER] ?? []} />
+      <g class={marked(READING_CLIENT)}>
+        <Client
+          x={xOf(READING_CLIENT)}
+          width={112}
+          title="reader"
+          operations={operations[READING_CLIENT] ?? []}
+        />
       </g>
       {introduced.coordinator && (
         <g class={marked('coordinator-1')} transform={`translate(164 ${CLIENT_Y})`}>
@@ -75,7 +91,12 @@ export function ChainDrawing({ picture, nowMs, introduced, look, label }: Drawin
   )
 }
 
-function Server(props: { server: ServerPicture; isMember: boolean; nowMs: number; introduced: Introduced }) {
+function Server(props: {
+  server: ServerPicture
+  isMember: boolean
+  nowMs: number
+  introduced: IntroducedConcepts
+}) {
   const { server, isMember, nowMs, introduced } = props
   const { name, role, lease } = server
   const versions = introduced.dirty ? server.versions : server.versions.slice(-1)
@@ -95,7 +116,14 @@ function Server(props: { server: ServerPicture; isMember: boolean; nowMs: number
         />
       ))}
       {introduced.lease && (
-        <rect class="lease-bar" x="-30" y="66" width={60 * leaseFraction(lease, nowMs)} height="4" rx="2" />
+        <rect
+          class="lease-bar"
+          x="-30"
+          y="66"
+          width={60 * remainingLeaseFraction(lease, nowMs)}
+          height="4"
+          rx="2"
+        />
       )}
       {!isMember && (
         <text class="name is-dead" y={bottom - top + 12}>
@@ -138,7 +166,7 @@ function Client(props: { x: number; width: number; title: string; operations: re
 function Message({ message, nowMs }: { message: MessagePicture; nowMs: number }) {
   const { from, to, sentMs, dueMs, sort, sign } = message
   const share = Math.min(1, (nowMs - sentMs) / ((dueMs ?? Infinity) - sentMs))
-  const { x, y } = pointOn(wayOf(from, to), share)
+  const { x, y } = pointOnCurve(wayOf(from, to), share)
   return (
     <g class={`letter is-${sort}`} transform={`translate(${x} ${y})`}>
       <circle r={sort === 'ack' ? 9 : 11} />
@@ -157,7 +185,7 @@ function wayOf(from: string, to: string): Curve {
     bend: { x: (a.x + b.x) / 2, y: (a.y + b.y) / 2 + sag },
     to: b,
   })
-  const isClient = (name: string) => name === WRITER || name === READER
+  const isClient = (name: string) => name === WRITING_CLIENT || name === READING_CLIENT
   if (isClient(from) || isClient(to)) {
     const yOf = (name: string) => (isClient(name) ? CLIENT_Y - 22 : CARD.bottom)
     return curve({ x: fromX, y: yOf(from) }, { x: toX, y: yOf(to) }, 0)

@@ -1,11 +1,11 @@
 /** The figures of the essay that play told runs. */
 import { useEffect, useState } from 'preact/hooks'
-import { playedTo, recordRun, stopAt, type ToldRun } from '../../board/told-run.ts'
-import { BEGINNING, pictureOf } from '../../essay/picture.ts'
-import { OPENING, type Trial } from '../../essay/runs.ts'
-import { ChainDrawing, type Introduced } from './chain-drawing.tsx'
-import { Choices } from './choices.tsx'
-import { breathe, prefersStillness, useFrames, useInSight } from './use-frames.ts'
+import { advancePlaybackTime, type GuidedRun, recordGuidedRun, stopIndexAt } from '../../board/guided-run.ts'
+import { INITIAL_PICTURE, viewToEssayPicture } from '../../essay/picture.ts'
+import { type EssayScenario, OPENING_SCENARIO } from '../../essay/runs.ts'
+import { ChainDrawing, type IntroducedConcepts } from './chain-drawing.tsx'
+import { ChoiceButtons } from './choices.tsx'
+import { prefersReducedMotion, useAnimationFrames, useIsNearViewport, yieldToBrowser } from './use-frames.ts'
 
 /** The speed of playback. A message of 20 ms travels for 0.8 s. */
 const SPEED = 1 / 40
@@ -15,16 +15,19 @@ const OPENING_REST_MS = 1500
 /** A figure records its first run when it comes this close to the window. */
 const AHEAD_PX = 500
 
-const recorded = new Map<Trial, Promise<ToldRun>>()
+const recorded = new Map<EssayScenario, Promise<GuidedRun>>()
 
 /** Returns the run of a trial once it is recorded, and until then the run before. It throws if that fails. */
-function useRun(trial: Trial | undefined): { readonly trial: Trial; readonly run: ToldRun } | null {
-  const [found, setFound] = useState<{ trial: Trial; run: ToldRun } | Error | null>(null)
+function useRun(
+  trial: EssayScenario | undefined,
+): { readonly trial: EssayScenario; readonly run: GuidedRun } | null {
+  const [found, setFound] = useState<{ trial: EssayScenario; run: GuidedRun } | Error | null>(null)
   useEffect(() => {
     if (trial === undefined) return
     let isWanted = true
     // The reader is waiting for the opening, so nothing may interrupt its recording.
-    const run = recorded.get(trial) ?? recordRun(trial, trial === OPENING ? null : breathe)
+    const run =
+      recorded.get(trial) ?? recordGuidedRun(trial, trial === OPENING_SCENARIO ? null : yieldToBrowser)
     recorded.set(trial, run)
     run.then((run) => isWanted && setFound({ trial, run }), setFound)
     return () => {
@@ -38,14 +41,14 @@ function useRun(trial: Trial | undefined): { readonly trial: Trial; readonly run
 function Scene(props: {
   shown: ReturnType<typeof useRun>
   nowMs: number
-  introduced: Introduced
+  introduced: IntroducedConcepts
   look?: boolean
 }) {
   const { shown, nowMs, introduced, look = false } = props
   if (shown === null)
     return (
       <ChainDrawing
-        picture={BEGINNING}
+        picture={INITIAL_PICTURE}
         nowMs={0}
         introduced={introduced}
         look={[]}
@@ -56,10 +59,10 @@ function Scene(props: {
   board.seek(board.history.spanMs)
   const end = board.view
   board.seek(nowMs)
-  const stop = stops[stopAt(stops, nowMs)]
+  const stop = stops[stopIndexAt(stops, nowMs)]
   return (
     <ChainDrawing
-      picture={pictureOf(board.view, { end, fromMs: shown.trial.fromMs })}
+      picture={viewToEssayPicture(board.view, { end, fromMs: shown.trial.fromMs })}
       nowMs={nowMs}
       introduced={introduced}
       look={look && stop?.atMs === nowMs ? stop.look : []}
@@ -70,16 +73,16 @@ function Scene(props: {
 
 /** Plays one write and one dirty read again and again. With reduced motion, it stands at the dirty read. */
 export function OpeningFigure() {
-  const { element, isInSight } = useInSight(0)
-  const shown = useRun(OPENING)
-  const [isPlaying, setPlaying] = useState(!prefersStillness())
+  const { element, isInSight } = useIsNearViewport(0)
+  const shown = useRun(OPENING_SCENARIO)
+  const [isPlaying, setPlaying] = useState(!prefersReducedMotion())
   const [at, setAt] = useState<{ ms: number; restedMs: number } | null>(null)
   const times = shown?.run.stops.map(({ atMs }) => atMs) ?? []
   const nowMs = at?.ms ?? times[isPlaying ? 0 : 1] ?? 0
-  useFrames(isPlaying && isInSight && shown !== null, (realMs) => {
+  useAnimationFrames(isPlaying && isInSight && shown !== null, (realMs) => {
     if (shown === null) return
     const restedMs = nowMs === times.at(-1) ? (at?.restedMs ?? 0) + realMs : 0
-    const ms = playedTo(shown.run, { nowMs, realMs, speed: SPEED })
+    const ms = advancePlaybackTime(shown.run, { nowMs, realMs, speed: SPEED })
     setAt(restedMs > OPENING_REST_MS ? null : { ms, restedMs })
   })
   return (
@@ -106,10 +109,10 @@ export function ChainFigure({
   trials,
   introduced = {},
 }: {
-  trials: readonly Trial[]
-  introduced?: Introduced
+  trials: readonly EssayScenario[]
+  introduced?: IntroducedConcepts
 }) {
-  const { element, isInSight } = useInSight(AHEAD_PX)
+  const { element, isInSight } = useIsNearViewport(AHEAD_PX)
   const [playback, setPlayback] = useState<Playback>({
     chosen: null,
     ms: null,
@@ -121,26 +124,28 @@ export function ChainFigure({
   const shown = useRun(isInSight ? trial : undefined)
   const stops = shown?.run.stops ?? []
   const nowMs = playback.ms ?? stops[0]?.atMs ?? 0
-  const index = stopAt(stops, nowMs)
+  const index = stopIndexAt(stops, nowMs)
   const stop = shown?.trial === trial ? stops[index] : undefined
   const restMs = (stop?.say.length ?? 0) * READING_MS
-  useFrames(isPlaying && isInSight && shown?.trial === trial, (realMs) => {
+  useAnimationFrames(isPlaying && isInSight && shown?.trial === trial, (realMs) => {
     if (shown === null || stop === undefined) return
     if (index === stops.length - 1) setPlayback({ ...playback, isPlaying: false })
     else if (stop.atMs === nowMs && restedMs < restMs)
       setPlayback({ ...playback, restedMs: restedMs + realMs })
     else {
-      const ms = playedTo(shown.run, { nowMs, realMs, speed: SPEED })
-      setPlayback({ ...playback, ms, restedMs: stopAt(stops, ms) === index ? Infinity : 0 })
+      const ms = advancePlaybackTime(shown.run, { nowMs, realMs, speed: SPEED })
+      setPlayback({ ...playback, ms, restedMs: stopIndexAt(stops, ms) === index ? Infinity : 0 })
     }
   })
   const verdict = /^(Wrong|Right):/.exec(stop?.say ?? '')?.[1]?.toLowerCase() ?? 'plain'
   return (
     <figure ref={element}>
-      <Choices
+      <ChoiceButtons
         choices={trials}
         chosen={chosen}
-        onChoose={(chosen) => setPlayback({ chosen, ms: null, restedMs: 0, isPlaying: !prefersStillness() })}
+        onChoose={(chosen) =>
+          setPlayback({ chosen, ms: null, restedMs: 0, isPlaying: !prefersReducedMotion() })
+        }
       />
       <Scene shown={shown} nowMs={nowMs} introduced={introduced} look />
       <figcaption class={`is-${verdict} ${stop?.atMs === nowMs ? '' : 'is-past'}`} aria-live="polite">

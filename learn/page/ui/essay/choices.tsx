@@ -5,7 +5,7 @@ interface ChoicesProps {
 }
 
 /** The things that a reader can try in a figure. Pressing a button again plays it again. */
-export function Choices({ choices, chosen, onChoose }: ChoicesProps) {
+export function ChoiceButtons({ choices, chosen, onChoose }: ChoicesProps) {
   return (
     <div class="trials">
       {choices.map(({ title }, i) => (

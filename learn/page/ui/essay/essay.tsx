@@ -1,14 +1,20 @@
 /** The first screen, and below it the essay "CRAQ in five minutes". */
 import type { ComponentChildren } from 'preact'
 import { useLayoutEffect } from 'preact/hooks'
-import { AGAINST_A_QUORUM, BOTTLENECK } from '../../essay/races.ts'
-import { CHAIN, CLEAN_AND_DIRTY, DEAD_MEMBER, REMOVED_MEMBER, WRONG_ANSWER } from '../../essay/runs.ts'
+import { BOTTLENECK_LOADS, CRAQ_VERSUS_RAFT_LOADS } from '../../essay/races.ts'
+import {
+  CHAIN_SCENARIOS,
+  CLEAN_AND_DIRTY_SCENARIOS,
+  DEAD_MEMBER_SCENARIOS,
+  REMOVED_MEMBER_SCENARIOS,
+  WRONG_ANSWER_SCENARIOS,
+} from '../../essay/runs.ts'
 import { ChainFigure, OpeningFigure } from './chain-figure.tsx'
 import { LoadFigure } from './load-figure.tsx'
 import './essay.css'
 
 /** The address of the essay's first section. */
-export const ESSAY_ADDRESS = 'five-minutes'
+export const ESSAY_URL_FRAGMENT = 'five-minutes'
 
 /** A word in the colour of the thing that it names in the figures. */
 const word = (tone: string) => (props: { readonly children: ComponentChildren }) => (
@@ -19,7 +25,8 @@ const [Clean, Dirty, Lease] = [word('clean'), word('dirty'), word('lease')]
 
 export function Essay() {
   useLayoutEffect(() => {
-    if (location.hash === `#${ESSAY_ADDRESS}`) document.getElementById(ESSAY_ADDRESS)?.scrollIntoView()
+    if (location.hash === `#${ESSAY_URL_FRAGMENT}`)
+      document.getElementById(ESSAY_URL_FRAGMENT)?.scrollIntoView()
     return () => scrollTo(0, 0)
   }, [])
   return (
@@ -36,7 +43,7 @@ export function Essay() {
           , but one that is not sure <Query>asks the last one</Query> first.
         </p>
         <OpeningFigure />
-        <a class="begin" href={`#${ESSAY_ADDRESS}`}>
+        <a class="begin" href={`#${ESSAY_URL_FRAGMENT}`}>
           CRAQ in five minutes
         </a>
         <Elsewhere />
@@ -62,7 +69,7 @@ const Elsewhere = () => (
 
 const Chain = () => (
   <>
-    <section id={ESSAY_ADDRESS}>
+    <section id={ESSAY_URL_FRAGMENT}>
       <h2>A chain of copies</h2>
       <p>
         A server that holds your data can die. So we keep a copy on each of three servers. This is called{' '}
@@ -74,7 +81,7 @@ const Chain = () => (
         call it <em>committed</em>. An <Ack>acknowledgement</Ack> travels back to the writer. Each{' '}
         <Read>read</Read> goes to the tail, because the tail holds only committed values.
       </p>
-      <ChainFigure trials={CHAIN} />
+      <ChainFigure trials={CHAIN_SCENARIOS} />
       <p class="aside">
         Our data is a single letter. Every figure runs the code of a real key-value store, on a simulated
         network and in slow motion.
@@ -86,7 +93,7 @@ const Chain = () => (
         Most applications <Read>read</Read> far more often than they write. We pay for three servers, but only
         one of them answers. Here, a server can answer about 300 reads a second.
       </p>
-      <LoadFigure loads={BOTTLENECK} />
+      <LoadFigure loads={BOTTLENECK_LOADS} />
     </section>
   </>
 )
@@ -106,7 +113,7 @@ const Reads = () => (
         <Dirty>dirty</Dirty> one first <Query>asks the tail</Query> which of its values is committed, and
         answers with that one.
       </p>
-      <ChainFigure trials={CLEAN_AND_DIRTY} introduced={{ dirty: true }} />
+      <ChainFigure trials={CLEAN_AND_DIRTY_SCENARIOS} introduced={{ dirty: true }} />
       <p>
         If writes are rare, values are clean most of the time. So three servers answer three times as many
         reads.
@@ -123,7 +130,7 @@ const Reads = () => (
         <Dirty>dirty</Dirty> one and the <Clean>clean</Clean> one. Try both: each goes wrong when a different
         link is slow.
       </p>
-      <ChainFigure trials={WRONG_ANSWER} introduced={{ dirty: true }} />
+      <ChainFigure trials={WRONG_ANSWER_SCENARIOS} introduced={{ dirty: true }} />
       <p>
         In both cases the head holds the same two values. It cannot see whether B is still on its way or
         already committed. The tail always knows, because a value is committed when it arrives there.
@@ -141,7 +148,7 @@ const Failures = () => (
         the <em>coordinator</em>, watches the servers. It removes a silent one, and tells the others about the
         shorter chain. No committed value is lost, because every server had it.
       </p>
-      <ChainFigure trials={DEAD_MEMBER} introduced={{ dirty: true, coordinator: true }} />
+      <ChainFigure trials={DEAD_MEMBER_SCENARIOS} introduced={{ dirty: true, coordinator: true }} />
     </section>
     <section>
       <h2>A server only seems dead</h2>
@@ -154,7 +161,10 @@ const Failures = () => (
         renew it with the coordinator again and again. The coordinator waits until the lease has ended before
         it removes a server.
       </p>
-      <ChainFigure trials={REMOVED_MEMBER} introduced={{ dirty: true, coordinator: true, lease: true }} />
+      <ChainFigure
+        trials={REMOVED_MEMBER_SCENARIOS}
+        introduced={{ dirty: true, coordinator: true, lease: true }}
+      />
     </section>
   </>
 )
@@ -169,7 +179,7 @@ const Quorum = () => (
       majorities share a server. Usually the leader also answers all <Read>reads</Read>. Both protocols get
       the same requests here. Guess the winner first.
     </p>
-    <LoadFigure loads={AGAINST_A_QUORUM} />
+    <LoadFigure loads={CRAQ_VERSUS_RAFT_LOADS} />
     <p>
       So a chain suits many reads on healthy servers, and a quorum suits writes that must not wait. Raft can
       share its reads, too, but then its followers have to ask the leader before they answer.{' '}

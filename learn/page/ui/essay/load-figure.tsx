@@ -1,11 +1,11 @@
 /** The figures of the essay that put one or two protocols under load. */
 import { useEffect, useState } from 'preact/hooks'
-import { type Load, SHOWN_MS } from '../../essay/races.ts'
-import { PROTOCOLS } from '../../race/conditions.ts'
-import { Lane } from '../../race/lane.ts'
-import { busyAt, figuresAt, type LaneRecord } from '../../race/record.ts'
-import { Choices } from './choices.tsx'
-import { breathe, prefersStillness, useFrames, useInSight } from './use-frames.ts'
+import { type LoadFigureChoice, SHOWN_TIME_RANGE_MS } from '../../essay/races.ts'
+import { RACE_PROTOCOLS } from '../../race/conditions.ts'
+import { ProtocolLane } from '../../race/lane.ts'
+import { busyFractionsAt, type LaneRecord, laneStatisticsAt } from '../../race/record.ts'
+import { ChoiceButtons } from './choices.tsx'
+import { prefersReducedMotion, useAnimationFrames, useIsNearViewport, yieldToBrowser } from './use-frames.ts'
 
 /** The speed of playback. A message of 10 ms travels for a tenth of a second. */
 const SPEED = 1 / 10
@@ -16,17 +16,17 @@ const MEDIAN_EVERY_MS = 25
 const ROLES = { head: ['head', 'middle', 'tail'], leader: ['leader', 'follower', 'follower'] } as const
 
 /** Simulates the part of a race that the essay shows. Returns null until that is done. */
-function useLanes(load: Load | undefined): readonly Lane[] | null {
-  const [found, setFound] = useState<{ load: Load; lanes: Lane[] } | Error | null>(null)
+function useLanes(load: LoadFigureChoice | undefined): readonly ProtocolLane[] | null {
+  const [found, setFound] = useState<{ load: LoadFigureChoice; lanes: ProtocolLane[] } | Error | null>(null)
   useEffect(() => {
     if (load === undefined) return
     let isWanted = true
-    const lanes = load.conditions.protocols.map((protocol) => new Lane(protocol, load.conditions))
+    const lanes = load.conditions.protocols.map((protocol) => new ProtocolLane(protocol, load.conditions))
     const record = async () => {
       for (const lane of lanes)
         for await (const _ of lane.run()) {
-          if (!isWanted || lane.recordedMs >= SHOWN_MS.until) break
-          await breathe()
+          if (!isWanted || lane.recordedMs >= SHOWN_TIME_RANGE_MS.until) break
+          await yieldToBrowser()
         }
       if (isWanted) setFound({ load, lanes })
     }
@@ -39,32 +39,34 @@ function useLanes(load: Load | undefined): readonly Lane[] | null {
   return found !== null && found.load === load ? found.lanes : null
 }
 
-export function LoadFigure({ loads }: { readonly loads: readonly Load[] }) {
-  const { element, isInSight } = useInSight(0)
+export function LoadFigure({ loads }: { readonly loads: readonly LoadFigureChoice[] }) {
+  const { element, isInSight } = useIsNearViewport(0)
   const [{ chosen, nowMs }, setShown] = useState<{ chosen: number | null; nowMs: number }>({
     chosen: null,
-    nowMs: SHOWN_MS.from,
+    nowMs: SHOWN_TIME_RANGE_MS.from,
   })
   const load = chosen === null ? undefined : loads[chosen]
   const lanes = useLanes(load)
-  const isOver = lanes !== null && nowMs === SHOWN_MS.until
-  useFrames(lanes !== null && isInSight && !isOver, (realMs) =>
-    setShown({ chosen, nowMs: Math.min(SHOWN_MS.until, nowMs + realMs * SPEED) }),
+  const isOver = lanes !== null && nowMs === SHOWN_TIME_RANGE_MS.until
+  useAnimationFrames(lanes !== null && isInSight && !isOver, (realMs) =>
+    setShown({ chosen, nowMs: Math.min(SHOWN_TIME_RANGE_MS.until, nowMs + realMs * SPEED) }),
   )
   const { conditions, shows } = load ?? loads[0] ?? {}
   const caption = lanes === null ? 'The servers start…' : 'The requests arrive, in slow motion.'
   return (
     <figure ref={element}>
-      <Choices
+      <ChoiceButtons
         choices={loads}
         chosen={chosen}
-        onChoose={(chosen) => setShown({ chosen, nowMs: SHOWN_MS[prefersStillness() ? 'until' : 'from'] })}
+        onChoose={(chosen) =>
+          setShown({ chosen, nowMs: SHOWN_TIME_RANGE_MS[prefersReducedMotion() ? 'until' : 'from'] })
+        }
       />
       {conditions?.protocols.map((protocol, i) => (
         <LaneDrawing
           key={protocol}
-          title={PROTOCOLS[protocol].title.replace(/,.*/, '')}
-          roles={ROLES[PROTOCOLS[protocol].first === 'head' ? 'head' : 'leader']}
+          title={RACE_PROTOCOLS[protocol].title.replace(/,.*/, '')}
+          roles={ROLES[RACE_PROTOCOLS[protocol].first === 'head' ? 'head' : 'leader']}
           slow={conditions.slowness > 1}
           lane={lanes?.[i] ?? null}
           shows={shows ?? 'read'}
@@ -83,8 +85,8 @@ interface LaneDrawingProps {
   readonly roles: readonly string[]
   /** Whether the second server is slow. */
   readonly slow: boolean
-  readonly lane: Lane | null
-  readonly shows: Load['shows']
+  readonly lane: ProtocolLane | null
+  readonly shows: LoadFigureChoice['shows']
   readonly nowMs: number
 }
 
@@ -92,9 +94,10 @@ interface LaneDrawingProps {
 const pointOf = (index: number) => (index < 3 ? { x: 44 + 136 * index, y: 62 } : { x: 180, y: 132 })
 
 function LaneDrawing({ title, roles, slow, lane, shows, nowMs }: LaneDrawingProps) {
-  const flying = nowMs < SHOWN_MS.until ? (lane?.trafficAt(nowMs).flying ?? []) : []
-  const median = lane && figuresAt(lane.record, nowMs - (nowMs % MEDIAN_EVERY_MS))[shows].median
-  const result = median === null || nowMs === SHOWN_MS.from ? '' : `a ${shows} takes ${Math.round(median)} ms`
+  const flying = nowMs < SHOWN_TIME_RANGE_MS.until ? (lane?.trafficAt(nowMs).flying ?? []) : []
+  const median = lane && laneStatisticsAt(lane.record, nowMs - (nowMs % MEDIAN_EVERY_MS))[shows].median
+  const result =
+    median === null || nowMs === SHOWN_TIME_RANGE_MS.from ? '' : `a ${shows} takes ${Math.round(median)} ms`
   const wires =
     roles[0] === 'head' ? 'M84 62Q112 84 140 62M220 62Q248 84 276 62' : 'M84 62H140M44 36Q180 4 316 36'
   return (
@@ -152,6 +155,6 @@ function LaneDrawing({ title, roles, slow, lane, shows, nowMs }: LaneDrawingProp
 }
 
 function busyShare(record: LaneRecord, at: { readonly replica: number; readonly nowMs: number }): number {
-  const { read, write, other } = busyAt(record, at, BUSY_WINDOW_MS)
+  const { read, write, other } = busyFractionsAt(record, at, BUSY_WINDOW_MS)
   return Math.min(1, read + write + other)
 }

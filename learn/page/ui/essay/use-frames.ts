@@ -3,10 +3,10 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 /** A frame that comes late advances an animation by at most this much, so that nothing jumps. */
 const FRAME_MAX_MS = 100
 
-export const prefersStillness = (): boolean => matchMedia('(prefers-reduced-motion: reduce)').matches
+export const prefersReducedMotion = (): boolean => matchMedia('(prefers-reduced-motion: reduce)').matches
 
 /** Returns a reference for an element, and whether that element is within `marginPx` of the window. */
-export function useInSight(marginPx: number) {
+export function useIsNearViewport(marginPx: number) {
   const element = useRef<HTMLElement>(null)
   const [isInSight, setInSight] = useState(false)
   useEffect(() => {
@@ -23,7 +23,7 @@ export function useInSight(marginPx: number) {
 }
 
 /** Calls `onFrame` with the real time that has passed, in each animation frame while `isOn` is true. */
-export function useFrames(isOn: boolean, onFrame: (realMs: number) => void): void {
+export function useAnimationFrames(isOn: boolean, onFrame: (realMs: number) => void): void {
   const latest = useRef(onFrame)
   latest.current = onFrame
   useEffect(() => {
@@ -42,7 +42,7 @@ export function useFrames(isOn: boolean, onFrame: (realMs: number) => void): voi
 const SLICE_MS = 8
 let sliceEndMs = 0
 
-export async function breathe(): Promise<void> {
+export async function yieldToBrowser(): Promise<void> {
   if (performance.now() < sliceEndMs) return
   await new Promise((resolve) => setTimeout(resolve))
   sliceEndMs = performance.now() + SLICE_MS

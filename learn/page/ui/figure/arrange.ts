@@ -11,14 +11,14 @@ export interface Rect {
   readonly bottom: number
 }
 
-export type Side = 'above' | 'below' | 'right' | 'left'
+export type LabelSide = 'above' | 'below' | 'right' | 'left'
 
 export interface Size {
   readonly width: number
   readonly height: number
 }
 
-export interface Dot extends Point {
+export interface DotToArrange extends Point {
   /** The sender and receiver of the message. Only messages with the same pair are grouped. */
   readonly way: string
   /** True if the visitor has selected the message. It is then never hidden behind another one. */
@@ -29,7 +29,7 @@ export interface Dot extends Point {
    */
   readonly label: (several: boolean) => Size | null
   /** The sides on which the label may be drawn, best first. */
-  readonly sides: readonly Side[]
+  readonly sides: readonly LabelSide[]
   /**
    * If the label is drawn above or below the dot, it is shifted sideways to stay between these x coordinates.
    */
@@ -47,8 +47,8 @@ const CLOSE = 13
 const REACH = 7
 const APART = 3
 
-export function arrange(
-  dots: readonly Dot[],
+export function arrangeDotsAndLabels(
+  dots: readonly DotToArrange[],
   obstacles: readonly Rect[],
   width: number,
   scale = 1,
@@ -61,7 +61,7 @@ export function arrange(
   const own = new Map<number, Rect>()
   for (const [i, dot] of dots.entries()) {
     if (!behind.has(i)) continue
-    const rect = around(dot, 2 * reach, 2 * reach)
+    const rect = rectCentredOn(dot, 2 * reach, 2 * reach)
     own.set(i, rect)
     taken.push(rect)
   }
@@ -79,7 +79,7 @@ export function arrange(
  * Message dots that are close together are drawn as one. For each dot, returns the index of the dot that is
  * drawn for its group. For most dots, that is the dot itself.
  */
-function leadersOf(dots: readonly Dot[]): readonly number[] {
+function leadersOf(dots: readonly DotToArrange[]): readonly number[] {
   const byWay = new Map<string, number[]>()
   return dots.map((dot, i) => {
     const leaders = byWay.get(dot.way) ?? []
@@ -91,7 +91,7 @@ function leadersOf(dots: readonly Dot[]): readonly number[] {
   })
 }
 
-const isClose = (a: Dot | undefined, b: Dot): boolean =>
+const isClose = (a: DotToArrange | undefined, b: DotToArrange): boolean =>
   a !== undefined && !a.chosen && Math.abs(a.x - b.x) < CLOSE && Math.abs(a.y - b.y) < CLOSE
 
 interface Room {
@@ -104,10 +104,10 @@ interface Room {
 }
 
 /** Finds the first free position for a label, and marks it as taken. */
-function labelPosition(dot: Dot, size: Size, { taken, own, width, reach }: Room): Point | null {
+function labelPosition(dot: DotToArrange, size: Size, { taken, own, width, reach }: Room): Point | null {
   for (const side of dot.sides) {
     const from = offset(dot, size, side, reach)
-    const rect = around({ x: dot.x + from.x, y: dot.y + from.y }, size.width, size.height)
+    const rect = rectCentredOn({ x: dot.x + from.x, y: dot.y + from.y }, size.width, size.height)
     if (rect.left < 0 || rect.right > width) continue
     if (taken.some((other) => other !== own && meet(rect, other))) continue
     taken.push(rect)
@@ -116,7 +116,12 @@ function labelPosition(dot: Dot, size: Size, { taken, own, width, reach }: Room)
   return null
 }
 
-function offset({ x, between }: Dot, { width, height }: Size, side: Side, reach: number): Point {
+function offset(
+  { x, between }: DotToArrange,
+  { width, height }: Size,
+  side: LabelSide,
+  reach: number,
+): Point {
   if (side === 'right' || side === 'left') {
     const aside = reach + APART + width / 2
     return { x: side === 'right' ? aside : -aside, y: 0 }
@@ -127,7 +132,7 @@ function offset({ x, between }: Dot, { width, height }: Size, side: Side, reach:
   return { x: centre - x, y: side === 'above' ? -up : up }
 }
 
-export const around = ({ x, y }: Point, width: number, height: number): Rect => ({
+export const rectCentredOn = ({ x, y }: Point, width: number, height: number): Rect => ({
   left: x - width / 2,
   right: x + width / 2,
   top: y - height / 2,
@@ -141,7 +146,10 @@ const meet = (a: Rect, b: Rect): boolean =>
  * Wraps text between words. A word is split only if it is longer than a line. Returns at most `linesMax`
  * lines; the last one indicates any omitted text.
  */
-export function wrap(text: string, { characters, linesMax }: { characters: number; linesMax: number }) {
+export function wrapLabelText(
+  text: string,
+  { characters, linesMax }: { characters: number; linesMax: number },
+) {
   const lines: string[] = []
   for (const word of text.split(/(?<=[,-])|\s+/).filter((part) => part !== '')) {
     const last = lines.at(-1)

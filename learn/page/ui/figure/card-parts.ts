@@ -1,6 +1,6 @@
 import { type ComponentType, createContext } from 'preact'
 import type { ProcessView } from '../../board/view.ts'
-import { type NodeKind, NodeMenu } from './node-menu.tsx'
+import { FaultInjectionMenu, type NodeKind } from './node-menu.tsx'
 
 /** The parts of a card that differ between simulated and real processes. */
 export interface CardParts {
@@ -10,4 +10,4 @@ export interface CardParts {
   readonly More: ComponentType<{ readonly name: string }> | null
 }
 
-export const CardPartsContext = createContext<CardParts>({ Name: NodeMenu, More: null })
+export const CardPartsContext = createContext<CardParts>({ Name: FaultInjectionMenu, More: null })

@@ -8,7 +8,7 @@ const NARROW = 120
 export type CardBox = Pick<Box, 'x' | 'y' | 'width' | 'height'>
 
 /** The names of the processes to highlight at the current step of a tutorial scenario. */
-export const LookContext = createContext<readonly string[]>([])
+export const HighlightedProcessesContext = createContext<readonly string[]>([])
 
 interface CardProps {
   readonly name: string
@@ -20,8 +20,8 @@ interface CardProps {
 }
 
 /** Draws one process of the figure at the position that the layout has given it. */
-export function Card({ name, label, class: looks, at: { x, y, width, height }, children }: CardProps) {
-  const look = useContext(LookContext)
+export function ProcessCard({ name, label, class: looks, at: { x, y, width, height }, children }: CardProps) {
+  const look = useContext(HighlightedProcessesContext)
   const isLookedAt = look.includes(name.startsWith('coordinator') ? 'coordinators' : name)
   return (
     <section

@@ -2,7 +2,7 @@ import type { ConfigView } from '../../board/view.ts'
 import { usePage } from '../run/page.ts'
 
 /** Lets the visitor choose which chain is drawn. It is hidden if there is only one chain. */
-export function ChainChoice({ configs }: { readonly configs: readonly ConfigView[] }) {
+export function ChainSelector({ configs }: { readonly configs: readonly ConfigView[] }) {
   const page = usePage()
   if (configs.length < 2) return null
   const shown = page.state.chain ?? configs[0]?.chain

@@ -1,7 +1,7 @@
 import type { ClientView, OperationView } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
 import { usePage } from '../run/page.ts'
-import { Card, type CardBox } from './card.tsx'
+import { type CardBox, ProcessCard } from './card.tsx'
 
 const SHOWN = 3
 const SIGNS: Readonly<Record<OperationView['state'], string>> = {
@@ -45,7 +45,7 @@ export const ClientCard = memo(({ client, selected, culprits, at }: ClientCardPr
       .map(Number),
   )
   return (
-    <Card
+    <ProcessCard
       name={client.name}
       label={client.name}
       class={`client ${client.state} ${selected ? 'selected' : ''}`}
@@ -66,6 +66,6 @@ export const ClientCard = memo(({ client, selected, culprits, at }: ClientCardPr
         ))}
         {client.operations.length === 0 && <li class="none">nothing asked yet</li>}
       </ul>
-    </Card>
+    </ProcessCard>
   )
 })

@@ -1,9 +1,9 @@
 import { useContext } from 'preact/hooks'
 import type { CoordinatorView, RaftView } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
-import { Card, type CardBox } from './card.tsx'
+import { type CardBox, ProcessCard } from './card.tsx'
 import { CardPartsContext } from './card-parts.ts'
-import { ProcessNote, shortName } from './node-menu.tsx'
+import { ProcessFaultNote, shortProcessName } from './node-menu.tsx'
 
 const SLOTS_MAX = 9
 const SLOT_WIDTH = 19
@@ -34,8 +34,8 @@ function RaftLog({ raft, width }: { readonly raft: RaftView; readonly width: num
 
 function votes({ role, votes: granted, votedFor }: RaftView): string {
   if (role === 'candidate' || role === 'pre-candidate')
-    return `votes: ${granted.map(shortName).join(', ') || 'none'}`
-  return votedFor === null ? 'has not voted' : `voted for ${shortName(votedFor)}`
+    return `votes: ${granted.map(shortProcessName).join(', ') || 'none'}`
+  return votedFor === null ? 'has not voted' : `voted for ${shortProcessName(votedFor)}`
 }
 
 interface CoordinatorCardProps {
@@ -48,7 +48,7 @@ export const CoordinatorCard = memo(({ coordinator, at }: CoordinatorCardProps) 
   const { raft } = coordinator
   const isSilent = coordinator.state === 'silent'
   return (
-    <Card
+    <ProcessCard
       name={coordinator.name}
       label={`${coordinator.name}, ${raft?.role ?? (isSilent ? 'does not answer' : 'down')}`}
       class={`coordinator ${coordinator.state} ${raft?.role ?? 'down'}`}
@@ -68,7 +68,7 @@ export const CoordinatorCard = memo(({ coordinator, at }: CoordinatorCardProps) 
           {raft?.role ?? (isSilent ? '' : 'down')}
         </span>
         {coordinator.manages && <em title="it writes the chains' configurations"> manager</em>}
-        <ProcessNote node={coordinator} />
+        <ProcessFaultNote node={coordinator} />
       </p>
       {raft !== null && (
         <>
@@ -79,6 +79,6 @@ export const CoordinatorCard = memo(({ coordinator, at }: CoordinatorCardProps) 
         </>
       )}
       {More !== null && <More name={coordinator.name} />}
-    </Card>
+    </ProcessCard>
   )
 })

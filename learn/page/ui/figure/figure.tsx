@@ -6,13 +6,20 @@ import { usePage } from '../run/page.ts'
 import type { CardBox } from './card.tsx'
 import { ClientCard } from './client-card.tsx'
 import { CoordinatorCard } from './coordinator-card.tsx'
-import { areApart, type Layout, layOut, serverOrder, serversOf, type Taller } from './geometry.ts'
+import { figureFontScale } from './font-scale.ts'
+import {
+  areChainsDisjoint,
+  type ExtraRowHeight,
+  type FigureLayout,
+  layOutFigure,
+  membersAndJoiningServer,
+  orderServersLeftToRight,
+} from './geometry.ts'
 import { LinkLayer } from './link-layer.tsx'
 import { ServerCard } from './server-card.tsx'
-import { notIntroduced } from './told-view.ts'
-import { typeScale } from './type-scale.ts'
+import { classesHidingLaterConcepts } from './tutorial-filter.ts'
 
-const USUAL: Taller = () => 0
+const USUAL: ExtraRowHeight = () => 0
 /** A server's card of this width has room for the word "epoch". */
 const WIDE = 175
 const NOWHERE: CardBox = { x: 0, y: 0, width: 0, height: 0 }
@@ -30,30 +37,31 @@ interface FigureProps {
    * If true, the cards of the processes are smaller, and show only what the tutorial's scenarios refer to.
    */
   readonly brief?: boolean
-  readonly taller?: Taller
+  readonly taller?: ExtraRowHeight
   /** Draws the top layer, with the messages between the cards. */
-  readonly over: (layout: Layout) => ComponentChildren
+  readonly over: (layout: FigureLayout) => ComponentChildren
 }
 
 /**
  * Draws a simulated or real cluster: coordinators at the top, the chain from left to right, and clients at
  * the bottom.
  */
-export function Figure(props: FigureProps) {
+export function ClusterFigure(props: FigureProps) {
   const { view, chain: wanted, culprits = [], taller = USUAL, brief = false, over } = props
   const page = usePage()
   const { root, width } = useWidth<HTMLDivElement>()
   const config = view.configs.find(({ chain }) => chain === wanted) ?? view.configs[0] ?? null
   const chain = config?.chain ?? view.servers[0]?.replicas[0]?.chain ?? ''
   const shown =
-    brief && areApart(view.configs) ? view.configs : view.configs.filter((each) => each === config)
-  const configOf = (name: string) => shown.find((each) => serversOf(each).includes(name)) ?? config
-  const scale = typeScale(page.state)
+    brief && areChainsDisjoint(view.configs) ? view.configs : view.configs.filter((each) => each === config)
+  const configOf = (name: string) =>
+    shown.find((each) => membersAndJoiningServer(each).includes(name)) ?? config
+  const scale = figureFontScale(page.state)
   const layout = useLayout(view, shown, { width, scale, taller, brief })
   const at = (name: string) => layout.boxes.get(name) ?? NOWHERE
   return (
     <div
-      class={`figure ${brief ? `brief ${notIntroduced(page)}` : ''} ${layout.upright ? 'upright' : ''}`}
+      class={`figure ${brief ? `brief ${classesHidingLaterConcepts(page)}` : ''} ${layout.upright ? 'upright' : ''}`}
       ref={root}
       style={{ height: `${layout.height}px` }}
     >
@@ -98,17 +106,17 @@ export function Figure(props: FigureProps) {
 function useLayout(
   view: FigureProps['view'],
   shown: BoardView['configs'],
-  { width, scale, taller, brief }: { width: number; scale: number; taller: Taller; brief: boolean },
-): Layout {
+  { width, scale, taller, brief }: { width: number; scale: number; taller: ExtraRowHeight; brief: boolean },
+): FigureLayout {
   const names = {
     coordinators: joined(view.coordinators),
-    servers: serverOrder(view.servers, shown).join(' '),
+    servers: orderServersLeftToRight(view.servers, shown).join(' '),
     chain: shown.flatMap(({ members }) => members.map(({ server }) => server)).join(' '),
     clients: joined(view.clients),
   }
   return useMemo(
     () =>
-      layOut({
+      layOutFigure({
         width,
         scale,
         taller,

@@ -13,7 +13,7 @@ export interface Box {
   readonly position: number
 }
 
-export interface Layout {
+export interface FigureLayout {
   readonly width: number
   readonly height: number
   /** The scale of text and boxes. It is larger in lecture mode. */
@@ -64,7 +64,7 @@ const UPRIGHT_WIDEST = 300
 const COLUMNS = { servers: [0, 0.55], clients: [0.63, 0.37] } as const
 const UPRIGHT_GAP = 30
 
-export const serversOf = ({ members, joining }: ConfigView): readonly string[] => [
+export const membersAndJoiningServer = ({ members, joining }: ConfigView): readonly string[] => [
   ...members.map(({ server }) => server),
   ...(joining === null ? [] : [joining]),
 ]
@@ -72,8 +72,8 @@ export const serversOf = ({ members, joining }: ConfigView): readonly string[] =
 /**
  * True if there are several chains and they share no server. The tutorial can then draw them side by side.
  */
-export function areApart(configs: readonly ConfigView[]): boolean {
-  const names = configs.flatMap(serversOf)
+export function areChainsDisjoint(configs: readonly ConfigView[]): boolean {
+  const names = configs.flatMap(membersAndJoiningServer)
   return configs.length > 1 && new Set(names).size === names.length
 }
 
@@ -81,11 +81,11 @@ export function areApart(configs: readonly ConfigView[]): boolean {
  * Orders the servers from left to right: the members from head to tail, the joining server, and then all
  * others.
  */
-export function serverOrder(
+export function orderServersLeftToRight(
   servers: BoardView['servers'],
   configs: readonly ConfigView[],
 ): readonly string[] {
-  const named = configs.flatMap(serversOf)
+  const named = configs.flatMap(membersAndJoiningServer)
   const all = servers.map(({ name }) => name)
   const known = named.filter((name) => all.includes(name))
   return [...known, ...all.filter((name) => !known.includes(name))]
@@ -96,13 +96,13 @@ export function serverOrder(
  *
  * @param row - 0: coordinators, 1: servers, 2: clients.
  */
-export type Taller = (row: number, width: number) => number
+export type ExtraRowHeight = (row: number, width: number) => number
 
 interface Standing {
   readonly width: number
   readonly scale: number
   /** Returns the extra height that narrow cards of a row need. */
-  readonly taller: Taller
+  readonly taller: ExtraRowHeight
   readonly brief?: boolean
   readonly coordinators: readonly string[]
   readonly servers: readonly string[]
@@ -111,7 +111,7 @@ interface Standing {
 }
 
 /** Computes the layout. An empty row takes no space. */
-export function layOut({
+export function layOutFigure({
   width,
   scale,
   taller,
@@ -120,7 +120,7 @@ export function layOut({
   servers,
   chain,
   clients,
-}: Standing): Layout {
+}: Standing): FigureLayout {
   const boxes = new Map<string, Box>()
   let y = MARGIN_TOP
   let bottom = y
@@ -157,7 +157,7 @@ export function layOut({
   return { width, height: bottom + 4, scale, upright, brief, boxes, chain }
 }
 
-export const areNeighbours = (layout: Layout, from: string, to: string): boolean => {
+export const areNeighbours = (layout: FigureLayout, from: string, to: string): boolean => {
   const [a, b] = [layout.boxes.get(from), layout.boxes.get(to)]
   return (
     a !== undefined &&
@@ -173,7 +173,7 @@ export const areNeighbours = (layout: Layout, from: string, to: string): boolean
  * line for each direction. Between other boxes of a row it is an arc. Between rows it is straight, and
  * slightly offset for each direction.
  */
-export function curveOf(layout: Layout, from: string, to: string): Curve {
+export function messageCurve(layout: FigureLayout, from: string, to: string): Curve {
   const a = layout.boxes.get(from) ?? outside(layout)
   const b = layout.boxes.get(to) ?? outside(layout)
   if (layout.upright && (a.row > 0 || b.row > 0)) return inColumns(a, b)
@@ -230,7 +230,7 @@ function betweenRows(a: Box, b: Box): Curve {
 const middle = (a: Point, b: Point): Point => ({ x: (a.x + b.x) / 2, y: (a.y + b.y) / 2 })
 
 /** The position of a process that is not drawn, such as the visitor's own session. */
-const outside = ({ width }: Layout): Box => ({
+const outside = ({ width }: FigureLayout): Box => ({
   x: width - 8,
   y: 150,
   width: 4,
@@ -239,7 +239,7 @@ const outside = ({ width }: Layout): Box => ({
   position: 0,
 })
 
-export function pointOn({ from, bend, to }: Curve, t: number): Point {
+export function pointOnCurve({ from, bend, to }: Curve, t: number): Point {
   const s = 1 - t
   return {
     x: s * s * from.x + 2 * s * t * bend.x + t * t * to.x,
@@ -253,21 +253,21 @@ const CLEAR_SHARE_MAX = 0.35
 const CLEAR_SHARE_OF_ARC = 0.14
 
 /** Places a dot on a curve, and keeps it clear of the cards at both ends. */
-export function dotOn(curve: Curve, t: number, scale = 1): Point {
+export function dotPositionOnCurve(curve: Curve, t: number, scale = 1): Point {
   const { from, bend, to } = curve
   const isArc = from.y === to.y && bend.y !== from.y
   const across = from.y === to.y ? Math.abs(to.x - from.x) : Math.abs(to.y - from.y)
   const clear = isArc ? CLEAR_SHARE_OF_ARC : Math.min(CLEAR_SHARE_MAX, (CLEAR * scale) / Math.max(1, across))
-  return pointOn(curve, clear + t * (1 - 2 * clear))
+  return pointOnCurve(curve, clear + t * (1 - 2 * clear))
 }
 
-export const pathText = ({ from, bend, to }: Curve): string =>
+export const curveToSvgPath = ({ from, bend, to }: Curve): string =>
   `M${from.x} ${from.y}Q${bend.x} ${bend.y} ${to.x} ${to.y}`
 
 /** Returns the position of a link's fault symbol, beside the line that messages use. */
-export function signOn(layout: Layout, from: string, to: string): Point {
-  const curve = curveOf(layout, from, to)
-  const { x, y } = pointOn(curve, 0.5)
+export function faultSymbolPosition(layout: FigureLayout, from: string, to: string): Point {
+  const curve = messageCurve(layout, from, to)
+  const { x, y } = pointOnCurve(curve, 0.5)
   if (curve.from.x === curve.to.x) return { x: x + (curve.from.y < curve.to.y ? -28 : 28) * layout.scale, y }
   return { x, y: y + (curve.from.x < curve.to.x ? 18 : -18) * layout.scale }
 }
@@ -276,7 +276,7 @@ export function signOn(layout: Layout, from: string, to: string): Point {
  * Returns the position of the cross on a cut link. It is closer to the coordinator or client, so that it
  * avoids the arcs between servers.
  */
-export function crossOn(layout: Layout, from: string, to: string): Point {
+export function cutCrossPosition(layout: FigureLayout, from: string, to: string): Point {
   const pull = (name: string) => [0.32, 0, 0.12][layout.boxes.get(name)?.row ?? 1] ?? 0
-  return pointOn(curveOf(layout, from, to), 0.5 - pull(from) + pull(to))
+  return pointOnCurve(messageCurve(layout, from, to), 0.5 - pull(from) + pull(to))
 }

@@ -1,7 +1,7 @@
-import type { Action } from '../../board/action.ts'
+import type { VisitorAction } from '../../board/action.ts'
 import type { MessageView } from '../../board/view.ts'
 import { usePage } from '../run/page.ts'
-import type { Layout, Point } from './geometry.ts'
+import type { FigureLayout, Point } from './geometry.ts'
 
 const WIDTH = 280
 const FIELDS_MAX = 14
@@ -11,12 +11,12 @@ const OTHERS_MAX = 8
  * Shows all fields of a message. If the visitor has selected (pinned) the message, it also offers actions,
  * such as dropping it.
  */
-export function Inspector(props: {
+export function MessageInspector(props: {
   readonly message: MessageView
   /** All messages with the same sender and receiver, including this one. Some may be hidden behind it. */
   readonly others: readonly MessageView[]
   readonly at: Point
-  readonly layout: Layout
+  readonly layout: FigureLayout
   readonly pinned: boolean
 }) {
   const { message, others, at, layout, pinned } = props
@@ -68,7 +68,7 @@ export function Inspector(props: {
 function Choices({ id }: Pick<MessageView, 'id'>) {
   const page = usePage()
   const { runner } = page
-  const act = (action: Omit<Extract<Action, { type: 'message' }>, 'type' | 'id'>) =>
+  const act = (action: Omit<Extract<VisitorAction, { type: 'message' }>, 'type' | 'id'>) =>
     void runner.act({ type: 'message', id, ...action })
   return (
     <div class="choices">

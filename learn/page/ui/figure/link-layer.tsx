@@ -1,10 +1,16 @@
 import type { LinkFaultView } from '../../board/view.ts'
 import { Arrowhead } from '../parts/arrowhead.tsx'
 import { memo } from '../parts/memo.tsx'
-import { crossOn, curveOf, type Layout, pathText, signOn } from './geometry.ts'
+import {
+  curveToSvgPath,
+  cutCrossPosition,
+  type FigureLayout,
+  faultSymbolPosition,
+  messageCurve,
+} from './geometry.ts'
 
 interface LinkLayerProps {
-  readonly layout: Layout
+  readonly layout: FigureLayout
   readonly faults: readonly LinkFaultView[]
   /** The heads of the chains that are drawn, separated by spaces. No link leads to a head. */
   readonly heads: string
@@ -22,12 +28,20 @@ export const LinkLayer = memo(({ layout, faults, heads }: LinkLayerProps) => {
     <svg class="links" width={layout.width} height={layout.height} aria-hidden="true">
       <Arrowhead id="arrow" />
       {ensemble.slice(1).map((name, i) => (
-        <path key={name} class="mesh" d={pathText(curveOf(layout, ensemble[i] ?? name, name))} />
+        <path key={name} class="mesh" d={curveToSvgPath(messageCurve(layout, ensemble[i] ?? name, name))} />
       ))}
       {pairs.map(([from, to]) => (
         <g key={`${from} ${to}`}>
-          <path class="chain-link" d={pathText(curveOf(layout, from, to))} marker-end="url(#arrow)" />
-          <path class="chain-link up" d={pathText(curveOf(layout, to, from))} marker-end="url(#arrow)" />
+          <path
+            class="chain-link"
+            d={curveToSvgPath(messageCurve(layout, from, to))}
+            marker-end="url(#arrow)"
+          />
+          <path
+            class="chain-link up"
+            d={curveToSvgPath(messageCurve(layout, to, from))}
+            marker-end="url(#arrow)"
+          />
         </g>
       ))}
       {faults
@@ -43,13 +57,13 @@ export const LinkLayer = memo(({ layout, faults, heads }: LinkLayerProps) => {
 const isWayBack = ({ from, to, cut }: LinkFaultView, faults: readonly LinkFaultView[]): boolean =>
   cut && from > to && faults.some((other) => other.cut && other.from === to && other.to === from)
 
-function Fault({ fault, layout }: { readonly fault: LinkFaultView; readonly layout: Layout }) {
-  const curve = curveOf(layout, fault.from, fault.to)
-  const { x, y } = crossOn(layout, fault.from, fault.to)
-  const sign = signOn(layout, fault.from, fault.to)
+function Fault({ fault, layout }: { readonly fault: LinkFaultView; readonly layout: FigureLayout }) {
+  const curve = messageCurve(layout, fault.from, fault.to)
+  const { x, y } = cutCrossPosition(layout, fault.from, fault.to)
+  const sign = faultSymbolPosition(layout, fault.from, fault.to)
   return (
     <g class={fault.cut ? 'fault-cut' : 'fault-slow'}>
-      <path d={pathText(curve)} />
+      <path d={curveToSvgPath(curve)} />
       {fault.cut ? (
         <path
           class="cross"

@@ -1,29 +1,29 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { LinkFaultView, MessageView } from '../../board/view.ts'
-import { usePage, usePainter } from '../run/page.ts'
+import { useAnimationPainter, usePage } from '../run/page.ts'
 import {
-  around,
-  arrange,
-  type Dot,
+  arrangeDotsAndLabels,
   type DotLayout,
+  type DotToArrange,
+  type LabelSide,
   type Rect,
-  type Side,
+  rectCentredOn,
   type Size,
-  wrap,
+  wrapLabelText,
 } from './arrange.ts'
 import {
   areNeighbours,
   type Curve,
-  crossOn,
-  curveOf,
-  dotOn,
-  type Layout,
+  curveToSvgPath,
+  cutCrossPosition,
+  dotPositionOnCurve,
+  type FigureLayout,
+  faultSymbolPosition,
+  messageCurve,
   type Point,
-  pathText,
-  signOn,
 } from './geometry.ts'
-import { Inspector } from './inspector.tsx'
-import { MessageDot, SIZE } from './message-dot.tsx'
+import { MessageInspector } from './inspector.tsx'
+import { LABEL_SIZES_PX, MessageDot } from './message-dot.tsx'
 
 /** With more messages than this, labels are omitted because they would only flicker. */
 const LABELS_MAX = 24
@@ -59,11 +59,11 @@ interface Drawn {
   /** The offset that keeps a held message from covering other messages. */
   readonly aside: Point
   readonly lines: readonly string[]
-  readonly sides: readonly Side[]
-  readonly between: Dot['between']
+  readonly sides: readonly LabelSide[]
+  readonly between: DotToArrange['between']
 }
 
-function drawnOf(messages: readonly MessageView[], layout: Layout): readonly Drawn[] {
+function drawnOf(messages: readonly MessageView[], layout: FigureLayout): readonly Drawn[] {
   const counts = new Map<string, number>()
   const labelled = messages.length <= LABELS_MAX
   return messages.map((message) => {
@@ -71,19 +71,19 @@ function drawnOf(messages: readonly MessageView[], layout: Layout): readonly Dra
     const way = `${from} ${to} ${held}`
     const count = counts.get(way) ?? 0
     counts.set(way, count + 1)
-    const curve = curveOf(layout, from, to)
+    const curve = messageCurve(layout, from, to)
     const along = areNeighbours(layout, from, to)
     const beside = held === null ? 0 : Math.min(count, BESIDE_MAX - 1) * BESIDE * layout.scale
     const gap = Math.abs(curve.to.x - curve.from.x) - 2 * EDGE
     const characters = along
-      ? Math.floor((gap - SIZE.halo) / (SIZE.character * layout.scale))
+      ? Math.floor((gap - LABEL_SIZES_PX.halo) / (LABEL_SIZES_PX.character * layout.scale))
       : LINE_CHARACTERS
     return {
       message,
       way,
       curve,
       aside: along ? { x: 0, y: beside } : { x: beside, y: 0 },
-      lines: labelled && !message.routine ? wrap(label, { characters, linesMax: LINES_MAX }) : [],
+      lines: labelled && !message.routine ? wrapLabelText(label, { characters, linesMax: LINES_MAX }) : [],
       sides: sidesOf(curve, along),
       between: along
         ? [Math.min(curve.from.x, curve.to.x) + EDGE, Math.max(curve.from.x, curve.to.x) - EDGE]
@@ -97,7 +97,7 @@ function drawnOf(messages: readonly MessageView[], layout: Layout): readonly Dra
  * that moves right and below one that moves left, so that labels of the two directions do not collide.
  * Between rows, the label is beside the message.
  */
-function sidesOf(curve: Curve, along: boolean): readonly Side[] {
+function sidesOf(curve: Curve, along: boolean): readonly LabelSide[] {
   if (!along) return ['right', 'left', 'above', 'below']
   return curve.from.x > curve.to.x ? ['below'] : ['above']
 }
@@ -107,7 +107,10 @@ function sizeOf({ lines, message }: Drawn, several: boolean, scale: number): Siz
   const count = lines.length + (several ? 1 : 0)
   if (count === 0 || message.routine) return null
   const longest = Math.max(several ? MORE_CHARACTERS : 0, ...lines.map((line) => line.length))
-  return { width: longest * SIZE.character * scale + SIZE.halo, height: count * SIZE.line * scale }
+  return {
+    width: longest * LABEL_SIZES_PX.character * scale + LABEL_SIZES_PX.halo,
+    height: count * LABEL_SIZES_PX.line * scale,
+  }
 }
 
 /** An element with the values that were last set on it, to avoid redundant DOM updates. */
@@ -120,7 +123,7 @@ function paint(
   held: Held | undefined,
   at: Point,
   { behind, label }: DotLayout,
-  { brief, scale }: Layout,
+  { brief, scale }: FigureLayout,
 ): void {
   if (held === undefined) return
   const { group } = held
@@ -138,7 +141,7 @@ function paint(
   text.classList.toggle('nowhere', label === null)
   const more = text.querySelector('.more')
   if (more !== null) more.textContent = several ? `+${behind}` : ''
-  const up = several && text.childElementCount > 1 ? (SIZE.line * scale) / 2 : 0
+  const up = several && text.childElementCount > 1 ? (LABEL_SIZES_PX.line * scale) / 2 : 0
   if (label !== null) text.setAttribute('transform', `translate(${label.x} ${label.y - up})`)
 }
 
@@ -148,7 +151,7 @@ interface MessageLayerProps {
   /** The directions whose messages are highlighted, such as `n2>n1`. */
   readonly look: readonly string[]
   readonly faults: readonly LinkFaultView[]
-  readonly layout: Layout
+  readonly layout: FigureLayout
 }
 
 export function MessageLayer({ messages, hidden, look, faults, layout }: MessageLayerProps) {
@@ -176,7 +179,7 @@ export function MessageLayer({ messages, hidden, look, faults, layout }: Message
         role="group"
       >
         <Ways look={look} layout={layout} />
-        {chosen !== null && <path class="way" d={pathText(chosen.curve)} />}
+        {chosen !== null && <path class="way" d={curveToSvgPath(chosen.curve)} />}
         {drawn.map(({ message, lines }) => (
           <MessageDot
             key={message.id}
@@ -195,10 +198,10 @@ export function MessageLayer({ messages, hidden, look, faults, layout }: Message
         ))}
       </svg>
       {chosen !== null && (
-        <Inspector
+        <MessageInspector
           message={chosen.message}
           others={drawn.filter(({ way }) => way === chosen.way).map(({ message }) => message)}
-          at={dotOn(chosen.curve, STILL)}
+          at={dotPositionOnCurve(chosen.curve, STILL)}
           layout={layout}
           pinned={chosen.message.id === pinned}
         />
@@ -217,11 +220,11 @@ function useMovingDots(
   const groups = useRef(new Map<number, Held>())
   const obstacles = useMemo(() => obstaclesOf(layout, faults), [layout, faults])
   const still = CALM.matches
-  usePainter(
+  useAnimationPainter(
     (nowMs) => {
-      const dots = drawn.map((each): Dot => {
+      const dots = drawn.map((each): DotToArrange => {
         const { message, way, curve, aside, sides, between } = each
-        const { x, y } = dotOn(
+        const { x, y } = dotPositionOnCurve(
           curve,
           still && message.held === null ? STILL : progress(message, nowMs),
           layout.scale,
@@ -230,7 +233,12 @@ function useMovingDots(
         const isChosen = message === chosen?.message
         return { x: x + aside.x, y: y + aside.y, way, label, sides, between, chosen: isChosen }
       })
-      for (const [i, position] of arrange(dots, obstacles, layout.width, layout.scale).entries()) {
+      for (const [i, position] of arrangeDotsAndLabels(
+        dots,
+        obstacles,
+        layout.width,
+        layout.scale,
+      ).entries()) {
         const dot = dots[i]
         if (dot !== undefined) paint(groups.current.get(drawn[i]?.message.id ?? -1), dot, position, layout)
       }
@@ -247,12 +255,12 @@ function useMovingDots(
 function Ways({ look, layout }: Pick<MessageLayerProps, 'look' | 'layout'>) {
   return look.map((way) => {
     const [from = '', to] = way.split('>')
-    return to && <path key={way} class="way looked-at" d={pathText(curveOf(layout, from, to))} />
+    return to && <path key={way} class="way looked-at" d={curveToSvgPath(messageCurve(layout, from, to))} />
   })
 }
 
 /** The boxes that no label may cover. */
-const obstaclesOf = (layout: Layout, faults: readonly LinkFaultView[]): readonly Rect[] => [
+const obstaclesOf = (layout: FigureLayout, faults: readonly LinkFaultView[]): readonly Rect[] => [
   ...[...layout.boxes.values()].map(({ x, y, width, height }) => ({
     left: x,
     right: x + width,
@@ -260,8 +268,8 @@ const obstaclesOf = (layout: Layout, faults: readonly LinkFaultView[]): readonly
     bottom: y + height,
   })),
   ...faults.map(({ from, to, cut }) =>
-    around(
-      (cut ? crossOn : signOn)(layout, from, to),
+    rectCentredOn(
+      (cut ? cutCrossPosition : faultSymbolPosition)(layout, from, to),
       FAULT_SIGN[cut ? 'height' : 'width'] * layout.scale,
       FAULT_SIGN.height * layout.scale,
     ),

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
-import type { Action } from '../../board/action.ts'
+import type { VisitorAction } from '../../board/action.ts'
 import type { ProcessState, ProcessView } from '../../board/view.ts'
-import { Choice, Menu } from '../parts/menu.tsx'
+import { Menu, MenuItem } from '../parts/menu.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePage } from '../run/page.ts'
 
@@ -17,10 +17,10 @@ const STATES: Readonly<Record<ProcessState, string>> = {
 }
 
 /** Shortens `coordinator-1` to `Z1`, as in the chapter on ZooKeeper. `c1` is the name of a chain. */
-export const shortName = (name: string): string => name.replace('coordinator-', 'Z')
+export const shortProcessName = (name: string): string => name.replace('coordinator-', 'Z')
 
 /** Says in words what is wrong with a process. */
-export function ProcessNote({ node }: { readonly node: ProcessView }) {
+export function ProcessFaultNote({ node }: { readonly node: ProcessView }) {
   const notes = [
     STATES[node.state],
     node.slowMs > 0 ? `slow: ${node.slowMs} ms each` : '',
@@ -29,7 +29,7 @@ export function ProcessNote({ node }: { readonly node: ProcessView }) {
   return notes.length === 0 ? null : <span class="fault"> {notes.join(', ')}</span>
 }
 
-function CutLink({ name, act }: { readonly name: string; readonly act: (action: Action) => void }) {
+function CutLink({ name, act }: { readonly name: string; readonly act: (action: VisitorAction) => void }) {
   const { view } = usePage().runner
   const all = view === null ? [] : [...view.servers, ...view.coordinators, ...view.clients]
   const others = all.map((each) => each.name).filter((each) => each !== name)
@@ -46,9 +46,9 @@ function CutLink({ name, act }: { readonly name: string; readonly act: (action: 
       <Select name={`other end of ${name}'s link`} value={other} options={others} onChange={setOther} />
       <div class="choices">
         {choices.map(([key, text, action]) => (
-          <Choice key={key} onChoose={() => act(action)}>
+          <MenuItem key={key} onChoose={() => act(action)}>
             {text}
-          </Choice>
+          </MenuItem>
         ))}
       </div>
     </fieldset>
@@ -61,47 +61,51 @@ interface NodeMenuProps {
 }
 
 /** The menu of faults that the visitor can inject into one process, and of their repairs. */
-export function NodeMenu({ node, kind }: NodeMenuProps) {
+export function FaultInjectionMenu({ node, kind }: NodeMenuProps) {
   const { runner } = usePage()
   const { name, state, slowMs, clockRate } = node
-  const act = (action: Action) => void runner.act(action)
+  const act = (action: VisitorAction) => void runner.act(action)
   return (
     <Menu
       label={
         <>
-          {shortName(name)} <i aria-hidden="true">▾</i>
+          {shortProcessName(name)} <i aria-hidden="true">▾</i>
         </>
       }
       name={`${name}: faults`}
       class="node-menu"
     >
-      {state === 'crashed' && <Choice onChoose={() => act({ type: 'restart', node: name })}>Restart</Choice>}
-      {state === 'paused' && <Choice onChoose={() => act({ type: 'resume', node: name })}>Continue</Choice>}
-      {state === 'up' && <Choice onChoose={() => act({ type: 'pause', node: name })}>Pause</Choice>}
+      {state === 'crashed' && (
+        <MenuItem onChoose={() => act({ type: 'restart', node: name })}>Restart</MenuItem>
+      )}
+      {state === 'paused' && (
+        <MenuItem onChoose={() => act({ type: 'resume', node: name })}>Continue</MenuItem>
+      )}
+      {state === 'up' && <MenuItem onChoose={() => act({ type: 'pause', node: name })}>Pause</MenuItem>}
       {state !== 'crashed' && (
         <>
-          <Choice danger onChoose={() => act({ type: 'crash', node: name })}>
+          <MenuItem danger onChoose={() => act({ type: 'crash', node: name })}>
             Crash
-          </Choice>
-          <Choice danger onChoose={() => act({ type: 'power-cut', node: name })}>
+          </MenuItem>
+          <MenuItem danger onChoose={() => act({ type: 'power-cut', node: name })}>
             Power cut
-          </Choice>
-          <Choice onChoose={() => act({ type: 'slow', node: name, costMs: slowMs > 0 ? 0 : SLOW_MS })}>
+          </MenuItem>
+          <MenuItem onChoose={() => act({ type: 'slow', node: name, costMs: slowMs > 0 ? 0 : SLOW_MS })}>
             {slowMs > 0 ? 'Normal speed again' : 'Slow'}
-          </Choice>
-          <Choice onChoose={() => act({ type: 'skew', node: name, rate: clockRate === 1 ? 0.7 : 1 })}>
+          </MenuItem>
+          <MenuItem onChoose={() => act({ type: 'skew', node: name, rate: clockRate === 1 ? 0.7 : 1 })}>
             {clockRate === 1 ? 'Clock 30 % too slow' : 'Normal clock again'}
-          </Choice>
+          </MenuItem>
         </>
       )}
-      <Choice danger onChoose={() => act({ type: 'isolate', node: name })}>
+      <MenuItem danger onChoose={() => act({ type: 'isolate', node: name })}>
         Cut off from everybody
-      </Choice>
-      <Choice onChoose={() => act({ type: 'rejoin', node: name })}>Connect again</Choice>
+      </MenuItem>
+      <MenuItem onChoose={() => act({ type: 'rejoin', node: name })}>Connect again</MenuItem>
       {kind === 'server' && state === 'up' && (
         <>
-          <Choice onChoose={() => act({ type: 'drain', node: name })}>Remove from the chain</Choice>
-          <Choice onChoose={() => act({ type: 'undrain', node: name })}>Add to the chain again</Choice>
+          <MenuItem onChoose={() => act({ type: 'drain', node: name })}>Remove from the chain</MenuItem>
+          <MenuItem onChoose={() => act({ type: 'undrain', node: name })}>Add to the chain again</MenuItem>
         </>
       )}
       <CutLink name={name} act={act} />

@@ -7,12 +7,12 @@ import type {
   ReplicaView,
   ServerView,
 } from '../../board/view.ts'
-import { leaseFraction } from '../../board/view.ts'
+import { remainingLeaseFraction } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
-import { usePainter } from '../run/page.ts'
-import { Card, type CardBox } from './card.tsx'
+import { useAnimationPainter } from '../run/page.ts'
+import { type CardBox, ProcessCard } from './card.tsx'
 import { CardPartsContext } from './card-parts.ts'
-import { ProcessNote } from './node-menu.tsx'
+import { ProcessFaultNote } from './node-menu.tsx'
 
 const RING = 2 * Math.PI * 8
 const SLOTS_MAX = 7
@@ -31,9 +31,9 @@ function LeaseRing({ lease }: { readonly lease: LeaseView | null }) {
   const arc = useRef<SVGCircleElement>(null)
   const root = useRef<SVGSVGElement>(null)
   let shown = -1
-  usePainter(
+  useAnimationPainter(
     (nowMs) => {
-      const left = Math.ceil(leaseFraction(lease, nowMs) * 100) / 100
+      const left = Math.ceil(remainingLeaseFraction(lease, nowMs) * 100) / 100
       if (left === shown) return
       shown = left
       arc.current?.setAttribute('stroke-dashoffset', String(RING * (1 - left)))
@@ -195,7 +195,7 @@ export const ServerCard = memo(({ server, chain, namesChain, epoch, isWide, at }
   const stale = replica !== null && replica.epoch > 0 && replica.epoch < epoch
   const role = replica === null ? WITHOUT_REPLICA[server.state] : ROLE_WORDS[replica.role]
   return (
-    <Card
+    <ProcessCard
       name={server.name}
       label={`server ${server.name}, ${role === '' ? 'does not answer' : role}`}
       class={`server ${server.state} ${replica?.serving === true ? 'serving' : 'idle'}`}
@@ -218,10 +218,10 @@ export const ServerCard = memo(({ server, chain, namesChain, epoch, isWide, at }
         {namesChain && replica !== null && ` of ${chain}`}
         {replica !== null && !replica.serving && role !== 'spare' && <em> not serving</em>}
         {replica?.leaving === true && <em> leaving</em>}
-        <ProcessNote node={server} />
+        <ProcessFaultNote node={server} />
       </p>
       {replica !== null && <Replica replica={replica} width={at.width} />}
       {More !== null && <More name={server.name} />}
-    </Card>
+    </ProcessCard>
   )
 })

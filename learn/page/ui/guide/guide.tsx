@@ -1,11 +1,11 @@
 import type { Chapter } from '../../chapters/chapter.ts'
 import { CHAPTERS } from '../../chapters/chapters.ts'
-import { type Slide, slidesOf, titleOf } from '../../chapters/position.ts'
+import { chapterSlides, type Slide, slideTitle } from '../../chapters/position.ts'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
 import { type PageState, usePage } from '../run/page.ts'
 import { ChapterNavigation } from './chapter-navigation.tsx'
-import { chapterOf, openChapter, openPosition } from './open-scenario.ts'
+import { findChapter, openChapter, openGuidePosition } from './open-scenario.ts'
 import { Welcome } from './welcome.tsx'
 
 const FOLDER = '../../../../docs/guide/'
@@ -23,11 +23,11 @@ function SlideCard({ chapter, slide }: { readonly chapter: Chapter; readonly sli
   // The title of a run may give the answer away, so the runs are only numbered until the reader has chosen.
   const isAsking = quiz === 'question' && predictions[chapter.id] === undefined && !revealed.has(chapter.id)
   const title =
-    isAsking && typeof slide !== 'string' ? `Run ${chapter.scenarios.indexOf(slide) + 1}` : titleOf(slide)
+    isAsking && typeof slide !== 'string' ? `Run ${chapter.scenarios.indexOf(slide) + 1}` : slideTitle(slide)
   const running = slide === (quiz ?? scenario)
   const isEarly = slide === 'answer' && !revealed.has(chapter.id)
   const open = () => {
-    void openPosition(page, { chapter, slide, stop: 0 })
+    void openGuidePosition(page, { chapter, slide, stop: 0 })
     scrollTo(0, 0)
   }
   return (
@@ -66,8 +66,8 @@ function ChapterPage({ chapter }: { readonly chapter: Chapter }) {
       <h2>{chapter.title}</h2>
       {isRevealed && <p class="summary">{chapter.summary}</p>}
       <ol class="scenarios" aria-label="scenarios">
-        {slidesOf(chapter).map((slide) => (
-          <SlideCard key={titleOf(slide)} chapter={chapter} slide={slide} />
+        {chapterSlides(chapter).map((slide) => (
+          <SlideCard key={slideTitle(slide)} chapter={chapter} slide={slide} />
         ))}
       </ol>
       <details class="reading" open={isRevealed}>
@@ -87,7 +87,7 @@ const CONTENTS = [
 export const Guide = memo(({ state }: { readonly state: PageState }) => {
   const page = usePage()
   const { chapter: id } = state
-  const chapter = chapterOf(id)
+  const chapter = findChapter(id)
   return (
     <nav class={chapter === null ? 'guide' : 'guide in-chapter'} aria-label="guide">
       <div class="guide-top">

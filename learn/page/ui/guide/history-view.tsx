@@ -1,18 +1,18 @@
 import { useMemo, useRef, useState } from 'preact/hooks'
 import {
-  type Bar,
-  type BarVerdict,
-  checkBars,
-  dragged,
-  type Grip,
-  nameOf,
-  TIME_END,
-  TIME_STEP,
+  type BarDragHandle,
+  type BarHistoryVerdict,
+  barLabel,
+  checkBarsLinearizable,
+  dragBar,
+  type OperationBar,
+  TIME_AXIS_END,
+  TIME_AXIS_STEP,
 } from '../../chapters/bars.ts'
 import type { HistoryScenario } from '../../chapters/chapter.ts'
 import { Select } from '../parts/select.tsx'
 import { usePage } from '../run/page.ts'
-import { StopBar } from './stop-bar.tsx'
+import { NarrationBar } from './narration-bar.tsx'
 import '../style/bars.css'
 
 const BARS_MAX = 9
@@ -22,9 +22,9 @@ const GRIPS = [
   ['whole', ''],
   ['to', 'the answer of '],
 ] as const
-const KEY_STEPS: Readonly<Record<string, number>> = { ArrowLeft: -TIME_STEP, ArrowRight: TIME_STEP }
+const KEY_STEPS: Readonly<Record<string, number>> = { ArrowLeft: -TIME_AXIS_STEP, ArrowRight: TIME_AXIS_STEP }
 
-const percent = (time: number) => `${(100 * time) / TIME_END}%`
+const percent = (time: number) => `${(100 * time) / TIME_AXIS_END}%`
 
 /**
  * Draws client operations as bars that the visitor can drag. Whether the history is linearizable stays hidden
@@ -35,12 +35,12 @@ export function HistoryView({ scenario }: { readonly scenario: HistoryScenario }
   const page = usePage()
   const isAsked = page.state.picture > 0
   const ask = () => page.set({ picture: 1 })
-  const verdict = useMemo(() => (isAsked ? checkBars(bars) : null), [bars, isAsked])
-  const change = (next: readonly Bar[]) => {
+  const verdict = useMemo(() => (isAsked ? checkBarsLinearizable(bars) : null), [bars, isAsked])
+  const change = (next: readonly OperationBar[]) => {
     setBars(next)
     if (!isAsked) ask()
   }
-  const add = (kind: Bar['kind']) => {
+  const add = (kind: OperationBar['kind']) => {
     const letter = kind === 'read' ? 'R' : 'W'
     let number = 1
     while (bars.some(({ client }) => client === `${letter}${number}`)) number++
@@ -48,7 +48,7 @@ export function HistoryView({ scenario }: { readonly scenario: HistoryScenario }
   }
   return (
     <section class="bars" aria-label="a history">
-      <StopBar at={isAsked ? 1 : 0} count={2} onGo={(picture) => page.set({ picture })} />
+      <NarrationBar at={isAsked ? 1 : 0} count={2} onGo={(picture) => page.set({ picture })} />
       <div class="bars-rows">
         {bars.map((bar, index) => (
           <Row
@@ -84,7 +84,7 @@ export function HistoryView({ scenario }: { readonly scenario: HistoryScenario }
   )
 }
 
-function Verdict({ verdict }: { readonly verdict: BarVerdict | null }) {
+function Verdict({ verdict }: { readonly verdict: BarHistoryVerdict | null }) {
   return (
     <p class="bars-verdict" role="status" data-linearizable={verdict?.isLinearizable}>
       {verdict === null ? (
@@ -99,21 +99,21 @@ function Verdict({ verdict }: { readonly verdict: BarVerdict | null }) {
 }
 
 interface RowProps {
-  readonly bar: Bar
+  readonly bar: OperationBar
   readonly isCulprit: boolean
-  readonly onChange: (bar: Bar) => void
+  readonly onChange: (bar: OperationBar) => void
   readonly onRemove: (() => void) | null
 }
 
 function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
   const line = useRef<HTMLDivElement>(null)
   const held = useRef({ bar, x: 0 })
-  const name = `${nameOf(bar)} by ${bar.client}`
-  const onKey = (event: KeyboardEvent, grip: Grip) => {
+  const name = `${barLabel(bar)} by ${bar.client}`
+  const onKey = (event: KeyboardEvent, grip: BarDragHandle) => {
     const by = KEY_STEPS[event.key]
     if (by === undefined) return
     event.preventDefault()
-    onChange(dragged(bar, grip, by))
+    onChange(dragBar(bar, grip, by))
   }
   return (
     <div class="bars-row">
@@ -142,7 +142,7 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
               tabIndex={0}
               data-grip={grip}
               aria-label={part + name}
-              aria-valuemax={TIME_END}
+              aria-valuemax={TIME_AXIS_END}
               aria-valuenow={grip === 'to' ? bar.to : bar.from}
               onKeyDown={(event) => onKey(event, grip)}
               onPointerDown={(event) => {
@@ -151,11 +151,11 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
               }}
               onPointerMove={(event) => {
                 if (line.current === null || !event.currentTarget.hasPointerCapture(event.pointerId)) return
-                const by = ((event.clientX - held.current.x) / line.current.clientWidth) * TIME_END
-                onChange(dragged(held.current.bar, grip, by))
+                const by = ((event.clientX - held.current.x) / line.current.clientWidth) * TIME_AXIS_END
+                onChange(dragBar(held.current.bar, grip, by))
               }}
             >
-              {grip === 'whole' && nameOf(bar)}
+              {grip === 'whole' && barLabel(bar)}
             </span>
           ))}
         </div>
@@ -177,7 +177,7 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
  * Draws the linearization that the checker found, as a line through the operations' bars. The line never goes
  * back in time.
  */
-function Order({ points, rows }: Pick<BarVerdict, 'points'> & { readonly rows: number }) {
+function Order({ points, rows }: Pick<BarHistoryVerdict, 'points'> & { readonly rows: number }) {
   const positions = points.map(({ index, at }) => ({
     x: percent(at),
     y: `${(100 * (index + 0.82)) / rows}%`,

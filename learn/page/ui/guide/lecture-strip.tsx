@@ -1,15 +1,15 @@
-import { slidesOf, titleOf } from '../../chapters/position.ts'
-import { setLecture } from '../panels/top-bar.tsx'
+import { chapterSlides, slideTitle } from '../../chapters/position.ts'
+import { setLectureMode } from '../panels/top-bar.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePage } from '../run/page.ts'
 import { ChapterNavigation } from './chapter-navigation.tsx'
-import { openPosition, positionOf } from './open-scenario.ts'
+import { currentGuidePosition, openGuidePosition } from './open-scenario.ts'
 
 /** The top bar in lecture mode: the chapter's title, a choice of its slides, and an exit button. */
-export function LectureStrip() {
+export function LectureTopBar() {
   const page = usePage()
-  const position = positionOf(page)
-  const slides = position === null ? [] : slidesOf(position.chapter)
+  const position = currentGuidePosition(page)
+  const slides = position === null ? [] : chapterSlides(position.chapter)
   return (
     <section class="lecture-strip" aria-label="lecture">
       <ChapterNavigation by={-1} />
@@ -23,9 +23,9 @@ export function LectureStrip() {
         <Select
           name="slide"
           value={String(slides.indexOf(position.slide))}
-          options={slides.map((slide, i) => [String(i), titleOf(slide)] as const)}
+          options={slides.map((slide, i) => [String(i), slideTitle(slide)] as const)}
           onChange={(i) =>
-            void openPosition(page, {
+            void openGuidePosition(page, {
               chapter: position.chapter,
               slide: slides[Number(i)] ?? 'question',
               stop: 0,
@@ -37,7 +37,7 @@ export function LectureStrip() {
         type="button"
         aria-label="end the lecture"
         title="end the lecture (f)"
-        onClick={() => setLecture(page, false)}
+        onClick={() => setLectureMode(page, false)}
       >
         ✕
       </button>

@@ -1,14 +1,14 @@
 import type { Chapter } from '../../chapters/chapter.ts'
 import { CHAPTERS } from '../../chapters/chapters.ts'
-import { beside, type GuidePosition } from '../../chapters/position.ts'
+import { adjacentSlidePosition, type GuidePosition } from '../../chapters/position.ts'
 import type { Page } from '../run/page.ts'
 
-export const chapterOf = (id: string | null): Chapter | null =>
+export const findChapter = (id: string | null): Chapter | null =>
   CHAPTERS.find((chapter) => chapter.id === id) ?? null
 
 /** Returns the displayed position in the guide, or null on the welcome page and in the visitor's own run. */
-export function positionOf({ state, runner }: Page): GuidePosition | null {
-  const chapter = chapterOf(state.chapter)
+export function currentGuidePosition({ state, runner }: Page): GuidePosition | null {
+  const chapter = findChapter(state.chapter)
   const slide = state.quiz ?? chapter?.scenarios.find((each) => each === state.scenario)
   if (chapter === null || slide === undefined) return null
   return {
@@ -21,13 +21,13 @@ export function positionOf({ state, runner }: Page): GuidePosition | null {
 
 /** Opens a chapter at its quiz question. With null, it opens the welcome page with a new run. */
 export function openChapter(page: Page, id: string | null): Promise<void> {
-  const chapter = chapterOf(id)
-  if (chapter !== null) return openPosition(page, { chapter, slide: 'question', stop: 0 })
+  const chapter = findChapter(id)
+  if (chapter !== null) return openGuidePosition(page, { chapter, slide: 'question', stop: 0 })
   page.set({ chapter: null, scenario: null, quiz: null, pinned: null, chain: null })
   return page.runner.load({ options: {} })
 }
 
-export async function openPosition(
+export async function openGuidePosition(
   page: Page,
   { chapter, slide, stop, changes = '' }: GuidePosition,
 ): Promise<void> {
@@ -53,7 +53,7 @@ export async function openPosition(
 }
 
 /** The slide before or after the one that is shown. An embedded scene has no neighbours. */
-export function slideBeside(page: Page, by: -1 | 1): GuidePosition | null {
-  const position = positionOf(page)
-  return position === null || page.state.embed ? null : beside(position, by)
+export function adjacentSlide(page: Page, by: -1 | 1): GuidePosition | null {
+  const position = currentGuidePosition(page)
+  return position === null || page.state.embed ? null : adjacentSlidePosition(position, by)
 }

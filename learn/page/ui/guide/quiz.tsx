@@ -1,6 +1,6 @@
 import type { Chapter } from '../../chapters/chapter.ts'
 import { usePage } from '../run/page.ts'
-import { StopBar } from './stop-bar.tsx'
+import { NarrationBar } from './narration-bar.tsx'
 
 /** A chapter's quiz. Before the run it asks for a prediction, and after the run it shows the answer. */
 export function Quiz({ chapter: { id, question } }: { readonly chapter: Chapter }) {
@@ -27,17 +27,17 @@ export function Quiz({ chapter: { id, question } }: { readonly chapter: Chapter 
         ))}
       </fieldset>
       {isAnswer ? (
-        <StopBar tone="good">
+        <NarrationBar tone="good">
           <b>
             {chosen === question.answer ? 'You were right: it' : 'The answer'} is {labelOf(question.answer)}.
           </b>{' '}
           {question.because}
-        </StopBar>
+        </NarrationBar>
       ) : (
-        <StopBar>
+        <NarrationBar>
           {chosen === undefined ? 'Choose an answer.' : `You predict ${labelOf(chosen)}.`} The run will show
           whether it is right.
-        </StopBar>
+        </NarrationBar>
       )}
     </div>
   )

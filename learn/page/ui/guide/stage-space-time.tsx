@@ -1,14 +1,14 @@
 import { useLayoutEffect, useMemo } from 'preact/hooks'
-import type { ArrowView, Plane } from '../../board/view.ts'
-import { roundsOf, type StageFrame, type StageNode } from '../../stage/frame.ts'
+import type { MessageArrowView, ProtocolLayer } from '../../board/view.ts'
+import { assignMessageRounds, type StageFrame, type StageNode } from '../../stage/frame.ts'
 import {
+  diagramHeightPx,
   drawSpaceTime,
-  heightOf,
-  momentAt,
-  type Picture,
-  paintOf,
-  type Row,
-  type Span,
+  type ProcessRow,
+  readDiagramColours,
+  type SpaceTimePicture,
+  type TimeSpan,
+  timeAtCanvasX,
 } from '../panels/space-time-drawing.ts'
 import { useWidth } from '../parts/use-width.ts'
 import { usePage } from '../run/page.ts'
@@ -23,7 +23,7 @@ const FLIGHT = 0.8
 /**
  * Draws all frames up to the current one as a space-time diagram. Time runs to the right, one step per frame.
  */
-export function StageSpaceTime(props: {
+export function StageSpaceTimeDiagram(props: {
   readonly frames: readonly StageFrame[]
   readonly at: number
   readonly onGo: (to: number) => void
@@ -33,12 +33,12 @@ export function StageSpaceTime(props: {
   const { root, width } = useWidth<HTMLCanvasElement>()
   const arrows = useMemo(() => arrowsOf(frames), [frames])
   const nodes = frames[at]?.nodes ?? []
-  const height = heightOf(nodes.length)
+  const height = diagramHeightPx(nodes.length)
   const toMs = Math.max(ACROSS, at + 1.5)
-  const span: Span = { fromMs: toMs - ACROSS, toMs }
+  const span: TimeSpan = { fromMs: toMs - ACROSS, toMs }
   useLayoutEffect(() => {
     if (root.current === null || width === 0) return
-    const picture: Picture = {
+    const picture: SpaceTimePicture = {
       width,
       height,
       span,
@@ -50,11 +50,11 @@ export function StageSpaceTime(props: {
       nowMs: at + FLIGHT,
       timeText: (step) => (Number.isInteger(step) && step < frames.length ? String(step + 1) : ''),
     }
-    drawSpaceTime(root.current, picture, paintOf(root.current))
+    drawSpaceTime(root.current, picture, readDiagramColours(root.current))
   }, [arrows, at, width, height, shade])
   if (arrows.length === 0) return null
   const onClick = (event: MouseEvent) => {
-    const step = momentAt(event.offsetX, width, span)
+    const step = timeAtCanvasX(event.offsetX, width, span)
     if (step !== null) onGo(Math.floor(step))
   }
   return (
@@ -73,13 +73,17 @@ export function StageSpaceTime(props: {
   )
 }
 
-const rowOf = ({ id, state }: StageNode): Row => ({ name: id, isDown: state === 'down', operations: [] })
+const rowOf = ({ id, state }: StageNode): ProcessRow => ({
+  name: id,
+  isDown: state === 'down',
+  operations: [],
+})
 
-function arrowsOf(frames: readonly StageFrame[]): readonly ArrowView[] {
+function arrowsOf(frames: readonly StageFrame[]): readonly MessageArrowView[] {
   return frames.flatMap(({ arrows, nodes }, step) => {
-    const rounds = roundsOf(arrows)
+    const rounds = assignMessageRounds(arrows)
     const flight = FLIGHT / (Math.max(0, ...rounds) + 1)
-    return arrows.map(({ from, to, label, outcome }, i): ArrowView => {
+    return arrows.map(({ from, to, label, outcome }, i): MessageArrowView => {
       const isLost = outcome === 'lost'
       const sentMs = step + (rounds[i] ?? 0) * flight
       return {
@@ -99,7 +103,7 @@ function arrowsOf(frames: readonly StageFrame[]): readonly ArrowView[] {
 }
 
 /** Chooses the colour of an arrow from the roles of its sender and receiver. */
-function planeOf(nodes: readonly StageNode[], ...ends: readonly string[]): Plane {
+function planeOf(nodes: readonly StageNode[], ...ends: readonly string[]): ProtocolLayer {
   const roles = nodes
     .filter(({ id }) => ends.includes(id))
     .map(({ role, term }) => (term === null ? role : 'raft'))

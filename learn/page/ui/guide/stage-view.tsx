@@ -1,20 +1,20 @@
 import { type ComponentChild, h } from 'preact'
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import { historyChart } from '../../../../sim/verdict-page/history-chart.ts'
-import type { EditableLogs, StageScenario } from '../../chapters/chapter.ts'
+import type { EditableRaftLogs, SlideshowScenario } from '../../chapters/chapter.ts'
 import type { StageFrame, StageNode } from '../../stage/frame.ts'
-import { TYPE_PX } from '../figure/type-scale.ts'
+import { FONT_SIZE_PX } from '../figure/font-scale.ts'
 import { Arrowhead } from '../parts/arrowhead.tsx'
-import { Field } from '../parts/field.tsx'
+import { TextField } from '../parts/field.tsx'
 import { usePage } from '../run/page.ts'
-import { StageSpaceTime } from './stage-space-time.tsx'
-import { StopBar } from './stop-bar.tsx'
+import { NarrationBar } from './narration-bar.tsx'
+import { StageSpaceTimeDiagram } from './stage-space-time.tsx'
 
 const PLAY_MS = 2600
 /** High enough for eight messages with their labels. No frame has more. */
 const HEIGHT = 226
 
-const rem = (pixels: number): string => `${pixels / TYPE_PX}rem`
+const rem = (pixels: number): string => `${pixels / FONT_SIZE_PX}rem`
 
 /** Lets the messages of the picture arrive at once. @returns whether any was still moving. */
 function finishMoves(): boolean {
@@ -24,7 +24,7 @@ function finishMoves(): boolean {
 }
 
 /** Displays a precomputed scenario frame by frame, like slides. */
-export function StageView({ scenario }: { readonly scenario: StageScenario }) {
+export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenario }) {
   const [frames, setFrames] = useState<readonly StageFrame[]>(() => scenario.frames())
   const page = usePage()
   const [playing, setPlaying] = useState(false)
@@ -46,7 +46,7 @@ export function StageView({ scenario }: { readonly scenario: StageScenario }) {
   return (
     <section class="stage" aria-label={scenario.title}>
       <h2 class="stage-title">{scenario.title}</h2>
-      <StopBar
+      <NarrationBar
         at={at}
         count={frames.length}
         onGo={go}
@@ -56,10 +56,10 @@ export function StageView({ scenario }: { readonly scenario: StageScenario }) {
         tone={frame.tone}
       >
         {frame.caption} {frame.cites !== null && <cite>{frame.cites}</cite>}
-      </StopBar>
+      </NarrationBar>
       <Scene frame={frame} at={at} />
       {frames.every(({ operations }) => operations.length === 0) ? (
-        <StageSpaceTime frames={frames} at={at} onGo={go} />
+        <StageSpaceTimeDiagram frames={frames} at={at} onGo={go} />
       ) : (
         <History frame={frame} until={frames.length} />
       )}
@@ -77,7 +77,7 @@ export function StageView({ scenario }: { readonly scenario: StageScenario }) {
 }
 
 function Logs(props: {
-  readonly logs: EditableLogs
+  readonly logs: EditableRaftLogs
   readonly onFrames: (frames: readonly StageFrame[]) => void
 }) {
   const { logs, onFrames } = props
@@ -95,7 +95,7 @@ function Logs(props: {
   return (
     <form class="composer" onSubmit={run} aria-label="logs to begin with">
       {Object.entries(texts).map(([name, text]) => (
-        <Field
+        <TextField
           key={name}
           label={name}
           value={text}

@@ -1,19 +1,19 @@
-import type { Plane } from '../../board/view.ts'
+import type { ProtocolLayer } from '../../board/view.ts'
 import { CHAPTERS } from '../../chapters/chapters.ts'
-import { PLANE_SHAPES } from '../figure/message-dot.tsx'
+import { DOT_SHAPES_BY_LAYER } from '../figure/message-dot.tsx'
 import { usePage } from '../run/page.ts'
-import type { Runner } from '../run/runner.ts'
+import type { SimulationPlayer } from '../run/simulation-player.ts'
 import { changeChapter } from './chapter-navigation.tsx'
 import { openChapter } from './open-scenario.ts'
 
-const LEGEND: readonly (readonly [Plane, string])[] = [
+const LEGEND: readonly (readonly [ProtocolLayer, string])[] = [
   ['chain', 'between replicas'],
   ['client', 'between clients and servers'],
   ['raft', 'between coordinators'],
   ['zookeeper', 'with a coordinator'],
 ]
 
-const TRIALS: readonly { readonly title: string; readonly run: (runner: Runner) => void }[] = [
+const TRIALS: readonly { readonly title: string; readonly run: (runner: SimulationPlayer) => void }[] = [
   {
     title: 'Write x = A, slowly',
     run: (runner) => {
@@ -117,7 +117,7 @@ function Legend() {
       {LEGEND.map(([plane, text]) => (
         <li key={plane}>
           <svg class={`legend-shape dot ${plane}`} viewBox="-8 -8 16 16" aria-hidden="true">
-            <path class="shape" d={PLANE_SHAPES[plane]} />
+            <path class="shape" d={DOT_SHAPES_BY_LAYER[plane]} />
           </svg>
           messages {text}
         </li>

@@ -1,10 +1,13 @@
-import type { Layout } from '../figure/geometry.ts'
-import { curveOf, pointOn } from '../figure/geometry.ts'
-import type { LinkFlow } from './flow.ts'
+import type { FigureLayout } from '../figure/geometry.ts'
+import { messageCurve, pointOnCurve } from '../figure/geometry.ts'
+import type { LinkTraffic } from './flow.ts'
 import { shortNumber } from './short-number.ts'
 
 /** Shows how many messages a link carries a second, and how long they take. */
-export function FlowLayer(props: { readonly flows: readonly LinkFlow[]; readonly layout: Layout }) {
+export function LinkTrafficLayer(props: {
+  readonly flows: readonly LinkTraffic[]
+  readonly layout: FigureLayout
+}) {
   const { flows, layout } = props
   return (
     <ul class="flows" aria-label="links of the chain">
@@ -15,11 +18,11 @@ export function FlowLayer(props: { readonly flows: readonly LinkFlow[]; readonly
   )
 }
 
-function Flow({ flow, layout }: { readonly flow: LinkFlow; readonly layout: Layout }) {
+function Flow({ flow, layout }: { readonly flow: LinkTraffic; readonly layout: FigureLayout }) {
   const { from, to, entriesPerSecond, acksPerSecond, hopMs, lag } = flow
   if (!layout.boxes.has(from) || !layout.boxes.has(to)) return null
-  const down = pointOn(curveOf(layout, from, to), 0.5)
-  const up = pointOn(curveOf(layout, to, from), 0.5)
+  const down = pointOnCurve(messageCurve(layout, from, to), 0.5)
+  const up = pointOnCurve(messageCurve(layout, to, from), 0.5)
   return (
     <li>
       <span class="sr">

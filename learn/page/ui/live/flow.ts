@@ -4,7 +4,7 @@
  */
 import type { LiveChain, LiveReplica, LiveServer, LiveSnapshot } from '../../../live/snapshot.ts'
 
-export interface LinkFlow {
+export interface LinkTraffic {
   readonly from: string
   readonly to: string
   /**
@@ -21,21 +21,21 @@ export interface LinkFlow {
 }
 
 /** @param before - an earlier snapshot of the same cluster, or null if there is none yet. */
-export function flowsOf(
+export function computeLinkTraffic(
   before: LiveSnapshot | null,
   now: LiveSnapshot,
   chain: LiveChain,
-): readonly LinkFlow[] {
+): readonly LinkTraffic[] {
   const names = chain.members.map(({ server }) => server)
   return names.slice(1).map((to, i) => {
     const from = names[i] ?? to
-    const successor = replicaOf(now, from, chain)?.successor ?? null
+    const successor = findLiveReplica(now, from, chain)?.successor ?? null
     const isLinked = successor !== null && successor.server === to
     return {
       from,
       to,
-      entriesPerSecond: growth(before, now, { server: to, chain }, ({ last }) => last),
-      acksPerSecond: growth(before, now, { server: from, chain }, ({ commit }) => commit),
+      entriesPerSecond: counterRatePerSecond(before, now, { server: to, chain }, ({ last }) => last),
+      acksPerSecond: counterRatePerSecond(before, now, { server: from, chain }, ({ commit }) => commit),
       hopMs: isLinked ? successor.hopMs : null,
       lag: isLinked ? successor.lag : null,
     }
@@ -46,7 +46,7 @@ export function flowsOf(
  * Returns the increase per second of a replica's counter. Returns null if the server restarted in between, or
  * a snapshot lacks the counter.
  */
-export function growth(
+export function counterRatePerSecond(
   before: LiveSnapshot | null,
   now: LiveSnapshot,
   { server, chain }: { readonly server: string; readonly chain: LiveChain },
@@ -54,7 +54,7 @@ export function growth(
 ): number | null {
   if (before === null || now.atMs <= before.atMs) return null
   const [old, young] = [serverOf(before, server), serverOf(now, server)]
-  const [was, is] = [replicaOf(before, server, chain), replicaOf(now, server, chain)]
+  const [was, is] = [findLiveReplica(before, server, chain), findLiveReplica(now, server, chain)]
   if (was === null || is === null || old?.incarnation !== young?.incarnation) return null
   const grown = numberOf(is) - numberOf(was)
   return grown < 0 ? null : (grown * 1000) / (now.atMs - before.atMs)
@@ -63,5 +63,9 @@ export function growth(
 const serverOf = ({ servers }: LiveSnapshot, name: string): LiveServer | null =>
   servers.find((server) => server.name === name) ?? null
 
-export const replicaOf = (snapshot: LiveSnapshot, server: string, { chain }: LiveChain): LiveReplica | null =>
+export const findLiveReplica = (
+  snapshot: LiveSnapshot,
+  server: string,
+  { chain }: LiveChain,
+): LiveReplica | null =>
   serverOf(snapshot, server)?.replicas.find((replica) => replica.chain === chain) ?? null

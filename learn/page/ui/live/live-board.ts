@@ -46,7 +46,11 @@ interface LiveMoment {
 }
 
 /** @param chain - the chain to draw. Servers that belong only to other chains are omitted. */
-export function liveBoard(snapshot: LiveSnapshot, chain: string | null, moment: LiveMoment): LiveBoard {
+export function snapshotToLiveBoard(
+  snapshot: LiveSnapshot,
+  chain: string | null,
+  moment: LiveMoment,
+): LiveBoard {
   const configs = snapshot.chains.map((each): ConfigView => each)
   const drawn = configs.find((each) => each.chain === chain) ?? configs[0] ?? null
   const here = new Set(
@@ -147,7 +151,7 @@ function coordinatorView(coordinator: LiveCoordinator): CoordinatorView {
 }
 
 /** Returns the reason why there is no status from a process, or null if the process answers. */
-export function whyIsSilent(snapshot: LiveSnapshot, name: string): string | null {
+export function missingStatusReason(snapshot: LiveSnapshot, name: string): string | null {
   const process = [...snapshot.servers, ...snapshot.coordinators].find((each) => each.name === name)
   if (process === undefined) return NOT_ASKED
   return process.answers ? null : (process.error ?? 'no answer')

@@ -2,12 +2,12 @@ import { type ComponentChildren, createContext } from 'preact'
 import { useContext } from 'preact/hooks'
 import type { LiveControls, LiveCoordinator, LiveServer, LiveSnapshot } from '../../../live/snapshot.ts'
 import type { CardParts } from '../figure/card-parts.ts'
-import { shortName } from '../figure/node-menu.tsx'
-import { whyIsSilent } from './live-board.ts'
+import { shortProcessName } from '../figure/node-menu.tsx'
+import { missingStatusReason } from './live-board.ts'
 import { shortNumber } from './short-number.ts'
 
 /** The data for the parts of a card that exist only in a real cluster. */
-export interface CardData {
+export interface LiveCardData {
   readonly snapshot: LiveSnapshot
   readonly controls: LiveControls | null
   /** Returns the version queries per second of a server in the displayed chain, or null if unknown. */
@@ -15,17 +15,17 @@ export interface CardData {
   readonly act: (process: string, what: 'kill' | 'restart') => void
 }
 
-export const CardDataContext = createContext<CardData | null>(null)
+export const LiveCardDataContext = createContext<LiveCardData | null>(null)
 
-export const LIVE_PARTS: CardParts = {
-  Name: ({ node }) => <b class="live-name">{shortName(node.name)}</b>,
+export const LIVE_CARD_PARTS: CardParts = {
+  Name: ({ node }) => <b class="live-name">{shortProcessName(node.name)}</b>,
   More: ({ name }) => {
-    const cardData = useContext(CardDataContext)
+    const cardData = useContext(LiveCardDataContext)
     if (cardData === null) return null
     const { snapshot } = cardData
     const server = snapshot.servers.find((each) => each.name === name)
     const coordinator = snapshot.coordinators.find((each) => each.name === name)
-    const why = whyIsSilent(snapshot, name)
+    const why = missingStatusReason(snapshot, name)
     return (
       <footer class="live-more">
         {why !== null && <p class="why">{why}</p>}
@@ -35,7 +35,7 @@ export const LIVE_PARTS: CardParts = {
         {why === null && server !== undefined && <ServerFacts server={server} cardData={cardData} />}
         {why === null && coordinator !== undefined && <CoordinatorFacts coordinator={coordinator} />}
         <p class="live-foot">
-          <ActButton name={name} />
+          <KillOrRestartButton name={name} />
           <small>{(server ?? coordinator)?.address}</small>
         </p>
       </footer>
@@ -46,8 +46,8 @@ export const LIVE_PARTS: CardParts = {
 /**
  * A button that stops or starts a process. It appears only for processes that the page's web server started.
  */
-export function ActButton({ name }: { readonly name: string }) {
-  const cardData = useContext(CardDataContext)
+export function KillOrRestartButton({ name }: { readonly name: string }) {
+  const cardData = useContext(LiveCardDataContext)
   const process = cardData?.controls?.processes.find((each) => each.name === name)
   if (cardData == null || process === undefined) return null
   const busy = cardData.controls?.busy ?? null
@@ -66,7 +66,7 @@ export function ActButton({ name }: { readonly name: string }) {
   )
 }
 
-function ServerFacts({ server, cardData }: { readonly server: LiveServer; readonly cardData: CardData }) {
+function ServerFacts({ server, cardData }: { readonly server: LiveServer; readonly cardData: LiveCardData }) {
   const { rates, replicas, storage } = server
   const dirty = replicas.reduce((sum, replica) => sum + replica.dirty, 0)
   const queries = cardData.versionQueries(server.name) ?? 0

@@ -1,5 +1,11 @@
 import { useEffect, useState } from 'preact/hooks'
-import type { LiveControls, LiveEvent, LiveRates, LiveSnapshot, StoryLine } from '../../../live/snapshot.ts'
+import type {
+  ClusterChangeLine,
+  LiveControls,
+  LiveEvent,
+  LiveRates,
+  LiveSnapshot,
+} from '../../../live/snapshot.ts'
 
 export interface RatePoint {
   readonly atMs: number
@@ -19,7 +25,7 @@ export interface LiveState {
   readonly before: readonly LiveSnapshot[]
   /** The length of a fresh lease, estimated as the longest remaining time seen so far. */
   readonly leaseLengthMs: number
-  readonly story: readonly StoryLine[]
+  readonly story: readonly ClusterChangeLine[]
   readonly points: readonly RatePoint[]
   readonly controls: LiveControls | null
 }
@@ -90,7 +96,11 @@ function after(old: LiveState, event: LiveEvent & { type: 'look' }, anew: boolea
 }
 
 /** @returns an error message, or null on success. */
-export async function act(token: string, process: string, what: 'kill' | 'restart'): Promise<string | null> {
+export async function killOrRestartProcess(
+  token: string,
+  process: string,
+  what: 'kill' | 'restart',
+): Promise<string | null> {
   try {
     const body = JSON.stringify({ token, process, do: what })
     const response = await fetch('/live/act', { method: 'POST', body })

@@ -1,21 +1,26 @@
 /** Displays a real cluster from the status that its processes report. Processes may die at any time. */
 
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
-import type { LiveChain, LiveRates, LiveSnapshot, StoryLine } from '../../../live/snapshot.ts'
+import type { ClusterChangeLine, LiveChain, LiveRates, LiveSnapshot } from '../../../live/snapshot.ts'
 import { CardPartsContext } from '../figure/card-parts.ts'
-import { ChainChoice } from '../figure/chain-choice.tsx'
-import { Figure } from '../figure/figure.tsx'
-import type { Taller } from '../figure/geometry.ts'
+import { ChainSelector } from '../figure/chain-choice.tsx'
+import { ClusterFigure } from '../figure/figure.tsx'
+import type { ExtraRowHeight } from '../figure/geometry.ts'
 import { Tabs } from '../parts/tabs.tsx'
-import { type Clock, ClockContext, usePage } from '../run/page.ts'
+import { type AnimationClock, AnimationClockContext, usePage } from '../run/page.ts'
 import { Chart } from './chart.tsx'
-import { flowsOf, growth } from './flow.ts'
-import { FlowLayer } from './flow-layer.tsx'
+import { computeLinkTraffic, counterRatePerSecond } from './flow.ts'
+import { LinkTrafficLayer } from './flow-layer.tsx'
 import { HealthPage } from './health-page.tsx'
 import './live.css'
-import { liveBoard } from './live-board.ts'
-import { ActButton, type CardData, CardDataContext, LIVE_PARTS } from './live-cards.tsx'
-import { act, type LiveState, type RatePoint, useLiveStream } from './live-stream.ts'
+import { snapshotToLiveBoard } from './live-board.ts'
+import {
+  KillOrRestartButton,
+  LIVE_CARD_PARTS,
+  type LiveCardData,
+  LiveCardDataContext,
+} from './live-cards.tsx'
+import { killOrRestartProcess, type LiveState, type RatePoint, useLiveStream } from './live-stream.ts'
 import { SlotMap } from './slot-map.tsx'
 
 const TABS = { cluster: 'Cluster', health: 'Health' }
@@ -78,7 +83,7 @@ function Alone() {
  * Returns the extra height of a real process's card, which also shows request rates, an address and a button.
  * These need more lines in a narrow card.
  */
-const TALLER: Taller = (row, width) => {
+const TALLER: ExtraRowHeight = (row, width) => {
   if (row === 0) return width < WIDE ? 90 : 68
   return width < NARROW ? 138 : width < WIDE ? 70 : 40
 }
@@ -87,7 +92,7 @@ const WIDE = 185
 const EVERY_MS = 100
 
 /** A clock that uses real time, so that the display of each lease keeps counting down between two polls. */
-const WALL_CLOCK: Clock = {
+const WALL_CLOCK: AnimationClock = {
   onPaint: (painter) => {
     painter(Date.now())
     const timer = setInterval(() => painter(Date.now()), EVERY_MS)
@@ -102,42 +107,44 @@ function LiveFigure({ state, snapshot }: { readonly state: LiveState; readonly s
   const before = state.before[0] ?? null
   const chain = snapshot.chains.find((each) => each.chain === page.state.chain) ?? snapshot.chains[0] ?? null
   const view = useMemo(
-    () => liveBoard(snapshot, chain?.chain ?? null, { atMs: cameMs, leaseLengthMs }),
+    () => snapshotToLiveBoard(snapshot, chain?.chain ?? null, { atMs: cameMs, leaseLengthMs }),
     [snapshot, chain?.chain, cameMs, leaseLengthMs],
   )
-  const cardData: CardData = {
+  const cardData: LiveCardData = {
     snapshot,
     controls,
     versionQueries: (server) =>
       chain === null
         ? null
-        : growth(before, snapshot, { server, chain }, ({ versionQueries }) => versionQueries),
-    act: (process, what) => void act(controls?.token ?? '', process, what).then(setProblem),
+        : counterRatePerSecond(before, snapshot, { server, chain }, ({ versionQueries }) => versionQueries),
+    act: (process, what) => void killOrRestartProcess(controls?.token ?? '', process, what).then(setProblem),
   }
   return (
-    <CardDataContext.Provider value={cardData}>
+    <LiveCardDataContext.Provider value={cardData}>
       {problem !== null && (
         <p class="notice" role="alert">
           {problem}
         </p>
       )}
       {controls?.busy != null && <p class="live-busy">No buttons yet: {controls.busy}.</p>}
-      <ChainChoice configs={view.configs} />
+      <ChainSelector configs={view.configs} />
       {chain !== null && <ChainLine chain={chain} />}
-      <CardPartsContext.Provider value={LIVE_PARTS}>
-        <ClockContext.Provider value={WALL_CLOCK}>
-          <Figure
+      <CardPartsContext.Provider value={LIVE_CARD_PARTS}>
+        <AnimationClockContext.Provider value={WALL_CLOCK}>
+          <ClusterFigure
             view={view}
             chain={chain?.chain ?? null}
             taller={TALLER}
             over={(layout) =>
-              chain !== null && <FlowLayer flows={flowsOf(before, snapshot, chain)} layout={layout} />
+              chain !== null && (
+                <LinkTrafficLayer flows={computeLinkTraffic(before, snapshot, chain)} layout={layout} />
+              )
             }
           />
-        </ClockContext.Provider>
+        </AnimationClockContext.Provider>
       </CardPartsContext.Provider>
       {snapshot.unidentified.length > 0 && <Unidentified unidentified={snapshot.unidentified} />}
-    </CardDataContext.Provider>
+    </LiveCardDataContext.Provider>
   )
 }
 
@@ -157,7 +164,7 @@ function Unidentified({ unidentified }: { readonly unidentified: LiveSnapshot['u
     <ul class="live-unidentified" aria-label="processes that have not answered yet">
       {unidentified.map(({ name, address, error }) => (
         <li key={address}>
-          <b>{name}</b> has not answered yet: {error} <ActButton name={name} />
+          <b>{name}</b> has not answered yet: {error} <KillOrRestartButton name={name} />
         </li>
       ))}
     </ul>
@@ -199,7 +206,7 @@ function Charts({ points }: { readonly points: readonly RatePoint[] }) {
 
 const timeText = (atMs: number) => new Date(atMs).toLocaleTimeString('en-GB')
 
-function StoryList({ story }: { readonly story: readonly StoryLine[] }) {
+function StoryList({ story }: { readonly story: readonly ClusterChangeLine[] }) {
   const list = useRef<HTMLOListElement>(null)
   useEffect(() => {
     if (list.current !== null) list.current.scrollTop = list.current.scrollHeight

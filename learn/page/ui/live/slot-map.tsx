@@ -1,4 +1,4 @@
-import { rangesText, SLOT_COUNT, type SlotRange, slotsIn } from '../../../../protocol/slots.ts'
+import { countSlots, formatSlotRanges, SLOT_COUNT, type SlotRange } from '../../../../protocol/slots.ts'
 import type { LiveChain } from '../../../live/snapshot.ts'
 
 /**
@@ -18,8 +18,8 @@ export function SlotMap({ chains }: { readonly chains: readonly LiveChain[] }) {
           </span>
           <span>
             <b>{chain}</b> owns{' '}
-            {slots.length === 0 ? 'no slots' : `${rangesText(slots)} (${slotsIn(slots)} in all)`}.
-            {moving?.from === chain && ` Slots ${rangesText(moving.slots)} are moving to ${moving.to}.`}
+            {slots.length === 0 ? 'no slots' : `${formatSlotRanges(slots)} (${countSlots(slots)} in all)`}.
+            {moving?.from === chain && ` Slots ${formatSlotRanges(moving.slots)} are moving to ${moving.to}.`}
           </span>
         </p>
       ))}

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
-import { MUTANT_NAMES, mutantText } from '../../board/mutants.ts'
-import { type BoardOptions, DEFAULT_OPTIONS } from '../../board/options.ts'
-import { Check } from '../parts/check.tsx'
+import { MUTANT_NAMES, mutantDemonstration } from '../../board/mutants.ts'
+import { type BoardOptions, DEFAULT_BOARD_OPTIONS } from '../../board/options.ts'
+import { Checkbox } from '../parts/checkbox.tsx'
 import { Dialog } from '../parts/dialog.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePage } from '../run/page.ts'
@@ -36,9 +36,9 @@ const DURABILITIES: readonly (readonly [BoardOptions['durability'], string])[] =
 /** A dialog that starts a new run from a seed and options. It can also switch off a protocol rule. */
 export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
   const page = usePage()
-  const [options, setOptions] = useState<BoardOptions>(page.runner.board?.options ?? DEFAULT_OPTIONS)
+  const [options, setOptions] = useState<BoardOptions>(page.runner.board?.options ?? DEFAULT_BOARD_OPTIONS)
   const change = (part: Partial<BoardOptions>) => setOptions({ ...options, ...part })
-  const mutant = options.mutant === null ? null : mutantText(options.mutant)
+  const mutant = options.mutant === null ? null : mutantDemonstration(options.mutant)
   const start = (event: Event) => {
     event.preventDefault()
     page.set({ dialog: null, scenario: null, quiz: null, pinned: null, chain: null, client: 'client-1' })
@@ -72,7 +72,7 @@ export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
             value={options.mutant ?? ''}
             options={[
               ['', 'no rule is left out'],
-              ...MUTANT_NAMES.map((name) => [name, mutantText(name).rule] as const),
+              ...MUTANT_NAMES.map((name) => [name, mutantDemonstration(name).rule] as const),
             ]}
             onChange={(name) => change({ mutant: name === '' ? null : name })}
           />
@@ -83,7 +83,7 @@ export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
           </p>
         )}
         <p class="dialog-buttons">
-          <button type="button" onClick={() => setOptions(DEFAULT_OPTIONS)}>
+          <button type="button" onClick={() => setOptions(DEFAULT_BOARD_OPTIONS)}>
             Reset
           </button>
           <button type="submit" class="primary">
@@ -118,12 +118,12 @@ function Choices(props: {
           onChange={(durability) => change({ durability })}
         />
       </label>
-      <Check
+      <Checkbox
         text="clients send random requests"
         on={options.workload}
         onChange={(workload) => change({ workload })}
       />
-      <Check
+      <Checkbox
         text="a retried write takes effect only once"
         on={options.exactlyOnce}
         onChange={(exactlyOnce) => change({ exactlyOnce })}

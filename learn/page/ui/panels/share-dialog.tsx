@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
 import { Dialog } from '../parts/dialog.tsx'
-import { exactAddress } from '../run/address.ts'
+import { shareableUrlFragment } from '../run/address.ts'
 import { showsBoard, usePage } from '../run/page.ts'
 
 async function copy(text: string, from: HTMLTextAreaElement | null): Promise<boolean> {
@@ -28,7 +28,7 @@ export function ShareDialog({ onClose }: { readonly onClose: () => void }) {
   const board = showsBoard(page.state) ? page.runner.board : null
   // A `file:` URL would not work on another computer.
   const isFile = location.protocol === 'file:'
-  const link = `${isFile ? '' : location.href.replace(/#.*/, '')}#${exactAddress(page)}`
+  const link = `${isFile ? '' : location.href.replace(/#.*/, '')}#${shareableUrlFragment(page)}`
   const scenario = board?.toScenario() ?? ''
   const onCopy = async (event: Event, text: string) => {
     const area = (event.currentTarget as HTMLElement).closest('section')?.querySelector('textarea') ?? null

@@ -1,28 +1,28 @@
 /**
  * Draws the space-time diagram on a canvas. DOM elements would be too slow for thousands of arrows per frame.
  */
-import type { ArrowView, MarkView, OperationView, Plane } from '../../board/view.ts'
+import type { MessageArrowView, OperationView, ProtocolLayer, TimelineMarkView } from '../../board/view.ts'
 
-export interface Span {
+export interface TimeSpan {
   readonly fromMs: number
   readonly toMs: number
 }
 
 /** The row of a process: its name at the left, and its operations as bars. */
-export interface Row {
+export interface ProcessRow {
   readonly name: string
   readonly isDown: boolean
   readonly operations: readonly OperationView[]
 }
 
-export interface Picture {
+export interface SpaceTimePicture {
   /** The size of the canvas, in pixels of the page. */
   readonly width: number
   readonly height: number
-  readonly rows: readonly Row[]
-  readonly arrows: readonly ArrowView[]
-  readonly marks: readonly MarkView[]
-  readonly span: Span
+  readonly rows: readonly ProcessRow[]
+  readonly arrows: readonly MessageArrowView[]
+  readonly marks: readonly TimelineMarkView[]
+  readonly span: TimeSpan
   readonly nowMs: number
   readonly routine: boolean
   readonly culprits: ReadonlySet<number>
@@ -35,17 +35,19 @@ const TOP = 22
 const ROW = 27
 const BAR = 8
 
-export const heightOf = (rows: number): number => TOP + ROW * rows + 6
+export const diagramHeightPx = (rows: number): number => TOP + ROW * rows + 6
 
 /** Returns the time at an x coordinate of the canvas, or null within the column of names. */
-export function momentAt(x: number, width: number, { fromMs, toMs }: Span): number | null {
+export function timeAtCanvasX(x: number, width: number, { fromMs, toMs }: TimeSpan): number | null {
   const share = (x - LEFT) / (width - LEFT - RIGHT)
   return share < 0 ? null : fromMs + share * (toMs - fromMs)
 }
 
-export type Paint = Readonly<Record<'ink' | 'soft' | 'line' | 'bad' | 'good' | 'paper' | Plane, string>>
+export type DiagramColours = Readonly<
+  Record<'ink' | 'soft' | 'line' | 'bad' | 'good' | 'paper' | ProtocolLayer, string>
+>
 
-export function paintOf(element: Element): Paint {
+export function readDiagramColours(element: Element): DiagramColours {
   const style = getComputedStyle(element)
   const colour = (name: string) => style.getPropertyValue(`--${name}`).trim()
   return {
@@ -62,7 +64,11 @@ export function paintOf(element: Element): Paint {
   }
 }
 
-export function drawSpaceTime(canvas: HTMLCanvasElement, picture: Picture, paint: Paint): void {
+export function drawSpaceTime(
+  canvas: HTMLCanvasElement,
+  picture: SpaceTimePicture,
+  paint: DiagramColours,
+): void {
   const context = canvas.getContext('2d')
   if (context === null) return
   const ratio = devicePixelRatio
@@ -134,8 +140,8 @@ function drawGrid(context: CanvasRenderingContext2D, { x, picture, paint }: Grou
 interface Ground {
   readonly x: (ms: number) => number
   readonly y: (name: string) => number | null
-  readonly picture: Picture
-  readonly paint: Paint
+  readonly picture: SpaceTimePicture
+  readonly paint: DiagramColours
 }
 
 function drawArrows(context: CanvasRenderingContext2D, { x, y, picture, paint }: Ground): void {

@@ -1,17 +1,22 @@
 import { useState } from 'preact/hooks'
-import { type ArrowView, type BoardVerdict, type BoardView, isCoordinating } from '../../board/view.ts'
-import { toldView } from '../figure/told-view.ts'
-import { Check } from '../parts/check.tsx'
-import { useWidth } from '../parts/use-width.ts'
-import { usePage, usePainter } from '../run/page.ts'
 import {
+  type BoardVerdict,
+  type BoardView,
+  isCoordinatorMessage,
+  type MessageArrowView,
+} from '../../board/view.ts'
+import { filterViewForTutorial } from '../figure/tutorial-filter.ts'
+import { Checkbox } from '../parts/checkbox.tsx'
+import { useWidth } from '../parts/use-width.ts'
+import { useAnimationPainter, usePage } from '../run/page.ts'
+import {
+  type DiagramColours,
+  diagramHeightPx,
   drawSpaceTime,
-  heightOf,
-  momentAt,
-  type Paint,
-  paintOf,
-  type Row,
-  type Span,
+  type ProcessRow,
+  readDiagramColours,
+  type TimeSpan,
+  timeAtCanvasX,
 } from './space-time-drawing.ts'
 
 const WIDTHS = [50, 100, 250, 500, 1000, 3000, 10_000, 60_000]
@@ -26,7 +31,7 @@ const zoomFor = (speed: number): number => {
 
 const timeText = (ms: number): string => (ms < 1000 ? `${ms} ms` : `${ms / 1000} s`)
 
-const rowsOf = ({ clients, servers, coordinators }: BoardView): readonly Row[] => [
+const rowsOf = ({ clients, servers, coordinators }: BoardView): readonly ProcessRow[] => [
   ...clients.map(({ name, state, operations }) => ({ name, isDown: state === 'crashed', operations })),
   ...[...servers, ...coordinators].map(({ name, state }) => ({
     name,
@@ -47,7 +52,7 @@ interface Shown {
   readonly back: number
 }
 
-function spanAt(nowMs: number, { widthMs, back }: Shown): Span {
+function spanAt(nowMs: number, { widthMs, back }: Shown): TimeSpan {
   const toMs = Math.max(widthMs, nowMs + widthMs * 0.06) - back
   return { fromMs: toMs - widthMs, toMs }
 }
@@ -56,7 +61,7 @@ function spanAt(nowMs: number, { widthMs, back }: Shown): Span {
  * Draws the space-time diagram of the messages, which grows with the run. Dragging and the arrow keys scroll
  * back in time.
  */
-export function SpaceTime({ view, verdict }: SpaceTimeProps) {
+export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
   const { runner } = usePage()
   /** Null means that the zoom follows the playback speed. */
   const [chosen, setZoom] = useState<number | null>(null)
@@ -72,7 +77,7 @@ export function SpaceTime({ view, verdict }: SpaceTimeProps) {
     move(share * widthMs)
   }
   const onClick = (event: MouseEvent) => {
-    const atMs = momentAt(event.offsetX, width, spanAt(runner.nowMs, { widthMs, back }))
+    const atMs = timeAtCanvasX(event.offsetX, width, spanAt(runner.nowMs, { widthMs, back }))
     if (atMs === null) return
     setBack(0)
     void runner.goTo(atMs)
@@ -107,27 +112,27 @@ function useDiagram({ view, verdict, widthMs, back }: SpaceTimeProps & Shown) {
   const { runner } = page
   const { root: canvas, width } = useWidth<HTMLCanvasElement>()
   const names = rowsOf(view).map(({ name }) => name)
-  const height = heightOf(names.length)
-  let paint: Paint | null = null
+  const height = diagramHeightPx(names.length)
+  let paint: DiagramColours | null = null
   let odd = false
-  usePainter(
+  useAnimationPainter(
     (nowMs) => {
       const { board } = runner
       odd = !odd
       // During playback, redraw only every second frame. That is enough for a diagram.
       if (canvas.current === null || board === null || (runner.playing && odd)) return
-      paint ??= paintOf(canvas.current)
+      paint ??= readDiagramColours(canvas.current)
       const span = spanAt(nowMs, { widthMs, back })
       const arrows = board
         .arrows(span.fromMs, Math.min(span.toMs, nowMs))
-        .filter((arrow) => runner.told === null || page.state.routine || !isCoordinating(arrow))
+        .filter((arrow) => runner.told === null || page.state.routine || !isCoordinatorMessage(arrow))
       const marks = board.history.marks.filter(({ atMs }) => atMs >= span.fromMs && atMs <= nowMs)
       drawSpaceTime(
         canvas.current,
         {
           width,
           height,
-          rows: rowsOf(toldView(page, board.view)),
+          rows: rowsOf(filterViewForTutorial(page, board.view)),
           arrows,
           marks,
           span,
@@ -167,13 +172,17 @@ function Tools(props: {
         →
       </button>
       <span class="hint">{timeText(widthMs)} across; click to go to a moment</span>
-      <Check text="heartbeats, too" on={page.state.routine} onChange={(routine) => page.set({ routine })} />
+      <Checkbox
+        text="heartbeats, too"
+        on={page.state.routine}
+        onChange={(routine) => page.set({ routine })}
+      />
     </div>
   )
 }
 
 /** Lists the latest messages in words, for those who cannot see the diagram. */
-function Recent({ arrows }: { readonly arrows: readonly ArrowView[] }) {
+function Recent({ arrows }: { readonly arrows: readonly MessageArrowView[] }) {
   const last = arrows.filter(({ routine }) => !routine).slice(-LISTED)
   return (
     <ol class="sr" aria-label="latest messages">

@@ -1,11 +1,11 @@
 import { useRef } from 'preact/hooks'
-import type { Interesting } from '../../board/board.ts'
-import type { BoardHistory, MarkView } from '../../board/view.ts'
+import type { NotableEventKind } from '../../board/board.ts'
+import type { BoardTimeline, TimelineMarkView } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
-import { type Page, usePage, usePainter } from '../run/page.ts'
+import { type Page, useAnimationPainter, usePage } from '../run/page.ts'
 
-export const SPEEDS: readonly (readonly [number, string])[] = [
+export const PLAYBACK_SPEEDS: readonly (readonly [number, string])[] = [
   [0.02, '1/50'],
   [0.05, '1/20'],
   [0.1, '1/10'],
@@ -15,13 +15,13 @@ export const SPEEDS: readonly (readonly [number, string])[] = [
   [100, '100'],
 ]
 
-export const JUMPS: readonly (readonly [Interesting, string, string])[] = [
+export const JUMP_TARGETS: readonly (readonly [NotableEventKind, string, string])[] = [
   ['reconfiguration', 'reconfiguration', 'r'],
   ['dirty-read', 'dirty read', 'd'],
   ['election', 'election', 'e'],
 ]
 
-export async function jumpTo(page: Page, what: Interesting, text: string): Promise<void> {
+export async function jumpToNextEvent(page: Page, what: NotableEventKind, text: string): Promise<void> {
   const found = await page.runner.jump(what)
   if (!found && page.runner.error === null)
     page.runner.fail(
@@ -40,28 +40,30 @@ function coarse(spanMs: number): number {
   return Math.ceil(spanMs / leap) * leap
 }
 
-const Marks = memo(({ marks, spanMs }: { readonly marks: readonly MarkView[]; readonly spanMs: number }) => (
-  <svg class="scrub-marks" viewBox="0 0 1000 10" preserveAspectRatio="none" aria-hidden="true">
-    {marks.slice(-MARKS_MAX).map(({ atMs, kind }, i) => (
-      <rect
-        key={`${atMs} ${kind} ${i}`}
-        class={kind}
-        x={spanMs === 0 ? 0 : (atMs / spanMs) * 996}
-        y="0"
-        width="2.5"
-        height="10"
-      />
-    ))}
-  </svg>
-))
+const Marks = memo(
+  ({ marks, spanMs }: { readonly marks: readonly TimelineMarkView[]; readonly spanMs: number }) => (
+    <svg class="scrub-marks" viewBox="0 0 1000 10" preserveAspectRatio="none" aria-hidden="true">
+      {marks.slice(-MARKS_MAX).map(({ atMs, kind }, i) => (
+        <rect
+          key={`${atMs} ${kind} ${i}`}
+          class={kind}
+          x={spanMs === 0 ? 0 : (atMs / spanMs) * 996}
+          y="0"
+          width="2.5"
+          height="10"
+        />
+      ))}
+    </svg>
+  ),
+)
 
-function Scrub({ history }: { readonly history: BoardHistory }) {
+function Scrub({ history }: { readonly history: BoardTimeline }) {
   const { runner } = usePage()
   const input = useRef<HTMLInputElement>(null)
   const time = useRef<HTMLOutputElement>(null)
   let max = -1
   let said = ''
-  usePainter((nowMs) => {
+  useAnimationPainter((nowMs) => {
     const { spanMs } = runner.history
     if (input.current !== null) {
       if (spanMs !== max) input.current.max = String(Math.max(1, spanMs))
@@ -119,7 +121,7 @@ export function TimeBar() {
         <Select
           value={String(runner.speed)}
           title="[ slower, ] faster"
-          options={SPEEDS.map(([speed, text]) => [String(speed), `${text}×`] as const)}
+          options={PLAYBACK_SPEEDS.map(([speed, text]) => [String(speed), `${text}×`] as const)}
           onChange={(speed) => runner.setSpeed(Number(speed))}
         />
       </label>
@@ -131,12 +133,12 @@ export function TimeBar() {
       )}
       <span class="jumps">
         <span class="jumps-label">to the next</span>
-        {JUMPS.map(([what, text, key]) => (
+        {JUMP_TARGETS.map(([what, text, key]) => (
           <button
             key={what}
             type="button"
             title={`run to the next ${text} (${key})`}
-            onClick={() => void jumpTo(page, what, text)}
+            onClick={() => void jumpToNextEvent(page, what, text)}
           >
             {text}
           </button>

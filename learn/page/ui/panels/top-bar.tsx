@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
-import { type MutantName, mutantText } from '../../board/mutants.ts'
+import { type MutantName, mutantDemonstration } from '../../board/mutants.ts'
 import { memo } from '../parts/memo.tsx'
-import { Choice, Menu } from '../parts/menu.tsx'
+import { Menu, MenuItem } from '../parts/menu.tsx'
 import { Select } from '../parts/select.tsx'
 import { type PageState, type Theme, usePage } from '../run/page.ts'
 import { setTheme } from '../run/theme.ts'
@@ -20,25 +20,25 @@ function FaultsMenu({ names }: { readonly names: readonly string[] }) {
   const cut = (both: boolean) => void runner.act({ type: 'cut', from, to, both })
   return (
     <Menu label="Faults" name="faults of everybody">
-      <Choice danger onChoose={() => void runner.act({ type: 'blackout' })}>
+      <MenuItem danger onChoose={() => void runner.act({ type: 'blackout' })}>
         Power cut of everything
-      </Choice>
-      <Choice onChoose={() => void runner.act({ type: 'heal-all' })}>Repair every link</Choice>
-      <Choice onChoose={() => void runner.act({ type: 'add-server' })}>Add a server</Choice>
-      <Choice onChoose={() => void runner.act({ type: 'move-slot', key: 'x' })}>
+      </MenuItem>
+      <MenuItem onChoose={() => void runner.act({ type: 'heal-all' })}>Repair every link</MenuItem>
+      <MenuItem onChoose={() => void runner.act({ type: 'add-server' })}>Add a server</MenuItem>
+      <MenuItem onChoose={() => void runner.act({ type: 'move-slot', key: 'x' })}>
         Move the slot of x to another chain
-      </Choice>
+      </MenuItem>
       <fieldset class="link-faults">
         <legend>A link</legend>
         <Select name="one end" value={from} options={names} onChange={setFrom} />{' '}
         <Select name="other end" value={to} options={names} onChange={setTo} />
         <div class="choices">
-          <Choice onChoose={() => cut(true)}>Cut both ways</Choice>
-          <Choice onChoose={() => cut(false)}>Cut one way</Choice>
-          <Choice onChoose={() => void runner.act({ type: 'slow-link', from, to, factor: 10 })}>
+          <MenuItem onChoose={() => cut(true)}>Cut both ways</MenuItem>
+          <MenuItem onChoose={() => cut(false)}>Cut one way</MenuItem>
+          <MenuItem onChoose={() => void runner.act({ type: 'slow-link', from, to, factor: 10 })}>
             Slow ×10
-          </Choice>
-          <Choice onChoose={() => void runner.act({ type: 'heal', from, to, both: true })}>Heal</Choice>
+          </MenuItem>
+          <MenuItem onChoose={() => void runner.act({ type: 'heal', from, to, both: true })}>Heal</MenuItem>
         </div>
       </fieldset>
       <p class="hint">Click the name of a process for faults of this process.</p>
@@ -79,8 +79,8 @@ export const TopBar = memo(({ state, names, mutant }: TopBarProps) => {
         Real cluster
       </button>
       {mutant !== null && (
-        <p class="mutant" title={mutantText(mutant).tryThis}>
-          Deliberate bug: {mutantText(mutant).bug}
+        <p class="mutant" title={mutantDemonstration(mutant).tryThis}>
+          Deliberate bug: {mutantDemonstration(mutant).bug}
         </p>
       )}
       <span class="spring" />
@@ -89,7 +89,7 @@ export const TopBar = memo(({ state, names, mutant }: TopBarProps) => {
         class="for-desks"
         title="full screen, for a lecture (f)"
         aria-pressed={lecture}
-        onClick={() => setLecture(page, !lecture)}
+        onClick={() => setLectureMode(page, !lecture)}
       >
         Lecture
       </button>
@@ -148,7 +148,7 @@ function BoardButtons({ guideOpen, names }: { readonly guideOpen: boolean; reado
 }
 
 /** Switches lecture mode on or off. It uses large text, and full screen if the browser allows it. */
-export function setLecture(page: ReturnType<typeof usePage>, lecture: boolean): void {
+export function setLectureMode(page: ReturnType<typeof usePage>, lecture: boolean): void {
   page.set({ lecture, guideOpen: !lecture })
   if (lecture) void document.documentElement.requestFullscreen?.().catch(() => undefined)
   else if (document.fullscreenElement !== null) void document.exitFullscreen()

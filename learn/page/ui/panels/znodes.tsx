@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks'
 import type { ZnodeOperation } from '../../board/action.ts'
 import type { BoardView } from '../../board/view.ts'
-import { Check } from '../parts/check.tsx'
-import { Field } from '../parts/field.tsx'
+import { Checkbox } from '../parts/checkbox.tsx'
+import { TextField } from '../parts/field.tsx'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePage } from '../run/page.ts'
@@ -89,10 +89,10 @@ function ZnodeComposer() {
   return (
     <form class="composer" onSubmit={send} aria-label="a znode operation">
       <Select name="znode operation" value={type} options={TYPES} onChange={setType} />
-      <Field label="path" value={path} onChange={setPath} wide charactersMax={80} />
-      {(type === 'create' || type === 'set') && <Field label="data" value={data} onChange={setData} />}
+      <TextField label="path" value={path} onChange={setPath} wide charactersMax={80} />
+      {(type === 'create' || type === 'set') && <TextField label="data" value={data} onChange={setData} />}
       {shown.map((flag) => (
-        <Check
+        <Checkbox
           key={flag}
           text={flag}
           on={flags[flag]}
@@ -107,7 +107,7 @@ function ZnodeComposer() {
 }
 
 /** Shows what the coordinators hold: the tree, and the sessions. */
-export function Znodes({ view }: { readonly view: BoardView }) {
+export function ZnodesPanel({ view }: { readonly view: BoardView }) {
   return (
     <div class="znode-panel">
       <ZnodeComposer />

@@ -8,7 +8,14 @@ interface FieldProps {
 }
 
 /** An input field for a short text. */
-export function Field({ label, value, onChange, hint = '', wide = false, charactersMax = 40 }: FieldProps) {
+export function TextField({
+  label,
+  value,
+  onChange,
+  hint = '',
+  wide = false,
+  charactersMax = 40,
+}: FieldProps) {
   return (
     <label class={wide ? 'field wide' : 'field'}>
       <span>{label}</span>

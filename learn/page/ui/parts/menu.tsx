@@ -60,7 +60,7 @@ export function Menu({ label, name, class: kind = '', children }: MenuProps) {
   )
 }
 
-export function Choice(props: {
+export function MenuItem(props: {
   readonly onChoose: () => void
   readonly children: ComponentChildren
   readonly danger?: boolean

@@ -1,23 +1,29 @@
 import { useLayoutEffect, useMemo } from 'preact/hooks'
-import { indexOfPosition, PROTOCOLS, replicasAtA } from '../../race/conditions.ts'
-import { type Figures, type Latency, PURPOSES, type ShownLane, type View } from '../../race/record.ts'
-import { usePainter } from '../run/page.ts'
-import { drawAnswers, drawMessages } from './track-drawing.ts'
-import { useSheet } from './use-sheet.ts'
+import { RACE_PROTOCOLS, replicaCountAtSiteA, replicaIndexAtPosition } from '../../race/conditions.ts'
+import {
+  type DisplayedLane,
+  type LaneLatencies,
+  type LaneStatistics,
+  type LaneView,
+  MESSAGE_PURPOSES,
+} from '../../race/record.ts'
+import { useAnimationPainter } from '../run/page.ts'
+import { drawLatencyMarks, drawMessages } from './track-drawing.ts'
+import { useCanvasSurface } from './use-canvas-surface.ts'
 
 interface Moment {
-  readonly lane: ShownLane
-  readonly view: View
+  readonly lane: DisplayedLane
+  readonly view: LaneView
   readonly nowMs: number
 }
 
 interface LaneCardProps extends Moment {
   /** The statistics of all protocols in the race. */
-  readonly field: readonly Figures[]
+  readonly field: readonly LaneStatistics[]
   readonly isLookedAt: boolean
 }
 
-type Columns = readonly (readonly [keyof Latency, string])[]
+type Columns = readonly (readonly [keyof LaneLatencies, string])[]
 const ONE_SITE: Columns = [
   ['median', 'median'],
   ['p99', 'p99'],
@@ -34,9 +40,9 @@ const [TIE_FACTOR, TIE_MS] = [1.15, 7]
 export function LaneCard(props: LaneCardProps) {
   const { lane, nowMs, view, isLookedAt } = props
   const { conditions } = lane
-  const { title } = PROTOCOLS[lane.protocol]
-  const [messages, answers] = [useSheet(), useSheet()]
-  usePainter(
+  const { title } = RACE_PROTOCOLS[lane.protocol]
+  const [messages, answers] = [useCanvasSurface(), useCanvasSurface()]
+  useAnimationPainter(
     (atMs) => {
       if (messages.sheet !== null) drawMessages(messages.sheet, lane, atMs)
     },
@@ -45,7 +51,7 @@ export function LaneCard(props: LaneCardProps) {
   const chart = useMemo(() => ({ drawnMs: Infinity }), [answers.sheet, lane])
   useLayoutEffect(() => {
     const drawnMs = chart.drawnMs <= nowMs ? chart.drawnMs : null
-    if (answers.sheet !== null) drawAnswers(answers.sheet, lane, { drawnMs, nowMs })
+    if (answers.sheet !== null) drawLatencyMarks(answers.sheet, lane, { drawnMs, nowMs })
     chart.drawnMs = nowMs
   }, [answers.sheet, lane, nowMs, chart])
   return (
@@ -55,7 +61,7 @@ export function LaneCard(props: LaneCardProps) {
         {conditions.distanceMs > 0 && (
           <span
             class="lane-site"
-            style={{ '--from': `${(100 * replicasAtA(conditions)) / conditions.replicas}%` }}
+            style={{ '--from': `${(100 * replicaCountAtSiteA(conditions)) / conditions.replicas}%` }}
           >
             site B
           </span>
@@ -82,25 +88,25 @@ export function LaneCard(props: LaneCardProps) {
 function roleOf({ lane, nowMs, view: { members } }: Moment, replica: number): string {
   const { conditions } = lane
   const { crash, slow, slowness } = conditions
-  const { first } = PROTOCOLS[lane.protocol]
-  if (crash !== null && crash.atMs <= nowMs && indexOfPosition(crash.position, conditions) === replica)
+  const { first } = RACE_PROTOCOLS[lane.protocol]
+  if (crash !== null && crash.atMs <= nowMs && replicaIndexAtPosition(crash.position, conditions) === replica)
     return 'dead'
   if (first !== null && members[0] === replica) return first
   if (first === 'head' && members.at(-1) === replica) return 'tail'
   if (members.length > 0 && !members.includes(replica)) return 'out'
-  if (slowness > 1 && indexOfPosition(slow, conditions) === replica) return 'slow'
+  if (slowness > 1 && replicaIndexAtPosition(slow, conditions) === replica) return 'slow'
   if (conditions.replicas > 3) return ''
   return first === null ? 'member' : { head: 'middle', leader: 'follower', primary: 'backup' }[first]
 }
 
 /** Draws a replica as a box, which is filled in proportion to its load in the last second. */
-function ReplicaBox(props: Moment & { readonly replica: number; readonly busy: View['busy'][number] }) {
+function ReplicaBox(props: Moment & { readonly replica: number; readonly busy: LaneView['busy'][number] }) {
   const { lane, replica, busy } = props
   const { conditions } = lane
   const role = roleOf(props, replica)
   const percent = (share: number) => `${Math.round(100 * share)}%`
   const total = busy.read + busy.write + busy.other
-  const isSlow = conditions.slowness > 1 && indexOfPosition(conditions.slow, conditions) === replica
+  const isSlow = conditions.slowness > 1 && replicaIndexAtPosition(conditions.slow, conditions) === replica
   return (
     <div
       class="lane-replica"
@@ -109,7 +115,7 @@ function ReplicaBox(props: Moment & { readonly replica: number; readonly busy: V
       data-full={total > 0.95}
       title={`This replica spends ${percent(busy.read)} of its time on reads, ${percent(busy.write)} on writes and ${percent(busy.other)} on other messages.`}
     >
-      {PURPOSES.map((purpose) => (
+      {MESSAGE_PURPOSES.map((purpose) => (
         <i key={purpose} data-purpose={purpose} style={{ height: percent(busy[purpose]) }} />
       ))}
       <b>
@@ -127,7 +133,7 @@ function ReplicaBox(props: Moment & { readonly replica: number; readonly busy: V
   )
 }
 
-function ClientBox({ name, last }: { readonly name: string; readonly last: View['clients'][number] }) {
+function ClientBox({ name, last }: { readonly name: string; readonly last: LaneView['clients'][number] }) {
   if (last === null) return <span>client {name}</span>
   if (last === 'waits') return <span>{name} waits</span>
   return (
@@ -139,7 +145,7 @@ function ClientBox({ name, last }: { readonly name: string; readonly last: View[
 
 function FigureTable({ lane, view: { figures }, field }: LaneCardProps) {
   const columns = lane.conditions.distanceMs > 0 ? TWO_SITES : ONE_SITE
-  const cell = (kind: 'read' | 'write', column: keyof Latency) => {
+  const cell = (kind: 'read' | 'write', column: keyof LaneLatencies) => {
     const ms = figures[kind][column]
     const all = field.map((each) => each[kind][column] ?? Infinity)
     const limitMs = Math.max(Math.min(...all) * TIE_FACTOR, Math.min(...all) + TIE_MS)

@@ -1,10 +1,10 @@
-import { LANES_MAX, LANES_MIN, SLIDERS } from '../../race/changes.ts'
+import { LANES_MAX, LANES_MIN, RACE_SETTING_SLIDERS } from '../../race/changes.ts'
 import {
-  type Conditions,
-  POSITIONS,
-  PROTOCOL_NAMES,
-  PROTOCOLS,
-  type ProtocolName,
+  RACE_PROTOCOL_NAMES,
+  RACE_PROTOCOLS,
+  type RaceConditions,
+  type RaceProtocolName,
+  REPLICA_POSITIONS,
   type ReplicaPosition,
 } from '../../race/conditions.ts'
 import { memo } from '../parts/memo.tsx'
@@ -19,20 +19,20 @@ const POSITION_TEXTS: Readonly<Record<ReplicaPosition, string>> = {
 
 interface ControlsProps {
   readonly player: RacePlayer
-  readonly conditions: Conditions
+  readonly conditions: RaceConditions
 }
 
 export const RaceControls = memo(({ player, conditions }: ControlsProps) => (
   <div class="race-controls">
     <div class="race-sliders">
-      {SLIDERS.map(({ name, label, unit, ...range }) => (
+      {RACE_SETTING_SLIDERS.map(({ name, label, unit, ...range }) => (
         <div key={name}>
           <span>
             {name === 'slowness' ? (
               <Select
                 name="the slow replica"
                 value={conditions.slow}
-                options={POSITIONS.map((position) => [position, POSITION_TEXTS[position]] as const)}
+                options={REPLICA_POSITIONS.map((position) => [position, POSITION_TEXTS[position]] as const)}
                 onChange={(slow) => player.change({ slow })}
               />
             ) : (
@@ -56,7 +56,7 @@ export const RaceControls = memo(({ player, conditions }: ControlsProps) => (
     </div>
     <fieldset aria-label="crash">
       Crash now:
-      {POSITIONS.map((position) => (
+      {REPLICA_POSITIONS.map((position) => (
         <button
           key={position}
           type="button"
@@ -75,13 +75,15 @@ export const RaceControls = memo(({ player, conditions }: ControlsProps) => (
 
 /** Lets the visitor choose up to four protocols. Choosing a fifth replaces the last one. */
 function ProtocolChoice({ player, conditions: { protocols } }: ControlsProps) {
-  const toggled = (name: ProtocolName) =>
+  const toggled = (name: RaceProtocolName) =>
     protocols.includes(name)
       ? protocols.filter((each) => each !== name)
-      : PROTOCOL_NAMES.filter((each) => each === name || protocols.slice(0, LANES_MAX - 1).includes(each))
+      : RACE_PROTOCOL_NAMES.filter(
+          (each) => each === name || protocols.slice(0, LANES_MAX - 1).includes(each),
+        )
   return (
     <fieldset aria-label="protocols">
-      {PROTOCOL_NAMES.map((name) => (
+      {RACE_PROTOCOL_NAMES.map((name) => (
         <button
           key={name}
           type="button"
@@ -89,7 +91,7 @@ function ProtocolChoice({ player, conditions: { protocols } }: ControlsProps) {
           disabled={toggled(name).length < LANES_MIN}
           onClick={() => player.change({ protocols: toggled(name) })}
         >
-          {PROTOCOLS[name].title}
+          {RACE_PROTOCOLS[name].title}
         </button>
       ))}
     </fieldset>

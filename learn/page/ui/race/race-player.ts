@@ -1,19 +1,19 @@
-import { stopAt } from '../../board/told-run.ts'
+import { stopIndexAt } from '../../board/guided-run.ts'
 import type { RaceScenario, RaceStop } from '../../chapters/chapter.ts'
-import { changesOf, withChanges } from '../../race/changes.ts'
+import { applyConditionChanges, encodeConditionChanges } from '../../race/changes.ts'
 import {
-  type Conditions,
-  LOAD_FROM_MS,
-  lengthMsOf,
+  LOAD_START_MS,
   RACE_MS,
+  type RaceConditions,
   type ReplicaPosition,
+  raceDurationMs,
 } from '../../race/conditions.ts'
-import { Lane } from '../../race/lane.ts'
-import { ownStops } from '../../race/races.ts'
-import type { ShownLane } from '../../race/record.ts'
-import { decodeStills } from '../../race/stills.ts'
-import type { Clock, Page } from '../run/page.ts'
-import type { Painter } from '../run/runner.ts'
+import { ProtocolLane } from '../../race/lane.ts'
+import { stopsForCustomRace } from '../../race/races.ts'
+import type { DisplayedLane } from '../../race/record.ts'
+import { decodePrecomputedLanes } from '../../race/stills.ts'
+import type { AnimationClock, Page } from '../run/page.ts'
+import type { AnimationPainter } from '../run/simulation-player.ts'
 
 const STILLS = import.meta.glob<string>('../../race/stills/*', {
   query: '?raw',
@@ -51,17 +51,17 @@ const NUMBERS_EVERY_MS = 160
  * the displayed moment. Playing and seeking only read the record, so they cannot change the outcome. The
  * page's state, not this class, holds the current step and the settings that the visitor has changed.
  */
-export class RacePlayer implements Clock {
-  conditions: Conditions
+export class RacePlayer implements AnimationClock {
+  conditions: RaceConditions
   /**
    * The displayed simulation of each protocol. After the visitor changes the conditions, the old simulations
    * stay on display until the new ones have caught up.
    */
-  lanes: readonly ShownLane[] = []
+  lanes: readonly DisplayedLane[] = []
   playing = false
   speed = 1
   #wantedMs = 0
-  #next: readonly Lane[] = []
+  #next: readonly ProtocolLane[] = []
   #changes: string | null = null
   #frame = 0
   /** The lowest speeds of this playback, and the real time at which it jumps to its stop. */
@@ -69,14 +69,14 @@ export class RacePlayer implements Clock {
   #numbersDueMs = 0
   readonly #page: Page
   readonly #scenario: RaceScenario
-  readonly #stills: readonly ShownLane[]
+  readonly #stills: readonly DisplayedLane[]
   readonly #redraw: () => void
-  readonly #painters = new Set<Painter>()
+  readonly #painters = new Set<AnimationPainter>()
 
   constructor(page: Page, scenario: RaceScenario, redraw: () => void) {
     this.#page = page
     this.#scenario = scenario
-    this.#stills = decodeStills(scenario, STILLS[`../../race/stills/${scenario.id}.jsonl`] ?? '')
+    this.#stills = decodePrecomputedLanes(scenario, STILLS[`../../race/stills/${scenario.id}.jsonl`] ?? '')
     this.#redraw = redraw
     this.conditions = scenario.conditions
   }
@@ -109,28 +109,28 @@ export class RacePlayer implements Clock {
     return this.isBehind && (this.playing || this.#still.length === 0)
   }
 
-  get #still(): readonly ShownLane[] {
+  get #still(): readonly DisplayedLane[] {
     return this.isChanged ? [] : this.#stills.filter(({ recordedMs }) => recordedMs === this.#wantedMs)
   }
 
   get isChanged(): boolean {
-    return changesOf({ from: this.#scenario.conditions, to: this.conditions }) !== ''
+    return encodeConditionChanges({ from: this.#scenario.conditions, to: this.conditions }) !== ''
   }
 
   get stops(): readonly RaceStop[] {
-    return this.isChanged ? ownStops(this.conditions) : this.#scenario.stops
+    return this.isChanged ? stopsForCustomRace(this.conditions) : this.#scenario.stops
   }
 
   /** The index of the last pause point (stop) that playback has reached. */
   get stop(): number {
-    return stopAt(this.stops, this.#wantedMs)
+    return stopIndexAt(this.stops, this.#wantedMs)
   }
 
   get isAtStop(): boolean {
     return this.stops[this.stop]?.atMs === this.#wantedMs
   }
 
-  onPaint(painter: Painter): () => void {
+  onPaint(painter: AnimationPainter): () => void {
     this.#painters.add(painter)
     painter(this.nowMs)
     return () => this.#painters.delete(painter)
@@ -155,8 +155,8 @@ export class RacePlayer implements Clock {
 
   /** Plays to the next stop, fast enough to be there in about six seconds. */
   advance(): void {
-    const loadMs = this.#nextStopMs - Math.max(this.#wantedMs, LOAD_FROM_MS)
-    const openingMs = loadMs > 0 ? LOAD_FROM_MS - this.#wantedMs : 0
+    const loadMs = this.#nextStopMs - Math.max(this.#wantedMs, LOAD_START_MS)
+    const openingMs = loadMs > 0 ? LOAD_START_MS - this.#wantedMs : 0
     this.#play({
       openingSpeed: Math.max(OPENING_SPEED, openingMs / ADVANCE_MS_MAX.opening),
       loadSpeed: loadMs / ADVANCE_MS_MAX.load,
@@ -181,9 +181,11 @@ export class RacePlayer implements Clock {
   }
 
   /** Runs the race again with changed conditions. If playback is paused, it displays the end of the race. */
-  change(change: Partial<Conditions>): void {
-    this.#adopt(changesOf({ from: this.#scenario.conditions, to: { ...this.conditions, ...change } }))
-    this.#wantedMs = Math.min(this.playing ? this.#wantedMs : Infinity, lengthMsOf(this.conditions))
+  change(change: Partial<RaceConditions>): void {
+    this.#adopt(
+      encodeConditionChanges({ from: this.#scenario.conditions, to: { ...this.conditions, ...change } }),
+    )
+    this.#wantedMs = Math.min(this.playing ? this.#wantedMs : Infinity, raceDurationMs(this.conditions))
     this.#tell()
   }
 
@@ -204,8 +206,8 @@ export class RacePlayer implements Clock {
 
   #adopt(changes: string): void {
     this.#changes = changes
-    this.conditions = withChanges(this.#scenario.conditions, changes)
-    this.#next = this.conditions.protocols.map((protocol) => new Lane(protocol, this.conditions))
+    this.conditions = applyConditionChanges(this.#scenario.conditions, changes)
+    this.#next = this.conditions.protocols.map((protocol) => new ProtocolLane(protocol, this.conditions))
     if (this.lanes.length === 0) this.lanes = this.#next
     this.#record(this.#next).catch((error: Error) => {
       this.goTo(this.#wantedMs)
@@ -213,7 +215,7 @@ export class RacePlayer implements Clock {
     })
   }
 
-  async #record(lanes: readonly Lane[]): Promise<void> {
+  async #record(lanes: readonly ProtocolLane[]): Promise<void> {
     const runs = lanes.map((lane) => lane.run())
     let sliceEndMs = 0
     for (let run = runs.shift(); run !== undefined; run = runs.shift()) {
@@ -236,7 +238,7 @@ export class RacePlayer implements Clock {
       const stopMs = this.#nextStopMs
       if (realMs >= endMs) return this.goTo(stopMs)
       if (this.isBehind) return
-      const speed = this.#wantedMs < LOAD_FROM_MS ? openingSpeed : Math.max(this.speed, loadSpeed)
+      const speed = this.#wantedMs < LOAD_START_MS ? openingSpeed : Math.max(this.speed, loadSpeed)
       this.#wantedMs += Math.max(0, Math.min(FRAME_MAX_MS, realMs - lastMs)) * speed
       if (this.#wantedMs >= stopMs) this.goTo(stopMs)
       else if (realMs >= this.#numbersDueMs) this.#tell()

@@ -1,9 +1,9 @@
 import { useLayoutEffect, useState } from 'preact/hooks'
 import type { RaceScenario } from '../../chapters/chapter.ts'
-import { LOAD_FROM_MS, lengthMsOf, MACHINES } from '../../race/conditions.ts'
-import { StopBar } from '../guide/stop-bar.tsx'
+import { LOAD_START_MS, MACHINE_TIMINGS, raceDurationMs } from '../../race/conditions.ts'
+import { NarrationBar } from '../guide/narration-bar.tsx'
 import { Select } from '../parts/select.tsx'
-import { ClockContext, usePage } from '../run/page.ts'
+import { AnimationClockContext, usePage } from '../run/page.ts'
 import { LaneCard } from './lane-card.tsx'
 import { RaceControls } from './race-controls.tsx'
 import { RacePlayer } from './race-player.ts'
@@ -27,7 +27,7 @@ export function RaceView({ scenario }: { readonly scenario: RaceScenario }) {
   const look = isAtStop ? (stops[stop]?.look ?? []) : []
   return (
     <div class="race">
-      <StopBar
+      <NarrationBar
         at={isAtStop ? stop : stop + 0.5}
         count={stops.length}
         playing={player.playing}
@@ -41,8 +41,8 @@ export function RaceView({ scenario }: { readonly scenario: RaceScenario }) {
             Undo all changes
           </button>
         )}
-      </StopBar>
-      <ClockContext.Provider value={player}>
+      </NarrationBar>
+      <AnimationClockContext.Provider value={player}>
         <div class="lanes" aria-busy={isWaiting}>
           {rows.map((row) => (
             <LaneCard
@@ -54,7 +54,7 @@ export function RaceView({ scenario }: { readonly scenario: RaceScenario }) {
             />
           ))}
         </div>
-      </ClockContext.Provider>
+      </AnimationClockContext.Provider>
       <div class="race-time">
         <span class="race-legend">
           {isWaiting && !player.playing
@@ -64,12 +64,12 @@ export function RaceView({ scenario }: { readonly scenario: RaceScenario }) {
         <input
           type="range"
           aria-label="time"
-          max={lengthMsOf(player.conditions)}
+          max={raceDurationMs(player.conditions)}
           value={nowMs}
           onInput={(event) => player.goTo(event.currentTarget.valueAsNumber)}
         />
         <b>{Math.round(nowMs)} ms</b>
-        {nowMs < LOAD_FROM_MS ? (
+        {nowMs < LOAD_START_MS ? (
           <i>slow motion</i>
         ) : (
           <Select
@@ -91,13 +91,14 @@ function Rules() {
     <p class="race-rules">
       Every protocol gets the same requests at the same moments, and every read is linearizable. The servers
       and the clients run the store’s real code on simulated machines. A message travels for{' '}
-      {MACHINES.delayMs} ms, and a disk sync takes {MACHINES.syncMs} ms. A replica works for{' '}
-      {MACHINES.messageMs} ms on each message that it sends or receives, and for {MACHINES.kilobyteMs} ms on
-      each 1000 bytes of values in it. So these values cost as much as very large ones do on real machines.
-      Reads are blue. Writes, and all values between replicas, are orange. Acknowledgements, heartbeats and
-      queries between replicas are grey. The two ovals are the clients A and B, each with its latest answer.
-      Half of the requests took at most the median, and 99 % took at most p99. A request without an answer
-      counts once it has waited longer than any answer took. Green marks the best time, and those close to it.
+      {MACHINE_TIMINGS.delayMs} ms, and a disk sync takes {MACHINE_TIMINGS.syncMs} ms. A replica works for{' '}
+      {MACHINE_TIMINGS.messageMs} ms on each message that it sends or receives, and for{' '}
+      {MACHINE_TIMINGS.kilobyteMs} ms on each 1000 bytes of values in it. So these values cost as much as very
+      large ones do on real machines. Reads are blue. Writes, and all values between replicas, are orange.
+      Acknowledgements, heartbeats and queries between replicas are grey. The two ovals are the clients A and
+      B, each with its latest answer. Half of the requests took at most the median, and 99 % took at most p99.
+      A request without an answer counts once it has waited longer than any answer took. Green marks the best
+      time, and those close to it.
     </p>
   )
 }

@@ -2,17 +2,17 @@
  * Draws the animated parts of the side-by-side comparison of protocols: the messages between the processes,
  * and the chart of latencies over time.
  */
-import { lengthMsOf, PROTOCOLS, type ProtocolName } from '../../race/conditions.ts'
-import type { Flight, Purpose, ShownLane } from '../../race/record.ts'
-import { type Curve, type Point, pointOn } from '../figure/geometry.ts'
+import { RACE_PROTOCOLS, type RaceProtocolName, raceDurationMs } from '../../race/conditions.ts'
+import type { DisplayedLane, MessageBatchInFlight, MessagePurpose } from '../../race/record.ts'
+import { type Curve, type Point, pointOnCurve } from '../figure/geometry.ts'
 
 /** A canvas. Sizes are in CSS pixels. */
-export interface Sheet {
+export interface CanvasSurface {
   readonly pen: CanvasRenderingContext2D
   readonly width: number
   readonly height: number
   readonly em: number
-  readonly colours: Readonly<Record<Purpose | 'line' | 'bad', string>>
+  readonly colours: Readonly<Record<MessagePurpose | 'line' | 'bad', string>>
 }
 
 /** The edges of the boxes, as fractions of the picture's height. race.css uses the same positions. */
@@ -30,7 +30,7 @@ const GRID = [
   [2000, '2 s'],
 ] as const
 
-export function drawMessages(sheet: Sheet, lane: ShownLane, nowMs: number): void {
+export function drawMessages(sheet: CanvasSurface, lane: DisplayedLane, nowMs: number): void {
   const { pen, colours, em } = sheet
   const { conditions, protocol } = lane
   const { members, flying } = lane.trafficAt(nowMs)
@@ -51,21 +51,21 @@ export function drawMessages(sheet: Sheet, lane: ShownLane, nowMs: number): void
     const way = wayOf(sheet, flight, conditions.replicas)
     const t = (nowMs - flight.sentMs) / (flight.arrivesMs - flight.sentMs)
     trace(way)
-    mark(sheet, pointOn(way, t), flight.purpose, em * (flight.purpose === 'other' ? 0.2 : 0.36))
+    mark(sheet, pointOnCurve(way, t), flight.purpose, em * (flight.purpose === 'other' ? 0.2 : 0.36))
   }
 }
 
 /** Returns those of the members before a replica that send it values. */
-function sendersAmong(earlier: readonly number[], protocol: ProtocolName): readonly number[] {
-  const { first } = PROTOCOLS[protocol]
+function sendersAmong(earlier: readonly number[], protocol: RaceProtocolName): readonly number[] {
+  const { first } = RACE_PROTOCOLS[protocol]
   if (first === null) return earlier
   return first === 'head' ? earlier.slice(-1) : earlier.slice(0, 1)
 }
 
 /** Returns the path of a message: an arc between two replicas, and otherwise a line. */
 function wayOf(
-  { width, height, em }: Sheet,
-  { from, to }: Pick<Flight, 'from' | 'to'>,
+  { width, height, em }: CanvasSurface,
+  { from, to }: Pick<MessageBatchInFlight, 'from' | 'to'>,
   replicas: number,
 ): Curve {
   const isArc = from < replicas && to < replicas
@@ -82,7 +82,12 @@ function wayOf(
 }
 
 /** Writes are squares, so that they differ from reads by more than their colour. */
-function mark({ pen, colours }: Sheet, { x, y }: Point, purpose: Purpose, radius: number): void {
+function mark(
+  { pen, colours }: CanvasSurface,
+  { x, y }: Point,
+  purpose: MessagePurpose,
+  radius: number,
+): void {
   pen.fillStyle = colours[purpose]
   pen.beginPath()
   if (purpose === 'write') pen.rect(x - radius, y - radius, 2 * radius, 2 * radius)
@@ -94,14 +99,14 @@ function mark({ pen, colours }: Sheet, { x, y }: Point, purpose: Purpose, radius
  * Draws a mark for each answer, with its arrival time on the x axis and its latency on the y axis. Answers up
  * to `drawnMs` are on the canvas already. If `drawnMs` is null, the whole chart is redrawn.
  */
-export function drawAnswers(
-  sheet: Sheet,
-  { record, conditions }: ShownLane,
+export function drawLatencyMarks(
+  sheet: CanvasSurface,
+  { record, conditions }: DisplayedLane,
   { drawnMs, nowMs }: { readonly drawnMs: number | null; readonly nowMs: number },
 ): void {
   const { pen, width, height, colours, em } = sheet
   const left = pen.measureText('200 ms ').width
-  const x = (atMs: number) => left + ((width - left - 3) * atMs) / lengthMsOf(conditions)
+  const x = (atMs: number) => left + ((width - left - 3) * atMs) / raceDurationMs(conditions)
   const y = (ms: number) =>
     em / 4 +
     ((height - em / 2) * Math.log(SLOWEST_MS / Math.min(ms, SLOWEST_MS))) / Math.log(SLOWEST_MS / FASTEST_MS)

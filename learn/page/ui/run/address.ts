@@ -1,12 +1,12 @@
 import type { TimedAction } from '../../board/action.ts'
-import { Board } from '../../board/board.ts'
-import { encodeLink } from '../../board/link.ts'
-import { DEFAULT_OPTIONS } from '../../board/options.ts'
+import { SimulationBoard } from '../../board/board.ts'
+import { DEFAULT_BOARD_OPTIONS } from '../../board/options.ts'
+import { encodeShareLink } from '../../board/share-link.ts'
 import type { Scenario } from '../../chapters/chapter.ts'
-import { addressOf, positionAt } from '../../chapters/position.ts'
-import { decodeTrace, traceFrames } from '../../stage/trace.ts'
-import { ESSAY_ADDRESS } from '../essay/essay.tsx'
-import { chapterOf, openChapter, openPosition, positionOf } from '../guide/open-scenario.ts'
+import { formatGuideAddress, parseGuideAddress } from '../../chapters/position.ts'
+import { decodeTrace, traceToFrames } from '../../stage/trace.ts'
+import { ESSAY_URL_FRAGMENT } from '../essay/essay.tsx'
+import { currentGuidePosition, findChapter, openChapter, openGuidePosition } from '../guide/open-scenario.ts'
 import { type Page, showsBoard } from './page.ts'
 
 const FIRST_RUN = { options: {} }
@@ -14,15 +14,15 @@ const FIRST_RUN = { options: {} }
 const WRITE_EVERY_MS = 350
 
 /** Opens what the URL names, and from then on keeps the URL and the page in sync. */
-export function followAddress(page: Page): Promise<void> {
+export function syncPageWithUrl(page: Page): Promise<void> {
   let opening = 0
   let isDue = false
   const write = () => {
     isDue = false
     const { runner, state } = page
     if (opening > 0 || runner.loading || runner.error !== null || state.route.type !== 'board') return
-    const position = runner.told === null ? null : positionOf(page)
-    const address = position === null ? exactAddress(page) : addressOf(position)
+    const position = runner.told === null ? null : currentGuidePosition(page)
+    const address = position === null ? shareableUrlFragment(page) : formatGuideAddress(position)
     if (address !== location.hash.slice(1)) history.replaceState(null, '', `#${address}`)
   }
   const writeSoon = () => {
@@ -44,14 +44,14 @@ export function followAddress(page: Page): Promise<void> {
  * tutorial, it is a short position such as `7/old-clean/4`. Otherwise it is the whole encoded run, with its
  * chapter and scenario.
  */
-export function exactAddress(page: Page): string {
+export function shareableUrlFragment(page: Page): string {
   const { state, runner } = page
   const { recording } = runner
-  const position = positionOf(page)
-  if (position !== null && (!showsBoard(state) || runner.isAtStop)) return addressOf(position)
+  const position = currentGuidePosition(page)
+  if (position !== null && (!showsBoard(state) || runner.isAtStop)) return formatGuideAddress(position)
   if (!showsBoard(state) || recording === null) return location.hash.slice(1)
-  const run = encodeLink(recording)
-  if (run === encodeLink({ options: DEFAULT_OPTIONS, actions: [], untilMs: 0 })) return 'board'
+  const run = encodeShareLink(recording)
+  if (run === encodeShareLink({ options: DEFAULT_BOARD_OPTIONS, actions: [], untilMs: 0 })) return 'board'
   return [
     `run=${run}`,
     ...(state.chapter === null ? [] : [`chapter=${state.chapter}`]),
@@ -67,14 +67,14 @@ async function openAddress(page: Page, said: string): Promise<void> {
   const isLive = 'live' in document.documentElement.dataset
   const hash = said || (isLive ? 'live' : '')
   const wasLive = page.state.route.type === 'live'
-  const isEssay = (hash === '' && !page.state.embed) || hash === ESSAY_ADDRESS
+  const isEssay = (hash === '' && !page.state.embed) || hash === ESSAY_URL_FRAGMENT
   page.set({ route: { type: isEssay ? 'essay' : hash === 'live' ? 'live' : 'board' } })
   if (page.state.route.type !== 'board') return page.runner.pause()
   if (hash.startsWith('trace=')) return openTrace(page, hash.slice(6))
   const wanted = new URLSearchParams(hash)
   const run = wanted.get('run')
   if (run !== null) {
-    const chapter = chapterOf(wanted.get('chapter'))
+    const chapter = findChapter(wanted.get('chapter'))
     page.set({ chapter: chapter?.id ?? null })
     return openRun(page, run, chapter?.scenarios.find(({ id }) => id === wanted.get('scenario')) ?? null)
   }
@@ -84,10 +84,10 @@ async function openAddress(page: Page, said: string): Promise<void> {
     return
   }
   // Links of earlier versions say `chapter=07-old-clean-value&scenario=ask`.
-  const position = positionAt(
+  const position = parseGuideAddress(
     wanted.has('chapter') ? `${wanted.get('chapter')}/${wanted.get('scenario') ?? ''}` : hash,
   )
-  if (typeof position !== 'string') return openPosition(page, position)
+  if (typeof position !== 'string') return openGuidePosition(page, position)
   await refuse(page, position)
 }
 
@@ -99,7 +99,7 @@ async function refuse(page: Page, reason: string): Promise<void> {
 
 /** @param scenario - the scenario from which the run was shared, if any. */
 async function openRun(page: Page, text: string, scenario: Scenario | null): Promise<void> {
-  const recording = Board.fromLink(text)
+  const recording = SimulationBoard.fromLink(text)
   if ('error' in recording) return refuse(page, recording.error)
   page.set({ scenario, quiz: null, pinned: null, chain: null })
   const { options, untilMs, actions } = recording
@@ -113,7 +113,7 @@ async function openRun(page: Page, text: string, scenario: Scenario | null): Pro
 async function openTrace(page: Page, text: string): Promise<void> {
   const trace = decodeTrace(text)
   if ('error' in trace) return refuse(page, trace.error)
-  const frames = traceFrames(trace)
+  const frames = traceToFrames(trace)
   page.runner.pause()
   const { title, failure } = trace
   const said = { id: text, title, watch: [], outcome: failure, expect: null }

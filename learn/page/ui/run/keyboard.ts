@@ -1,11 +1,11 @@
 import { changeChapter } from '../guide/chapter-navigation.tsx'
-import { JUMPS, jumpTo, SPEEDS } from '../panels/time-bar.tsx'
-import { setLecture } from '../panels/top-bar.tsx'
+import { JUMP_TARGETS, jumpToNextEvent, PLAYBACK_SPEEDS } from '../panels/time-bar.tsx'
+import { setLectureMode } from '../panels/top-bar.tsx'
 import { type Page, showsBoard } from './page.ts'
 
 function faster(page: Page, by: number): void {
-  const index = SPEEDS.findIndex(([speed]) => speed >= page.runner.speed)
-  const next = SPEEDS[Math.max(0, Math.min(SPEEDS.length - 1, index + by))]
+  const index = PLAYBACK_SPEEDS.findIndex(([speed]) => speed >= page.runner.speed)
+  const next = PLAYBACK_SPEEDS[Math.max(0, Math.min(PLAYBACK_SPEEDS.length - 1, index + by))]
   if (next !== undefined) page.runner.setSpeed(next[0])
 }
 
@@ -15,8 +15,8 @@ const TYPED_IN = 'input:not([type=range], [type=checkbox]), textarea, dialog'
 const MOVES: Readonly<Record<string, -1 | 1>> = { ArrowLeft: -1, PageUp: -1, ArrowRight: 1, PageDown: 1 }
 
 function pressOnBoard(page: Page, key: string): boolean {
-  const jump = JUMPS.find(([, , letter]) => letter === key)
-  if (jump !== undefined) void jumpTo(page, jump[0], jump[1])
+  const jump = JUMP_TARGETS.find(([, , letter]) => letter === key)
+  if (jump !== undefined) void jumpToNextEvent(page, jump[0], jump[1])
   else if (key === ' ') page.runner.toggle()
   else if (key === '.') void page.runner.step()
   else if (key === '[') faster(page, -1)
@@ -34,7 +34,7 @@ function press(page: Page, key: string): boolean {
   else if (key === ' ' && player?.toggle) player.toggle()
   else if (state.embed) return false
   else if (by !== undefined && state.lecture && state.scenario === null) changeChapter(page, by)
-  else if (key === 'f') setLecture(page, !state.lecture)
+  else if (key === 'f') setLectureMode(page, !state.lecture)
   else if (key === 'g') page.set({ guideOpen: !state.guideOpen })
   else if (key === '?') page.set({ dialog: 'keys' })
   else if (key === 'Escape') page.set({ pinned: null })
@@ -54,7 +54,7 @@ function needs(control: Element, key: string): boolean {
  * the keys that operate it. A button that has the focus only because it was clicked is the exception: there,
  * Space plays or pauses, and does not click it again.
  */
-export function listenToKeys(page: Page): () => void {
+export function listenForShortcuts(page: Page): () => void {
   let clicked: Element | null = null
   const onPointer = ({ target }: Event) => {
     clicked = (target as Element).closest(BUTTON)

@@ -1,12 +1,12 @@
 import { createContext } from 'preact'
 import { useContext, useLayoutEffect, useState } from 'preact/hooks'
 import type { Scenario } from '../../chapters/chapter.ts'
-import { type Painter, Runner } from './runner.ts'
+import { type AnimationPainter, SimulationPlayer } from './simulation-player.ts'
 
 export type Route = { readonly type: 'essay' | 'board' | 'live' }
 
 export type Theme = 'system' | 'light' | 'dark'
-export type Shade = 'light' | 'dark'
+export type EffectiveTheme = 'light' | 'dark'
 
 /** The state of the page, apart from the run itself. */
 export interface PageState {
@@ -16,7 +16,7 @@ export interface PageState {
    * The effective theme: light or dark. Canvas drawings must be redrawn when it changes, because their
    * colours change.
    */
-  readonly shade: Shade
+  readonly shade: EffectiveTheme
   readonly lecture: boolean
   /** If true, the page shows one scene without toolbars, for slides and other sites (`?embed`). */
   readonly embed: boolean
@@ -26,7 +26,7 @@ export interface PageState {
   readonly scenario: Scenario | null
   /**
    * The index of the displayed picture, in a scenario of precomputed pictures. For a simulated scenario,
-   * `Runner.stop` holds the position instead.
+   * `SimulationPlayer.stop` holds the position instead.
    */
   readonly picture: number
   /**
@@ -75,10 +75,10 @@ export const showsBoard = ({ route, quiz, scenario }: PageState): boolean =>
   route.type === 'board' && quiz === null && (scenario === null || scenario.kind === 'board')
 
 export class Page {
-  readonly runner = new Runner()
+  readonly runner = new SimulationPlayer()
   state: PageState = FIRST
   /**
-   * What the keyboard shortcuts for playback do. The bar with the playback buttons (`StopBar`) sets this
+   * What the keyboard shortcuts for playback do. The bar with the playback buttons (`NarrationBar`) sets this
    * field.
    */
   player: { move(by: -1 | 1): void; readonly toggle: (() => void) | null } | null = null
@@ -103,23 +103,23 @@ export const PageContext = createContext(new Page())
 export const usePage = (): Page => useContext(PageContext)
 
 /** Redraws the page when anything has changed. Only the root component uses it. */
-export function useEveryChange(page: Page): void {
+export function useRedrawOnPageChange(page: Page): void {
   const [, again] = useState(0)
   useLayoutEffect(() => page.onChange(() => again((count) => count + 1)), [page])
 }
 
 /** The clock of the animations. It provides the time, and calls each animation when it must be redrawn. */
-export interface Clock {
+export interface AnimationClock {
   /** @returns a function that unregisters the painter. */
-  onPaint(painter: Painter): () => void
+  onPaint(painter: AnimationPainter): () => void
 }
 
 /** The clock of the animations. Null selects the clock of the simulated run. */
-export const ClockContext = createContext<Clock | null>(null)
+export const AnimationClockContext = createContext<AnimationClock | null>(null)
 
 /** Registers an animation with the clock. It draws directly, without rendering the component tree. */
-export function usePainter(painter: Painter, depends: readonly unknown[]): void {
+export function useAnimationPainter(painter: AnimationPainter, depends: readonly unknown[]): void {
   const { runner } = usePage()
-  const clock = useContext(ClockContext) ?? runner
+  const clock = useContext(AnimationClockContext) ?? runner
   useLayoutEffect(() => clock.onPaint(painter), [clock, ...depends])
 }

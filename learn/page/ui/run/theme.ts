@@ -1,8 +1,8 @@
-import type { Page, Shade, Theme } from './page.ts'
+import type { EffectiveTheme, Page, Theme } from './page.ts'
 
 const DARK = matchMedia('(prefers-color-scheme: dark)')
 
-const shadeOf = (theme: Theme): Shade => {
+const shadeOf = (theme: Theme): EffectiveTheme => {
   if (theme !== 'system') return theme
   return DARK.matches ? 'dark' : 'light'
 }
@@ -18,7 +18,7 @@ export function setTheme(page: Page, theme: Theme): void {
 }
 
 /** Sets the theme at the start, and whenever the system's theme changes. */
-export function followTheme(page: Page): void {
+export function followSystemTheme(page: Page): void {
   const follow = () => setTheme(page, page.state.theme)
   DARK.addEventListener('change', follow)
   follow()

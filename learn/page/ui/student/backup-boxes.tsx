@@ -1,21 +1,22 @@
 /** Lab 4 on the board: the logs of a leader and a follower, and the message between them. */
-import { CASES } from '../../../grade/grade-backup.ts'
-import type { BoardMove } from '../../../grade/run-record.ts'
-import type { BackupState } from '../../../grade/student-board.ts'
+import { LOG_BACKUP_CASES } from '../../../grade/grade-backup.ts'
+import type { StudentChosenEvent } from '../../../grade/run-record.ts'
+import type { LogBackupLabState } from '../../../grade/student-board.ts'
 
 interface Props {
-  readonly state: BackupState
-  readonly make: (move: BoardMove) => void
+  readonly state: LogBackupLabState
+  readonly make: (move: StudentChosenEvent) => void
 }
 
-export function BackupBoxes({ state: { moment, steps, possible }, make }: Props) {
+export function LogBackupBoxes({ state: { moment, steps, possible }, make }: Props) {
   if (moment === null)
     return (
       <div class="inbox">
         <p class="hint">Choose the two logs. Each number is the term of one entry.</p>
         {possible.map((move, i) => (
           <button key={i} type="button" onClick={() => make(move)}>
-            The leader has {CASES[i]?.leader.join(' ')}, and the follower has {CASES[i]?.follower.join(' ')}.
+            The leader has {LOG_BACKUP_CASES[i]?.leader.join(' ')}, and the follower has{' '}
+            {LOG_BACKUP_CASES[i]?.follower.join(' ')}.
           </button>
         ))}
       </div>

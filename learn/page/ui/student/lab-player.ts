@@ -3,16 +3,16 @@
  * board` process.
  */
 import type { Grade } from '../../../grade/grade.ts'
-import type { BoardMove, Step } from '../../../grade/run-record.ts'
-import type { BoardAnswers, BoardState } from '../../../grade/student-board.ts'
+import type { RecordedStep, StudentChosenEvent } from '../../../grade/run-record.ts'
+import type { StudentBoardResponses, StudentBoardState } from '../../../grade/student-board.ts'
 
 const PLAY_MS = 900
 
 export class LabPlayer {
   grade: Grade | null = null
-  state: BoardState | null = null
+  state: StudentBoardState | null = null
   /** All events (moves) of the run, including those after the step that is shown. */
-  moves: readonly BoardMove[] = []
+  moves: readonly StudentChosenEvent[] = []
   notice: string | null = null
   isLoading = false
   isPlaying = false
@@ -33,7 +33,7 @@ export class LabPlayer {
    * The next event (move) of the run. If all recorded events have been played, this is the delivery of a
    * message or configuration that is still in flight.
    */
-  get upcoming(): BoardMove | undefined {
+  get upcoming(): StudentChosenEvent | undefined {
     return (
       this.moves[this.at] ?? this.state?.possible.find(({ type }) => type === 'deliver' || type === 'config')
     )
@@ -53,7 +53,7 @@ export class LabPlayer {
   }
 
   /** Shows the end of a run. */
-  open(steps: readonly Step[]): void {
+  open(steps: readonly RecordedStep[]): void {
     this.#enqueue(() => this.#show(movesOf(steps)))
   }
 
@@ -62,7 +62,7 @@ export class LabPlayer {
   }
 
   /** Executes a move that the student chose. It replaces the rest of the run. */
-  make(move: BoardMove): void {
+  make(move: StudentChosenEvent): void {
     this.#enqueue(() => this.#show([...this.moves.slice(0, this.at), move]))
   }
 
@@ -106,19 +106,20 @@ export class LabPlayer {
     })
   }
 
-  async #show(moves: readonly BoardMove[], step = moves.length): Promise<void> {
+  async #show(moves: readonly StudentChosenEvent[], step = moves.length): Promise<void> {
     this.state = await ask('replay', moves.slice(0, step))
     this.moves = this.at < step ? moves.slice(0, this.at) : moves
     if (this.at < step) this.notice = `Step ${this.at + 1} is no longer possible, so the run ends before it.`
   }
 }
 
-const movesOf = (steps: readonly Step[]): BoardMove[] => steps.flatMap(({ move }) => move ?? [])
+const movesOf = (steps: readonly RecordedStep[]): StudentChosenEvent[] =>
+  steps.flatMap(({ move }) => move ?? [])
 
-async function ask<Type extends keyof BoardAnswers>(
+async function ask<Type extends keyof StudentBoardResponses>(
   type: Type,
-  moves: readonly BoardMove[] = [],
-): Promise<BoardAnswers[Type]> {
+  moves: readonly StudentChosenEvent[] = [],
+): Promise<StudentBoardResponses[Type]> {
   const body = JSON.stringify({ type, moves })
   const response = await fetch('/student', {
     method: 'POST',
@@ -128,5 +129,5 @@ async function ask<Type extends keyof BoardAnswers>(
   if (response === null)
     throw new Error('The command “catenary lab board” has ended. Start it again to go on.')
   if (!response.ok) throw new Error(await response.text())
-  return (await response.json()) as BoardAnswers[Type]
+  return (await response.json()) as StudentBoardResponses[Type]
 }

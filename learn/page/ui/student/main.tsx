@@ -1,10 +1,10 @@
 /** The page of `catenary lab board`: a student's replicas, their grade, and the steps of one run. */
 import { render } from 'preact'
-import { requestText } from '../../../grade/clients.ts'
+import { describeGraderRequest } from '../../../grade/clients.ts'
 import type { Grade } from '../../../grade/grade.ts'
-import type { BoardState, ChainState } from '../../../grade/student-board.ts'
+import type { ChainLabState, StudentBoardState } from '../../../grade/student-board.ts'
 import '../style/base.css'
-import { BackupBoxes } from './backup-boxes.tsx'
+import { LogBackupBoxes } from './backup-boxes.tsx'
 import { LabPlayer } from './lab-player.ts'
 import { ReplicaBox } from './replica-box.tsx'
 import './student.css'
@@ -60,7 +60,7 @@ function Properties({ grade }: { readonly grade: Grade }) {
   )
 }
 
-function Run({ state }: { readonly state: BoardState }) {
+function Run({ state }: { readonly state: StudentBoardState }) {
   const { at, moves, upcoming, isPlaying } = player
   const join = state.possible.find(({ type }) => type === 'join')
   return (
@@ -97,7 +97,7 @@ function Run({ state }: { readonly state: BoardState }) {
       {'nodes' in state ? (
         <Chain state={state} />
       ) : (
-        <BackupBoxes state={state} make={(move) => player.make(move)} />
+        <LogBackupBoxes state={state} make={(move) => player.make(move)} />
       )}
       <div role="status">
         {state.violations.length === 0 && (
@@ -117,7 +117,7 @@ function Run({ state }: { readonly state: BoardState }) {
   )
 }
 
-function Chain({ state }: { readonly state: ChainState }) {
+function Chain({ state }: { readonly state: ChainLabState }) {
   return (
     <>
       <p class="hint">
@@ -137,7 +137,7 @@ function Chain({ state }: { readonly state: ChainState }) {
           ]
           return (
             <li key={request.id}>
-              {request.client}: {requestText(request)} <b>{outcome}</b>
+              {request.client}: {describeGraderRequest(request)} <b>{outcome}</b>
             </li>
           )
         })}
@@ -146,7 +146,7 @@ function Chain({ state }: { readonly state: ChainState }) {
   )
 }
 
-function Steps({ steps }: Pick<BoardState, 'steps'>) {
+function Steps({ steps }: Pick<StudentBoardState, 'steps'>) {
   const rows = [...steps.entries()].reverse().map(([i, { text, effects, printed }]) => (
     <tr key={i}>
       <td>

@@ -1,14 +1,14 @@
 /**
  * Displays one of the student's replicas: its state, the possible actions, and the messages in flight to it.
  */
-import type { BoardMove } from '../../../grade/run-record.ts'
-import type { ChainState } from '../../../grade/student-board.ts'
-import type { WorldNode } from '../../../grade/world.ts'
+import type { StudentChosenEvent } from '../../../grade/run-record.ts'
+import type { ChainLabState } from '../../../grade/student-board.ts'
+import type { StudentNodeState } from '../../../grade/student-cluster.ts'
 
 interface Props {
-  readonly node: WorldNode
-  readonly state: ChainState
-  readonly make: (move: BoardMove) => void
+  readonly node: StudentNodeState
+  readonly state: ChainLabState
+  readonly make: (move: StudentChosenEvent) => void
 }
 
 const MESSAGES_MAX = 12
@@ -61,7 +61,7 @@ export function ReplicaBox({ node, state, make }: Props) {
   )
 }
 
-function labelOf(move: BoardMove): string | null {
+function labelOf(move: StudentChosenEvent): string | null {
   if (move.type === 'crash') return move.losesSent ? 'Crash and lose its messages' : 'Crash'
   return 'key' in move ? `${move.type} ${move.key}` : null
 }

@@ -1,10 +1,10 @@
 /** Raft's fast log backup (Raft §5.3, the last paragraphs; XTerm, XIndex and XLen in the lecture). */
-import type { LogEntry, StudentBackup } from '../../../../learn/grade/contract.ts'
+import type { LogEntry, StudentLogBackup } from '../../../../learn/grade/contract.ts'
 
 export const MUTANTS = ['one-at-a-time', 'truncates', 'no-check', 'match-too-far', 'adds-on-refusal'] as const
 type Mutant = (typeof MUTANTS)[number] | null
 
-export const solution = (mutant: Mutant): StudentBackup => ({
+export const solution = (mutant: Mutant): StudentLogBackup => ({
   onAppendEntries(log, { prevIndex, prevTerm, entries }) {
     const agrees = prevIndex === 0 || log[prevIndex - 1]?.term === prevTerm
     if (!agrees && mutant !== 'no-check') {

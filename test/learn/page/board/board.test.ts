@@ -1,30 +1,30 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import type { Action } from '../../../../learn/page/board/action.ts'
-import { Board } from '../../../../learn/page/board/board.ts'
-import { HANDLERS, TIMERS } from '../../../../learn/page/board/captions.ts'
-import { leaseFraction } from '../../../../learn/page/board/view.ts'
+import type { VisitorAction } from '../../../../learn/page/board/action.ts'
+import { SimulationBoard } from '../../../../learn/page/board/board.ts'
+import { MESSAGE_HANDLER_CAPTIONS, TIMER_HANDLER_CAPTIONS } from '../../../../learn/page/board/captions.ts'
+import { remainingLeaseFraction } from '../../../../learn/page/board/view.ts'
 import { missed, runScenario } from './run-scenario.ts'
 
-const put = (key: string, value: string, client = 'client-1'): Action => ({
+const put = (key: string, value: string, client = 'client-1'): VisitorAction => ({
   type: 'client',
   client,
   op: { type: 'put', key, value },
 })
-const get = (key: string, at?: string, client = 'client-2'): Action => ({
+const get = (key: string, at?: string, client = 'client-2'): VisitorAction => ({
   type: 'client',
   client,
   op: { type: 'get', key, ...(at === undefined ? {} : { at }) },
 })
 
-const done = (board: Board, action: Action) => expect(board.act(action)).toBeNull()
+const done = (board: SimulationBoard, action: VisitorAction) => expect(board.act(action)).toBeNull()
 
 /** Returns the answers that each client received, in order. */
-const answers = (board: Board) =>
+const answers = (board: SimulationBoard) =>
   board.view.clients.flatMap(({ operations }) => operations.map(({ text, answer }) => `${text}: ${answer}`))
 
-async function story(): Promise<Board> {
-  const board = await Board.open({ seed: 7 })
+async function story(): Promise<SimulationBoard> {
+  const board = await SimulationBoard.open({ seed: 7 })
   done(board, put('x', '5'))
   for (let i = 0; i < 12; i++) await board.step()
   await board.runFor(333.3)
@@ -40,7 +40,7 @@ async function story(): Promise<Board> {
 
 describe('a run', () => {
   test('shows who is what, and what a write does', async () => {
-    const board = await Board.open({ seed: 1 })
+    const board = await SimulationBoard.open({ seed: 1 })
     expect(board.view.servers.map(({ replicas }) => replicas[0]?.role)).toEqual(['head', 'middle', 'tail'])
     expect(board.view.coordinators.map(({ raft }) => raft?.role).sort()).toEqual([
       'follower',
@@ -48,7 +48,7 @@ describe('a run', () => {
       'leader',
     ])
     const { lease } = board.view.servers[0] ?? {}
-    expect(leaseFraction(lease ?? null, board.view.atMs)).toBeGreaterThan(0)
+    expect(remainingLeaseFraction(lease ?? null, board.view.atMs)).toBeGreaterThan(0)
     const before = board.view
     done(board, put('x', '5'))
     let dirty = 0
@@ -74,9 +74,9 @@ describe('a run', () => {
     const board = await story()
     expect(answers(board).at(-1)).toMatch(/^get x at n2: 6/)
     expect(board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
-    const said = Board.fromLink(board.toLink())
+    const said = SimulationBoard.fromLink(board.toLink())
     if ('error' in said) throw new Error(said.error)
-    const again = await Board.open(said.options, said.actions, { untilMs: said.untilMs })
+    const again = await SimulationBoard.open(said.options, said.actions, { untilMs: said.untilMs })
     expect(again.hash).toBe(board.hash)
     expect(again.view).toEqual(board.view)
     expect(again.toLink()).toBe(board.toLink())
@@ -102,7 +102,7 @@ describe('a run', () => {
     await board.resume()
     expect(board.isLive).toBe(true)
     expect(board.view).toMatchObject({ events, atMs })
-    const untouched = await Board.open(board.options, board.actions, { untilMs: board.view.atMs })
+    const untouched = await SimulationBoard.open(board.options, board.actions, { untilMs: board.view.atMs })
     expect(untouched.hash).toBe(board.hash)
     expect(board.history.spanMs).toBeLessThan(spanMs)
     board.seek(0)
@@ -112,7 +112,7 @@ describe('a run', () => {
   })
 
   test('with clients that do things by themselves is checked as it goes', async () => {
-    const board = await Board.open({ seed: 3, workload: true, clients: 3 })
+    const board = await SimulationBoard.open({ seed: 3, workload: true, clients: 3 })
     await board.runFor(4000)
     expect(board.view.clients.every(({ operations }) => operations.length > 2)).toBe(true)
     expect(board.verdict.operations).toBeGreaterThan(6)
@@ -122,8 +122,8 @@ describe('a run', () => {
 
 describe('what a visitor does', () => {
   test('each thing is done, or refused with a reason', async () => {
-    const board = await Board.open({ seed: 2, servers: 4 })
-    const all: Action[] = [
+    const board = await SimulationBoard.open({ seed: 2, servers: 4 })
+    const all: VisitorAction[] = [
       put('x', '1'),
       { type: 'client', client: 'client-1', op: { type: 'increment', key: 'count', by: 2 } },
       { type: 'client', client: 'client-1', op: { type: 'cas', key: 'x', expect: '9', value: '2' } },
@@ -165,14 +165,14 @@ describe('what a visitor does', () => {
       expect.arrayContaining(['/app', 'data-changed /app', 'NO_NODE']),
     )
     expect(answers(board)).toContain('cas x 9 to 2: no: it is 1')
-    const refused: [Action, RegExp][] = [
+    const refused: [VisitorAction, RegExp][] = [
       [{ type: 'crash', node: 'n9' }, /no n9/],
       [{ type: 'restart', node: 'n1' }, /is up/],
       [{ type: 'message', id: 1, do: 'drop' }, /no longer/],
       [{ type: 'slow', node: 'n1', costMs: -1 }, /costMs must be/],
       [{ type: 'cut', from: 'n1', to: 'n1', both: true }, /itself/],
       [put('x', '1', 'client-7'), /no client-7/],
-      [{ type: 'nonsense' } as unknown as Action, /type must be one of/],
+      [{ type: 'nonsense' } as unknown as VisitorAction, /type must be one of/],
     ]
     for (const [action, reason] of refused) expect(board.act(action)).toMatch(reason)
     expect(board.actions).toHaveLength(all.length)
@@ -183,7 +183,7 @@ describe('what a visitor does', () => {
   })
 
   test('a message is held, delayed, dropped, delivered', async () => {
-    const board = await Board.open({ seed: 5 })
+    const board = await SimulationBoard.open({ seed: 5 })
     const append = (to: string) =>
       board.view.messages.find((one) => one.to === to && one.kind === 'append' && !one.routine)
     const untilAppend = async (to: string) => {
@@ -211,13 +211,16 @@ describe('what a visitor does', () => {
     expect(await board.runUntil('answer', 5000)).toBe(true)
     expect(board.view.atMs - atMs).toBeGreaterThan(700)
     expect(board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
-    const again = await Board.open(board.options, board.actions, { untilMs: board.view.atMs })
+    const again = await SimulationBoard.open(board.options, board.actions, { untilMs: board.view.atMs })
     expect(again.hash).toBe(board.hash)
   })
 })
 
 test('every caption names a function that is there', () => {
-  const all = [...Object.values(HANDLERS).flatMap((kinds) => Object.values(kinds)), ...Object.values(TIMERS)]
+  const all = [
+    ...Object.values(MESSAGE_HANDLER_CAPTIONS).flatMap((kinds) => Object.values(kinds)),
+    ...Object.values(TIMER_HANDLER_CAPTIONS),
+  ]
   for (const { handler, file } of all) {
     const source = readFileSync(new URL(`../../../../${file}`, import.meta.url), 'utf8')
     expect(source, `${handler} in ${file}`).toMatch(new RegExp(`(function |^  )${handler}\\(`, 'm'))

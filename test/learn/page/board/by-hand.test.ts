@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Link } from '../../../../sim/kernel/connection.ts'
+import type { MessageFault } from '../../../../sim/kernel/in-flight-message.ts'
 import { Network } from '../../../../sim/kernel/network.ts'
-import type { ParcelFault } from '../../../../sim/kernel/parcel.ts'
-import { type Kernel, SimProcess } from '../../../../sim/kernel/process.ts'
+import { type SimKernel, SimProcess } from '../../../../sim/kernel/process.ts'
 import { Rng } from '../../../../sim/kernel/rng.ts'
 import { Scheduler } from '../../../../sim/kernel/scheduler.ts'
 import { Trace } from '../../../../sim/kernel/trace.ts'
@@ -19,7 +19,7 @@ class OneLink {
 
   constructor(seed: number) {
     const { scheduler } = this
-    const kernel: Kernel = {
+    const kernel: SimKernel = {
       scheduler,
       trace: new Trace(),
       onBug: (_, error) => {
@@ -51,7 +51,7 @@ class OneLink {
   }
 
   /** Applies a fault to the message in flight that `which` selects. */
-  do(which: number, fault: ParcelFault): void {
+  do(which: number, fault: MessageFault): void {
     const parcels = this.network.parcels()
     const parcel = parcels[which % Math.max(1, parcels.length)]
     if (parcel === undefined) return
@@ -64,7 +64,7 @@ class OneLink {
   }
 }
 
-const fault: fc.Arbitrary<ParcelFault> = fc.oneof(
+const fault: fc.Arbitrary<MessageFault> = fc.oneof(
   fc.constantFrom({ type: 'drop' } as const, { type: 'hold' } as const, { type: 'deliver' } as const),
   fc.nat(4_000).map((byUs) => ({ type: 'delay', byUs }) as const),
 )

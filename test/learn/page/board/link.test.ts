@@ -1,16 +1,16 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import type { Action, TimedAction } from '../../../../learn/page/board/action.ts'
-import { decodeLink, encodeLink } from '../../../../learn/page/board/link.ts'
-import { DEFAULT_OPTIONS } from '../../../../learn/page/board/options.ts'
-import { scenarioText } from '../../../../learn/page/board/scenario-text.ts'
+import type { TimedAction, VisitorAction } from '../../../../learn/page/board/action.ts'
+import { DEFAULT_BOARD_OPTIONS } from '../../../../learn/page/board/options.ts'
+import { serializeScenario } from '../../../../learn/page/board/scenario-text.ts'
+import { decodeShareLink, encodeShareLink } from '../../../../learn/page/board/share-link.ts'
 import { checkOptions } from '../../../../learn/page/board/validate.ts'
 import { parseScenario } from './run-scenario.ts'
 
 const node = fc.constantFrom('n1', 'n2', 'coordinator-1', 'client-1')
 const key = fc.string({ unit: 'grapheme-ascii', minLength: 1, maxLength: 8 })
 const value = fc.string({ unit: 'grapheme-ascii', maxLength: 12 })
-const action: fc.Arbitrary<Action> = fc.oneof(
+const action: fc.Arbitrary<VisitorAction> = fc.oneof(
   fc.record({ type: fc.constantFrom('crash', 'restart', 'pause', 'power-cut'), node }),
   fc.record({ type: fc.constant('cut'), from: node, to: node, both: fc.boolean() }),
   fc.record({
@@ -23,10 +23,10 @@ const action: fc.Arbitrary<Action> = fc.oneof(
     client: fc.constant('client-1'),
     op: fc.record({ type: fc.constant('put'), key, value }),
   }),
-) as fc.Arbitrary<Action>
+) as fc.Arbitrary<VisitorAction>
 const steps = fc.array(fc.tuple(fc.nat(5_000_000), fc.nat(100), action, fc.boolean()), { maxLength: 30 })
 
-function timed(rows: readonly (readonly [number, number, Action, boolean])[]): TimedAction[] {
+function timed(rows: readonly (readonly [number, number, VisitorAction, boolean])[]): TimedAction[] {
   let [atUs, after] = [0, 0]
   return rows.map(([us, events, what, counted]) => {
     atUs += us
@@ -44,23 +44,23 @@ describe('links and scenarios', () => {
       fc.property(fc.nat(2 ** 32 - 1), steps, (seed, rows) => {
         const actions = timed(rows)
         const recording = {
-          options: { ...DEFAULT_OPTIONS, seed },
+          options: { ...DEFAULT_BOARD_OPTIONS, seed },
           actions,
           untilMs: (actions.at(-1)?.atMs ?? 0) + 1.5,
         }
-        expect(decodeLink(encodeLink(recording))).toEqual(recording)
-        expect(parseScenario(scenarioText(recording, { verdict, hash: 'abc' }))).toMatchObject(recording)
+        expect(decodeShareLink(encodeShareLink(recording))).toEqual(recording)
+        expect(parseScenario(serializeScenario(recording, { verdict, hash: 'abc' }))).toMatchObject(recording)
       }),
       { numRuns: 60 },
     )
   })
 
   test('garbage is told, and nothing is thrown', () => {
-    const link = encodeLink({ options: DEFAULT_OPTIONS, actions: [], untilMs: 0 })
+    const link = encodeShareLink({ options: DEFAULT_BOARD_OPTIONS, actions: [], untilMs: 0 })
     fc.assert(
       fc.property(fc.string({ maxLength: 40 }), fc.nat(60), (text, at) => {
         for (const broken of [text, `1.${text}`, link.slice(0, at), link.slice(0, at) + text]) {
-          const said = decodeLink(broken)
+          const said = decodeShareLink(broken)
           if ('error' in said) expect(said.error).toMatch(/\.$/)
         }
         expect(parseScenario(text)).toBeDefined()
@@ -73,7 +73,7 @@ describe('links and scenarios', () => {
   test('absurd parameters are named', () => {
     const linkOf = (data: unknown) =>
       `1.${btoa(JSON.stringify(data)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')}`
-    const errorOf = (data: unknown) => (decodeLink(linkOf(data)) as { error?: string }).error
+    const errorOf = (data: unknown) => (decodeShareLink(linkOf(data)) as { error?: string }).error
     expect(errorOf([{ servers: 900 }, [], 0])).toBe(
       'This run cannot be shown: servers must be a whole number from 1 to 7.',
     )
@@ -99,8 +99,10 @@ describe('links and scenarios', () => {
     expect(errorOf([{}, Array(5000).fill([1, 1, { type: 'heal-all' }]), 0])).toMatch(/too many/)
     expect(errorOf([{}, [], 1e15])).toMatch(/length of the run/)
     expect(errorOf({ a: 1 })).toMatch(/damaged/)
-    expect(decodeLink('2.abc')).toMatchObject({ error: expect.stringMatching(/another version/) })
-    expect(decodeLink(`1.${'A'.repeat(300_000)}`)).toMatchObject({ error: expect.stringMatching(/long/) })
+    expect(decodeShareLink('2.abc')).toMatchObject({ error: expect.stringMatching(/another version/) })
+    expect(decodeShareLink(`1.${'A'.repeat(300_000)}`)).toMatchObject({
+      error: expect.stringMatching(/long/),
+    })
     expect(checkOptions({ servers: 2, replicationFactor: 3 })).toHaveProperty('error')
     expect(checkOptions({ sessionTimeoutMs: 1000, latencyMs: 200 })).toHaveProperty('error')
     expect(parseScenario('catenary scenario 1\nuntil soon')).toHaveProperty('error')

@@ -1,8 +1,8 @@
-/** Runs a scenario: a text from `Board.toScenario`, or one that was written by hand. */
-import { Board } from '../../../../learn/page/board/board.ts'
-import { checkRecording, type Recording } from '../../../../learn/page/board/link.ts'
-import { TITLE, violationsOf } from '../../../../learn/page/board/scenario-text.ts'
-import { isWrong, type Wrong } from '../../../../learn/page/board/validate.ts'
+/** Runs a scenario: a text from `SimulationBoard.toScenario`, or one that was written by hand. */
+import { SimulationBoard } from '../../../../learn/page/board/board.ts'
+import { SCENARIO_TEXT_HEADER, violatedInvariantNames } from '../../../../learn/page/board/scenario-text.ts'
+import { checkRecording, type RunRecording } from '../../../../learn/page/board/share-link.ts'
+import { isValidationFailure, type ValidationFailure } from '../../../../learn/page/board/validate.ts'
 import type { BoardVerdict } from '../../../../learn/page/board/view.ts'
 
 const LINES_MAX = 10_000
@@ -16,12 +16,12 @@ interface Expected {
   readonly hash: string | null
 }
 
-interface Scenario extends Recording {
+interface Scenario extends RunRecording {
   readonly expected: Expected
 }
 
 /** Reads a scenario, and never throws. Empty lines and lines that begin with # are ignored. */
-export function parseScenario(text: string): Scenario | Wrong {
+export function parseScenario(text: string): Scenario | ValidationFailure {
   const lines = text.split('\n').map((line) => line.trim())
   if (lines.length > LINES_MAX)
     return { error: `This scenario has ${lines.length} lines; at most ${LINES_MAX} are possible.` }
@@ -32,7 +32,7 @@ export function parseScenario(text: string): Scenario | Wrong {
     if (wrong !== null) return { error: `Line ${i + 1} of this scenario: ${wrong}.` }
   }
   const recording = checkRecording(parser.options, parser.actions, parser.untilMs)
-  if (isWrong(recording)) return recording
+  if (isValidationFailure(recording)) return recording
   const { conclusion, violations, hash } = parser
   return { ...recording, expected: { conclusion, violations, hash } }
 }
@@ -50,7 +50,7 @@ class Parser {
   line(line: string): string | null {
     if (!this.#titled) {
       this.#titled = true
-      return line === TITLE ? null : `a scenario begins with “${TITLE}”`
+      return line === SCENARIO_TEXT_HEADER ? null : `a scenario begins with “${SCENARIO_TEXT_HEADER}”`
     }
     const [word = '', ...rest] = line.split(/\s+/)
     if (word === 'option') return this.#option(rest)
@@ -109,7 +109,7 @@ export function missed(
   const { conclusion, violations, hash } = expected
   if (conclusion !== null && conclusion !== seen.verdict.conclusion)
     wrong.push(`the history is ${seen.verdict.conclusion}, not ${conclusion}`)
-  const broken = violationsOf(seen.verdict)
+  const broken = violatedInvariantNames(seen.verdict)
   if (violations !== null && violations.join(' ') !== broken.join(' '))
     wrong.push(`broken promises: ${broken.join(' ') || 'none'}, not ${violations.join(' ') || 'none'}`)
   if (hash !== null && hash !== seen.hash) wrong.push(`the trace is ${seen.hash}, not ${hash}`)
@@ -118,21 +118,21 @@ export function missed(
 
 interface ScenarioResult {
   /** The simulated cluster (board) after the run, or null if the text is not a valid scenario. */
-  readonly board: Board | null
+  readonly board: SimulationBoard | null
   /** The expectations that were not met, or why the text is not a valid scenario. Empty on success. */
   readonly failures: readonly string[]
 }
 
 /**
- * Runs a text from `Board.toScenario`, or one that was written by hand.
+ * Runs a text from `SimulationBoard.toScenario`, or one that was written by hand.
  *
  * @example
  * const { failures } = await runScenario(await readFile('stale-read.txt', 'utf8'))
  */
 export async function runScenario(text: string): Promise<ScenarioResult> {
   const scenario = parseScenario(text)
-  if (isWrong(scenario)) return { board: null, failures: [scenario.error] }
+  if (isValidationFailure(scenario)) return { board: null, failures: [scenario.error] }
   const { options, actions, untilMs, expected } = scenario
-  const board = await Board.open(options, actions, { untilMs })
+  const board = await SimulationBoard.open(options, actions, { untilMs })
   return { board, failures: missed(expected, { verdict: board.verdict, hash: board.hash }) }
 }

@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest'
-import { Board } from '../../../../learn/page/board/board.ts'
+import { SimulationBoard } from '../../../../learn/page/board/board.ts'
 import type { BoardView, OperationView } from '../../../../learn/page/board/view.ts'
-import { BEGIN_MS } from '../../../../learn/page/chapters/actions.ts'
+import { SCENARIO_START_MS } from '../../../../learn/page/chapters/actions.ts'
 import type { BoardScenario } from '../../../../learn/page/chapters/chapter.ts'
 import { CHAPTERS } from '../../../../learn/page/chapters/chapters.ts'
 
 /** The outcome of a scenario, as the reader sees it. */
 interface Seen {
-  readonly board: Board
+  readonly board: SimulationBoard
   readonly view: BoardView
   /** The operations in the order of their calls. */
   readonly operations: readonly OperationView[]
@@ -38,7 +38,7 @@ function run(scenario: BoardScenario): Promise<Seen> {
 }
 
 async function play({ options, actions, untilMs }: BoardScenario): Promise<Seen> {
-  const board = await Board.open(options, actions, { untilMs })
+  const board = await SimulationBoard.open(options, actions, { untilMs })
   const { view } = board
   const operations = view.clients
     .flatMap((client) => client.operations)
@@ -52,7 +52,7 @@ async function play({ options, actions, untilMs }: BoardScenario): Promise<Seen>
     tookMs: (text) =>
       ofText(text).map(({ calledMs, returnedMs }) => (returnedMs ?? Number.POSITIVE_INFINITY) - calledMs),
     at(ms) {
-      board.seek(BEGIN_MS + ms)
+      board.seek(SCENARIO_START_MS + ms)
       const shown = board.view
       board.seek(Number.POSITIVE_INFINITY)
       return shown
@@ -107,7 +107,7 @@ describe('what the chapters say that will be seen', () => {
       expect(epochs[1]).toContain(`epoch 3: ${members}`)
       expect(said('put x=B')[0]).toMatch(/^version/)
       const decided = board.history.marks.findLast(({ kind }) => kind === 'reconfiguration')?.atMs ?? 0
-      expect(1000 + BEGIN_MS + (tookMs('put x=B')[0] ?? 0)).toBeGreaterThan(decided)
+      expect(1000 + SCENARIO_START_MS + (tookMs('put x=B')[0] ?? 0)).toBeGreaterThan(decided)
       expect(said('get x')[0]).toMatch(/^B /)
       if (which === 'tail') expect(said('get x at n3')[0]).toMatch(/^B /)
       const crashes = scenario.actions.findIndex(({ action }) => action.type === 'crash')

@@ -1,8 +1,13 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { LINEARIZABILITY } from '../../../../learn/page/chapters/14-linearizability.ts'
-import { type Bar, checkBars, dragged, operationsOfBars } from '../../../../learn/page/chapters/bars.ts'
+import { LINEARIZABILITY_CHAPTER } from '../../../../learn/page/chapters/14-linearizability.ts'
+import {
+  barsToOperations,
+  checkBarsLinearizable,
+  dragBar,
+  type OperationBar,
+} from '../../../../learn/page/chapters/bars.ts'
 import { readHistory } from '../../../../sim/checker/formats/read-history.ts'
 
 const EXAMPLES = join(import.meta.dirname, '../../../../docs/examples')
@@ -13,13 +18,13 @@ const FILES = [
   'lecture-4-two-orders.ndjson',
 ]
 
-const histories = LINEARIZABILITY.scenarios
+const histories = LINEARIZABILITY_CHAPTER.scenarios
   .filter(({ kind }) => kind === 'history')
   .map((scenario, i) => ({ scenario, file: FILES[i] ?? '' }))
 
 describe.each(histories)('$scenario.title', ({ scenario, file }) => {
   if (scenario.kind !== 'history') throw new Error('not a history')
-  const operations = operationsOfBars(scenario.bars)
+  const operations = barsToOperations(scenario.bars)
 
   test('is the one in docs/examples', () => {
     const example = readHistory(readFileSync(join(EXAMPLES, file), 'utf8'))
@@ -27,14 +32,14 @@ describe.each(histories)('$scenario.title', ({ scenario, file }) => {
   })
 
   test('the checker says what the chapter says', () => {
-    expect(checkBars(scenario.bars).isLinearizable).toBe(scenario.expect === 'linearizable')
+    expect(checkBarsLinearizable(scenario.bars).isLinearizable).toBe(scenario.expect === 'linearizable')
   })
 
   test('wherever a bar is dragged, the checker marks culprits, or a line through all bars that never goes back', () => {
     for (const [moved, bar] of scenario.bars.entries())
       for (let by = -16; by <= 16; by += 8) {
-        const bars = scenario.bars.with(moved, dragged(bar, 'whole', by))
-        const { isLinearizable, points, culprits } = checkBars(bars)
+        const bars = scenario.bars.with(moved, dragBar(bar, 'whole', by))
+        const { isLinearizable, points, culprits } = checkBarsLinearizable(bars)
         const inside = bars.filter(({ from, to }, i) =>
           points.some(({ index, at }) => index === i && from <= at && at <= to),
         )
@@ -50,9 +55,10 @@ describe.each(histories)('$scenario.title', ({ scenario, file }) => {
  * that returns 1) along the time axis.
  */
 function isRightAfter(number: 1 | 2, { by }: { by: number }) {
-  const scenario = LINEARIZABILITY.scenarios[number - 1]
+  const scenario = LINEARIZABILITY_CHAPTER.scenarios[number - 1]
   if (scenario?.kind !== 'history') throw new Error('not a history')
-  return checkBars(scenario.bars.map((bar, i) => (i === 3 ? dragged(bar, 'whole', by) : bar))).isLinearizable
+  return checkBarsLinearizable(scenario.bars.map((bar, i) => (i === 3 ? dragBar(bar, 'whole', by) : bar)))
+    .isLinearizable
 }
 
 test('what the chapter suggests to try', () => {
@@ -68,6 +74,6 @@ test.each([
   ['to', -99, 4, 7],
   ['to', 99, 4, 24],
 ] as const)('a bar from 4 to 10, dragged at "%s" by %d, lasts from %d to %d', (grip, by, from, to) => {
-  const bar: Bar = { client: 'R1', kind: 'read', value: 1, from: 4, to: 10 }
-  expect(dragged(bar, grip, by)).toEqual({ ...bar, from, to })
+  const bar: OperationBar = { client: 'R1', kind: 'read', value: 1, from: 4, to: 10 }
+  expect(dragBar(bar, grip, by)).toEqual({ ...bar, from, to })
 })

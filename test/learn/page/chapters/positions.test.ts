@@ -1,20 +1,20 @@
 import { expect, test } from 'vitest'
 import { CHAPTERS } from '../../../../learn/page/chapters/chapters.ts'
 import {
-  addressOf,
-  beside,
+  adjacentSlidePosition,
+  chapterSlides,
+  formatGuideAddress,
   type GuidePosition,
-  positionAt,
-  slidesOf,
+  parseGuideAddress,
 } from '../../../../learn/page/chapters/position.ts'
 
-const at = (address: string) => positionAt(address) as GuidePosition
+const at = (address: string) => parseGuideAddress(address) as GuidePosition
 
 test('every slide has an address that leads back to it, and every chapter has its answer', () => {
   for (const chapter of CHAPTERS) {
-    expect(slidesOf(chapter).indexOf('answer'), chapter.id).toBeGreaterThan(1)
-    for (const slide of slidesOf(chapter))
-      expect(at(addressOf({ chapter, slide, stop: 0 })).slide).toBe(slide)
+    expect(chapterSlides(chapter).indexOf('answer'), chapter.id).toBeGreaterThan(1)
+    for (const slide of chapterSlides(chapter))
+      expect(at(formatGuideAddress({ chapter, slide, stop: 0 })).slide).toBe(slide)
   }
 })
 
@@ -25,16 +25,16 @@ test.each([
   ['7/old-clean/x', '7/old-clean'],
   ['07-old-clean-value/', '7'],
 ])('#%s is #%s', (typed, meant) => {
-  expect(addressOf(at(typed))).toBe(meant)
+  expect(formatGuideAddress(at(typed))).toBe(meant)
 })
 
 test('a wrong address is told what there is', () => {
-  expect(positionAt('7/nothing')).toContain('question, old-clean, answer, ask')
-  expect(positionAt('%')).toContain('no such chapter')
+  expect(parseGuideAddress('7/nothing')).toContain('question, old-clean, answer, ask')
+  expect(parseGuideAddress('%')).toContain('no such chapter')
 })
 
 test('the slides continue across chapters', () => {
-  expect(beside(at('7/ask'), 1)).toEqual(at('8'))
-  expect(beside(at('8'), -1)).toEqual({ ...at('7/ask'), stop: Infinity })
-  expect(beside(at('1'), -1)).toBeNull()
+  expect(adjacentSlidePosition(at('7/ask'), 1)).toEqual(at('8'))
+  expect(adjacentSlidePosition(at('8'), -1)).toEqual({ ...at('7/ask'), stop: Infinity })
+  expect(adjacentSlidePosition(at('1'), -1)).toBeNull()
 })

@@ -1,40 +1,44 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { type Description, parseDescription } from '../../../../compare/description/description.ts'
-import { experimentOf } from '../../../../compare/description/experiment.ts'
+import { type ExperimentDescription, parseDescription } from '../../../../compare/description/description.ts'
+import { buildExperiment } from '../../../../compare/description/experiment.ts'
 import type { RaceScenario } from '../../../../learn/page/chapters/chapter.ts'
-import { changesOf, withChanges } from '../../../../learn/page/race/changes.ts'
+import { applyConditionChanges, encodeConditionChanges } from '../../../../learn/page/race/changes.ts'
 import {
-  type Conditions,
-  type ProtocolName,
   RACE_MS,
-  type Request,
+  type RaceConditions,
+  type RaceProtocolName,
+  type RaceRequest,
 } from '../../../../learn/page/race/conditions.ts'
-import { conditionsOf, setupOf } from '../../../../learn/page/race/experiment.ts'
-import { Lane } from '../../../../learn/page/race/lane.ts'
-import { RACES } from '../../../../learn/page/race/races.ts'
-import { figuresAt } from '../../../../learn/page/race/record.ts'
-import type { StillsLine } from '../../../../learn/page/race/stills.ts'
-import { check } from '../../../../sim/checker/check.ts'
-import { operationsOf } from '../../../../sim/client/history.ts'
+import { raceTestbedOptions, toRaceConditions } from '../../../../learn/page/race/experiment.ts'
+import { ProtocolLane } from '../../../../learn/page/race/lane.ts'
+import { RACE_SCENARIOS } from '../../../../learn/page/race/races.ts'
+import { laneStatisticsAt } from '../../../../learn/page/race/record.ts'
+import type { PrecomputedLaneViews } from '../../../../learn/page/race/stills.ts'
+import { checkLinearizability } from '../../../../sim/checker/check.ts'
+import { eventsToOperations } from '../../../../sim/client/history.ts'
 
-async function run(protocol: ProtocolName, conditions: Conditions, untilMs = RACE_MS): Promise<Lane> {
-  const lane = new Lane(protocol, conditions)
+async function run(
+  protocol: RaceProtocolName,
+  conditions: RaceConditions,
+  untilMs = RACE_MS,
+): Promise<ProtocolLane> {
+  const lane = new ProtocolLane(protocol, conditions)
   for await (const _ of lane.run()) if (lane.recordedMs >= untilMs) break
   return lane
 }
 
 /** Returns the numbers that the page displays for one protocol at a given time. */
-function viewOf(lane: Lane, nowMs: number) {
+function viewOf(lane: ProtocolLane, nowMs: number) {
   const { record, conditions } = lane
   const { figures, members, busy, flying } = lane.viewAt(nowMs)
   const { replicas } = conditions
   const given = record.answers.filter(({ atMs }) => atMs <= nowMs)
-  const isRecent = (kind: Request['kind']) => (request: Request) =>
+  const isRecent = (kind: RaceRequest['kind']) => (request: RaceRequest) =>
     request.kind === kind &&
     request.atMs > Math.max(nowMs - 1100, conditions.crash?.atMs ?? 0) &&
     request.atMs < nowMs - 100
-  const served = (kind: Request['kind']) => {
+  const served = (kind: RaceRequest['kind']) => {
     const count = given.map(({ request }) => request).filter(isRecent(kind)).length
     return count === 0 ? 'none' : count === record.requests.filter(isRecent(kind)).length ? 'all' : 'some'
   }
@@ -70,15 +74,15 @@ const [FULL, HALF, IDLE] = [within(0.95, 1.001), within(0.3, 0.7), within(0, 0.2
 const [NO_LEASE, ONE_LEASE] = [within(80, 200), within(250, 500)]
 const [OVERLOADED, PROMPT] = [within(150, 5000), within(20, 60)]
 const [ALL, CHAINS, STARS] = ['chain craq raft backup', 'chain craq', 'raft backup']
-const SHORT_NAMES: Partial<Record<ProtocolName, string>> = {
+const SHORT_NAMES: Partial<Record<RaceProtocolName, string>> = {
   'raft-lease': 'raft',
   'raft-followers': 'followers',
   'primary-backup': 'backup',
   'primary-backup-local': 'local',
 }
-const HEALTHY = conditionsOf(fileOf('healthy'))
+const HEALTHY = toRaceConditions(fileOf('healthy'))
 
-function fileOf(id: string): Description {
+function fileOf(id: string): ExperimentDescription {
   const path = new URL(`../../../../compare/experiments/race/${id}.json`, import.meta.url)
   return parseDescription(JSON.parse(readFileSync(path, 'utf8')))
 }
@@ -186,7 +190,7 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
 }
 
 /** The words with which the last stop of each race names its condition, and the settings that they mean. */
-const CONDITIONS: Record<string, readonly [string, Partial<Conditions>]> = {
+const CONDITIONS: Record<string, readonly [string, Partial<RaceConditions>]> = {
   healthy: ['With three replicas and a light load', { replicas: 3, rate: 30 }],
   slow: ['If a follower is slow', { slow: 'second', slowness: 10 }],
   reads: ['At 360 requests a second and 1000 bytes', { rate: 360, valueBytes: 1000 }],
@@ -197,7 +201,7 @@ const CONDITIONS: Record<string, readonly [string, Partial<Conditions>]> = {
   rivals: ['Under a light load', { rate: 30, slowness: 1 }],
 }
 
-test.each(RACES)('$title: the verdict begins with its condition', ({ id, outcome, conditions }) => {
+test.each(RACE_SCENARIOS)('$title: the verdict begins with its condition', ({ id, outcome, conditions }) => {
   const [words, settings] = CONDITIONS[id] ?? ['a condition', {}]
   expect(outcome.slice(0, words.length)).toBe(words)
   expect(conditions).toMatchObject(settings)
@@ -210,21 +214,21 @@ test.each([
 ] as const)(
   '%s with %s has the other result that its verdict names',
   async (id, changes, words, kind, ms) => {
-    const race = RACES.find((each) => each.id === id)
+    const race = RACE_SCENARIOS.find((each) => each.id === id)
     expect(race?.outcome).toContain(words)
-    const conditions = withChanges(race?.conditions ?? HEALTHY, changes)
+    const conditions = applyConditionChanges(race?.conditions ?? HEALTHY, changes)
     const medians: (number | null)[] = []
     for (const protocol of conditions.protocols.slice(0, ms.length))
-      medians.push(figuresAt((await run(protocol, conditions)).record, RACE_MS)[kind].median)
+      medians.push(laneStatisticsAt((await run(protocol, conditions)).record, RACE_MS)[kind].median)
     expect(medians).toEqual(ms.map(about))
   },
 )
 
-test.each(RACES)(
+test.each(RACE_SCENARIOS)(
   '$title: each protocol is linearizable, and does what the stops and stills say',
   async (race) => {
     const { id, conditions, stops } = race
-    const lanes: Lane[] = []
+    const lanes: ProtocolLane[] = []
     for (const protocol of conditions.protocols) {
       const lane = await run(protocol, conditions)
       lanes.push(lane)
@@ -234,11 +238,10 @@ test.each(RACES)(
         for (const [names, claim] of Object.entries(claims[i]?.[1] ?? {}))
           if (names.split(' ').includes(SHORT_NAMES[protocol] ?? protocol))
             expect(viewOf(lane, atMs), `${protocol}: ${text}`).toMatchObject(claim)
-      const operations = operationsOf(lane.history.events)
-      expect(check(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
+      const operations = eventsToOperations(lane.history.events)
+      expect(checkLinearizability(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
     }
-    const advice =
-      'If the cores have changed, renew the stills: npx vitest run chapters/races -u'
+    const advice = 'If the cores have changed, renew the stills: npx vitest run chapters/races -u'
     await expect(encodeStills(race, lanes)).toMatchFileSnapshot(
       `../../learn/page/race/stills/${id}.jsonl`,
       advice,
@@ -246,12 +249,15 @@ test.each(RACES)(
   },
 )
 
-test.each(RACES)('$title: the page simulates what the experiment file describes', ({ id, conditions }) => {
-  const { contenders, points, costs } = experimentOf(fileOf(id))
-  expect(conditions.protocols.map((protocol) => setupOf(protocol, conditions))).toEqual(
-    contenders.map((contender) => ({ contender, point: points[0], costs })),
-  )
-})
+test.each(RACE_SCENARIOS)(
+  '$title: the page simulates what the experiment file describes',
+  ({ id, conditions }) => {
+    const { contenders, points, costs } = buildExperiment(fileOf(id))
+    expect(conditions.protocols.map((protocol) => raceTestbedOptions(protocol, conditions))).toEqual(
+      contenders.map((contender) => ({ contender, point: points[0], costs })),
+    )
+  },
+)
 
 test.each(['hermes', 'abd'] as const)('%s goes on after a crash with writes in flight', async (protocol) => {
   const crash = { position: 'first', atMs: 500 } as const
@@ -259,34 +265,35 @@ test.each(['hermes', 'abd'] as const)('%s goes on after a crash with writes in f
   const answered = new Set(lane.record.answers.map(({ request }) => request))
   expect(lane.record.requests.filter((request) => request.atMs < 1500 && !answered.has(request))).toEqual([])
   expect(lane.history.counts.unknown).toBeGreaterThan(0)
-  const operations = operationsOf(lane.history.events)
-  expect(check(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
+  const operations = eventsToOperations(lane.history.events)
+  expect(checkLinearizability(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
 })
 
 test('a slow leader makes Raft slow, too', async () => {
   const { record } = await run('raft-lease', { ...HEALTHY, slowness: 10, slow: 'first' }, 200)
-  expect(figuresAt(record, 200).write.median).toBeGreaterThan(100)
+  expect(laneStatisticsAt(record, 200).write.median).toBeGreaterThan(100)
 })
 
 test('a crash leaves the race before it as it was', async () => {
-  const before = async (crash: Conditions['crash']) =>
+  const before = async (crash: RaceConditions['crash']) =>
     (await run('craq', { ...HEALTHY, crash }, 1100)).record.flights.filter(({ sentMs }) => sentMs < 1050)
   expect(await before({ position: 'first', atMs: 1050 })).toEqual(await before(null))
 })
 
 test('the address holds all changes of the conditions, and nonsense in it changes nothing', () => {
-  for (const { conditions: from } of RACES)
-    for (const { conditions: to } of RACES) expect(withChanges(from, changesOf({ from, to }))).toEqual(to)
+  for (const { conditions: from } of RACE_SCENARIOS)
+    for (const { conditions: to } of RACE_SCENARIOS)
+      expect(applyConditionChanges(from, encodeConditionChanges({ from, to }))).toEqual(to)
   const nonsense =
     'replicas=99&valueBytes=0&rate=0&rate=1e2&slowness=&slow=x&crash=last@-1&protocols=craq,x&__proto__=1&&='
-  expect(withChanges(HEALTHY, nonsense)).toEqual(HEALTHY)
+  expect(applyConditionChanges(HEALTHY, nonsense)).toEqual(HEALTHY)
 })
 
-function encodeStills({ stops }: RaceScenario, lanes: readonly Lane[]): string {
+function encodeStills({ stops }: RaceScenario, lanes: readonly ProtocolLane[]): string {
   const short = (_: string, value: unknown) => (typeof value === 'number' ? Number(value.toFixed(6)) : value)
   // A dot of the chart cannot show a difference of 5 %, and fewer distinct numbers make the page smaller.
   const coarse = (ms: number) => Math.round(1.1 ** Math.round(Math.log(ms) / Math.log(1.1)))
-  const lines = lanes.map((lane): StillsLine => {
+  const lines = lanes.map((lane): PrecomputedLaneViews => {
     const took = new Map(lane.record.answers.map(({ request, tookMs }) => [request, coarse(tookMs)]))
     return {
       protocol: lane.protocol,

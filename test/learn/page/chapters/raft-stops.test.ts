@@ -1,10 +1,10 @@
 /** Holds the sentence of each stop in the runs of Raft and ABD to the state and the messages of the cores. */
 import { expect, test } from 'vitest'
-import { RAFT } from '../../../../learn/page/chapters/12-raft.ts'
-import { LINEARIZABILITY } from '../../../../learn/page/chapters/14-linearizability.ts'
-import type { StageFrame, StageSlot } from '../../../../learn/page/stage/frame.ts'
+import { RAFT_CHAPTER } from '../../../../learn/page/chapters/12-raft.ts'
+import { LINEARIZABILITY_CHAPTER } from '../../../../learn/page/chapters/14-linearizability.ts'
+import type { StageFrame, StageLogEntry } from '../../../../learn/page/stage/frame.ts'
 
-const termsOf = (slots: readonly StageSlot[]) => `[${slots.map(({ text }) => text || '-').join(' ')}]`
+const termsOf = (slots: readonly StageLogEntry[]) => `[${slots.map(({ text }) => text || '-').join(' ')}]`
 
 /** Lists what is true in a picture, such as `S2 leader 1`, `S2 [1 1]` or `S2>S1 heartbeat`. */
 const factsOf = ({ nodes, arrows, operations }: StageFrame): readonly string[] => [
@@ -130,8 +130,8 @@ const STOPS: Readonly<Record<string, readonly Stop[]>> = {
   ],
 }
 
-const runs = [...RAFT.scenarios, ...LINEARIZABILITY.scenarios].flatMap((run) =>
-  run.kind === 'stage' && (RAFT.scenarios.includes(run) || run.id in STOPS) ? [run] : [],
+const runs = [...RAFT_CHAPTER.scenarios, ...LINEARIZABILITY_CHAPTER.scenarios].flatMap((run) =>
+  run.kind === 'stage' && (RAFT_CHAPTER.scenarios.includes(run) || run.id in STOPS) ? [run] : [],
 )
 
 test.each(runs)('$id has five to eight stops, and each says what the cores do', ({ id, frames }) => {

@@ -1,21 +1,24 @@
 import { describe, expect, test } from 'vitest'
 import { CHAPTERS } from '../../../../learn/page/chapters/chapters.ts'
-import { whoCanWin } from '../../../../learn/page/raft-board/elections.ts'
+import { electionFramesPerCandidate } from '../../../../learn/page/raft-board/elections.ts'
 import {
-  fastBackup,
-  forgottenVote,
-  lateSnapshot,
-  whyNotTheLongest,
+  fastLogBackupScene,
+  forgottenVoteScene,
+  lateSnapshotScene,
+  longestLogMustNotWinScene,
 } from '../../../../learn/page/raft-board/scenes.ts'
-import { roundsOf, type StageFrame } from '../../../../learn/page/stage/frame.ts'
-import { checkStage } from '../../../../learn/page/stage/verdict.ts'
-import { lockWithHerd, lockWithoutHerd } from '../../../../learn/page/znode-stage/locks.ts'
+import { assignMessageRounds, type StageFrame } from '../../../../learn/page/stage/frame.ts'
+import { checkSceneLinearizable } from '../../../../learn/page/stage/verdict.ts'
 import {
-  readyComesBack,
-  readyWithoutWatch,
-  readyWithWatch,
+  lockWithHerdEffectScene,
+  lockWithoutHerdEffectScene,
+} from '../../../../learn/page/znode-stage/locks.ts'
+import {
+  readyZnodeRecreatedScene,
+  readyZnodeUnwatchedScene,
+  readyZnodeWatchedScene,
 } from '../../../../learn/page/znode-stage/ready-file.ts'
-import { staleReads } from '../../../../learn/page/znode-stage/stale-reads.ts'
+import { staleReadsScene } from '../../../../learn/page/znode-stage/stale-reads.ts'
 
 const stages = CHAPTERS.flatMap(({ id, scenarios }) =>
   scenarios.flatMap((scenario) =>
@@ -41,7 +44,7 @@ const captions = (frames: readonly StageFrame[]) => frames.map(({ caption }) => 
 
 describe.each(stages)('$name', ({ frames, expect: expected }) => {
   test('the checker says what the chapter says', () => {
-    expect(checkStage(frames())?.conclusion ?? null).toBe(expected)
+    expect(checkSceneLinearizable(frames())?.conclusion ?? null).toBe(expected)
   })
 
   test('every frame has the same nodes, a caption, and arrows between them; twice the same', () => {
@@ -70,12 +73,12 @@ test('a reply leaves after its request has arrived', () => {
     { from: 'b', to: 'a' },
     { from: 'a', to: 'ann' },
   ]
-  expect(roundsOf(arrows)).toEqual([0, 0, 1, 2, 3])
+  expect(assignMessageRounds(arrows)).toEqual([0, 0, 1, 2, 3])
 })
 
 describe('Raft on the board', () => {
   test('the longest log wins: S1 is elected without what was committed, and a core stops', () => {
-    const frames = whyNotTheLongest({ longestLogWins: true })
+    const frames = longestLogMustNotWinScene({ longestLogWins: true })
     const end = last(frames)
     expect(end.tone).toBe('bad')
     expect(nodeOf(end, 'S3').notes).toContain('stopped: LeaderCompleteness')
@@ -85,7 +88,7 @@ describe('Raft on the board', () => {
   })
 
   test('the higher last term wins: S3 is elected, and S1 drops 6 and 7', () => {
-    const frames = whyNotTheLongest({ longestLogWins: false })
+    const frames = longestLogMustNotWinScene({ longestLogWins: false })
     expect(frames.some((frame) => nodeOf(frame, 'S1').role === 'leader')).toBe(false)
     const dropped = frames.flatMap((frame) => nodeOf(frame, 'S1').dropped.map(({ text }) => text))
     expect(dropped).toEqual(['6', '7'])
@@ -98,7 +101,7 @@ describe('Raft on the board', () => {
     ['leader-has-term', ['4', '4']],
     ['log-too-short', []],
   ] as const)('fast backup, %s: one refusal, then all from 2 on', (which, dropped) => {
-    const frames = fastBackup(which)
+    const frames = fastLogBackupScene(which)
     const refusals = frames.flatMap(({ arrows }) => arrows.filter(({ outcome }) => outcome === 'refused'))
     expect(refusals).toHaveLength(1)
     expect(frames.flatMap((frame) => nodeOf(frame, 'S1').dropped.map(({ text }) => text))).toEqual(dropped)
@@ -106,7 +109,7 @@ describe('Raft on the board', () => {
   })
 
   test('a forgotten vote makes two leaders of one term', () => {
-    const frames = forgottenVote({ forgetful: true })
+    const frames = forgottenVoteScene({ forgetful: true })
     const both = frames.some((frame) => {
       const leaders = frame.nodes.filter(({ role }) => role === 'leader')
       return leaders.length === 2 && leaders.every(({ term }) => term === 1)
@@ -116,16 +119,16 @@ describe('Raft on the board', () => {
   })
 
   test('with the vote on the disk no term has two', () => {
-    for (const frame of forgottenVote({ forgetful: false })) {
+    for (const frame of forgottenVoteScene({ forgetful: false })) {
       const terms = frame.nodes.filter(({ role }) => role === 'leader').map(({ term }) => term)
       expect(new Set(terms).size).toBe(terms.length)
     }
-    const end = last(forgottenVote({ forgetful: false }))
+    const end = last(forgottenVoteScene({ forgetful: false }))
     expect(nodeOf(end, 'S3')).toMatchObject({ role: 'leader', term: 2 })
   })
 
   test('a late snapshot: taken once, and of no effect when it comes again', () => {
-    const frames = lateSnapshot()
+    const frames = lateSnapshotScene()
     const chunks = frames.flatMap(({ arrows }, i) =>
       arrows.some(({ label }) => label.startsWith('snapshot up to')) ? [i] : [],
     )
@@ -139,7 +142,7 @@ describe('Raft on the board', () => {
   })
 
   test('who can win, by the logs that the reader writes', () => {
-    const winners = (logs: Record<string, string>) => last(whoCanWin(logs)).caption
+    const winners = (logs: Record<string, string>) => last(electionFramesPerCandidate(logs)).caption
     expect(winners({ S1: '5 6 7', S2: '5 8', S3: '5 8' })).toContain('logs, S2 and S3 can be')
     expect(winners({ S1: '3', S2: '3 3 4', S3: '3 3 5' })).toContain('logs, S2 and S3 can be')
     expect(winners({ S1: '', S2: '', S3: '' })).toContain('logs, S1, S2 and S3 can be')
@@ -152,7 +155,7 @@ describe('Raft on the board', () => {
     [{ S1: '1 '.repeat(13), S2: '1', S3: '1' }, '13 entries'],
     [{ S1: '1' }, '1 servers'],
   ])('logs that cannot be: %o', (logs, reason) => {
-    expect(() => whoCanWin(logs as Record<string, string>)).toThrow(reason)
+    expect(() => electionFramesPerCandidate(logs as Record<string, string>)).toThrow(reason)
   })
 })
 
@@ -160,14 +163,14 @@ describe('znodes', () => {
   const reader = (frames: readonly StageFrame[]) => nodeOf(last(frames), 'reader').notes
 
   test('the ready file: mixed without a watch, whole with one, in both interleavings', () => {
-    expect(reader(readyWithoutWatch())).toEqual(['a = old', 'b = new'])
-    expect(last(readyWithoutWatch()).tone).toBe('bad')
-    expect(reader(readyWithWatch())).toEqual(['a = new', 'b = new'])
-    expect(reader(readyComesBack())).toEqual(['a = new', 'b = new'])
+    expect(reader(readyZnodeUnwatchedScene())).toEqual(['a = old', 'b = new'])
+    expect(last(readyZnodeUnwatchedScene()).tone).toBe('bad')
+    expect(reader(readyZnodeWatchedScene())).toEqual(['a = new', 'b = new'])
+    expect(reader(readyZnodeRecreatedScene())).toEqual(['a = new', 'b = new'])
   })
 
   test('the event comes before the reader has seen anything new', () => {
-    const frames = readyWithWatch()
+    const frames = readyZnodeWatchedScene()
     const told = frames.findIndex(({ arrows }) =>
       arrows.some(({ label }) => label === 'watch: /ready deleted'),
     )
@@ -179,7 +182,7 @@ describe('znodes', () => {
   })
 
   test('a stale read, a member that is behind, and sync', () => {
-    const frames = staleReads()
+    const frames = staleReadsScene()
     const read = frames.flatMap(({ arrows }) =>
       arrows.filter(({ to, label }) => to === 'Bob' && /^\d$/.test(label)).map(({ label }) => label),
     )
@@ -188,7 +191,7 @@ describe('znodes', () => {
   })
 
   test('locks: six wake-ups with a herd, three without', () => {
-    expect(lockWithHerd().wakeUps).toBe(6)
-    expect(lockWithoutHerd().wakeUps).toBe(3)
+    expect(lockWithHerdEffectScene().wakeUps).toBe(6)
+    expect(lockWithoutHerdEffectScene().wakeUps).toBe(3)
   })
 })

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { ZOOKEEPER } from '../../../../learn/page/chapters/13-zookeeper.ts'
+import { ZOOKEEPER_CHAPTER } from '../../../../learn/page/chapters/13-zookeeper.ts'
 import type { StageFrame } from '../../../../learn/page/stage/frame.ts'
-import { counter } from '../../../../learn/page/znode-stage/counter.ts'
-import { lockWithHerd } from '../../../../learn/page/znode-stage/locks.ts'
-import { movedWatch } from '../../../../learn/page/znode-stage/moved-watch.ts'
-import { REQUESTS as ask, ZnodeStage } from '../../../../learn/page/znode-stage/znode-stage.ts'
+import { counterScene } from '../../../../learn/page/znode-stage/counter.ts'
+import { lockWithHerdEffectScene } from '../../../../learn/page/znode-stage/locks.ts'
+import { movedWatchScene } from '../../../../learn/page/znode-stage/moved-watch.ts'
+import { REQUEST_BUILDERS, ScriptedEnsemble } from '../../../../learn/page/znode-stage/scripted-ensemble.ts'
 
 /** Lists, for each stop, the messages that one node receives. */
 const received = (frames: readonly StageFrame[], id: string) =>
@@ -14,14 +14,14 @@ const received = (frames: readonly StageFrame[], id: string) =>
 const noted = (frames: readonly StageFrame[], note: string) =>
   frames.map(({ nodes }) => nodes.flatMap(({ id, notes }) => (notes.includes(note) ? [id] : [])).join(' '))
 
-test.each(ZOOKEEPER.scenarios)('$id has five to eight stops', (scenario) => {
+test.each(ZOOKEEPER_CHAPTER.scenarios)('$id has five to eight stops', (scenario) => {
   const stops = scenario.kind === 'stage' ? scenario.frames().length : 0
   expect(stops).toBeGreaterThanOrEqual(5)
   expect(stops).toBeLessThanOrEqual(8)
 })
 
 test('of two writes with one version, the second is refused, and its repetition counts', () => {
-  const frames = counter()
+  const frames = counterScene()
   expect(received(frames, 'Ann')).toEqual([[], ['10, version 0'], ['version 1'], [], [], []])
   expect(received(frames, 'Bob')).toEqual([
     [],
@@ -38,14 +38,14 @@ test('of two writes with one version, the second is refused, and its repetition 
 })
 
 test('a watch is lost with its connection, and reports the missed change when it is set again', () => {
-  const frames = movedWatch()
+  const frames = movedWatchScene()
   expect(noted(frames, 'Bob watches /x')).toEqual(['Z2', '', '', '', '', 'Z1'])
   expect(noted(frames, '/x = new').indexOf('Z1 Z2')).toBe(2)
   expect(received(frames, 'Bob')).toEqual([['old'], [], [], [], ['watch: /x changed', 'ok'], ['new']])
 })
 
 test('in the herd, all waiting clients wake up, and one of them gets the lock', () => {
-  const { frames } = lockWithHerd()
+  const { frames } = lockWithHerdEffectScene()
   expect(noted(frames, 'has the lock')).toEqual(['Ann', 'Ann', '', 'Bob', '', 'Cy', 'Dan', 'Dan'])
   expect(noted(frames, 'wakes up')).toEqual(['', '', 'Bob Cy Dan', '', 'Cy Dan', '', '', ''])
   expect(
@@ -55,27 +55,37 @@ test('in the herd, all waiting clients wake up, and one of them gets the lock', 
   ).toHaveLength(3 + 2 + 1)
 })
 
-function withX(): ZnodeStage {
-  const stage = new ZnodeStage({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'] })
-  stage.ask('Ann', ask.create('/x', 'old'))
+function withX(): ScriptedEnsemble {
+  const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'] })
+  stage.ask('Ann', REQUEST_BUILDERS.create('/x', 'old'))
   stage.apply('Z1')
   stage.apply('Z2')
   return stage
 }
-const bobGets = (stage: ZnodeStage) => stage.takeReplies('Bob').map(({ text }) => text)
+const bobGets = (stage: ScriptedEnsemble) => stage.takeReplies('Bob').map(({ text }) => text)
 
 test('a repeated read returns the old value for as long as the member lags', () => {
   const stage = withX()
-  stage.ask('Ann', ask.set('/x', 'new'))
+  stage.ask('Ann', REQUEST_BUILDERS.set('/x', 'new'))
   stage.apply('Z1')
-  for (const request of [ask.get('/x'), ask.get('/x'), ask.sync('/x'), ask.get('/x')])
+  for (const request of [
+    REQUEST_BUILDERS.get('/x'),
+    REQUEST_BUILDERS.get('/x'),
+    REQUEST_BUILDERS.sync('/x'),
+    REQUEST_BUILDERS.get('/x'),
+  ])
     stage.ask('Bob', request)
   expect(bobGets(stage)).toEqual(['old', 'old', 'ok', 'new'])
 })
 
 test('a pipelined read sees the write before it, and not the write after it', () => {
   const stage = withX()
-  for (const request of [ask.set('/x', 'A'), ask.get('/x'), ask.set('/x', 'B')]) stage.ask('Bob', request)
+  for (const request of [
+    REQUEST_BUILDERS.set('/x', 'A'),
+    REQUEST_BUILDERS.get('/x'),
+    REQUEST_BUILDERS.set('/x', 'B'),
+  ])
+    stage.ask('Bob', request)
   expect(bobGets(stage)).toEqual([])
   stage.apply('Z2')
   expect(bobGets(stage)).toEqual(['version 1', 'A', 'version 2'])

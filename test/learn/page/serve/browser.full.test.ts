@@ -2,14 +2,14 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { StudentBoard } from '../../../../learn/grade/student-board.ts'
-import { openLab } from '../../../../learn/page/serve/open-lab.ts'
+import { StudentBoardBackend } from '../../../../learn/grade/student-board.ts'
+import { startLabServer } from '../../../../learn/page/serve/open-lab.ts'
 import { startBrowser } from '../../../support/browser.ts'
 import { handIn, PATIENCE_MS, solved } from '../../grade/students.ts'
 import { coordinatorStatus, fakeProcess, serverStatus } from '../../live/fake-cluster.ts'
 
 // Import from dist/, because a student's module is run by a program that exists only in the build.
-const { loadStudent }: typeof import('../../../../learn/grade/load-student.ts') = await import(
+const { loadSubmission }: typeof import('../../../../learn/grade/load-student.ts') = await import(
   fileURLToPath(new URL('../../../../dist/learn/grade/load-student.js', import.meta.url))
 )
 
@@ -39,7 +39,7 @@ test('the page shows a cluster live, a death, the story of it, and kills by its 
   ])
   const processes = [n1, n2, n3, coordinator]
   const acts: string[] = []
-  const lab = await openLab({
+  const lab = await startLabServer({
     port: 0,
     pageDirectory: PAGE,
     everyMs: 50,
@@ -103,8 +103,8 @@ test('the page shows a cluster live, a death, the story of it, and kills by its 
 })
 
 async function openBoard(file: string) {
-  const board = new StudentBoard(() => loadStudent(file, PATIENCE_MS), 2)
-  const lab = await openLab({
+  const board = new StudentBoardBackend(() => loadSubmission(file, PATIENCE_MS), 2)
+  const lab = await startLabServer({
     port: 0,
     pageDirectory: `${PAGE}../student-page`,
     student: (body) => board.answer(body),

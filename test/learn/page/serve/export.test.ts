@@ -15,8 +15,8 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Scenario } from '../../../../learn/page/chapters/chapter.ts'
 import { CHAPTERS } from '../../../../learn/page/chapters/chapters.ts'
-import { positionAt } from '../../../../learn/page/chapters/position.ts'
-import { siteHtml } from '../../../../learn/page/guide-text.ts'
+import { parseGuideAddress } from '../../../../learn/page/chapters/position.ts'
+import { renderSiteHtml } from '../../../../learn/page/guide-text.ts'
 import { exportSite } from '../../../../learn/page/serve/export-site.ts'
 
 const DIST = join(import.meta.dirname, '../../../../dist')
@@ -61,7 +61,7 @@ test('the exported site has a picture without scripts for each stop, and all its
       /(?:href|src)="(?!https?:|data:)([^"#]*)#?([^"]*)"/g,
     )) {
       expect(existsSync(join(site, 'guide', file)), `${name}: ${file}`).toBe(true)
-      if (address) expect(positionAt(address)).toBeTypeOf('object')
+      if (address) expect(parseGuideAddress(address)).toBeTypeOf('object')
     }
   }
   const oldClean = read('07-old-clean-value.html')
@@ -78,7 +78,7 @@ test('the exported site has a picture without scripts for each stop, and all its
 
 test('an image that a text refers to is part of the exported text', () => {
   const bytes = readFileSync(join(DIST, '../docs/page/race.png'), 'base64')
-  const html = siteHtml('![a race](../page/race.png)')
+  const html = renderSiteHtml('![a race](../page/race.png)')
   expect(html.includes(`<img src="data:image/png;base64,${bytes}" alt="a race">`)).toBe(true)
 })
 

@@ -6,7 +6,11 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { LiveEvent } from '../../../../learn/live/snapshot.ts'
 import { ClusterWatch } from '../../../../learn/live/watch-cluster.ts'
-import { type Lab, type LabOptions, openLab } from '../../../../learn/page/serve/open-lab.ts'
+import {
+  type LabServerOptions,
+  type RunningLabServer,
+  startLabServer,
+} from '../../../../learn/page/serve/open-lab.ts'
 import { coordinatorStatus, fakeProcess, serverStatus } from '../../live/fake-cluster.ts'
 
 const ends: (() => Promise<void> | void)[] = []
@@ -14,10 +18,10 @@ afterEach(async () => {
   for (const end of ends.splice(0).reverse()) await end()
 })
 
-async function lab(options: Partial<LabOptions>): Promise<Lab> {
+async function lab(options: Partial<LabServerOptions>): Promise<RunningLabServer> {
   const pageDirectory = mkdtempSync(join(tmpdir(), 'lab-page-'))
   writeFileSync(join(pageDirectory, 'index.html'), '<title>the page</title>')
-  const opened = await openLab({ port: 0, pageDirectory, everyMs: 20, ...options })
+  const opened = await startLabServer({ port: 0, pageDirectory, everyMs: 20, ...options })
   ends.push(() => rmSync(pageDirectory, { recursive: true }))
   ends.push(() => opened.close())
   return opened
@@ -37,7 +41,7 @@ async function cluster() {
 type Look = LiveEvent & { type: 'look' }
 
 /** Reads the stream until an event satisfies `wanted`. */
-async function until(opened: Lab, wanted: (event: Look) => boolean): Promise<Look> {
+async function until(opened: RunningLabServer, wanted: (event: Look) => boolean): Promise<Look> {
   const controller = new AbortController()
   const response = await fetch(`http://127.0.0.1:${opened.port}/live/events`, { signal: controller.signal })
   const reader = (response.body as ReadableStream<Uint8Array>)
@@ -190,7 +194,7 @@ describe('buttons', () => {
     kill: async (name: string) => void acts.push(`kill ${name}`),
     restart: async (name: string) => void acts.push(`restart ${name}`),
   }
-  const post = (opened: Lab, body: unknown) =>
+  const post = (opened: RunningLabServer, body: unknown) =>
     fetch(`http://127.0.0.1:${opened.port}/live/act`, {
       method: 'POST',
       body: typeof body === 'string' ? body : JSON.stringify(body),

@@ -1,9 +1,9 @@
 /** A scenario must give the same run whether a visitor plays it, steps through it, or rewinds in between. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { Board } from '../../../../learn/page/board/board.ts'
+import { SimulationBoard } from '../../../../learn/page/board/board.ts'
 import type { BoardScenario } from '../../../../learn/page/chapters/chapter.ts'
 import { CHAPTERS } from '../../../../learn/page/chapters/chapters.ts'
-import { Runner } from '../../../../learn/page/ui/run/runner.ts'
+import { SimulationPlayer } from '../../../../learn/page/ui/run/simulation-player.ts'
 
 const FRAME_MS = 50
 let draw: ((now: number) => void) | null = null
@@ -20,7 +20,7 @@ afterEach(() => {
 })
 
 /** Presses Play, and draws frames until the run pauses by itself. */
-async function play(runner: Runner): Promise<void> {
+async function play(runner: SimulationPlayer): Promise<void> {
   runner.play()
   for (let now = FRAME_MS; runner.playing; now += FRAME_MS) {
     if (now > 7000) throw new Error('the next stop takes too long')
@@ -29,7 +29,7 @@ async function play(runner: Runner): Promise<void> {
   }
 }
 
-const WAYS: Readonly<Record<string, (runner: Runner, toMs: number) => Promise<void>>> = {
+const WAYS: Readonly<Record<string, (runner: SimulationPlayer, toMs: number) => Promise<void>>> = {
   played: play,
   stepped: async (runner, toMs) => {
     while (runner.nowMs < toMs) await runner.step()
@@ -40,11 +40,11 @@ const WAYS: Readonly<Record<string, (runner: Runner, toMs: number) => Promise<vo
 }
 
 /** The history of the clients, and the verdict on it. */
-const seenOn = (board: Board | null) => ({ clients: board?.view.clients, verdict: board?.verdict })
+const seenOn = (board: SimulationBoard | null) => ({ clients: board?.view.clients, verdict: board?.verdict })
 
 /** Runs the actions of a scenario without a player. */
 const plainRun = ({ options, actions }: BoardScenario, untilMs: number) =>
-  Board.open(
+  SimulationBoard.open(
     options,
     actions.filter(({ atMs }) => atMs <= untilMs),
     { untilMs },
@@ -57,7 +57,7 @@ const SCENARIOS = CHAPTERS.flatMap(({ id, scenarios }) =>
 )
 
 test.each(SCENARIOS)('$name has one outcome, and every way meets every stop', async ({ scenario }) => {
-  const runner = new Runner()
+  const runner = new SimulationPlayer()
   await runner.loadTold(scenario, 0)
   expect(runner.error).toBeNull()
   const [firstMs = 0, ...laterMs] = runner.told?.stops.map(({ atMs }) => atMs) ?? []
@@ -76,7 +76,7 @@ test.each(SCENARIOS)('$name has one outcome, and every way meets every stop', as
 test('a story that the visitor changes loses its stops, and no step passes its later actions', async () => {
   const scenario = SCENARIOS.find((each) => each.scenario.id === 'old-clean')?.scenario
   if (scenario === undefined) throw new Error('chapter 7 has changed')
-  const runner = new Runner()
+  const runner = new SimulationPlayer()
   runner.prepare(scenario)
   await runner.loadTold(scenario, 0)
   await runner.act({ type: 'skew', node: 'n3', rate: 1 })

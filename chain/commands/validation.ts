@@ -1,0 +1,156 @@
+/** Validates the fields of commands. These checks do not depend on the stored data. */
+import {
+  decodePartKey,
+  isChangeNoteKey,
+  isCollectionRoot,
+  isReservedKey,
+  keyOfChangeNote,
+} from '../../protocol/collections.ts'
+import { keysOfCommand } from '../../protocol/command-keys.ts'
+import type { Expiry, Failure, Mutation, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
+import type { ErrorCode } from '../../protocol/errors.ts'
+import type { Key, Millis } from '../../protocol/ids.ts'
+import { isMillis, MILLIS_MAX, whyTooManyKeys } from '../../protocol/limits.ts'
+import type { ChainLimits } from '../limits.ts'
+
+export const failure = (code: ErrorCode, message: string): Failure => ({ type: 'failure', code, message })
+
+/**
+ * Refuses a write with invalid fields. A log entry is built only from these fields and from values that are
+ * already stored. So this check guarantees that every replica can decode the entry, also after a restart.
+ */
+export function validateWriteFields(command: WriteCommand, limits: ChainLimits): Failure | null {
+  switch (command.type) {
+    case 'open-session':
+    case 'settle':
+      return null
+    case 'call':
+      return refuseKeys(command, limits)
+    case 'transaction':
+      return (
+        refuseKeys(command, limits) ?? refusePuts(command.writes) ?? validateMutations(command.writes, limits)
+      )
+    case 'expire':
+      return validateKey(command.key, limits.keyBytesMax) ?? refuseTime(command.atWallMs)
+    case 'expire-in':
+      return validateKey(command.key, limits.keyBytesMax) ?? refuseTime(command.ms)
+    default:
+      return (
+        validateKey(command.key, limits.keyBytesMax) ??
+        ('expiry' in command ? refuseExpiry(command.expiry) : null) ??
+        refuseValue('value' in command ? command.value : null, limits.valueBytesMax)
+      )
+  }
+}
+
+function refusePuts(writes: readonly Mutation[]): Failure | null {
+  const refused = writes.some((write) => write.type === 'put' && isCollectionRoot(write.value))
+  return refused ? RESERVED_VALUE : null
+}
+
+const RESERVED_VALUE = failure(
+  'BAD_ARGUMENT',
+  'the value begins with eight bytes that are reserved for the roots of hashes',
+)
+
+function refuseValue(value: Uint8Array | null, bytesMax: number): Failure | null {
+  if (value === null) return null
+  if (isCollectionRoot(value)) return RESERVED_VALUE
+  return value.length > bytesMax
+    ? failure('TOO_LARGE', `the value has ${value.length} bytes; the limit is ${bytesMax}`)
+    : null
+}
+
+export function validateReadFields(command: ReadCommand, limits: ChainLimits): Failure | null {
+  if (command.type === 'get' && command.keys.length === 0) return failure('BAD_ARGUMENT', 'get: no keys')
+  if (command.type !== 'scan') return refuseKeys(command, limits)
+  const { limit } = command
+  return limit >= 1 && limit <= limits.scanLimitMax
+    ? null
+    : failure('BAD_ARGUMENT', `scan: limit ${limit} is not between 1 and ${limits.scanLimitMax}`)
+}
+
+/**
+ * The most bytes that an entry may write besides its values: roots, chunks of lists, nodes of sorted sets,
+ * and members that only move.
+ */
+const LAYOUT_BYTES_MAX = 16 * 1024 * 1024
+
+/**
+ * Refuses the changes of a transaction or program if they do not fit into one entry. Notes repeat what the
+ * other writes store, so their number is counted separately.
+ */
+export function validateMutations(writes: readonly Mutation[], limits: ChainLimits): Failure | null {
+  let [notes, bytes, keyBytes] = [0, 0, 0]
+  for (const write of writes) {
+    const isNoted = isChangeNoteKey(write.key)
+    const refusal =
+      (isNoted ? null : refuseLength(write.key, limits.keyBytesMax)) ??
+      (write.type === 'put' ? refuseExpiry(write.expiry) : null)
+    if (refusal !== null) return refusal
+    if (isNoted) notes++
+    keyBytes += write.key.length
+    bytes += write.type === 'put' ? write.value.length : 0
+  }
+  const count = Math.max(notes, writes.length - notes)
+  if (count > limits.writesPerEntryMax)
+    return failure('TOO_LARGE', `${count} keys to change; the limit is ${limits.writesPerEntryMax}`)
+  const keyBytesMax = limits.commandKeyBytesMax
+  if (keyBytes > keyBytesMax)
+    return failure('TOO_LARGE', `the keys to change have ${keyBytes} bytes; the limit is ${keyBytesMax}`)
+  const bytesMax = limits.valueBytesMax
+  if (bytes <= bytesMax) return null
+  const valueBytes = valueBytesIn(writes)
+  if (valueBytes > bytesMax)
+    return failure('TOO_LARGE', `transaction: its values have ${valueBytes} bytes; the limit is ${bytesMax}`)
+  if (bytes - valueBytes <= LAYOUT_BYTES_MAX) return null
+  const message = `transaction: it rewrites ${bytes - valueBytes} bytes of collections; the limit is ${LAYOUT_BYTES_MAX}`
+  return failure('TOO_LARGE', message)
+}
+
+/** Returns the size of the plain values and the members that are written, however these are stored. */
+function valueBytesIn(writes: readonly Mutation[]): number {
+  const noted = new Set(writes.flatMap(({ key }) => (isChangeNoteKey(key) ? [keyOfChangeNote(key)] : [])))
+  let bytes = 0
+  for (const write of writes) {
+    if (write.type === 'delete' || noted.has(write.key)) continue
+    const { key, value } = write
+    if (
+      isReservedKey(key) ? isChangeNoteKey(key) || decodePartKey(key)?.type != null : !isCollectionRoot(value)
+    )
+      bytes += value.length
+  }
+  return bytes
+}
+
+function refuseKeys(command: WriteCommand | ReadCommand, limits: ChainLimits): Failure | null {
+  const keys = keysOfCommand(command)
+  for (const key of keys) {
+    const refusal = validateKey(key, limits.keyBytesMax)
+    if (refusal !== null) return refusal
+  }
+  const excess = whyTooManyKeys(keys, limits.commandKeyBytesMax)
+  return excess === null ? null : failure('TOO_LARGE', excess)
+}
+
+export const validateKey = (key: Key, bytesMax: number): Failure | null =>
+  isReservedKey(key)
+    ? failure('BAD_ARGUMENT', 'keys that begin with "\\0catenary\\0" are reserved')
+    : refuseLength(key, bytesMax)
+
+function refuseLength({ length }: Key, bytesMax: number): Failure | null {
+  if (length === 0) return failure('BAD_ARGUMENT', 'the key is empty; a key has at least one byte')
+  return length > bytesMax
+    ? failure('TOO_LARGE', `the key has ${length} bytes; the limit is ${bytesMax}`)
+    : null
+}
+
+function refuseExpiry(expiry: Expiry): Failure | null {
+  if (expiry.type === 'keep') return null
+  return refuseTime(expiry.type === 'set' ? expiry.atWallMs : expiry.ms)
+}
+
+const refuseTime = (ms: Millis): Failure | null =>
+  isMillis(ms)
+    ? null
+    : failure('BAD_ARGUMENT', `a key cannot expire at or after ${ms} ms; use 0 to ${MILLIS_MAX}`)

@@ -1,0 +1,44 @@
+import { decodeEntries, packEntries } from '../../protocol/codec/entry-codec.ts'
+import { type Entry, entryBytes } from '../../protocol/entry.ts'
+import { NO_EPOCH, NO_SEQ, type Position, type Seq } from '../../protocol/ids.ts'
+
+/** Number of entries that are packed together. */
+export const ENTRIES_PER_PACK = 128
+/**
+ * A group of old log entries is encoded into one buffer only if it has at most this many bytes. A larger
+ * group consists mostly of values, so encoding it would copy much and save little.
+ */
+const PACKED_BYTES_MAX = ENTRIES_PER_PACK * 4096
+
+/**
+ * Consecutive clean entries, packed as bytes. They are kept only for the rare case that a successor or joiner
+ * lacks them. As objects they would cause most of a busy replica's garbage collection work, and take four
+ * times the memory.
+ */
+export class RetainedEntries {
+  readonly last: Position
+  /** Size as `entryBytes` counts it. */
+  readonly bytes: number
+  readonly #first: number
+  readonly #packed: ReturnType<typeof packEntries> | null
+  readonly #entries: readonly Entry[]
+
+  constructor(entries: readonly Entry[]) {
+    const { epoch = NO_EPOCH, seq = NO_SEQ } = entries.at(-1) ?? {}
+    this.last = { epoch, seq }
+    this.bytes = entries.reduce((bytes, entry) => bytes + entryBytes(entry), 0)
+    this.#first = entries[0]?.seq ?? 0
+    const isPacked = this.bytes <= PACKED_BYTES_MAX
+    this.#packed = isPacked ? packEntries(entries) : null
+    this.#entries = isPacked ? [] : entries
+  }
+
+  at(seq: Seq): Entry | null {
+    const index = seq - this.#first
+    if (this.#packed === null) return this.#entries[index] ?? null
+    const { bytes, ends } = this.#packed
+    const end = ends[index]
+    if (end === undefined) return null
+    return decodeEntries(bytes.subarray(ends[index - 1] ?? 0, end))[0] ?? null
+  }
+}

@@ -1,0 +1,35 @@
+import type { StoredItem } from '../../chain/store/clean-store.ts'
+import { collectionTypeOfItem, memberNameOfItem } from '../../server/backup/format.ts'
+import { MemberBatch } from '../records/member-batch.ts'
+import type { ImportRecord } from '../records/record.ts'
+
+const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
+
+/** Converts the items of one chain in a backup to the records that `import` stores. */
+export class BackupItemConverter {
+  /** The collection whose members are being read. */
+  #open: MemberBatch | null = null
+
+  /** Takes the next item, and returns the records that it completes. It copies the bytes that it keeps. */
+  take(item: StoredItem): ImportRecord[] {
+    const name = memberNameOfItem(item)
+    if (name !== null) {
+      const full = this.#open?.add(bytesOf(name), Buffer.from(item.value)) ?? null
+      return full === null ? [] : [full]
+    }
+    const records = this.end()
+    const key = bytesOf(item.key)
+    const expiresAt = item.expiresAtWallMs > 0 ? item.expiresAtWallMs : null
+    const type = collectionTypeOfItem(item)
+    if (type === null) return [...records, { key, value: Buffer.from(item.value), expiresAt }]
+    this.#open = new MemberBatch({ key, type, expiresAt })
+    return records
+  }
+
+  /** Returns the records that are still buffered. Call this after the last item of a chain. */
+  end(): ImportRecord[] {
+    const rest = this.#open?.end() ?? null
+    this.#open = null
+    return rest === null ? [] : [rest]
+  }
+}

@@ -1,0 +1,71 @@
+import type { StoredItem } from '../../chain/store/clean-store.ts'
+import { partPrefixOfRecord, RESERVED_KEYS_START, TOMBSTONE_KEYS_START } from '../../protocol/collections.ts'
+import type { Key } from '../../protocol/ids.ts'
+import { MemberBatch } from '../records/member-batch.ts'
+import type { CollectionRecord, ImportRecord } from '../records/record.ts'
+import { type OldPart, oldPartIn, oldTypeOf } from './old-layout.ts'
+
+const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
+
+/**
+ * Converts the items of one chain in a backup of an earlier build to the records that `import` stores. Such a
+ * backup holds the store's own items, in key order. In that order, the markers of deleted collections
+ * (tombstones) come before all collection members, and the members of each collection are adjacent.
+ */
+export class LegacyBackupItemConverter {
+  /** The key prefixes of deleted collections. Their members may still be in the backup, and are skipped. */
+  readonly #dead = new Set<Key>()
+  /** The collection whose members are being read. */
+  #open: { readonly siblings: Key; readonly batch: MemberBatch } | null = null
+  /**
+   * Records that set a collection's expiry time, but were read before the collection's members. They are held
+   * back until the end of the chain, when the members have been restored.
+   */
+  readonly #early: CollectionRecord[] = []
+
+  /** Takes the next item, and returns the records that it completes. It copies the bytes that it keeps. */
+  take(item: StoredItem): ImportRecord[] {
+    const { key } = item
+    const part = oldPartIn(key)
+    if (part !== null) return this.#takeMember(part, item.value)
+    if (key.startsWith(TOMBSTONE_KEYS_START)) {
+      this.#dead.add(partPrefixOfRecord(key))
+      return []
+    }
+    const record = recordOf(item)
+    if (record === null) return []
+    if (key > RESERVED_KEYS_START || 'value' in record) return [...this.#close(), record]
+    this.#early.push(record)
+    return []
+  }
+
+  /** Returns the records that are still buffered. Call this after the last item of a chain. */
+  end(): ImportRecord[] {
+    return [...this.#close(), ...this.#early]
+  }
+
+  #takeMember({ key, siblings, type, member }: OldPart, value: Uint8Array): ImportRecord[] {
+    if (member === null || this.#dead.has(siblings)) return []
+    const records = this.#open?.siblings === siblings ? [] : this.#close()
+    this.#open ??= { siblings, batch: new MemberBatch({ key: bytesOf(key), type, expiresAt: null }) }
+    const full = this.#open.batch.add(bytesOf(member), Buffer.from(value))
+    return full === null ? records : [...records, full]
+  }
+
+  #close(): ImportRecord[] {
+    const rest = this.#open?.batch.end() ?? null
+    this.#open = null
+    return rest === null ? [] : [rest]
+  }
+}
+
+/**
+ * Converts an item to a record. Returns null for a collection without an expiry, because its members are
+ * enough to restore it.
+ */
+function recordOf({ key, value, expiresAtWallMs }: StoredItem): ImportRecord | null {
+  const type = oldTypeOf(value)
+  const expiresAt = expiresAtWallMs > 0 ? expiresAtWallMs : null
+  if (type === null) return { key: bytesOf(key), value: Buffer.from(value), expiresAt }
+  return expiresAt === null ? null : { key: bytesOf(key), type, members: [], more: true, expiresAt }
+}

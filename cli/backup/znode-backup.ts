@@ -1,0 +1,166 @@
+/** The coordinators' znodes in a backup: all except the ephemeral ones, each as it was when it was read. */
+
+import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { CLUSTER_ROOT_PATH, isClusterPath, PATHS } from '../../runtime/cluster-znodes.ts'
+import { ITEM_BLOCK_BYTES, type SavedZnode } from '../../server/backup/format.ts'
+import {
+  advanceSequenceCounter,
+  childPath,
+  countChildrenEverCreated,
+  hasHiddenDigests,
+  listDescendants,
+} from '../coordinators/znodes.ts'
+
+/** Number of znodes that are read at a time. */
+const READ_AT_ONCE = 100
+/** A znode that the coordinators write themselves. */
+const CONFIG = '/zookeeper/config'
+
+export interface ZnodeBackup {
+  /** The znodes in blocks of about 64 KiB. */
+  readonly blocks: readonly (readonly SavedZnode[])[]
+  readonly count: number
+  /** Paths of znodes that our login may not read. */
+  readonly refused: readonly string[]
+}
+
+export async function readZnodes(client: CoordinatorClient): Promise<ZnodeBackup> {
+  await client.sync('/')
+  const paths: string[] = []
+  for await (const path of listDescendants(client, '/')) if (path !== CONFIG) paths.push(path)
+  const refused: string[] = []
+  const blocks: SavedZnode[][] = []
+  let bytes = ITEM_BLOCK_BYTES
+  let count = 0
+  for (let i = 0; i < paths.length; i += READ_AT_ONCE) {
+    const found = await Promise.all(paths.slice(i, i + READ_AT_ONCE).map((path) => readZnode(client, path)))
+    for (const znode of found) {
+      if (typeof znode === 'string') refused.push(znode)
+      if (znode === null || typeof znode === 'string') continue
+      if (bytes >= ITEM_BLOCK_BYTES) {
+        blocks.push([])
+        bytes = 0
+      }
+      blocks.at(-1)?.push(znode)
+      bytes += znode.path.length + (znode.data?.length ?? 0)
+      count++
+    }
+  }
+  return { blocks, count, refused }
+}
+
+/** Reads one znode. Returns null if it is ephemeral or deleted, and its path if we may not read it. */
+async function readZnode(client: CoordinatorClient, path: string): Promise<SavedZnode | string | null> {
+  try {
+    const [{ data, stat }, { acl }] = await Promise.all([client.getData(path), client.getAcl(path)])
+    if (hasHiddenDigests(acl)) return path
+    if (stat.ephemeralOwner !== 0n) return null
+    return {
+      path,
+      acl,
+      version: stat.version,
+      creates: countChildrenEverCreated(stat),
+      data: Buffer.from(data).toString('base64'),
+    }
+  } catch (error) {
+    if (isCoordinatorError(error, 'NO_AUTH')) return path
+    if (isCoordinatorError(error, 'NO_NODE')) return null
+    throw error
+  }
+}
+
+interface RestoredTree {
+  created: number
+  replaced: number
+  /** Number of znodes that existed and were not changed. */
+  kept: number
+  readonly refused: string[]
+}
+
+/**
+ * Whether a znode is restored from a backup. Below the path that Catenary itself uses, only the users are
+ * restored. The other znodes there describe the old cluster, or hold requests to its chain manager, such as
+ * to move slots.
+ */
+const isRestored = (path: string) =>
+  !isClusterPath(path) ||
+  path === CLUSTER_ROOT_PATH ||
+  path === PATHS.users ||
+  path.startsWith(`${PATHS.users}/`)
+
+/**
+ * Restores znodes, parents first. Existing znodes are kept, unless `overwrite` is set.
+ *
+ * Each znode's data version and its counter for sequential children are restored too. A client may still
+ * remember an old version or child name, so neither may be used a second time.
+ */
+export async function restoreZnodes(
+  client: CoordinatorClient,
+  znodes: readonly SavedZnode[],
+  overwrite: boolean,
+): Promise<RestoredTree> {
+  const result: RestoredTree = { created: 0, replaced: 0, kept: 0, refused: [] }
+  const wanted = znodes.filter(({ path }) => isRestored(path))
+  for (const znode of wanted) {
+    try {
+      result[await restoreZnode(client, znode, overwrite)] += 1
+    } catch (error) {
+      if (!isCoordinatorError(error, 'NO_AUTH', 'INVALID_ACL')) throw error
+      result.refused.push(znode.path)
+    }
+  }
+  return result
+}
+
+/** Maximum number of steps per transaction. With paths of usual length, this many fit into a packet. */
+const STEPS_MAX = 2000
+
+async function restoreZnode(
+  client: CoordinatorClient,
+  { path, data: text, acl, version, creates }: SavedZnode,
+  overwrite: boolean,
+): Promise<'created' | 'replaced' | 'kept'> {
+  const data = Buffer.from(text, 'base64')
+  const stat = await client.exists(path)
+  if (stat !== null && !overwrite) return 'kept'
+  // Catenary's own znodes do not get their saved access list (ACL). They get our session's ACL, which is
+  // based on the cluster's current secret.
+  const isOwn = isClusterPath(path)
+  if (stat === null) {
+    const list = isOwn ? {} : { acl }
+    const first: MultiStep = { type: 'create', path, data: version === 0 ? data : null, ...list }
+    await write(client, path, data, version, [first])
+  } else {
+    await write(client, path, data, Math.max(1, version - stat.version), [])
+    if (!isOwn) await client.setAcl(path, acl)
+  }
+  await advanceSequenceCounter(
+    client,
+    childPath(path, '.restored'),
+    creates - (stat === null ? 0 : countChildrenEverCreated(stat)),
+  )
+  return stat === null ? 'created' : 'replaced'
+}
+
+/**
+ * Writes a znode `times` times, because that is the only way to raise its version to the one in the backup.
+ * The writes are grouped into transactions. The last write of each transaction holds the data, so no reader
+ * sees the znode empty.
+ */
+async function write(
+  client: CoordinatorClient,
+  path: string,
+  data: Uint8Array,
+  times: number,
+  before: readonly MultiStep[],
+): Promise<void> {
+  let steps = [...before]
+  for (let left = times; left > 0 || steps.length > 0; steps = []) {
+    const count = Math.min(left, STEPS_MAX)
+    for (let i = 1; i < count; i++) steps.push({ type: 'setData', path, data: null })
+    if (count > 0) steps.push({ type: 'setData', path, data })
+    await client.multi(steps)
+    left -= count
+  }
+}

@@ -1,0 +1,19 @@
+/** Reports the items of another store that cannot be stored here. */
+
+/** Maximum number of items that are listed at the end of an import. */
+const NAMED_MAX = 100
+
+/** Formats the items that the import could not store, one line for each. */
+function listed(leftOut: readonly string[]): string {
+  const lines = leftOut.slice(0, NAMED_MAX)
+  if (leftOut.length > NAMED_MAX) lines.push(`and ${leftOut.length - NAMED_MAX} more`)
+  return `this cannot be stored here:\n${lines.map((line) => `  ${line}`).join('\n')}`
+}
+
+/**
+ * Call this at the end of an import.
+ * @throws if any item was left out.
+ */
+export function throwIfItemsSkipped(leftOut: readonly string[]): void {
+  if (leftOut.length > 0) throw new Error(`everything else is stored, but ${listed(leftOut)}`)
+}

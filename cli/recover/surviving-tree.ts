@@ -1,0 +1,59 @@
+/**
+ * Recovery after all coordinators but one are lost: updates that coordinator's znodes with what the data
+ * servers know.
+ */
+
+import type { OfflineZnodeTree } from '../../coordinator/process/new-ensemble.ts'
+import { formatAddress } from '../../protocol/address.ts'
+import { asChainId } from '../../protocol/ids.ts'
+import {
+  chainFromJson,
+  chainPath,
+  clusterOptionsFromJson,
+  PATHS,
+  registrationFromJson,
+  reportsParentPath,
+  serverPath,
+} from '../../runtime/cluster-znodes.ts'
+import type { ClusterTarget } from '../target/target.ts'
+import { chooseNewestClusterState, waitUntilServersLoseCoordinators } from './from-servers.ts'
+
+/**
+ * Writes the data servers' newer chain configurations into the surviving coordinator's znodes, before that
+ * coordinator starts again. The lost coordinators may have committed configurations that the survivor lacks,
+ * and the chain manager must not reuse their epoch numbers. If the znodes describe no cluster, nothing is
+ * changed.
+ * @param force - whether to go on even if a server that did not answer may know a newer configuration.
+ */
+export async function updateSurvivingTree(
+  tree: OfflineZnodeTree,
+  target: ClusterTarget,
+  force: boolean,
+): Promise<void> {
+  const options = clusterOptionsFromJson(tree.read(PATHS.cluster) ?? '')
+  if (options === null) return
+  const configurations = tree
+    .childrenOf(PATHS.chains)
+    .map((chain) => chainFromJson(asChainId(chain), tree.read(chainPath(chain)) ?? ''))
+    .filter((config) => config !== null)
+  const registered = tree
+    .childrenOf(PATHS.servers)
+    .map((server) => registrationFromJson(tree.read(serverPath(server)) ?? ''))
+    .filter((registration) => registration !== null)
+  const isTcp = target.transport === 'tcp'
+  const known = registered.map(({ server, host, port }) => (isTcp ? formatAddress({ host, port }) : server))
+  const servers = [...new Set([...known, ...target.servers])]
+  const recovered = chooseNewestClusterState(
+    await waitUntilServersLoseCoordinators({ ...target, servers }),
+    { options, configurations },
+    force,
+  )
+  for (const config of recovered.configurations) {
+    const kept = configurations.find(({ chain }) => chain === config.chain)
+    if (kept !== undefined && kept.epoch >= config.epoch) continue
+    const reason = 'recovered from the data servers'
+    tree.write(chainPath(config.chain), JSON.stringify({ ...config, clusterId: options.clusterId, reason }))
+    if (kept === undefined) tree.write(reportsParentPath(config.chain), '')
+  }
+  tree.write(PATHS.cluster, JSON.stringify(recovered.options))
+}

@@ -1,0 +1,117 @@
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { cutLongWords } from '../../sim/checker/explain/text.ts'
+import { describeScheduledFault, type FaultPlan } from '../../sim/faults/plan.ts'
+import { planToJson } from '../../sim/faults/plan-json.ts'
+import { shrinkFaultPlan } from '../../sim/faults/shrink.ts'
+import type { SimulationResult } from '../../sim/result.ts'
+import { type SimulationOptions, simulate } from '../../sim/simulate.ts'
+import { renderPage } from '../../sim/verdict-page/render.ts'
+import { writeHistory } from '../../sim/write-history.ts'
+import { printJson, printToStderr, printToStdout } from '../output/print.ts'
+import { codeVersion } from './code-version.ts'
+import { formatSimulationFailure, replayCommandLine } from './replay-command.ts'
+
+export interface SimCommandOptions {
+  readonly options: Omit<SimulationOptions, 'seed' | 'trace'>
+  /** The file from which the faults were read. */
+  readonly planFile: string | null
+  readonly trace: boolean
+  readonly shrink: boolean
+  readonly goOn: boolean
+  readonly workers: number
+  readonly out: string | null
+  readonly json: boolean
+}
+
+export async function simulateOneSeed(seed: number, choice: SimCommandOptions): Promise<void> {
+  const began = performance.now()
+  const reader = (atUs: number, who: string, what: string) =>
+    printToStdout(`${(atUs / 1e6).toFixed(6)} ${who.padEnd(14)} ${cutLongWords(what)}`)
+  let result = await simulate({ ...choice.options, seed, ...(choice.trace ? { trace: reader } : {}) })
+  if (result.failure !== null && choice.shrink) result = await fewestFaults(result, choice)
+  const seconds = (performance.now() - began) / 1000
+  if (result.failure !== null) process.exitCode = 1
+  if (choice.out !== null && result.failure !== null) writeFailure(choice.out, result)
+  if (choice.json)
+    return printJson({ ...result, history: undefined, znodeHistory: undefined, commit: codeVersion() })
+  if (choice.trace) printToStdout('')
+  describe(result, seconds)
+  if (result.failure === null) return
+  printToStdout('')
+  printToStdout(`commit: ${codeVersion()}`)
+  printToStdout(`again:  ${replayCommandWithShrinking(seed, choice)}`)
+  if (choice.out !== null) printToStdout(`more:   ${choice.out}`)
+}
+
+/**
+ * Returns the command line that repeats this simulation run. If its list of faults was reduced to a minimal
+ * one (shrunk) but not saved, the command shrinks the list again and saves it.
+ */
+export function replayCommandWithShrinking(
+  seed: number,
+  { options, planFile, shrink, out }: Pick<SimCommandOptions, 'options' | 'planFile' | 'shrink' | 'out'>,
+): string {
+  if (!shrink) return replayCommandLine(seed, options, planFile)
+  if (out !== null) return replayCommandLine(seed, options, join(out, 'plan.json'))
+  return `${replayCommandLine(seed, options, planFile)} --shrink --out failure`
+}
+
+function describe(result: SimulationResult, seconds: number): void {
+  const { operations, znodeOperations, failure } = result
+  const counts = ({ ok, failed, unknown }: typeof operations) =>
+    `${ok} done, ${failed} refused, ${unknown} with an unknown outcome`
+  printToStdout(`seed ${result.seed}: ${failure === null ? 'all is well' : 'FAILED'}`)
+  printToStdout(
+    `  ${result.virtualSeconds.toFixed(1)} virtual seconds in ${seconds.toFixed(2)} s, ${result.events} events, trace ${result.traceHash}`,
+  )
+  printToStdout(`  clients of the store: ${counts(operations)}`)
+  printToStdout(`  clients of the coordinators: ${counts(znodeOperations)}`)
+  if (result.redis !== null) printToStdout(`  clients of Redis: ${counts(result.redis.operations)}`)
+  if (result.undecided > 0) printToStdout(`  not decided by the checker: ${result.undecided} keys`)
+  for (const line of formatInjectedFaults(result)) printToStdout(line)
+  if (failure !== null) printToStdout(`\n${formatSimulationFailure(failure)}`)
+}
+
+/** Formats the faults that the simulation injected, each with its time as the trace shows it. */
+export function formatInjectedFaults({
+  plan: { actions },
+  faultsDone,
+  faultsFromSeconds,
+}: Pick<SimulationResult, 'plan' | 'faultsDone' | 'faultsFromSeconds'>): readonly string[] {
+  const later = actions.length - faultsDone
+  return [
+    `  faults: ${faultsDone}${later === 0 ? '' : ` (${later} more were planned for after the failure)`}`,
+    ...actions
+      .slice(0, faultsDone)
+      .map(
+        (action) =>
+          `    ${(faultsFromSeconds + action.atMs / 1000).toFixed(3)} s: ${describeScheduledFault(action)}`,
+      ),
+  ]
+}
+
+/** Shrinks a failing run: removes faults as long as the run still fails in the same way. */
+async function fewestFaults(result: SimulationResult, choice: SimCommandOptions): Promise<SimulationResult> {
+  const kind = result.failure?.kind
+  let fewest = result
+  let tries = 0
+  await shrinkFaultPlan(result.plan, async (plan: FaultPlan) => {
+    const again = await simulate({ ...choice.options, seed: result.seed, plan })
+    const fails = again.failure?.kind === kind
+    if (fails && again.plan.actions.length <= fewest.plan.actions.length) fewest = again
+    printToStderr(`shrinking: ${++tries} tries, ${fewest.plan.actions.length} faults left`)
+    return fails
+  })
+  return fewest
+}
+
+function writeFailure(folder: string, result: SimulationResult): void {
+  mkdirSync(folder, { recursive: true })
+  const { failure, history, znodeHistory, plan, seed } = result
+  const write = (file: string, text: string) => writeFileSync(join(folder, file), text)
+  writeHistory(join(folder, 'history.ndjson'), history, { seed })
+  writeHistory(join(folder, 'znodes.ndjson'), znodeHistory, { seed }, 'znodes')
+  write('plan.json', planToJson(plan))
+  if (failure?.verdict) write('history.html', renderPage(failure.verdict, { title: `Seed ${seed}` }))
+}

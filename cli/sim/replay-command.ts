@@ -1,0 +1,49 @@
+import { basename, relative } from 'node:path'
+import { cutLongWords } from '../../sim/checker/explain/text.ts'
+import type { SimulationFailure } from '../../sim/result.ts'
+import type { SimulationOptions } from '../../sim/simulate.ts'
+
+/**
+ * Returns the command line that repeats the simulation run with this seed. If a file with a list of faults (a
+ * plan) is given, the command uses those faults.
+ */
+export function replayCommandLine(
+  seed: number,
+  options: Omit<SimulationOptions, 'seed' | 'trace'>,
+  planFile: string | null = null,
+): string {
+  const words = [`${programInvocation(process.argv[1])} sim --seed ${seed}`]
+  if (options.faults !== undefined) words.push(`--faults ${options.faults.join(',') || 'none'}`)
+  if (options.servers !== undefined) words.push(`--servers ${options.servers}`)
+  if (options.clients !== undefined) words.push(`--clients ${options.clients}`)
+  if (options.chains !== undefined) words.push(`--chains ${options.chains}`)
+  if (options.replication !== undefined) words.push(`--replication ${options.replication}`)
+  if (options.redis !== undefined) words.push(options.redis ? '--redis' : '--no-redis')
+  if (options.faultSeconds !== undefined) words.push(`--duration ${options.faultSeconds}`)
+  if (planFile !== null) words.push(`--plan ${shellWord(planFile)}`)
+  return words.join(' ')
+}
+
+/**
+ * Returns the shell command that starts this program again. A build in another directory, such as one with a
+ * deliberate bug for mutation testing, must be started by its path.
+ */
+export function programInvocation(script = 'catenary'): string {
+  if (basename(script) !== 'main.js') return 'npx catenary'
+  const path = relative('', script)
+  return `node ${shellWord(path.startsWith('..') ? script : path)}`
+}
+
+const shellWord = (text: string) =>
+  /^[\w./:@%+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
+
+/** Formats a simulation failure for the terminal: what failed, at which simulated time, and its details. */
+export function formatSimulationFailure({
+  kind,
+  what,
+  details,
+  atSeconds,
+}: Omit<SimulationFailure, 'verdict'>): string {
+  const when = atSeconds === null ? '' : ` at ${atSeconds.toFixed(6)} s of virtual time`
+  return cutLongWords(`${kind}${when}: ${what}${details === '' ? '' : `\n${details}`}`)
+}

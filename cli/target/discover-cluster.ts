@@ -1,0 +1,118 @@
+/** Finds the other processes of a cluster by asking one of its data servers. */
+import { parseServers } from '../../client/coordinator/addresses.ts'
+import { classifyHost } from '../../launcher/node/dial-back.ts'
+import { parseHostPort } from '../../protocol/address.ts'
+import type { AdminTicket } from '../../protocol/ticket.ts'
+import { basicAuthorization, memberAuthorization } from '../../transport/basic-authorization.ts'
+import type { TlsOptions } from '../../transport/tls-options.ts'
+import { probeCoordinators } from '../coordinators/member-states.ts'
+import { probeServers, type ServerProbeResult, serverAddressesInMap } from './probe-servers.ts'
+import { refreshProfile } from './profile.ts'
+import { type ClusterTarget, describeTargetServers, NO_SERVER_HINT, RefusedError } from './target.ts'
+
+/** A target, with what is known about its other processes. */
+export interface DiscoveredTarget extends ClusterTarget {
+  /** The user's login for the coordinators and the http listeners. Null if there is no user. */
+  readonly ticket: AdminTicket | null
+  /** Why no data server has answered, with advice. Null if one has answered, or none was needed. */
+  readonly silence: string | null
+}
+
+/** The time for which a silent data server is awaited, if the coordinators may be found without it. */
+const PATIENCE_MS = 3000
+
+/**
+ * Completes a target with its coordinators and its user's ticket. If no data server answers, the result has
+ * what the profile remembers, and may have no coordinators.
+ *
+ * @throws {RefusedError} a data server does not accept the login.
+ */
+export async function discoverCluster(target: ClusterTarget): Promise<DiscoveredTarget> {
+  const needsServer = target.coordinators.length === 0 || needsTicket(target)
+  if (!needsServer || target.servers.length === 0) return { ...target, ticket: null, silence: null }
+  return discoverClusterViaServer(target)
+}
+
+/** Locates a target like `discoverCluster`, but always asks a data server. */
+export async function discoverClusterViaServer(target: ClusterTarget): Promise<DiscoveredTarget> {
+  const { profile, user } = target
+  const known = target.coordinators.length > 0 ? target.coordinators : target.likelyCoordinators
+  const timeoutMs = known.length > 0 ? Math.min(target.timeoutMs, PATIENCE_MS) : target.timeoutMs
+  const asked = await probeServers(
+    { ...target, timeoutMs },
+    {
+      wantsTicket: needsTicket(target),
+      isEnough: (all) =>
+        all.some(({ state }) => state === 'answered') ||
+        (known.length > 0 && all.every(({ state }) => state !== 'waiting')),
+    },
+  )
+  const { address = '', status, map, ticket = null } = asked.find(({ state }) => state === 'answered') ?? {}
+  if (!status || !map) {
+    const refusal = asked.find(({ state }) => state === 'refused')
+    if (refusal !== undefined) throw new RefusedError(target, refusal.error)
+    // The default address of the coordinators is only a guess. If nobody is there, wait for the server
+    // instead.
+    const isGuess = profile === null && target.coordinators.length === 0 && known.length > 0
+    if (isGuess && !(await isAnybodyAt(known, target)))
+      return discoverClusterViaServer({ ...target, likelyCoordinators: [] })
+    const saved = needsTicket(target) && profile?.ticket?.user === user?.user ? profile?.ticket : null
+    return {
+      ...target,
+      coordinators: known,
+      ticket: saved ?? null,
+      silence: noServerAnsweredMessage(target, asked),
+    }
+  }
+  const servers = serverAddressesInMap(map, target.transport === 'tcp').sort()
+  const told = await usableHere(status.coordinators ?? known, address)
+  // A server without coordinators may have just started, and know few other servers.
+  if (profile !== null && status.hearsCoordinators) {
+    const own = ticket !== null && ticket.user === profile.ticket?.user ? ticket : profile.ticket
+    refreshProfile({ ...profile, servers, coordinators: told, ticket: own })
+  }
+  return {
+    ...target,
+    servers: [...new Set([...target.servers, ...servers])],
+    coordinators: target.coordinators.length > 0 ? target.coordinators : told,
+    // Coordinators that an option names may serve another cluster on purpose, during a repair.
+    ...(target.coordinators.length === 0 && { clusterId: status.clusterId }),
+    ticket,
+    silence: null,
+  }
+}
+
+/**
+ * Leaves out the loopback addresses that a server on another machine has named. Here, they would lead to an
+ * unrelated process, which would get our login.
+ */
+async function usableHere(coordinators: readonly string[], server: string): Promise<readonly string[]> {
+  const kindOf = (address: string) => classifyHost(parseHostPort(address.replace(/\/.*/, ''))?.host ?? '')
+  if ((await kindOf(server)) !== 'network') return coordinators
+  const kinds = await Promise.all(coordinators.map(kindOf))
+  return coordinators.filter((_, i) => kinds[i] !== 'loopback')
+}
+
+const isAnybodyAt = async (coordinators: readonly string[], { tls }: ClusterTarget): Promise<boolean> =>
+  (await probeCoordinators(parseServers(coordinators).addresses, tls)).some(({ answers }) => answers)
+
+const needsTicket = ({ user, secret }: ClusterTarget): boolean => user !== null && secret === null
+
+/** Says that no data server has answered, and what to do. */
+export const noServerAnsweredMessage = (
+  target: ClusterTarget,
+  asked: readonly Pick<ServerProbeResult, 'error'>[],
+): string =>
+  `none of the servers ${describeTargetServers(target)} has answered as a member of the cluster "${target.cluster}". ` +
+  `${asked[0] === undefined ? '' : `The last try: ${asked[0].error}. `}Are they running? ${NO_SERVER_HINT}`
+
+/** The login and the TLS options for the http listeners. A user's password is never among them. */
+export interface HttpCredentials {
+  readonly authorization: string | null
+  readonly tls: TlsOptions | null
+}
+
+export const toHttpCredentials = ({ secret, ticket, tls }: DiscoveredTarget): HttpCredentials => ({
+  authorization: secret !== null ? memberAuthorization(secret) : ticket && basicAuthorization(ticket),
+  tls,
+})

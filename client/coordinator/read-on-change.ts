@@ -1,0 +1,57 @@
+import type { CoordinatorState, Stop, WatchCallback } from './api.ts'
+import { isCoordinatorError } from './errors.ts'
+
+/**
+ * Reads a value now, after every change, and after any connection failure that may have hidden a change. Only
+ * one read runs at a time, so an older value is never delivered after a newer one.
+ */
+export function readOnEveryChange<Value>(options: {
+  /** Reads the value and sets a one-shot watch on it. */
+  readonly read: (watch: WatchCallback) => Promise<Value>
+  readonly deliver: (value: Value) => void
+  /** Called with an error of `deliver`, or with an error of `read` that is not a `CoordinatorError`. */
+  readonly onBug: (error: unknown) => void
+  readonly onState: (listener: (state: CoordinatorState) => void) => Stop
+}): Stop {
+  let stopped = false
+  let reading = false
+  let again = false
+  /**
+   * Whether the value must be read again, because the last read failed or its watch was lost when the session
+   * expired.
+   */
+  let owed = false
+
+  const start = (): void => {
+    if (stopped) return
+    if (reading) again = true
+    else run().catch(options.onBug)
+  }
+  const run = async (): Promise<void> => {
+    reading = true
+    again = false
+    owed = false
+    let read: { readonly value: Value } | null = null
+    try {
+      read = { value: await options.read(start) }
+    } catch (error) {
+      if (!isCoordinatorError(error)) throw error
+      if (error.code === 'CLOSED') stop()
+      owed = true
+    }
+    reading = false
+    if (read && !stopped) options.deliver(read.value)
+    if (again) start()
+  }
+  const stopListening = options.onState((state) => {
+    if (state === 'expired') owed = true
+    if (state === 'closed') stop()
+    if (state === 'connected' && (owed || reading)) start()
+  })
+  const stop = () => {
+    stopped = true
+    stopListening()
+  }
+  start()
+  return stop
+}

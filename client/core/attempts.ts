@@ -1,0 +1,480 @@
+/**
+ * Makes one attempt (a "try") of a request: chooses the server, builds the message, and schedules the next
+ * attempt.
+ */
+import type { ClientMessage } from '../../protocol/client-messages.ts'
+import { keysOfCommand } from '../../protocol/command-keys.ts'
+import { STRONG_READ, type WriteCommand } from '../../protocol/commands.ts'
+import { type ErrorCode, StoreError } from '../../protocol/errors.ts'
+import { asSeq, asSessionId, type ChainId, type RequestId } from '../../protocol/ids.ts'
+import { unreachable } from '../../protocol/invariants.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
+import { chooseMemberForWrite } from './any-writer.ts'
+import type { ChainSession } from './chain-session.ts'
+import { wantsDelegation } from './delegated-reads.ts'
+import { operationSummary } from './describe.ts'
+import type { ClientOutbox, OperationResult, ReadOperation, WriteOperation } from './events.ts'
+import { requestMapIfDue } from './map-refresh.ts'
+import {
+  type ClientState,
+  createRequest,
+  getChainSession,
+  mayHaveHappened,
+  type PendingRequest,
+  usesSessions,
+} from './state.ts'
+import {
+  everyPrecedingWrite,
+  getsNumberFirst,
+  holdBehindEarlierWrite,
+  isEarlierInFlight,
+  isNumberedBefore,
+  requestIdentity,
+  unblockNextWrites,
+} from './write-order.ts'
+
+/** The id of the client's internal requests, which no caller waits for. */
+const NOBODY = 0 as RequestId
+
+/**
+ * Sends a request to the server that the newest map names. If that is not possible yet, the request waits.
+ */
+export function dispatch(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
+  const { operation } = request
+  switch (operation.type) {
+    case 'status':
+      sendAttempt(state, request, operation.server, out)
+      break
+    case 'read':
+      if (findChain(state, request, operation, out)) dispatchRead(state, request, operation, out)
+      break
+    case 'write':
+      if (findChain(state, request, operation, out)) dispatchWrite(state, request, out)
+      break
+    default:
+      unreachable(operation)
+  }
+}
+
+/** Finds the request's chain. Returns false if the request must wait for a map, or has failed. */
+function findChain(
+  state: ClientState,
+  request: PendingRequest,
+  operation: ReadOperation | WriteOperation,
+  out: ClientOutbox,
+): boolean {
+  const { destination: at } = operation
+  const chain = at.type === 'chain' ? at.chain : state.routing.chainOfSlot(at.slot)
+  if (chain === null || state.routing.route(chain) === null) {
+    backOff(state, request, { refresh: true }, out)
+    return false
+  }
+  if (at.type === 'chain' && (state.routing.endOf(chain) !== null || isOutdated(state, operation, chain))) {
+    failRequest(state, request, { code: 'WRONG_CHAIN', message: `slots were moved to or from ${chain}` }, out)
+    return false
+  }
+  const apart = request.lastFailure?.code === 'WRONG_CHAIN' ? keysApart(state, operation) : null
+  const isMoved = chain !== request.chain || apart !== null
+  // The key may have moved to another chain while an earlier attempt of this write is unanswered. The new
+  // chain does not know that attempt, so it could apply the write a second time. So first send a `settle`
+  // command, which asks the old chain whether it has applied the write.
+  // Mutant: retry-elsewhere
+  request.settles = isMoved && request.sessionId !== null && mayHaveHappened(request)
+  if (request.settles && state.routing.endOf(request.chain) !== null) {
+    const message = `${request.chain} has been removed, and with it what became of an earlier try`
+    failRequest(state, request, { code: 'SESSION_EXPIRED', message }, out)
+    return false
+  }
+  if (request.settles) return true
+  if (apart !== null) {
+    failRequest(state, request, { code: 'CROSS_CHAIN', message: apart }, out)
+    return false
+  }
+  if (isMoved) assignToChain(state, request, chain)
+  return true
+}
+
+/**
+ * Assigns a request to a chain. A write loses its request number, and will get a new one in the session with
+ * that chain. It keeps its order relative to the client's other writes.
+ */
+// Mutant: order-ends-at-chain
+function assignToChain(state: ClientState, request: PendingRequest, chain: ChainId): void {
+  releaseRequestNumber(state, request)
+  request.chain = chain
+  request.session = getChainSession(state, chain)
+}
+
+/**
+ * Whether keys have moved to or from this chain since a scan or watch chose it. The caller must then choose
+ * its chains again from the newer map.
+ */
+const isOutdated = (
+  { routing }: ClientState,
+  { command }: ReadOperation | WriteOperation,
+  chain: ChainId,
+): boolean =>
+  (command.type === 'scan' || command.type === 'changes') &&
+  command.lastMove !== undefined &&
+  command.lastMove !== routing.lastMoveOf(chain)
+
+/** Returns an error message if a command's keys now belong to different chains, otherwise null. */
+function keysApart({ routing }: ClientState, { command }: ReadOperation | WriteOperation): string | null {
+  const [first, ...others] = command.type === 'changes' ? [] : keysOfCommand(command).map(slotOfKey)
+  if (first === undefined) return null
+  const other = others.find((slot) => routing.chainOfSlot(slot) !== routing.chainOfSlot(first))
+  if (other === undefined) return null
+  return `slots ${first} and ${other} belong to different chains since slots were moved; give all keys one {tag}`
+}
+
+function dispatchRead(
+  state: ClientState,
+  request: PendingRequest,
+  operation: ReadOperation,
+  out: ClientOutbox,
+): void {
+  const route = request.chain === null ? null : state.routing.route(request.chain)
+  const avoid = request.lastFailure === null ? null : request.server
+  state.routing.nextRead(state)
+  const server = route === null ? null : state.routing.reader(route, operation.policy, state.health, avoid)
+  if (route === null || server === null) return backOff(state, request, { refresh: true }, out)
+  request.epoch = route.config.epoch
+  sendAttempt(state, request, server, out)
+}
+
+/**
+ * Sends a write to the head of its chain. The write first gets a request number in the client's session, by
+ * which the head recognises a retry. It must not overtake the writes that are ordered before it
+ * (`write-order.ts`). A write that has to wait at one of these steps is dispatched again later.
+ */
+function dispatchWrite(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
+  const { chain, session } = request
+  const route = chain === null ? null : state.routing.route(chain)
+  if (route === null || session === null || chain === null)
+    return backOff(state, request, { refresh: true }, out)
+
+  // 1. Give up a number that has become too low. If an attempt with that number may have been applied, a new
+  //    number could apply the write twice. Then only ask the chain what became of that attempt.
+  if (hasOutdatedNumber(request, session)) {
+    if (mayHaveHappened(request)) request.settles = true
+    else releaseRequestNumber(state, request)
+  }
+
+  // 2. Take a number, after the earlier writes have taken theirs.
+  if (needsNumber(state, request, session)) {
+    if (!everyPrecedingWrite(request, getsNumberFirst)) return holdBehindEarlierWrite(state, request)
+    if (session.mustQueue) return queueForNumber(state, request, session, chain, out)
+    assignNumber(request, session)
+  }
+
+  // 3. Wait until the earlier writes are in flight, or the head would refuse this one.
+  if (namesEarlierWrites(request) && !everyPrecedingWrite(request, isEarlierInFlight))
+    return holdBehindEarlierWrite(state, request)
+
+  // 4. Send the write, and let the writes behind it follow.
+  const server = route.isLeaderless ? chooseMemberForWrite(state, request, route, out) : route.head
+  if (server === null) return backOff(state, request, { refresh: true }, out)
+  request.epoch = route.config.epoch
+  sendAttempt(state, request, server, out)
+  unblockNextWrites(state, request)
+}
+
+/**
+ * Whether the next attempt names the writes that the head must execute before it. An attempt without a
+ * request number cannot do so, and a `settle` command does not need to.
+ */
+const namesEarlierWrites = (request: PendingRequest): boolean =>
+  request.requestNumber !== null && !request.settles
+
+/**
+ * Whether a write has a request number, but needs a higher one. That happens in two cases:
+ * - An earlier write, which must be applied first, has lost its number or has got a higher one.
+ * - The write has waited so long that it would soon block all new writes. A session may use only a limited
+ *   range of numbers above its lowest unanswered one.
+ */
+function hasOutdatedNumber(request: PendingRequest, session: ChainSession<PendingRequest>): boolean {
+  if (request.requestNumber === null || request.settles) return false
+  return !everyPrecedingWrite(request, isNumberedBefore) || session.isHeldUpBy(request.requestNumber)
+}
+
+/**
+ * Whether a write still needs a request number, by which the head recognises a retry. A read-only transaction
+ * is safe to retry without a number. But it gets one if the user may open a session, because the number also
+ * orders the transaction after earlier writes.
+ */
+const needsNumber = (
+  state: ClientState,
+  request: PendingRequest,
+  session: ChainSession<PendingRequest>,
+): boolean =>
+  usesSessions(state) &&
+  request.opens === null &&
+  request.requestNumber === null &&
+  (session.mayOpen || !onlyReads(request))
+
+const onlyReads = ({ operation }: PendingRequest): boolean =>
+  operation.type === 'write' &&
+  operation.command.type === 'transaction' &&
+  operation.command.writes.length === 0
+
+function assignNumber(request: PendingRequest, session: ChainSession<PendingRequest>): void {
+  request.sessionId = session.id
+  request.requestNumber = session.takeNumber()
+}
+
+/** Lets a write wait until `drainQueue` gives it a request number. Opens the session if it is not open. */
+function queueForNumber(
+  state: ClientState,
+  request: PendingRequest,
+  session: ChainSession<PendingRequest>,
+  chain: ChainId,
+  out: ClientOutbox,
+): void {
+  request.wakeAtMs = request.deadlineMs
+  request.phase = 'queued'
+  state.waiting.add(request)
+  session.queue.push(request)
+  if (session.id === null) openSession(state, { session, chain, deadlineMs: request.deadlineMs }, out)
+}
+
+/**
+ * Opens this client's session with a chain, by sending an internal request. The chain's queued writes wait
+ * for that session. If the request is already pending, its deadline is extended to `deadlineMs`.
+ */
+function openSession(
+  state: ClientState,
+  {
+    session,
+    chain,
+    deadlineMs,
+  }: { session: ChainSession<PendingRequest>; chain: ChainId; deadlineMs: number },
+  out: ClientOutbox,
+): void {
+  const timeoutMs = deadlineMs - state.nowMs
+  if (session.opening !== null && session.opening.deadlineMs >= deadlineMs) return
+  if (session.opening !== null) {
+    session.opening.deadlineMs = deadlineMs
+    return
+  }
+  const operation: WriteOperation = {
+    type: 'write',
+    id: NOBODY,
+    destination: { type: 'chain', chain },
+    command: { type: 'open-session' },
+    timeoutMs,
+    bytes: 0,
+  }
+  session.opening = createRequest(state, operation, session)
+  dispatch(state, session.opening, out)
+}
+
+/**
+ * Runs after each event, and dispatches the waiting writes that may now be able to proceed. Sending one write
+ * may unblock the next, thousands in a row, so this uses a loop instead of recursion.
+ */
+export function dispatchUnblockedWrites(state: ClientState, out: ClientOutbox): void {
+  const { released, draining } = state
+  while (released.length > 0 || draining.length > 0) {
+    const request = released.pop()
+    const session = request === undefined ? draining.pop() : undefined
+    if (request?.phase === 'held' && state.waiting.has(request)) dispatch(state, request, out)
+    if (session !== undefined) drainQueue(state, session, out)
+  }
+}
+
+/**
+ * Gives request numbers to the session's queued writes and sends them, for as long as the session has free
+ * numbers.
+ */
+function drainQueue(state: ClientState, session: ChainSession<PendingRequest>, out: ClientOutbox): void {
+  while (session.id !== null && session.queue.length > 0 && session.hasRoom) {
+    const request = session.queue.shift()
+    if (request === undefined || !state.waiting.has(request)) continue // the write has failed meanwhile
+    assignNumber(request, session)
+    dispatch(state, request, out)
+  }
+}
+
+export function sendAttempt(
+  state: ClientState,
+  request: PendingRequest,
+  server: string,
+  out: ClientOutbox,
+): void {
+  const call = state.nextCall++
+  state.waiting.delete(request)
+  state.calls.set(call, request)
+  request.phase = 'in-flight'
+  request.call = call
+  request.server = server
+  request.sentAtMs = state.nowMs
+  const { operation } = request
+  // A server holds a watch's `changes` request for up to `waitMs` if nothing changes. Add that time to the
+  // timeout of the attempt.
+  const waitMs =
+    operation.type === 'read' && operation.command.type === 'changes' ? operation.command.waitMs : 0
+  const patient = request.operation.type === 'status' || !isRetriable(state, request)
+  const { nowMs, limits, health } = state
+  const tryMs = waitMs + Math.max(limits.tryTimeoutMs, health.patienceMs(server))
+  request.tryUntilMs = patient ? request.deadlineMs : Math.min(request.deadlineMs, nowMs + tryMs)
+  // Check for silence before the attempt times out, unless the server may hold the request on purpose.
+  const isHeld = operation.type === 'read' && operation.command.type === 'changes'
+  request.wakeAtMs = isHeld ? request.tryUntilMs : Math.min(request.tryUntilMs, nowMs + limits.hedgeMinMs)
+  out.send(server, messageOf(state, request, call))
+}
+
+/**
+ * Whether a retry is harmless, whatever the outcome of the last attempt. Reads have no effect, and the head
+ * recognises a repeated write by its session id and request number.
+ */
+export const isRetriable = (state: ClientState, request: PendingRequest): boolean =>
+  request.operation.type === 'read' ||
+  request.opens !== null ||
+  (request.operation.type === 'write' && usesSessions(state))
+
+function messageOf(state: ClientState, request: PendingRequest, call: number): ClientMessage {
+  const { operation, chain, session } = request
+  if (operation.type === 'status') return { type: 'status-request', call }
+  if (chain === null || session === null) throw new Error('a request was sent before it had a chain')
+  if (operation.type === 'write') {
+    const command: WriteCommand = request.settles ? { type: 'settle' } : operation.command
+    return { type: 'write', call, chain, identity: requestIdentity(request), command }
+  }
+  const { command, consistency } = operation
+  if (command.type === 'changes') return { type: 'changes', call, chain, command }
+  const options =
+    consistency.type === 'strong' ? STRONG_READ : { consistency, atLeast: asSeq(session.atLeast) }
+  const read = { type: 'read', call, chain, command, options } as const
+  return wantsDelegation(state, operation) ? { delegate: true, ...read } : read
+}
+
+/**
+ * Backs off: the request waits for a pause to end or for a newer configuration of its chain, whichever comes
+ * first.
+ */
+export function backOff(
+  state: ClientState,
+  request: PendingRequest,
+  { refresh }: { refresh: boolean },
+  out: ClientOutbox,
+): void {
+  const { backoffFirstMs, backoffMaxMs } = state.limits
+  const full = Math.min(backoffMaxMs, backoffFirstMs * 2 ** Math.min(request.backoffs++, 16))
+  request.phase = 'backing-off'
+  request.hops = 0
+  request.wakeAtMs = Math.min(request.deadlineMs, state.nowMs + full * (0.5 + state.rng.next() / 2))
+  state.waiting.add(request)
+  if (refresh) requestMapIfDue(state, out)
+}
+
+/**
+ * Ends the attempt in flight.
+ * @param mayBeAnswered - whether an answer to it may still arrive. Such an answer is accepted.
+ */
+export function endAttempt(
+  request: PendingRequest,
+  { mayBeAnswered }: { readonly mayBeAnswered: boolean },
+): void {
+  if (mayBeAnswered) request.unanswered = [...(request.unanswered ?? []), request.call]
+  request.call = 0
+  request.phase = 'backing-off'
+}
+
+/**
+ * Starts a write again as if it had never been sent, with a new request number. It is called when the key has
+ * moved, and its old chain has answered WRONG_CHAIN. The restart is safe: the old chain has applied no
+ * attempt of this write, and has logged that it never will.
+ */
+export function restartAsNewWrite(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
+  for (const call of [request.call, ...(request.unanswered ?? [])]) state.calls.delete(call)
+  state.waiting.delete(request)
+  endAttempt(request, { mayBeAnswered: false })
+  request.unanswered = null
+  request.inDoubt = false
+  request.lastFailure = { code: 'WRONG_CHAIN', message: 'its slot has moved to another chain' }
+  releaseRequestNumber(state, request)
+  dispatch(state, request, out)
+}
+
+export function releaseRequestNumber(state: ClientState, request: PendingRequest): void {
+  const { session, sessionId, requestNumber } = request
+  if (session === null || sessionId === null || requestNumber === null) return
+  session.retire(sessionId, requestNumber)
+  if (session.queue.length > 0) state.draining.push(session)
+  unblockNextWrites(state, request)
+  request.sessionId = null
+  request.requestNumber = null
+}
+
+export function completeRequest(
+  state: ClientState,
+  request: PendingRequest,
+  result: OperationResult,
+  out: ClientOutbox,
+): void {
+  forget(state, request)
+  if (request.opens === null) out.complete(request.operation.id, result)
+  else if (result.type === 'written') {
+    request.opens.opening = null
+    request.opens.open(asSessionId(result.version))
+    drainQueue(state, request.opens, out)
+  }
+}
+
+/**
+ * Fails a request. For a write, the error's `outcome` is `definite` (it did not happen) only if none of its
+ * attempts can have been applied.
+ */
+export function failRequest(
+  state: ClientState,
+  request: PendingRequest,
+  failure: { readonly code: ErrorCode; readonly message: string; readonly cause?: unknown },
+  out: ClientOutbox,
+): void {
+  const doubt = mayHaveHappened(request)
+  forget(state, request)
+  if (request.opens !== null) failQueue(state, request.opens, failure, out)
+  else {
+    const end = doubt ? '; the write may have happened' : ''
+    const message = `${operationSummary(request.operation)}: ${failure.message}${end}`
+    const isWrite = request.operation.type === 'write'
+    const outcome = isWrite ? { outcome: doubt ? ('indefinite' as const) : ('definite' as const) } : {}
+    out.fail(
+      request.operation.id,
+      new StoreError(failure.code, message, { ...outcome, cause: failure.cause }),
+    )
+  }
+}
+
+/**
+ * Called when the session with a chain could not be opened. Fails the queued writes that need this session,
+ * and dispatches the others again.
+ */
+function failQueue(
+  state: ClientState,
+  session: ChainSession<PendingRequest>,
+  failure: { readonly code: ErrorCode; readonly message: string },
+  out: ClientOutbox,
+): void {
+  session.opening = null
+  if (failure.code === 'FORBIDDEN') session.mayOpen = false
+  for (const request of session.queue.splice(0)) {
+    if (!state.waiting.has(request)) continue
+    const goesElsewhere = state.routing.endOf(request.chain) !== null
+    if (!goesElsewhere && needsNumber(state, request, session)) failRequest(state, request, failure, out)
+    else dispatch(state, request, out)
+  }
+}
+
+function forget(state: ClientState, request: PendingRequest): void {
+  if (request.call !== 0) state.calls.delete(request.call)
+  if (request.unanswered !== null) for (const call of request.unanswered) state.calls.delete(call)
+  state.waiting.delete(request)
+  releaseRequestNumber(state, request)
+  unblockNextWrites(state, request)
+  for (const position of request.positions) state.lanes.leave(position)
+  if (request.opens !== null) return
+  if (state.abortable.size > 0) state.abortable.delete(request.operation.id)
+  state.outstandingCount--
+  state.outstandingBytes -= request.operation.bytes
+}

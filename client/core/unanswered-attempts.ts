@@ -1,0 +1,88 @@
+/**
+ * What a request does when its server is silent, long before its attempt times out.
+ *
+ * A read is *hedged* (Dean and Barroso, "The Tail at Scale"): it asks another replica too, and the first
+ * answer wins. Both attempts are ordinary reads that began after the call, so either answer keeps every
+ * guarantee. Departs: a read is hedged only if its server has answered nothing else meanwhile either. A
+ * server that is overloaded, or that waits for the tail because of some keys, still answers other requests.
+ *
+ * A write has only one server to ask. It asks the other members for the map instead. They then send the next
+ * configuration as soon as they have it, and the write follows the head (`onMap` in `step.ts`).
+ * Without a leader, the write must go on waiting, but later writes avoid the silent member.
+ */
+
+import { endAttempt, sendAttempt } from './attempts.ts'
+import type { ClientOutbox, ReadOperation } from './events.ts'
+import { type ChainRoute, mustReadFromTail } from './routing.ts'
+import type { ClientState, PendingRequest } from './state.ts'
+
+/** A commit may take a sync of the disks and a trip to another site, so a write waits longer than a read. */
+const WRITE_SILENCE_FACTOR = 5
+
+/** Runs at each tick for a request whose attempt is older than `hedgeMinMs`, and has not timed out. */
+export function checkUnansweredAttempt(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
+  const { health, limits } = state
+  const { operation, server, chain } = request
+  const route = chain === null ? null : state.routing.route(chain)
+  if (server === null || route === null) return
+  // Measure up to the previous tick. If this process has been paused, replies may wait in its sockets now.
+  const silentMs = state.tickedAtMs - Math.max(request.sentAtMs, health.heardAtMs(server))
+  const isLate = silentMs >= Math.max(limits.hedgeMinMs, health.patienceMs(server))
+  if (
+    operation.type === 'read' &&
+    !mustReadFromTail(route, operation.policy) &&
+    route.allReaders.length > 1
+  ) {
+    if (isLate) hedge(state, request, { operation, route, server }, out)
+  } else if (route.isLeaderless) {
+    if (isLate) health.suspect(server)
+  } else if (silentMs >= limits.hedgeMinMs * WRITE_SILENCE_FACTOR) askOtherMembers(state, route, server, out)
+}
+
+function hedge(
+  state: ClientState,
+  request: PendingRequest,
+  { operation, route, server }: { operation: ReadOperation; route: ChainRoute; server: string },
+  out: ClientOutbox,
+): void {
+  const { health, limits } = state
+  const { call, sentAtMs, hedged } = request
+  health.suspect(server)
+  const unasked = [...route.readers[operation.policy], ...route.allReaders].filter(
+    (name) => name !== server && !hedged.some((earlier) => earlier.server === name),
+  )
+  const other =
+    unasked.find((name) => !health.isAvoided(name)) ??
+    unasked.find((name) => !health.isSuspect(name)) ??
+    unasked.find((name) => health.admitsHedge(name, limits.hedgeMinMs))
+  if (other === undefined) return
+  request.hedged = [...hedged, { call, server, sentAtMs }]
+  request.epoch = route.config.epoch
+  endAttempt(request, { mayBeAnswered: true })
+  sendAttempt(state, request, other, out)
+}
+
+/**
+ * Learns from the first answer to a hedged read. The replicas that were asked before the winner are slow. If
+ * the winner is one of those attempts, the hedge was wasted, and its latency makes the next read wait longer.
+ */
+export function recordHedgeWinner(state: ClientState, { hedged }: PendingRequest, winner: number): void {
+  for (const { call, server, sentAtMs } of hedged) {
+    if (call < winner) state.health.wasSlow(server)
+    else if (call === winner) state.health.answered(server, state.nowMs - sentAtMs)
+  }
+}
+
+/** Asks a chain's other members for the map, at most once in `tryTimeoutMs`. */
+function askOtherMembers(
+  state: ClientState,
+  { config }: ChainRoute,
+  silent: string,
+  out: ClientOutbox,
+): void {
+  const { nowMs, membersAskedAtMs } = state
+  if (nowMs - (membersAskedAtMs.get(config.chain) ?? -Infinity) < state.limits.tryTimeoutMs) return
+  membersAskedAtMs.set(config.chain, nowMs)
+  for (const { server } of config.members)
+    if (server !== silent) out.send(server, { type: 'map-request', call: state.nextCall++ })
+}

@@ -1,0 +1,266 @@
+import type {
+  ChangesCommand,
+  ChangesResult,
+  ProgramCall,
+  ReadCommand,
+  ReadResult,
+  WriteCommand,
+  WriteResult,
+} from '../protocol/commands.ts'
+import { type ErrorCode, StoreError } from '../protocol/errors.ts'
+import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
+import { bytesOfCommand } from '../protocol/message-bytes.ts'
+import { encodeProgram, type ProgramAnswer, programAnswerFromResult } from '../protocol/programs.ts'
+import { slotOfKey } from '../protocol/slots.ts'
+import { AbortableCalls } from './abortable-calls.ts'
+import {
+  type Bytes,
+  badArgument,
+  packRedisArguments,
+  toConsistency,
+  toKey,
+  toReadPolicy,
+  toTimeout,
+} from './arguments.ts'
+import type { Destination, OperationResult, ReadPolicy } from './core/events.ts'
+import { runTraced } from './diagnostics.ts'
+import type { ClientEngine } from './engine.ts'
+import type { FieldSchema } from './fields.ts'
+import { checkOptionFields } from './option-fields.ts'
+import type { CallOptions, GetOptions, ServerStatus } from './options.ts'
+import { errorIfCollection, errorIfRefused, toServerStatus, toStoredValues } from './results.ts'
+import type { StoredValue } from './stored-value.ts'
+import { checkKeyBytes, slotOfCommand } from './transaction.ts'
+
+type Failed = (error: Error) => void
+
+/** A key, and its position in the caller's list. */
+interface KeyAt {
+  readonly key: Key
+  readonly index: number
+}
+
+/**
+ * Converts the application's calls, such as `get` and `put`, into operations for the client's state machine
+ * (`core/`). Options that a call omits get this client's defaults.
+ */
+export class OperationSubmitter {
+  readonly #engine: ClientEngine
+  readonly #abortable: AbortableCalls
+  readonly #timeoutMs: number
+  readonly #policy: ReadPolicy
+
+  constructor(options: { engine: ClientEngine; timeoutMs: number; readPolicy: ReadPolicy }) {
+    this.#engine = options.engine
+    this.#abortable = new AbortableCalls(options.engine)
+    this.#timeoutMs = options.timeoutMs
+    this.#policy = options.readPolicy
+  }
+
+  /** Reads keys of one chain. Exactly one of `done` and `failed` is called. */
+  read(
+    keys: readonly Key[],
+    options: GetOptions,
+    done: (result: OperationResult) => void,
+    failed: Failed,
+  ): void {
+    const [first] = keys
+    if (first === undefined) throw badArgument('get: no keys')
+    const check = (result: OperationResult) => {
+      const other = errorIfCollection(result, keys)
+      if (other === null) done(result)
+      else failed(other)
+    }
+    const { consistency = 'strong' } = options
+    const mayBeCached = consistency === 'strong' && keys.length === 1 && !options.signal?.aborted
+    const cached = mayBeCached ? this.#engine.cached(first) : null
+    if (cached !== null) return check(cached)
+    this.#submitRead({ type: 'slot', slot: slotOfKey(first) }, { type: 'get', keys }, options, check, failed)
+  }
+
+  /** Reads keys of any chains. The values come in the order of the keys. */
+  readMany(keys: readonly Bytes[], options: GetOptions): Promise<(StoredValue | null)[]> {
+    return new Promise((resolve, reject) => {
+      const all = keys.map(toKey)
+      checkKeyBytes('getMany', all)
+      const values: (StoredValue | null)[] = new Array(keys.length).fill(null)
+      let missing = 0
+      const read = (wanted: readonly KeyAt[]) => {
+        const groups = this.#groupByChain(wanted)
+        missing += groups.length
+        for (const group of groups) {
+          const done = (result: OperationResult) => {
+            const found = toStoredValues(result)
+            group.forEach(({ index }, i) => {
+              values[index] = found[i] ?? null
+            })
+            if (--missing === 0) resolve(values)
+          }
+          const failed = (error: Error) => {
+            // CROSS_CHAIN means that some of these keys have moved to another chain meanwhile. Then group the
+            // keys by chain again, and repeat the read.
+            if (!(error instanceof StoreError) || error.code !== 'CROSS_CHAIN') return reject(error)
+            missing--
+            read(group)
+          }
+          const keysOfChain = group.map((item) => item.key)
+          this.read(keysOfChain, options, done, failed)
+        }
+      }
+      if (keys.length === 0) return resolve(values)
+      read(all.map((key, index) => ({ key, index })))
+    })
+  }
+
+  /**
+   * Sends a read to the chain that the caller names. Scans and watches read this way, while other reads are
+   * routed by their key.
+   */
+  ask(chain: ChainId, command: ChangesCommand, options: GetOptions): Promise<ChangesResult>
+  ask(chain: ChainId, command: ReadCommand, options: GetOptions): Promise<ReadResult>
+  ask(chain: ChainId, command: ReadCommand | ChangesCommand, options: GetOptions): Promise<OperationResult> {
+    return new Promise((resolve, reject) =>
+      this.#submitRead({ type: 'chain', chain }, command, options, resolve, reject),
+    )
+  }
+
+  #submitRead(
+    destination: Destination,
+    command: ReadCommand | ChangesCommand,
+    options: GetOptions,
+    done: (result: OperationResult) => void,
+    failed: Failed,
+  ): void {
+    this.#abortable.submit(
+      {
+        type: 'read',
+        id: this.#engine.newId(),
+        destination,
+        command,
+        consistency: toConsistency(options.consistency),
+        policy: options.readPolicy === undefined ? this.#policy : toReadPolicy(options.readPolicy),
+        timeoutMs: this.timeoutOf(options),
+        bytes: bytesOfCommand(command),
+      },
+      { done, failed },
+      options.signal,
+    )
+  }
+
+  /** Checks the options of a call, and submits its write. If anything throws, the promise rejects. */
+  write<Outcome>(
+    call: { readonly name: string; readonly key: unknown; readonly fields: FieldSchema<CallOptions> },
+    options: CallOptions,
+    command: () => WriteCommand,
+    outcome: (result: WriteResult) => Outcome,
+  ): Promise<Outcome> {
+    const checked = () => {
+      checkOptionFields(call.name, options, call.fields)
+      return command()
+    }
+    return runTraced(call.name, call.key, () => this.#submitWrite(options, checked, outcome))
+  }
+
+  #submitWrite<Outcome>(
+    options: CallOptions,
+    command: () => WriteCommand,
+    outcome: (result: WriteResult) => Outcome,
+  ): Promise<Outcome> {
+    return new Promise((resolve, reject) => {
+      const built = command()
+      const done = (result: OperationResult) => {
+        const refusal = errorIfRefused(result)
+        if (refusal === null) resolve(outcome(result as WriteResult))
+        else reject(refusal)
+      }
+      this.#abortable.submit(
+        {
+          type: 'write',
+          id: this.#engine.newId(),
+          destination: { type: 'slot', slot: slotOfCommand(built) },
+          command: built,
+          policy: this.#policy,
+          timeoutMs: this.timeoutOf(options),
+          bytes: bytesOfCommand(built),
+        },
+        { done, failed: reject },
+        options.signal,
+      )
+    })
+  }
+
+  /**
+   * Runs Redis commands atomically: at the head if they write, otherwise at any replica.
+   *
+   * @param keys - all keys that the commands declare. They must belong to one chain.
+   * @param options.refusal - the error code to use if the server refuses the whole batch.
+   * @returns one reply per command.
+   */
+  async runRequests(
+    keys: readonly Key[],
+    requests: readonly (readonly Bytes[])[],
+    options: GetOptions & { readonly writes: boolean; readonly refusal: ErrorCode },
+  ): Promise<readonly Uint8Array[]> {
+    checkKeyBytes('script', keys)
+    if (keys.length > 0) this.checkOneChain(keys)
+    const command = encodeProgram(requests.map(packRedisArguments), { keys, protocol: 3, watched: new Map() })
+    const answer = await (options.writes
+      ? this.#submitWrite(options, () => command, programAnswerFromResult)
+      : this.#readProgram(command, options))
+    if (answer.type === 'replies') return answer.replies
+    const reason = answer.type === 'refused' ? Buffer.from(answer.reason).toString('utf8') : answer.type
+    throw new StoreError(options.refusal, reason.replace(/^ERR /, ''), { outcome: 'definite' })
+  }
+
+  #readProgram(command: ProgramCall, options: GetOptions): Promise<ProgramAnswer> {
+    const destination = { type: 'slot', slot: slotOfCommand(command) } as const
+    return new Promise((resolve, reject) => {
+      const done = (result: OperationResult) => resolve(programAnswerFromResult(result as ReadResult))
+      this.#submitRead(destination, command, options, done, reject)
+    })
+  }
+
+  status(server: ServerId, options: CallOptions): Promise<ServerStatus> {
+    return new Promise((resolve, reject) => {
+      const operation = { type: 'status', id: this.#engine.newId(), server, bytes: 0 } as const
+      this.#abortable.submit(
+        { ...operation, timeoutMs: this.timeoutOf(options) },
+        {
+          done: (result) => resolve(toServerStatus(server, result)),
+          failed: (error) =>
+            error.code === 'ABORTED' ? reject(error) : resolve({ server, status: null, error }),
+        },
+        options.signal,
+      )
+    })
+  }
+
+  timeoutOf(options: CallOptions): number {
+    return options.timeoutMs === undefined ? this.#timeoutMs : toTimeout(options.timeoutMs)
+  }
+
+  /** Groups keys by the chain that has them. */
+  #groupByChain(keys: readonly KeyAt[]): KeyAt[][] {
+    const groups = new Map<string | null, KeyAt[]>()
+    for (const item of keys) {
+      const chain = this.#engine.chainOf(item.key)
+      const group = groups.get(chain)
+      if (group === undefined) groups.set(chain, [item])
+      else group.push(item)
+    }
+    return [...groups.values()]
+  }
+
+  /** @throws {StoreError} `CROSS_CHAIN`: the keys of a transaction belong to different chains. */
+  checkOneChain(keys: readonly Key[]): void {
+    const [first] = keys
+    if (first === undefined) throw badArgument('name at least one key')
+    const other = keys.find((key) => this.#engine.chainOf(key) !== this.#engine.chainOf(first))
+    if (other === undefined) return
+    const names = `${JSON.stringify(first)} and ${JSON.stringify(other)}`
+    throw new StoreError(
+      'CROSS_CHAIN',
+      `transaction: ${names} are of different chains; give all keys one {tag}`,
+    )
+  }
+}

@@ -1,0 +1,107 @@
+import { onAbort, unlessAborted } from '../abort.ts'
+import type { CoordinatorClient } from '../coordinator/api.ts'
+import { CoordinatorError, isCoordinatorError } from '../coordinator/errors.ts'
+import { checkCoordinatorFields, ZNODE_CALL_FIELDS } from '../coordinator/option-fields.ts'
+import type { FieldSchema } from '../fields.ts'
+
+/** Options of every recipe that only reads or writes. */
+export interface RecipeOptions {
+  /**
+   * Rejects with the signal's reason at once, even if no coordinator answers. A write of the recipe may take
+   * effect all the same, unless the signal had aborted before the call. Default: no limit.
+   */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** Options of every recipe that waits. */
+export interface WaitOptions {
+  /**
+   * Stops waiting at once, even if no coordinator answers. The recipe rejects with the signal's reason, and
+   * deletes what it has created as soon as a coordinator answers. `AbortSignal.timeout(3000)` is a deadline.
+   * Default: no limit.
+   */
+  readonly signal?: AbortSignal
+  /**
+   * Called each time a watch wakes this client to check whether its wait is over. Counting the calls measures
+   * the herd effect: many waiters that wake up although only one can proceed.
+   */
+  readonly onWakeUp?: () => void
+}
+
+export const WAIT_FIELDS: FieldSchema<WaitOptions> = { signal: ['AbortSignal'], onWakeUp: ['function'] }
+
+/** Checks the options of a recipe that only reads or writes, and returns its signal. */
+export function checkedAbortSignal(recipe: string, options: RecipeOptions): AbortSignal | undefined {
+  checkCoordinatorFields(recipe, options, ZNODE_CALL_FIELDS)
+  return options.signal
+}
+
+/**
+ * Retries a request after connection losses, for as long as the session lasts. The request must be
+ * idempotent, or check first whether it was already applied.
+ *
+ * @param signal - rejects with its reason at once, even if no coordinator answers. The last request may still
+ * take effect.
+ */
+export async function retryOnConnectionLoss<Result>(
+  act: () => Promise<Result>,
+  signal?: AbortSignal,
+): Promise<Result> {
+  for (;;) {
+    signal?.throwIfAborted()
+    try {
+      return await unlessAborted(act(), signal)
+    } catch (error) {
+      // This retry needs no pause, and is still not a busy loop. The client queues the next request until a
+      // coordinator answers, or until it has tried all coordinators.
+      if (!isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_MOVED')) throw error
+    }
+  }
+}
+
+/**
+ * Sets a watch and waits until it is called.
+ *
+ * @param arm - makes a read that sets the given watch, and returns whether there is anything to wait for.
+ * @throws {CoordinatorError} `SESSION_EXPIRED`, `CLOSED`: the watches are gone. Or the signal's reason.
+ */
+export async function waitForWatch(
+  client: CoordinatorClient,
+  arm: (watch: () => void) => Promise<boolean>,
+  { signal, onWakeUp }: WaitOptions = {},
+): Promise<void> {
+  const { promise, resolve, reject } = withResolvers()
+  promise.catch(() => {}) // avoids an unhandled rejection if the promise rejects before the `await`
+  const stop = client.onState((state) => {
+    if (state === 'expired')
+      reject(new CoordinatorError('SESSION_EXPIRED', 'the session expired while waiting'))
+    if (state === 'closed') reject(new CoordinatorError('CLOSED', 'the client was closed while waiting'))
+  })
+  const stopListening = onAbort(signal, ({ reason }) => reject(reason))
+  try {
+    if (!(await retryOnConnectionLoss(() => arm(() => resolve()), signal))) return
+    await promise
+    onWakeUp?.()
+  } finally {
+    stop()
+    stopListening()
+  }
+}
+
+function withResolvers() {
+  let resolve = () => {}
+  let reject: (reason: unknown) => void = () => {}
+  const promise = new Promise<void>((yes, no) => {
+    resolve = yes
+    reject = no
+  })
+  return { promise, resolve, reject }
+}
+
+/** Waits until a znode is deleted. Returns at once if there is none. */
+export const waitUntilDeleted = (
+  client: CoordinatorClient,
+  path: string,
+  options: WaitOptions = {},
+): Promise<void> =>
+  waitForWatch(client, async (watch) => (await client.exists(path, { watch })) !== null, options)

@@ -1,0 +1,46 @@
+/**
+ * A timer that is accurate to about a tenth of a millisecond; those of Node.js count whole milliseconds. A
+ * thread sleeps until the time has come, and then wakes the event loop, so no core spins.
+ */
+import { Worker } from 'node:worker_threads'
+
+/** The shared cell holds the time to ring, in nanoseconds of `process.hrtime`, or 0 for never. */
+const SLEEPER = `
+  const { parentPort, workerData: cell } = require('node:worker_threads')
+  for (;;) {
+    const atNs = Atomics.load(cell, 0)
+    const waitMs = atNs === 0n ? Infinity : Number(atNs - process.hrtime.bigint()) / 1e6
+    if (waitMs > 0) Atomics.wait(cell, 0, atNs, waitMs)
+    else if (Atomics.compareExchange(cell, 0, atNs, 0n) === atNs) parentPort.postMessage(null)
+  }`
+
+/** A core wakes slowly from a long sleep. So the alarm then rings early, and the caller sets it again. */
+const LONG_SLEEP_MS = 1.5
+const WAKING_MS = 0.6
+
+/** The clock of an alarm. */
+export const preciseNowMs = (): number => Number(process.hrtime.bigint()) / 1e6
+
+export class PreciseTimer {
+  readonly #cell = new BigInt64Array(new SharedArrayBuffer(8))
+  #atMs = Number.POSITIVE_INFINITY
+
+  /** The alarm does not keep the process alive. */
+  constructor(ring: () => void) {
+    new Worker(SLEEPER, { eval: true, workerData: this.#cell })
+      .on('message', () => {
+        this.#atMs = Number.POSITIVE_INFINITY
+        ring()
+      })
+      .unref()
+  }
+
+  /** Makes the alarm ring once, at this time or earlier. */
+  ringBy(dueMs: number): void {
+    const atMs = dueMs - preciseNowMs() > LONG_SLEEP_MS ? dueMs - WAKING_MS : dueMs
+    if (atMs >= this.#atMs) return
+    this.#atMs = atMs
+    Atomics.store(this.#cell, 0, BigInt(Math.ceil(atMs * 1e6)))
+    Atomics.notify(this.#cell, 0)
+  }
+}

@@ -1,0 +1,215 @@
+/**
+ * gRPC for etcd over a plain socket, with one stream per operation. A stream that ends after a DATA frame is
+ * a success. A stream that ends without one is an error; its message is in headers that this client does not
+ * decode.
+ */
+import type { SingleRequestOperation } from '../target.ts'
+import { ByteQueue } from './byte-queue.ts'
+import { type DriverConnection, type StoreProtocolDriver, StoreProtocolError } from './connection.ts'
+import {
+  encodeGrpcHeaders,
+  encodeUint32,
+  FRAME_BYTES_DEFAULT,
+  FRAME_FLAGS,
+  FRAME_HEADER_BYTES,
+  FRAME_TYPES,
+  SETTING_IDS,
+  WINDOW_BYTES_DEFAULT,
+  writeConnectionPreface,
+  writeHttp2Frame,
+  writeWindowUpdate,
+} from './http2-frames.ts'
+
+/** The connection's flow-control window is replenished after this many bytes of replies. */
+const REPLENISH_BYTES = 0x2000_0000
+/** An error code of RFC 9113 §7. */
+const CANCEL = 8
+
+/** Fields of `RangeRequest` and `PutRequest`, as tags of protobuf: (number << 3) | wire type. */
+const FIELD = { key: 0x0a, valueOrRangeEnd: 0x12, limit: 0x18, serializable: 0x38 } as const
+
+/** A request, or the rest of one, that flow control holds back. */
+interface Unsent {
+  readonly streamId: number
+  bytes: Uint8Array
+  window: number
+}
+
+const streamOf = (call: number) => 2 * call + 1
+const callOf = (streamId: number) => (streamId - 1) / 2
+
+export class EtcdDriver implements StoreProtocolDriver {
+  readonly #wire: DriverConnection
+  readonly #authority: string
+  readonly #serializable: boolean
+  readonly #rangeHeaders: Uint8Array
+  readonly #putHeaders: Uint8Array
+  readonly #message = new ByteQueue()
+  /** The ids of the HTTP/2 streams on which a response has begun to arrive. */
+  readonly #answered = new Set<number>()
+  #unsent: Unsent[] = []
+  #window = WINDOW_BYTES_DEFAULT
+  #streamWindow = WINDOW_BYTES_DEFAULT
+  #frameBytes = FRAME_BYTES_DEFAULT
+  #receivedBytes = 0
+
+  constructor(
+    wire: DriverConnection,
+    options: { readonly authority: string; readonly serializable: boolean },
+  ) {
+    this.#wire = wire
+    this.#authority = options.authority
+    this.#serializable = options.serializable
+    this.#rangeHeaders = encodeGrpcHeaders('/etcdserverpb.KV/Range', options.authority)
+    this.#putHeaders = encodeGrpcHeaders('/etcdserverpb.KV/Put', options.authority)
+  }
+
+  begin(): void {
+    writeConnectionPreface(this.#wire.out)
+  }
+
+  request(call: number, operation: SingleRequestOperation): void {
+    const streamId = streamOf(call)
+    const headers = 'value' in operation ? this.#putHeaders : this.#rangeHeaders
+    writeHttp2Frame(this.#wire.out, FRAME_TYPES.headers, FRAME_FLAGS.endHeaders, streamId, headers)
+    this.#unsent.push({ streamId, bytes: this.#encode(operation), window: this.#streamWindow })
+    this.#send()
+  }
+
+  cancel(call: number): void {
+    writeHttp2Frame(this.#wire.out, FRAME_TYPES.resetStream, 0, streamOf(call), encodeUint32(CANCEL))
+    this.#unsent = this.#unsent.filter(({ streamId }) => streamId !== streamOf(call))
+  }
+
+  take(bytes: Buffer, at: number): number {
+    if (bytes.length - at < FRAME_HEADER_BYTES) return -1
+    const from = at + FRAME_HEADER_BYTES
+    const end = from + bytes.readUIntBE(at, 3)
+    if (end > bytes.length) return -1
+    const streamId = bytes.readUInt32BE(at + 5)
+    this.#onFrame(bytes[at + 3] ?? 0, bytes[at + 4] ?? 0, streamId, bytes.subarray(from, end))
+    return end
+  }
+
+  /**
+   * Encodes a request. It starts with the gRPC prefix, which holds the compression flag (off) and the length.
+   */
+  #encode(operation: SingleRequestOperation): Uint8Array {
+    const out = this.#message
+    out.byte(0)
+    out.int32(0)
+    out.byte(FIELD.key)
+    this.#putVarint(operation.key.length)
+    out.text(operation.key)
+    if ('value' in operation) {
+      out.byte(FIELD.valueOrRangeEnd)
+      this.#putVarint(operation.value.length)
+      out.put(operation.value)
+    } else {
+      // A range end of one zero byte means "to the last key".
+      if (operation.type === 'scan') {
+        for (const byte of [FIELD.valueOrRangeEnd, 1, 0, FIELD.limit]) out.byte(byte)
+        this.#putVarint(operation.limit)
+      }
+      if (this.#serializable) for (const byte of [FIELD.serializable, 1]) out.byte(byte)
+    }
+    const message = out.take()
+    message.writeUInt32BE(message.length - 5, 1)
+    return message
+  }
+
+  #putVarint(value: number): void {
+    let rest = value
+    for (; rest >= 128; rest >>>= 7) this.#message.byte((rest & 127) | 128)
+    this.#message.byte(rest)
+  }
+
+  /**
+   * Sends as much as the flow-control windows allow. A stream with a closed window does not block the others.
+   */
+  #send(): void {
+    this.#unsent = this.#unsent.filter((request) => {
+      while (request.bytes.length > 0) {
+        const bytes = Math.min(request.bytes.length, this.#window, request.window, this.#frameBytes)
+        if (bytes <= 0) return true
+        const flags = bytes === request.bytes.length ? FRAME_FLAGS.endStream : 0
+        writeHttp2Frame(
+          this.#wire.out,
+          FRAME_TYPES.data,
+          flags,
+          request.streamId,
+          request.bytes.subarray(0, bytes),
+        )
+        request.bytes = request.bytes.subarray(bytes)
+        request.window -= bytes
+        this.#window -= bytes
+      }
+      return false
+    })
+    this.#wire.flushSoon()
+  }
+
+  #onFrame(type: number, flags: number, streamId: number, payload: Buffer): void {
+    switch (type) {
+      case FRAME_TYPES.data:
+        this.#answered.add(streamId)
+        this.#onReceived(payload.length)
+        if ((flags & FRAME_FLAGS.endStream) !== 0) this.#onEnd(streamId)
+        return
+      case FRAME_TYPES.headers:
+        if ((flags & FRAME_FLAGS.endStream) !== 0) this.#onEnd(streamId)
+        return
+      case FRAME_TYPES.resetStream:
+        return this.#wire.answer(
+          callOf(streamId),
+          `${this.#authority} reset the stream with code ${payload.readUInt32BE()}`,
+        )
+      case FRAME_TYPES.settings:
+        if ((flags & FRAME_FLAGS.ack) === 0) this.#onSettings(payload)
+        return
+      case FRAME_TYPES.ping:
+        if ((flags & FRAME_FLAGS.ack) === 0)
+          writeHttp2Frame(this.#wire.out, FRAME_TYPES.ping, FRAME_FLAGS.ack, 0, payload)
+        return this.#wire.flushSoon()
+      case FRAME_TYPES.goAway:
+        throw new StoreProtocolError('the server is going away')
+      case FRAME_TYPES.windowUpdate:
+        return this.#onWindow(streamId, payload.readUInt32BE())
+      default:
+        return // unknown frame types must be ignored (RFC 9113 §5.5)
+    }
+  }
+
+  #onReceived(bytes: number): void {
+    this.#receivedBytes += bytes
+    if (this.#receivedBytes < REPLENISH_BYTES) return
+    writeWindowUpdate(this.#wire.out, this.#receivedBytes)
+    this.#receivedBytes = 0
+    this.#wire.flushSoon()
+  }
+
+  #onEnd(streamId: number): void {
+    const isAnswered = this.#answered.delete(streamId)
+    this.#wire.answer(callOf(streamId), isAnswered ? null : `${this.#authority} refused: see its log`)
+  }
+
+  #onSettings(settings: Buffer): void {
+    for (let at = 0; at + 6 <= settings.length; at += 6) {
+      const [name, value] = [settings.readUInt16BE(at), settings.readUInt32BE(at + 2)]
+      if (name === SETTING_IDS.maxFrame) this.#frameBytes = value
+      if (name !== SETTING_IDS.initialWindow) continue
+      // A new initial window size also applies to streams that are already open (RFC 9113 §6.9.2).
+      for (const request of this.#unsent) request.window += value - this.#streamWindow
+      this.#streamWindow = value
+    }
+    writeHttp2Frame(this.#wire.out, FRAME_TYPES.settings, FRAME_FLAGS.ack, 0, new Uint8Array(0))
+    this.#wire.ready()
+    this.#send()
+  }
+
+  #onWindow(streamId: number, bytes: number): void {
+    if (streamId === 0) this.#window += bytes
+    for (const request of this.#unsent) if (request.streamId === streamId) request.window += bytes
+    this.#send()
+  }
+}

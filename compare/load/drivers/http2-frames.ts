@@ -1,0 +1,85 @@
+/**
+ * A minimal HTTP/2 (RFC 9113), for a gRPC client that always sends the same headers and never reads response
+ * headers.
+ */
+import type { ByteQueue } from './byte-queue.ts'
+
+export const FRAME_TYPES = {
+  data: 0,
+  headers: 1,
+  resetStream: 3,
+  settings: 4,
+  ping: 6,
+  goAway: 7,
+  windowUpdate: 8,
+} as const
+
+export const FRAME_FLAGS = { endStream: 1, ack: 1, endHeaders: 4 } as const
+export const SETTING_IDS = { enablePush: 2, initialWindow: 4, maxFrame: 5 } as const
+
+export const FRAME_HEADER_BYTES = 9
+/** HTTP/2's default sizes, which apply until the two sides have agreed on other values. */
+export const FRAME_BYTES_DEFAULT = 16_384
+export const WINDOW_BYTES_DEFAULT = 65_535
+/** The largest flow-control window that HTTP/2 allows. */
+const WINDOW_MAX = 0x7fff_ffff
+
+/**
+ * Writes the opening of an HTTP/2 connection: the preface, SETTINGS and a window update. It makes the
+ * flow-control windows very large, so that they never delay the small replies.
+ */
+export function writeConnectionPreface(out: ByteQueue): void {
+  out.text('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
+  const settings = Buffer.alloc(12)
+  settings.writeUInt16BE(SETTING_IDS.enablePush, 0)
+  settings.writeUInt16BE(SETTING_IDS.initialWindow, 6)
+  settings.writeUInt32BE(WINDOW_MAX, 8)
+  writeHttp2Frame(out, FRAME_TYPES.settings, 0, 0, settings)
+  writeWindowUpdate(out, WINDOW_MAX - WINDOW_BYTES_DEFAULT)
+}
+
+export function writeHttp2Frame(
+  out: ByteQueue,
+  type: number,
+  flags: number,
+  streamId: number,
+  payload: Uint8Array,
+): void {
+  out.int32((payload.length << 8) | type)
+  out.byte(flags)
+  out.int32(streamId)
+  out.put(payload)
+}
+
+/** Enlarges the flow-control window of the whole connection by `bytes`. */
+export const writeWindowUpdate = (out: ByteQueue, bytes: number): void =>
+  writeHttp2Frame(out, FRAME_TYPES.windowUpdate, 0, 0, encodeUint32(bytes))
+
+export const encodeUint32 = (value: number): Uint8Array =>
+  Uint8Array.of(value >>> 24, value >>> 16, value >>> 8, value)
+
+/**
+ * Encodes the HTTP/2 headers of one gRPC method. They are encoded as "literals without indexing" (RFC 7541
+ * §6.2.2), which leave the header compression table unchanged. So every request can reuse the same bytes.
+ */
+export function encodeGrpcHeaders(path: string, authority: string): Uint8Array {
+  const POST = 0x83
+  const SCHEME_HTTP = 0x86
+  return Buffer.concat([
+    Buffer.from([POST, SCHEME_HTTP]),
+    Buffer.from([0x04]), // :path
+    literal(path),
+    Buffer.from([0x01]), // :authority
+    literal(authority),
+    Buffer.from([0x0f, 0x10]), // content-type, entry 31 of the static table
+    literal('application/grpc'),
+    Buffer.from([0x00]), // a header whose name is not in the static table
+    literal('te'),
+    literal('trailers'),
+  ])
+}
+
+function literal(text: string): Buffer {
+  if (text.length > 126) throw new Error(`header of ${text.length} bytes: ${text}`)
+  return Buffer.concat([Buffer.from([text.length]), Buffer.from(text, 'latin1')])
+}

@@ -1,0 +1,106 @@
+/**
+ * The text protocol of NATS, as far as a JetStream key-value bucket needs it: direct gets, and publishes with
+ * their acknowledgement.
+ */
+import type { SingleRequestOperation } from '../target.ts'
+import { type DriverConnection, type StoreProtocolDriver, StoreProtocolError } from './connection.ts'
+
+const CR = 13
+const LF = 10
+const SPACE = 32
+/**
+ * The headers of a reply begin with this. A status code follows only if the reply is not a stored message.
+ */
+const HEADER_VERSION = 'NATS/1.0'
+/**
+ * While a key-value bucket has no leader, its servers refuse requests immediately. The official clients wait
+ * this long before they retry. Without this pause, the load generator would only count refusals.
+ */
+const NO_RESPONDERS_PAUSE_MS = 250
+const PUB_ACK = '{"stream"'
+
+export class JetStreamDriver implements StoreProtocolDriver {
+  readonly #wire: DriverConnection
+  readonly #getPrefix: string
+  readonly #putPrefix: string
+  readonly #inbox: string
+
+  /** @param inbox - a unique subject for the replies. */
+  constructor(wire: DriverConnection, options: { readonly bucket: string; readonly inbox: string }) {
+    this.#wire = wire
+    this.#putPrefix = `$KV.${options.bucket}.`
+    this.#getPrefix = `$JS.API.DIRECT.GET.KV_${options.bucket}.${this.#putPrefix}`
+    this.#inbox = `${options.inbox}.`
+  }
+
+  begin(): void {
+    const options = { verbose: false, headers: true, no_responders: true, lang: 'catenary', version: '1' }
+    this.#wire.out.text(`CONNECT ${JSON.stringify(options)}\r\nSUB ${this.#inbox}* 1\r\nPING\r\n`)
+  }
+
+  request(call: number, operation: SingleRequestOperation): void {
+    const { out } = this.#wire
+    const token = keyToSubjectToken(operation.key)
+    if (!('value' in operation))
+      return out.text(`PUB ${this.#getPrefix}${token} ${this.#inbox}${call} 0\r\n\r\n`)
+    out.text(`PUB ${this.#putPrefix}${token} ${this.#inbox}${call} ${operation.value.length}\r\n`)
+    out.put(operation.value)
+    out.text('\r\n')
+  }
+
+  /** A reply can be lost although the connection is healthy, so each operation times out separately. */
+  cancel(): void {}
+
+  take(bytes: Buffer, at: number): number {
+    const lineEnd = bytes.indexOf(LF, at) - 1
+    if (lineEnd < 0) return -1
+    if (bytes[lineEnd] !== CR) throw new StoreProtocolError('a line of NATS must end in CR LF')
+    const next = lineEnd + 2
+    const line = bytes.toString('latin1', at, lineEnd)
+    if (line.startsWith('MSG ') || line.startsWith('HMSG ')) return this.#takeMessage(bytes, next, line)
+    if (line === 'PING') {
+      this.#wire.out.text('PONG\r\n')
+      this.#wire.flushSoon()
+    } else if (line === 'PONG') this.#wire.ready()
+    else if (line.startsWith('-ERR')) throw new StoreProtocolError(line)
+    return next
+  }
+
+  /** Parses `MSG subject sid [reply] bytes` or `HMSG subject sid [reply] header-bytes bytes`. */
+  #takeMessage(bytes: Buffer, from: number, line: string): number {
+    const [kind, subject = '', ...words] = line.split(' ')
+    const end = from + Number(words.at(-1))
+    if (bytes.length < end + 2) return -1
+    const call = Number(subject.slice(this.#inbox.length))
+    if (kind === 'HMSG') this.#onHeaders(call, bytes, from)
+    else {
+      const isAcknowledged = bytes.toString('latin1', from, from + PUB_ACK.length) === PUB_ACK
+      this.#wire.answer(call, isAcknowledged ? null : bytes.toString('utf8', from, end))
+    }
+    return end + 2
+  }
+
+  #onHeaders(call: number, bytes: Buffer, from: number): void {
+    const statusAt = from + HEADER_VERSION.length
+    const hasStatus = bytes[statusAt] === SPACE
+    const status = hasStatus ? bytes.toString('latin1', statusAt + 1, bytes.indexOf(CR, statusAt)) : ''
+    if (!hasStatus || status.startsWith('404')) this.#wire.answer(call, null)
+    else if (!status.startsWith('503')) this.#wire.answer(call, `jetstream answers ${status}`)
+    else
+      setTimeout(
+        () => this.#wire.answer(call, 'jetstream has nobody to answer (503)'),
+        NO_RESPONDERS_PAUSE_MS,
+      )
+  }
+}
+
+const PLAIN = /^[\w/-]+$/
+
+/**
+ * Encodes a key as one token of a NATS subject. Forbidden characters and `=` are escaped as `=` and two
+ * hexadecimal digits.
+ */
+export function keyToSubjectToken(key: string): string {
+  if (PLAIN.test(key)) return key
+  return key.replace(/[^\w/-]/g, (char) => `=${char.charCodeAt(0).toString(16).padStart(2, '0')}`)
+}

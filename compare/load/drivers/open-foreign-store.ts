@@ -1,0 +1,130 @@
+/** Connects the load generator to a third-party store, and chooses the connection for each operation. */
+import { randomBytes } from 'node:crypto'
+import { setTimeout as pause } from 'node:timers/promises'
+import type { CompletionCallback, ForeignStoreSpec, LoadTarget } from '../target.ts'
+import { type DriverConnection, ForeignStoreConnection, type StoreProtocolDriver } from './connection.ts'
+import { EtcdDriver } from './etcd-driver.ts'
+import { JetStreamDriver } from './jetstream-driver.ts'
+import { RedisDriver } from './redis-driver.ts'
+import { ZooKeeperDriver } from './zookeeper-driver.ts'
+
+/**
+ * While no server of the store is up, each operation fails after this delay. If it failed immediately, the
+ * load generator would run in a busy loop, because it sends a new operation whenever one ends.
+ */
+const REFUSAL_MS = 10
+const POLL_MS = 5
+/** Number of connections for writes with Redis's WAITAOF, which blocks its connection. */
+const WRITERS_WITH_WAIT = 64
+
+/** Returns the connection for the next operation, or undefined if none is available. */
+type Chooser = () => ForeignStoreConnection | undefined
+
+interface Connections {
+  readonly all: readonly ForeignStoreConnection[]
+  readonly reader: Chooser
+  readonly writer: Chooser
+}
+
+/** @throws if a connection fails before it first becomes ready. All connections are then closed. */
+export async function openForeignStoreTarget(
+  spec: ForeignStoreSpec,
+  options: { readonly retries: boolean },
+): Promise<LoadTarget> {
+  const via = spec.kind === 'redis' ? spec.via : undefined
+  const { all, reader, writer } = connectionsTo(
+    spec,
+    (endpoint, driverOf) => new ForeignStoreConnection(endpoint, { ...options, via }, driverOf),
+  )
+  const close = async () => {
+    for (const connection of all) connection.close()
+  }
+  while (!all.every(({ isOpen }) => isOpen)) {
+    const failed = all.find(({ lastError }) => lastError !== null)
+    if (failed !== undefined) {
+      await close()
+      throw new Error(`${failed.endpoint} cannot be reached: ${failed.lastError}`)
+    }
+    await pause(POLL_MS)
+  }
+  return {
+    submit(operation, done) {
+      if (operation.type === 'scan' && spec.kind !== 'etcd')
+        return refuse(done, `scan: ${spec.kind} has no range reads`)
+      const connection = 'value' in operation ? writer() : reader()
+      if (connection !== undefined) return connection.submit(operation, done)
+      const reasons = all.map(({ endpoint, lastError }) => `${endpoint}: ${lastError}`)
+      refuse(done, `no member is connected (${reasons.join('; ')})`)
+    },
+    close,
+  }
+}
+
+const refuse = (done: CompletionCallback, error: string) => void setTimeout(done, REFUSAL_MS, error)
+
+function connectionsTo(
+  spec: ForeignStoreSpec,
+  dial: (
+    endpoint: string,
+    driverOf: (wire: DriverConnection) => StoreProtocolDriver,
+  ) => ForeignStoreConnection,
+): Connections {
+  switch (spec.kind) {
+    // Open one connection to each etcd server. etcd's own benchmark spreads its clients in the same way.
+    case 'etcd': {
+      const serializable = spec.reads === 'serializable'
+      const all = spec.endpoints.map((authority) =>
+        dial(authority, (wire) => new EtcdDriver(wire, { authority, serializable })),
+      )
+      return { all, reader: roundRobin(all), writer: roundRobin(all) }
+    }
+    case 'jetstream': {
+      const { bucket } = spec
+      const all = spec.endpoints.map((endpoint) => {
+        const inbox = `_B.${randomBytes(6).toString('hex')}`
+        return dial(endpoint, (wire) => new JetStreamDriver(wire, { bucket, inbox }))
+      })
+      return { all, reader: roundRobin(all), writer: roundRobin(all) }
+    }
+    // ZooKeeper answers the requests of a session in order, so a read would wait for the commit of earlier
+    // writes in its session. Real applications have many sessions, so reads get their own sessions here.
+    case 'zookeeper': {
+      const driverOf = (wire: DriverConnection) => new ZooKeeperDriver(wire, spec.reads === 'sync')
+      const [readers, writers] = [1, 2].map(() => spec.endpoints.map((one) => dial(one, driverOf)))
+      const all = [...(readers ?? []), ...(writers ?? [])]
+      return { all, reader: roundRobin(readers ?? []), writer: roundRobin(writers ?? []) }
+    }
+    // Without WAITAOF, all writes are pipelined on one connection. WAITAOF blocks its connection until the
+    // replicas have synced, so then the writes of each event-loop iteration take an idle connection.
+    case 'redis': {
+      const { endpoint, replicas = [], wait } = spec
+      const first = dial(endpoint, (wire) => new RedisDriver(wire, 0))
+      const others = replicas.map((one) => dial(one, (wire) => new RedisDriver(wire, 0, 'READONLY')))
+      const readers = [first, ...others]
+      if (wait === 0) return { all: readers, reader: roundRobin(readers), writer: roundRobin([first]) }
+      const driverOf = (wire: DriverConnection) => new RedisDriver(wire, wait)
+      const writers = Array.from({ length: WRITERS_WITH_WAIT }, () => dial(endpoint, driverOf))
+      const next = roundRobin(writers)
+      let last: ForeignStoreConnection | undefined
+      const writer = () => {
+        if (!(last?.isOpen && last.isCollecting))
+          last = writers.find(({ isOpen, pending }) => isOpen && pending === 0) ?? next()
+        return last
+      }
+      return { all: [...readers, ...writers], reader: roundRobin(readers), writer }
+    }
+  }
+}
+
+/** Chooses round-robin among the connections that are up. */
+function roundRobin(connections: readonly ForeignStoreConnection[]): Chooser {
+  let next = 0
+  return () => {
+    for (let tried = 0; tried < connections.length; tried++) {
+      const connection = connections[next]
+      next = (next + 1) % connections.length
+      if (connection?.isOpen) return connection
+    }
+    return undefined
+  }
+}

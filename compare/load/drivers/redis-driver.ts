@@ -1,0 +1,123 @@
+/**
+ * A minimal Redis (RESP2) client. Commands are buffered for one event-loop iteration; replies come in order.
+ */
+import type { SingleRequestOperation } from '../target.ts'
+import { type DriverConnection, type StoreProtocolDriver, StoreProtocolError } from './connection.ts'
+
+const CR = 13
+const LF = 10
+/** Timeout of WAIT and WAITAOF. After it, Redis reports how many replicas have confirmed so far. */
+const WAIT_TIMEOUT_MS = 5000
+
+export class RedisDriver implements StoreProtocolDriver {
+  readonly #wire: DriverConnection
+  readonly #greeting: string
+  readonly #replicas: number
+  /** How many writes each WAITAOF that is under way confirms, the oldest first. */
+  readonly #batches: number[] = []
+  /** The writes that no WAITAOF follows yet. */
+  #unconfirmed = 0
+  #isGreeted = false
+
+  /**
+   * @param replicas - how many replicas must have synced each write (WAITAOF). If above 0, the connection
+   * takes only writes.
+   * @param greeting - the first command. A replica of a cluster answers reads only after READONLY.
+   */
+  constructor(wire: DriverConnection, replicas: number, greeting: 'PING' | 'READONLY' = 'PING') {
+    this.#wire = wire
+    this.#greeting = greeting
+    this.#replicas = replicas
+  }
+
+  begin(): void {
+    this.#wire.out.text(command(this.#greeting))
+  }
+
+  request(_: number, operation: SingleRequestOperation): void {
+    const { out } = this.#wire
+    const { key } = operation
+    if (!('value' in operation)) return out.text(`*2\r\n$3\r\nGET\r\n$${key.length}\r\n${key}\r\n`)
+    out.text(`*3\r\n$3\r\nSET\r\n$${key.length}\r\n${key}\r\n$${operation.value.length}\r\n`)
+    out.put(operation.value)
+    out.text('\r\n')
+    if (this.#replicas > 0) this.#unconfirmed++
+  }
+
+  /**
+   * One WAITAOF confirms all earlier writes of its connection. Directly behind them it takes up to a second,
+   * until the replicas' next report (findings/redis-waitaof-second.sh). So WAIT comes first: when it has
+   * returned, the replicas have synced, and WAITAOF asks them again.
+   */
+  onFlush(): void {
+    if (this.#unconfirmed === 0) return
+    const limits = [String(this.#replicas), String(WAIT_TIMEOUT_MS)]
+    this.#wire.out.text(command('WAIT', ...limits) + command('WAITAOF', '1', ...limits))
+    this.#batches.push(this.#unconfirmed)
+    this.#unconfirmed = 0
+  }
+
+  take(bytes: Buffer, at: number): number {
+    const lineEnd = bytes.indexOf(LF, at) - 1
+    if (lineEnd < 0) return -1
+    if (bytes[lineEnd] !== CR) throw new StoreProtocolError('a line of RESP must end in CR LF')
+    const line = bytes.toString('latin1', at + 1, lineEnd)
+    const next = lineEnd + 2
+    switch (String.fromCharCode(bytes[at] ?? 0)) {
+      case '+':
+        this.#onSimple()
+        return next
+      case '-':
+        // Reconnect if the greeting failed, or if this connection sends WAITAOF after its SETs. In that case,
+        // later replies could no longer be matched to their commands.
+        if (!this.#isGreeted || this.#replicas > 0) throw new StoreProtocolError(line)
+        this.#wire.answerOldest(line)
+        return next
+      case ':': // the reply to WAIT decides nothing
+        return next
+      case '*':
+        return this.#takeSynced(bytes, next)
+      case '$': {
+        const end = line === '-1' ? next : next + Number(line) + 2
+        if (end > bytes.length) return -1
+        this.#wire.answerOldest(null)
+        return end
+      }
+      default:
+        throw new StoreProtocolError(
+          `unexpected reply: ${bytes.toString('latin1', at, Math.min(lineEnd, at + 100))}`,
+        )
+    }
+  }
+
+  /**
+   * Parses the two numbers with which WAITAOF answers: whether the master has synced, and how many replicas.
+   */
+  #takeSynced(bytes: Buffer, at: number): number {
+    const firstEnd = bytes.indexOf(LF, at) + 1
+    const end = firstEnd === 0 ? 0 : bytes.indexOf(LF, firstEnd) + 1
+    if (end === 0) return -1
+    const master = Number(bytes.toString('latin1', at + 1, firstEnd))
+    const replicas = Number(bytes.toString('latin1', firstEnd + 1, end))
+    const isSynced = master === 1 && replicas >= this.#replicas
+    const error = isSynced
+      ? null
+      : `WAITAOF: ${master + replicas} of ${1 + this.#replicas} servers have synced`
+    for (let left = this.#batches.shift() ?? 0; left > 0; left--) this.#wire.answerOldest(error)
+    return end
+  }
+
+  /**
+   * Handles the reply to the greeting or to SET. If WAITAOF follows the SET, its reply decides the
+   * result.
+   */
+  #onSimple(): void {
+    if (!this.#isGreeted) {
+      this.#isGreeted = true
+      this.#wire.ready()
+    } else if (this.#replicas === 0) this.#wire.answerOldest(null)
+  }
+}
+
+const command = (...words: readonly string[]): string =>
+  `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`

@@ -1,0 +1,45 @@
+/** The description of a load. It is plain data, because it is sent to the load generator's process. */
+import type { LoadOperationType } from './target.ts'
+
+export type KeyDistributionSpec =
+  /** All records are equally likely. */
+  | { readonly type: 'uniform' }
+  /** YCSB's scrambled zipfian. */
+  | { readonly type: 'zipfian'; readonly constant: number }
+  /** YCSB's `latest`: a zipfian distribution in which the newest record is the most popular. */
+  | { readonly type: 'latest'; readonly constant: number }
+  /** All operations go to `keys` keys. With 1, there is a single hot key. */
+  | { readonly type: 'hot'; readonly keys: number }
+
+export interface WorkloadSpec {
+  readonly name: string
+  /** Shares of the operations; they add up to 1. */
+  readonly shares: Readonly<Partial<Record<LoadOperationType, number>>>
+  readonly keys: KeyDistributionSpec
+  readonly recordCount: number
+  readonly valueBytes: number
+  /** The longest scan. Lengths are uniform from 1 to this. */
+  readonly scanLengthMax: number
+}
+
+/**
+ * A closed loop keeps a fixed number of operations in flight. An open loop starts operations at a fixed rate
+ * without waiting for replies, and measures latency from the time at which each was due.
+ */
+export type OpenOrClosedLoop =
+  | { readonly type: 'closed'; readonly outstanding: number }
+  | { readonly type: 'open'; readonly perSecond: number; readonly outstandingMax: number }
+
+/** The load of one slice. */
+export interface LoadSpec {
+  readonly workload: WorkloadSpec
+  readonly loop: OpenOrClosedLoop
+  /** How long the load runs at least before anything is counted. */
+  readonly leadInMs: number
+  /** The time between the first requests of a closed loop. Default: they all start together. */
+  readonly startGapMs?: number
+  readonly measureMs: number
+  readonly seed: number
+  /** Whether the figures include a timeline. The measurement then begins exactly after `leadInMs`. */
+  readonly hasTimeline: boolean
+}

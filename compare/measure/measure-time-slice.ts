@@ -1,0 +1,122 @@
+import { cpus } from 'node:os'
+import type { Contender } from '../description/contenders.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
+import type { LoadGenerator } from '../load/load-generator.ts'
+import type { LoadSpec } from '../load/load-spec.ts'
+import { readThreadCpuUs } from '../process-cpu.ts'
+import type { TimeSliceResult } from '../results.ts'
+import type { Deployment } from './deployment.ts'
+
+export interface RunningContender {
+  readonly contender: Contender
+  readonly deployment: Deployment
+  readonly generator: LoadGenerator
+}
+
+type Measured = Omit<TimeSliceResult, 'contender' | 'isControl' | 'point' | 'start' | 'round'> & {
+  readonly firstError: string | null
+}
+
+/**
+ * Measures one slice. If the members or the leader have changed without a fault, the links were those of
+ * other positions. The slice is then taken once more, and its events say so.
+ *
+ * @throws if the system cannot be reached, refuses every request, or has lost a member for good.
+ */
+export async function measureTimeSlice(
+  side: RunningContender,
+  point: MeasurementPoint,
+  load: LoadSpec,
+): Promise<Measured> {
+  const { deployment } = side
+  const hasFaults = point.faults.length > 0
+  if (point.faults.some(({ type }) => type === 'slow')) await deployment.system.demoteSlowMembers?.()
+  const first = hasFaults ? null : await runOnce(side, point, load)
+  const before = await deployment.change()
+  if (first !== null && before === null) return { ...first, events: [] }
+  if (before !== null) await deployment.findPositions()
+  const measured = await runOnce(side, point, load)
+  const after = await deployment.change()
+  if (after !== null && !hasFaults) await deployment.findPositions()
+  const events = [
+    ...(before === null ? [] : [{ atMs: 0, what: `Before this slice, ${before}.` }]),
+    ...(after === null ? [] : [{ atMs: load.measureMs, what: `At the end, ${after}.` }]),
+  ]
+  return { ...measured, events }
+}
+
+async function runOnce(
+  { contender, deployment, generator }: RunningContender,
+  point: MeasurementPoint,
+  load: LoadSpec,
+): Promise<Omit<Measured, 'events'>> {
+  const relay = deployment.system.links?.pid
+  const timers: NodeJS.Timeout[] = []
+  const samples: Sample[] = []
+  let failure: unknown = null
+  const cpuBefore = deployment.cpuUs()
+  const result = await generator
+    .run(deployment.clients(contender, point), load, {
+      onBegin() {
+        for (const fault of point.faults)
+          timers.push(
+            setTimeout(() => {
+              try {
+                deployment.inflict(fault)
+              } catch (error) {
+                failure = error
+              }
+            }, fault.atMs),
+          )
+        samples.push(sample(relay))
+      },
+      onEnd: () => samples.push(sample(relay)),
+    })
+    .finally(() => {
+      for (const timer of timers) clearTimeout(timer)
+    })
+  if (failure !== null) throw failure
+  const { figures, succeeded, firstError, cpuShare } = result
+  if (point.faults.length === 0) {
+    if (succeeded === 0 && firstError !== null) throw new Error(`every request failed: ${firstError}`)
+    await deployment.settle()
+  }
+  // The CPU time covers all requests from the lead-in to the last answer, and the work that they left behind.
+  const cpuUs = deployment.cpuUs()?.map((us, i) => rounded((us - (cpuBefore?.[i] ?? 0)) / succeeded))
+  return {
+    ...figures,
+    firstError,
+    cpuUs: cpuUs === undefined || cpuBefore === null || succeeded === 0 ? null : cpuUs,
+    clientCpuShare: rounded(cpuShare),
+    ...sharesOf(samples),
+  }
+}
+
+interface Sample {
+  readonly atMs: number
+  readonly idleMs: number
+  readonly totalMs: number
+  readonly relayUs: number | null
+}
+
+function sample(relay: number | undefined): Sample {
+  const times = cpus().map((cpu) => cpu.times)
+  return {
+    atMs: performance.now(),
+    idleMs: times.reduce((sum, { idle }) => sum + idle, 0),
+    totalMs: times.flatMap(Object.values).reduce((sum: number, ms: number) => sum + ms, 0),
+    relayUs: relay === undefined ? null : readThreadCpuUs(relay),
+  }
+}
+
+function sharesOf([from, to]: readonly Sample[]): Pick<TimeSliceResult, 'machineCpuShare' | 'relayCpuShare'> {
+  if (from === undefined || to === undefined || to.totalMs <= from.totalMs) return { machineCpuShare: null }
+  const machineCpuShare = rounded(1 - (to.idleMs - from.idleMs) / (to.totalMs - from.totalMs))
+  if (from.relayUs === null || to.relayUs === null) return { machineCpuShare }
+  return {
+    machineCpuShare,
+    relayCpuShare: rounded((to.relayUs - from.relayUs) / 1000 / (to.atMs - from.atMs)),
+  }
+}
+
+const rounded = (value: number) => Math.round(value * 100) / 100

@@ -1,0 +1,24 @@
+import { setTimeout as pause } from 'node:timers/promises'
+
+const PAUSE_MS = 50
+
+/**
+ * Retries until there is a result. An exception or null means "not yet".
+ *
+ * @param what - the error message for a timeout, such as `port 2181 does not serve`.
+ */
+export async function retryUntilResult<Answer>(
+  what: string,
+  timeoutMs: number,
+  attempt: () => Promise<Answer | null>,
+): Promise<Answer> {
+  let cause: unknown
+  for (const endMs = performance.now() + timeoutMs; performance.now() < endMs; await pause(PAUSE_MS))
+    try {
+      const answer = await attempt()
+      if (answer !== null) return answer
+    } catch (error) {
+      cause = error
+    }
+  throw new Error(`${what} after ${timeoutMs} ms`, { cause })
+}

@@ -1,0 +1,183 @@
+/**
+ * Manages one third-party server process: starts it, waits until it is ready, reports failures, and stops it.
+ */
+
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync, openSync } from 'node:fs'
+import { mkdir } from 'node:fs/promises'
+import { connect } from 'node:net'
+import { delimiter, join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { readFileOrEmpty } from '../process-cpu.ts'
+
+/** Debian installs servers in sbin folders, which are not in every user's PATH. */
+export const searchPathWithSbin = (): string =>
+  [process.env['PATH'], '/usr/sbin', '/usr/local/sbin'].join(delimiter)
+export const INSTALL_ADVICE = 'scripts/install-test-servers.sh --peers installs it'
+
+const TERM_MS = 400
+const POLL_MS = 25
+const LAST_WORDS_BYTES = 1500
+const PORT_TAKEN = /address already in use|BindException|Could not create server TCP listening socket/i
+
+export interface ForeignServerCommand {
+  readonly name: string
+  /** A name in PATH, or a path. */
+  readonly program: string
+  readonly args: readonly string[]
+  /** The member's folder, for its data and its log (`<name>.log`). It is created if it is missing. */
+  readonly directory: string
+  readonly env?: Readonly<Record<string, string>>
+  /** The ports that the server needs. If one is in use, the error message lists them. */
+  readonly ports: readonly number[]
+  /** Checks whether the server is ready. An exception means "not yet". Default: ready at once. */
+  readonly isReady?: () => Promise<boolean>
+}
+
+/** The child processes to kill when this process exits. */
+const living = new Set<ChildProcess>()
+process.once('exit', () => {
+  for (const child of living) child.kill('SIGKILL')
+})
+
+export class ForeignServerProcess {
+  readonly command: ForeignServerCommand
+  readonly #logFile: string
+  #child: ChildProcess | null = null
+  #spawnError: NodeJS.ErrnoException | null = null
+  #exit: Promise<void> = Promise.resolve()
+
+  constructor(command: ForeignServerCommand) {
+    this.command = command
+    this.#logFile = join(command.directory, `${command.name}.log`)
+  }
+
+  get name(): string {
+    return this.command.name
+  }
+
+  /** @throws if the process is not running. */
+  get pid(): number {
+    const pid = this.#child?.pid
+    if (pid === undefined || !this.running) throw new Error(`${this.name} is not running`)
+    return pid
+  }
+
+  get running(): boolean {
+    const child = this.#child
+    return child?.pid !== undefined && child.exitCode === null && child.signalCode === null
+  }
+
+  /** Starts the program, and does not wait until it is ready (`ready` does). */
+  async launch(): Promise<void> {
+    const { program, args, directory, env } = this.command
+    await mkdir(directory, { recursive: true })
+    // Log to a file. A pipe would fill up, because nothing reads it.
+    const descriptor = openSync(this.#logFile, 'a')
+    const child = spawn(program, args, {
+      cwd: directory,
+      env: { ...process.env, PATH: searchPathWithSbin(), ...env },
+      stdio: ['ignore', descriptor, descriptor],
+    })
+    closeSync(descriptor)
+    this.#child = child
+    this.#spawnError = null
+    living.add(child)
+    this.#exit = new Promise((resolve) => {
+      child.once('exit', () => resolve())
+      child.once('error', () => resolve())
+    })
+    this.#exit.then(() => living.delete(child))
+    // A missing program is reported only now, as an asynchronous error.
+    await once(child, 'spawn').catch((error: NodeJS.ErrnoException) => {
+      this.#spawnError = error
+    })
+  }
+
+  /**
+   * Waits until the server is ready.
+   *
+   * @throws if the process exits first or the wait times out. The error includes the end of its log.
+   */
+  async ready(timeoutMs: number, signal?: AbortSignal): Promise<void> {
+    const endMs = performance.now() + timeoutMs
+    let reason = ''
+    for (;;) {
+      signal?.throwIfAborted()
+      this.assertRunning()
+      try {
+        if ((await this.command.isReady?.()) !== false) return
+      } catch (error) {
+        reason = error instanceof Error ? `: ${error.message}` : ''
+      }
+      if (performance.now() > endMs)
+        throw new Error(`${this.name} is not ready after ${timeoutMs} ms${reason}${this.lastWords()}`)
+      await pause(POLL_MS)
+    }
+  }
+
+  /** @throws if the process has exited. The error gives the most likely reason. */
+  assertRunning(): void {
+    const { program, ports } = this.command
+    if (this.#spawnError?.code === 'ENOENT')
+      throw new Error(`${this.name}: ${program} is not installed: ${INSTALL_ADVICE}`)
+    if (this.#spawnError !== null) throw new Error(`${this.name}: ${this.#spawnError.message}`)
+    if (this.running) return
+    const said = this.lastWords()
+    const how = this.#child?.signalCode ?? `code ${this.#child?.exitCode}`
+    const taken = `: one of its ports is in use by another process (${ports.join(', ')})`
+    throw new Error(`${this.name}${PORT_TAKEN.test(said) ? taken : ` ended with ${how}`}${said}`)
+  }
+
+  /** Returns the last lines of the server's log, or an empty string if it logged nothing. */
+  lastWords(): string {
+    const said = readFileOrEmpty(this.#logFile).slice(-LAST_WORDS_BYTES).trim()
+    return said === '' ? '' : `\n${said}`
+  }
+
+  /** Sends SIGKILL, and waits until the process has exited. */
+  async kill(): Promise<void> {
+    if (this.running) this.#child?.kill('SIGKILL')
+    await this.#exit
+  }
+
+  /** Sends SIGTERM and, soon after, SIGKILL: the server's data is not needed any more. Never throws. */
+  async end(): Promise<void> {
+    if (this.running) {
+      this.#child?.kill('SIGTERM')
+      await Promise.race([this.#exit, pause(TERM_MS, null, { ref: false })])
+    }
+    await this.kill()
+  }
+}
+
+/** Sends a text on a new connection. Collects the reply until the server closes or `enough` returns true. */
+export function sendTcpRequest(
+  port: number,
+  request: string,
+  enough: (answer: string) => boolean,
+  timeoutMs = 2000,
+): Promise<string> {
+  return new Promise((resolve, reject) => {
+    let answer = ''
+    const socket = connect({ host: '127.0.0.1', port })
+    socket.setTimeout(timeoutMs, () => socket.destroy(new Error(`no answer from port ${port}`)))
+    socket.once('connect', () => socket.write(request))
+    socket.on('data', (chunk: Buffer) => {
+      answer += chunk.toString('latin1')
+      if (enough(answer)) socket.end()
+    })
+    socket.once('error', reject)
+    socket.once('close', () => resolve(answer))
+  })
+}
+
+/** Fetches a URL and parses the response as JSON. @throws if there is no response in time. */
+export async function fetchJson(url: string, body?: unknown): Promise<unknown> {
+  const response = await fetch(url, {
+    signal: AbortSignal.timeout(2000),
+    ...(body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }),
+  })
+  return response.json()
+}

@@ -1,0 +1,122 @@
+/**
+ * Several chain managers may run, and they elect one leader. This is one manager's part in that election. It
+ * lasts as long as the manager's session with the coordinators.
+ */
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { type CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { enqueueAndAwaitTurn, type HeldZnode, precedingZnode } from '../../client/recipes/held-znode.ts'
+import { PATHS } from '../../runtime/cluster-znodes.ts'
+
+interface CandidacyOptions {
+  readonly client: CoordinatorClient
+  readonly name: string
+  /** Called when `leads` may return a different result, or `claim` may have work. */
+  readonly onChange: () => void
+  readonly onBug: (error: unknown) => void
+}
+
+export class ManagerElection {
+  readonly #options: CandidacyOptions
+  /**
+   * Our state in the election of the leading manager: the znode that we hold as the leader, `'waiting'`, or
+   * the error that ended the election. Null if this manager is not a candidate.
+   */
+  #state: HeldZnode | CoordinatorError | 'waiting' | null = null
+  #hasFailed = false
+  /** The election znodes ahead of ours, first to last, as we last saw them while we waited. */
+  #ahead: readonly string[] = []
+  /** The Raft term for which `claim` has deposed the other candidates. */
+  #claimedIn: number | null = null
+
+  constructor(options: CandidacyOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Returns whether this manager is the leader. If it is not, it waits in the background to be elected.
+   *
+   * @throws {CoordinatorError} once for each failed election. The next call starts a new one.
+   */
+  leads(): boolean {
+    const state = this.#state
+    if (state === 'waiting') return false
+    if (isCoordinatorError(state)) {
+      this.#state = null
+      this.#hasFailed = true
+      throw state
+    }
+    if (state?.signal.aborted === false) return true
+    this.#state = 'waiting'
+    // After losing the leadership, first delete our old election znode. It may still exist, and then every
+    // later candidate would wait behind it.
+    const next = state === null ? this.#stand() : state.release().then(() => null)
+    const onEnd = (outcome: HeldZnode | CoordinatorError | null) => {
+      this.#state = outcome
+      this.#ahead = []
+      this.#options.onChange()
+    }
+    next.then(onEnd, (error) => (isCoordinatorError(error) ? onEnd(error) : this.#options.onBug(error)))
+    return false
+  }
+
+  /**
+   * Deletes the election znodes ahead of ours, so that this manager is elected. The manager in the process of
+   * the Raft leader does this. So a manager that dies is replaced as soon as Raft has a new leader, and not
+   * only when its session expires. A deposed manager that is alive may go on for a moment, which is safe.
+   *
+   * It happens once in each Raft term, so that two coordinators that both believe that they lead do not
+   * depose each other's managers again and again.
+   *
+   * @throws {CoordinatorError} if the connection broke. The next call tries again.
+   */
+  async claim(raftTerm: number): Promise<void> {
+    if (this.#claimedIn === raftTerm || this.#ahead.length === 0) return
+    const depose = async (name: string) => {
+      try {
+        await this.#options.client.delete(`${PATHS.manager}/${name}`)
+        return true
+      } catch (error) {
+        if (isCoordinatorError(error, 'NO_NODE')) return false
+        throw error
+      }
+    }
+    // Delete the first one last, so that no candidate in between is elected.
+    const deposed = await Promise.all([...this.#ahead].reverse().map(depose))
+    if (deposed.includes(true)) this.#claimedIn = raftTerm
+  }
+
+  /**
+   * Becomes a candidate, and resolves when this manager is elected. This is the recipe `becomeLeader`, except
+   * that it notes who is ahead. The manager stays leader while it is disconnected. That is safe, because it
+   * acts only by writing znodes, and those writes fail once its session has expired.
+   */
+  async #stand(): Promise<HeldZnode> {
+    const { client, name, onChange } = this.#options
+    if (this.#hasFailed) await leaveLine(client)
+    const held = await enqueueAndAwaitTurn(client, {
+      parent: PATHS.manager,
+      label: 'candidate',
+      data: name,
+      keepWhileCutOff: true,
+      blockedBy: (own, line) => {
+        this.#ahead = line.slice(0, line.indexOf(own))
+        if (this.#ahead.length > 0) onChange()
+        return precedingZnode(own, line)
+      },
+    })
+    held.signal.addEventListener('abort', onChange)
+    return held
+  }
+}
+
+/**
+ * Deletes election znodes that this session left behind. A failed `becomeLeader` leaves its znode behind if
+ * an ACL denies the deletion.
+ */
+async function leaveLine(client: CoordinatorClient): Promise<void> {
+  if ((await client.exists(PATHS.manager)) === null) return
+  for (const name of await client.getChildren(PATHS.manager)) {
+    const path = `${PATHS.manager}/${name}`
+    if ((await client.exists(path))?.ephemeralOwner === client.session.sessionId) await client.delete(path)
+  }
+}

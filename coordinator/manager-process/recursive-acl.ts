@@ -1,0 +1,54 @@
+/**
+ * Restricts the ACLs (access control lists) of the cluster's znodes. This is needed when an operator gives a
+ * running cluster its first shared secret. Until then, every client could write those znodes.
+ */
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { Acl } from '../../protocol/zookeeper/records.ts'
+
+interface ClosedTree {
+  /** Number of znodes whose ACL we replaced, because the old ACL gave access to other clients. */
+  readonly closed: number
+  /** Znodes whose ACL we could not replace, because our session lacks the permission. */
+  readonly refused: readonly string[]
+}
+
+/**
+ * Sets this ACL on a znode and on every znode below it. It works from the top down: other clients cannot
+ * create children under a restricted znode, so no znode is missed. A znode that already has the ACL is only
+ * read.
+ *
+ * @throws {CoordinatorError} if the connection broke. Changes made so far are kept.
+ */
+export async function setAclRecursively(
+  client: CoordinatorClient,
+  top: string,
+  acl: readonly Acl[],
+): Promise<ClosedTree> {
+  const refused: string[] = []
+  let closed = 0
+  const close = async (path: string): Promise<void> => {
+    try {
+      const found = await client.getAcl(path)
+      if (!isSame(found.acl, acl)) {
+        await client.setAcl(path, acl, found.stat.aversion)
+        closed++
+      }
+      const names = await client.getChildren(path)
+      // Handle the children in parallel, because a newly elected manager has other work waiting.
+      await Promise.all(names.map((name) => close(`${path}/${name}`)))
+    } catch (error) {
+      if (isCoordinatorError(error, 'NO_AUTH')) refused.push(path)
+      else if (!isCoordinatorError(error, 'NO_NODE')) throw error // NO_NODE: deleted meanwhile
+    }
+  }
+  await close(top)
+  return { closed, refused }
+}
+
+const isSame = (one: readonly Acl[], other: readonly Acl[]): boolean =>
+  one.length === other.length &&
+  one.every(({ perms, id }, i) => {
+    const its = other[i]
+    return its?.perms === perms && its.id.scheme === id.scheme && its.id.id === id.id
+  })

@@ -1,0 +1,98 @@
+/** The input and output types of the rules that decide a chain's next configuration (see chain-rules.ts). */
+import type { ChainConfig, Member, ServerIncarnation } from '../../protocol/chain-config.ts'
+import { type ReplicaReport, wantedMemberCount } from '../../protocol/cluster.ts'
+import { hasHungDisk } from './health-reports.ts'
+import type { ServerLoads, SpareSearch } from './placement.ts'
+import {
+  type ConfigChangeKind,
+  currentReport,
+  isDraining,
+  isMemberAlive,
+  type ManagerView,
+  type PlannerState,
+} from './view.ts'
+
+/** Everything that the manager needs to know to decide the next configuration of one chain. */
+export interface ChainContext {
+  readonly view: ManagerView
+  readonly state: PlannerState
+  readonly load: ServerLoads
+  readonly config: ChainConfig
+  readonly reports: readonly ReplicaReport[]
+  readonly liveServing: readonly Member[]
+  /** Whether the manager was elected so recently that some servers may not have registered yet. */
+  readonly inGrace: boolean
+  /** Records why the chain is waiting, for operators. */
+  readonly wait: (reason: string) => void
+  /** Ends the operator's order to move this chain's head, and records why. */
+  readonly endMove: (reason: string) => void
+}
+
+export interface ConfigChange {
+  /** The new members. Absent if the members do not change. */
+  readonly members?: readonly Member[]
+  readonly joining?: ServerIncarnation | null
+  readonly protocolVersion?: number
+  readonly step: ConfigChangeKind
+  readonly reason: string
+}
+
+export const reportedState = ({ config, reports }: ChainContext, who: ServerIncarnation) =>
+  currentReport(reports, config, who)?.state
+const isStaying = (chain: ChainContext, member: Member) =>
+  isMemberAlive(chain.view, member) &&
+  !member.leaving &&
+  !isDraining(chain.view, member.server) &&
+  !awaitsReplacement(chain, member)
+/** Whether a member is slow. In a chain that is to have one member, no replacement is needed. */
+const awaitsReplacement = (chain: ChainContext, { server }: Member) =>
+  targetMemberCount(chain) > 1 && chain.state.drags.get(chain.config.chain)?.get(server)?.isProven === true
+export const membersWithout = (config: ChainConfig, gone: readonly Member[]) =>
+  config.members.filter((member) => !gone.includes(member))
+export const withMemberChanged = (config: ChainConfig, old: Member, changes: Partial<Member>) =>
+  config.members.map((member) => (member === old ? { ...member, ...changes } : member))
+/** Returns the other members that would keep serving if `member` left. */
+export const otherServingMembers = (chain: ChainContext, member: Member) =>
+  chain.liveServing.filter((other) => other !== member && !other.leaving)
+
+/** Returns the live serving members that were not asked to leave. */
+export const servingNotLeaving = ({ liveServing }: ChainContext): Member[] =>
+  liveServing.filter(({ leaving }) => !leaving)
+/** Whether the disks of all members that serve on hang, so that no drop would let the chain commit again. */
+export function areAllServingDisksHung(chain: ChainContext): boolean {
+  const members = servingNotLeaving(chain)
+  return members.length > 0 && members.every((member) => hasHungDisk(chain.view, member))
+}
+
+export const askToLeave = ({ config }: ChainContext, member: Member, why: string): ConfigChange => ({
+  step: 'leave',
+  members: withMemberChanged(config, member, { leaving: true }),
+  reason: `${member.server} ${why}: asked to leave ${config.chain}`,
+})
+/** Asks a working member to leave the chain. It gets time to finish its writes. */
+export function askToLeaveGracefully(chain: ChainContext, member: Member, why: string): ConfigChange {
+  chain.state.releases.set(chain.config.chain, member.server)
+  return askToLeave(chain, member, why)
+}
+export const beginJoin = ({ server, incarnation }: ServerIncarnation, reason: string): ConfigChange => ({
+  step: 'join',
+  joining: { server, incarnation },
+  reason,
+})
+export const hasLeavingMember = ({ config }: ChainContext) => config.members.some(({ leaving }) => leaving)
+
+export const toSpareSearch = (chain: ChainContext): SpareSearch => ({
+  ...chain,
+  staying: stayingMembers(chain),
+})
+
+/**
+ * Returns the members that will remain in the chain: they are alive, are neither leaving nor slow, and no
+ * operator is draining their server.
+ */
+export const stayingMembers = (chain: ChainContext): Member[] =>
+  chain.config.members.filter((member) => isStaying(chain, member))
+
+/** Number of members that the chain should have. */
+export const targetMemberCount = ({ view, config }: ChainContext): number =>
+  wantedMemberCount(view.options, config.chain)

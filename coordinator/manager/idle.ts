@@ -1,0 +1,25 @@
+import {
+  isInElectionGracePeriod,
+  type ManagerView,
+  mayTreeBeStale,
+  type Plan,
+  type PlannerState,
+} from './view.ts'
+
+/**
+ * Whether the manager can sleep until a znode changes: the plan has no work, and no timer is running. Call it
+ * after `plan`, with the arguments and the result of that call.
+ */
+export function canManagerSleep(
+  view: ManagerView,
+  { hearings, drags, backoffs, rotationBackoffs, limits }: PlannerState,
+  { proposals, fences, waiting, demoted, refusedResets, doneOrders, endedMoves, isBalanced, move }: Plan,
+): boolean {
+  const isBusy = [proposals, waiting, demoted, refusedResets, doneOrders, endedMoves].some(
+    ({ length }) => length > 0,
+  )
+  if (isBusy || isBalanced || move !== null) return false
+  if (fences.length > 0 || [...view.fences.values()].some(({ isRaised }) => isRaised)) return false
+  if (isInElectionGracePeriod(view, { limits }) || mayTreeBeStale(view, { limits })) return false
+  return hearings.size + drags.size + backoffs.size + rotationBackoffs.size === 0
+}

@@ -1,0 +1,114 @@
+/**
+ * Watches the progress of a slot move, and decides when it has stalled (docs/architecture/shards.md). A move
+ * that stays stalled until its deadline is taken back, and begins again after a pause.
+ *
+ * The deadline and the pause double with each attempt. So a move that is only slow ends at last, and a move
+ * that cannot end disturbs its chains less and less often.
+ */
+import { headOf, type SlotMove } from '../../protocol/chain-config.ts'
+import { formatSlotRanges, rangesContainAll } from '../../protocol/slots.ts'
+import {
+  currentReport,
+  type ManagerView,
+  type MoveProgress,
+  type MoveStatusNote,
+  type PlannerState,
+} from './view.ts'
+
+/** The deadline and the pause stop doubling after this many attempts. */
+export const BACKOFF_DOUBLINGS_MAX = 4
+/**
+ * The time between two plans counts as at most this long. During a longer gap the manager was cut off from
+ * the coordinators, or did not run, so it could not have seen any progress.
+ */
+const GAP_MS_MAX = 1_000
+
+export const describeSlotMove = ({ number, from, to, slots }: SlotMove): string =>
+  `move ${number}: slots ${formatSlotRanges(slots)} go from ${from} to ${to}`
+
+/** Updates `state.moveWatch` and `state.moveBackoff` from the znodes. It is called once in each plan. */
+export function trackMoveProgress(view: ManagerView, state: PlannerState): void {
+  // Read the move from its source chain, because only that configuration shows the handover.
+  const [move] = [...view.chains].flatMap(([chain, { config }]) =>
+    config?.moving?.from === chain ? config.moving : [],
+  )
+  if (state.moveWatch !== null && state.moveWatch.move.number !== move?.number)
+    endWatch(view, state, state.moveWatch)
+  if (move === undefined) return
+  const { nowMs } = view
+  state.moveWatch ??= { move, steps: 0, copiedBytes: 0, idleMs: 0, seenAtMs: nowMs }
+  const watch = state.moveWatch
+  watch.idleMs += Math.min(nowMs - watch.seenAtMs, GAP_MS_MAX)
+  watch.seenAtMs = nowMs
+  if (move.handover !== watch.move.handover) watch.idleMs = 0
+  watch.move = move
+  const copied = copiedOf(view, move)
+  if (copied === null || copied.steps === watch.steps) return
+  watch.steps = copied.steps
+  watch.copiedBytes = copied.bytes
+  // Writes wait during the handover, so no progress extends its deadline.
+  if (!move.handover) watch.idleMs = 0
+}
+
+function copiedOf(view: ManagerView, { number, to }: SlotMove) {
+  const { config = null, reports = [] } = view.chains.get(to) ?? {}
+  const head = config && headOf(config)
+  const copied = config && head && currentReport(reports, config, head)?.copied
+  return copied?.move === number ? copied : null
+}
+
+/** Ends the watch of a move that is over. If the move was taken back as stalled, its pause begins. */
+function endWatch(view: ManagerView, state: PlannerState, { move }: MoveProgress): void {
+  const isTakenBack =
+    isMoveOverdue(state) && rangesContainAll(view.chains.get(move.from)?.config?.slots ?? [], move.slots)
+  const pauseMs = doubled(state, move, state.limits.moveBackoffMs)
+  const attempts = failedAttempts(state, move) + 1
+  state.moveBackoff = isTakenBack ? { move, attempts, pauseMs, untilMs: view.nowMs + pauseMs } : null
+  state.moveWatch = null
+}
+
+/** Returns how many moves in a row between the same two chains were taken back as stalled. */
+const failedAttempts = ({ moveBackoff }: PlannerState, { from, to }: SlotMove): number =>
+  moveBackoff?.move.from === from && moveBackoff.move.to === to ? moveBackoff.attempts : 0
+
+const doubled = (state: PlannerState, move: SlotMove, ms: number): number =>
+  ms * 2 ** Math.min(failedAttempts(state, move), BACKOFF_DOUBLINGS_MAX)
+
+const deadlineMsOf = (state: PlannerState, move: SlotMove): number =>
+  doubled(state, move, move.handover ? state.limits.handoverDeadlineMs : state.limits.copyDeadlineMs)
+
+/** Whether the present move has made no progress until its deadline, and must be taken back. */
+export const isMoveOverdue = (state: PlannerState): boolean =>
+  state.moveWatch !== null && state.moveWatch.idleMs >= deadlineMsOf(state, state.moveWatch.move)
+
+/**
+ * Describes the present move for operators, or returns null if there is none. The text contains no elapsed
+ * time, because each new text is a write at the coordinators.
+ */
+export function currentMoveNote(state: PlannerState): MoveStatusNote | null {
+  if (state.moveWatch === null) return null
+  const { move, steps, copiedBytes, idleMs } = state.moveWatch
+  const { from, to, handover } = move
+  const deadlineMs = deadlineMsOf(state, move)
+  // A repeated attempt counts as stalled until it shows progress, so that an alert does not end in between.
+  const isStalled =
+    idleMs >= Math.min(state.limits.moveStalledMs, deadlineMs / 2) ||
+    (failedAttempts(state, move) > 0 && steps === 0 && !handover)
+  const stage = `${to} has copied ${copiedBytes} bytes${handover ? `, and ${from} takes no writes in the slots` : ''}`
+  const reason = isStalled
+    ? `${describeSlotMove(move)}, and it has stalled: ${stage}. Can the two heads reach each other? The manager takes the move back after ${deadlineMs / 1000} s without progress`
+    : `${describeSlotMove(move)}: ${stage}`
+  return { chain: to, reason, copiedBytes, isStalled }
+}
+
+/** Returns why this move may not begin yet, or null if it may. */
+export function moveBackoffNote(
+  view: ManagerView,
+  state: PlannerState,
+  move: SlotMove,
+): MoveStatusNote | null {
+  const { moveBackoff: backoff } = state
+  if (backoff === null || failedAttempts(state, move) === 0 || view.nowMs >= backoff.untilMs) return null
+  const reason = `${describeSlotMove(backoff.move)}, but it had stalled, and was taken back: ${move.from} serves the slots. The manager tries again after a pause of ${backoff.pauseMs / 1000} s, unless you run \`catenary slots cancel\``
+  return { chain: move.to, reason, copiedBytes: 0, isStalled: true }
+}

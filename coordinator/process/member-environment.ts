@@ -1,0 +1,63 @@
+/**
+ * The interfaces through which a coordinator uses clocks, disk and network. A real process or the simulator
+ * provides them.
+ */
+
+import type { Timers } from '../../protocol/timers.ts'
+import type { Logger } from '../../runtime/logger.ts'
+import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
+import type { SnapshotMeta } from '../raft/entry.ts'
+import type { Rng } from '../raft/events.ts'
+import type { MemberId } from '../raft/ids.ts'
+import type { RaftMember } from '../raft/membership.ts'
+import type { ProcessFacts } from '../zookeeper/server-view.ts'
+import type { EnsembleCrypto } from './ensemble.ts'
+import type { CoordinatorMessage } from './peer-messages.ts'
+import type { SnapshotStore } from './raft-host.ts'
+import type { RaftStorage, StoredRaftState } from './raft-storage.ts'
+
+/** What a member needs from its process. These methods must not call back into the member synchronously. */
+export interface MemberEnvironment {
+  readonly timers: Timers
+  /** Wall clock, for the times of znodes. */
+  wallMs(): number
+  /** Calls `run` once, when everything that has arrived by now has been handled. */
+  atIterationEnd(run: () => void): void
+  readonly rng: Rng
+  readonly secrets: EnsembleCrypto
+  readonly identity: Pick<DataDirectory, 'clusterId' | 'adoptCluster' | 'nextIncarnation'>
+  readonly peers: PeerSender
+  readonly snapshots: SnapshotStore
+  /**
+   * Writes a snapshot, and calls `done` once it would survive a power cut. The caller must not modify the
+   * parts until then, and must write only one snapshot at a time.
+   */
+  writeSnapshot(meta: SnapshotMeta, parts: readonly Uint8Array[], done: (error: Error | null) => void): void
+  readonly logger: Logger
+  /** Facts about the process, for ZooKeeper's admin commands such as `envi` and `conf`. Default: none. */
+  readonly processFacts?: ProcessFacts
+  /** Called when the role changes, with the Raft term in which this member leads, or null if it does not. */
+  onLeading?(term: number | null): void
+  /** Called once, when this member has failed and stopped sending messages. */
+  onFailure(error: Error): void
+}
+
+export interface PeerSender {
+  /** Sets the addresses of the ensemble's members. Absent if the transport needs only their ids. */
+  learn?(members: readonly RaftMember[]): void
+  /** Sends a message. It may be lost. */
+  send(to: MemberId, message: CoordinatorMessage): void
+  /**
+   * Called at the end of each iteration of the event loop. Returns the peers for which a message was lost
+   * since the last call.
+   */
+  flush(): readonly MemberId[]
+}
+
+/** The state recovered from disk at startup. */
+export interface RecoveredRaftState {
+  readonly storage: RaftStorage
+  readonly stored: StoredRaftState
+  /** The newest snapshot; null if there is none. */
+  readonly snapshot: { readonly meta: SnapshotMeta; readonly payload: Uint8Array } | null
+}

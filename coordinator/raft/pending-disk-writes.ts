@@ -1,0 +1,77 @@
+import type { LogIndex, WriteId } from './ids.ts'
+import { asLogIndex, asWriteId, NO_INDEX, NO_WRITE } from './ids.ts'
+
+/** Tracks the pending disk writes, and how much of the log would survive a power cut. */
+export class PendingDiskWrites {
+  #issued = NO_WRITE
+  #durable = NO_WRITE
+  #durableLast: LogIndex
+  /** Writes that extend the log, oldest first. */
+  #pending: { readonly write: WriteId; last: LogIndex }[] = []
+
+  /** Starts with the entries that a restart found on disk, which are durable. */
+  constructor(durableLast: LogIndex) {
+    this.#durableLast = durableLast
+  }
+
+  /** Index of the last durable entry of the current log. */
+  get durableLast(): LogIndex {
+    return this.#durableLast
+  }
+
+  /** The newest write that is not durable yet, or null if all writes are durable. */
+  get lastPending(): WriteId | null {
+    return this.#issued > this.#durable ? this.#issued : null
+  }
+
+  issue(): WriteId {
+    this.#issued = asWriteId(this.#issued + 1)
+    return this.#issued
+  }
+
+  /** Returns the id for a new write that extends the log to index `last`. */
+  issueLog(last: LogIndex): WriteId {
+    const write = this.issue()
+    this.#pending.push({ write, last })
+    return write
+  }
+
+  /**
+   * Records that the entries after index `last` were deleted, so they no longer count as durable. A write of
+   * a deleted entry may still be in progress. When it finishes, it must not make that index count as durable,
+   * because a different entry will be stored there.
+   */
+  truncated(last: LogIndex): void {
+    this.#durableLast = asLogIndex(Math.min(this.#durableLast, last))
+    for (const pending of this.#pending) pending.last = asLogIndex(Math.min(pending.last, last))
+  }
+
+  /**
+   * Records that a snapshot replaces the log. No entry counts as durable until the snapshot's write is
+   * durable.
+   */
+  replaced(last: LogIndex): WriteId {
+    this.#durableLast = NO_INDEX
+    this.#pending = []
+    return this.issueLog(last)
+  }
+
+  /**
+   * Records that all writes up to `write` are durable. Stale and repeated reports are harmless.
+   * @throws {RangeError} if the write was never issued.
+   */
+  onDurable(write: WriteId): void {
+    if (write > this.#issued)
+      throw new RangeError(`durable: write ${write} was not issued; the last is ${this.#issued}`)
+    if (write <= this.#durable) return
+    this.#durable = write
+    const done = this.#pending.findIndex((pending) => pending.write > write)
+    for (const { last } of this.#pending.splice(0, done < 0 ? this.#pending.length : done)) {
+      this.#durableLast = asLogIndex(Math.max(this.#durableLast, last))
+    }
+  }
+
+  isDurable(write: WriteId): boolean {
+    return write <= this.#durable
+  }
+}

@@ -1,0 +1,100 @@
+/**
+ * A snapshot of the tree at one zxid, written in slices while further entries are applied. It uses
+ * copy-on-write: before an entry is applied, every znode that the entry may change is copied. This file does
+ * not know how znodes are encoded.
+ */
+import { JuteWriter } from '../../protocol/zookeeper/jute.ts'
+import type { ZnodeCommand } from './command.ts'
+import { parentPath, QUOTA_ROOT, QUOTA_STATS_NAME, ROOT } from './paths.ts'
+import { CONFIG_PATH } from './reconfig.ts'
+import { writeTreeHeader, writeTreeNode } from './snapshot.ts'
+import { nodeAt, type Znode, type ZnodeTree } from './tree.ts'
+
+/**
+ * A snapshot is encoded in slices, so that it does not block the event loop. A slice ends after this many
+ * znodes or `SLICE_BYTES` bytes, which takes a few milliseconds.
+ */
+const SLICE_NODES = 1_000
+const SLICE_BYTES = 512 * 1024
+
+export class IncrementalSnapshot {
+  readonly #tree: ZnodeTree
+  readonly #head: JuteWriter
+  /**
+   * All paths at the start of the snapshot, in order. Only references are copied, so starting a snapshot is
+   * cheap.
+   */
+  readonly #paths: readonly string[]
+  readonly #nodes: readonly Znode[]
+  /**
+   * For each znode that has changed since the snapshot began, a copy of its earlier state. A shallow copy is
+   * enough, because a snapshot does not store a znode's set of children.
+   */
+  readonly #kept = new Map<Znode, Znode>()
+  #next = 0
+
+  /** Starts a snapshot of the current state. From now on, call `keep` before each entry is applied. */
+  constructor(tree: ZnodeTree) {
+    this.#tree = tree
+    this.#paths = [...tree.nodes.keys()]
+    this.#nodes = [...tree.nodes.values()]
+    this.#head = new JuteWriter()
+    writeTreeHeader(this.#head, tree)
+  }
+
+  /** Returns the next slice of the snapshot, or null at its end. */
+  next(): Uint8Array | null {
+    if (this.#next >= this.#nodes.length) return null
+    const writer = this.#next === 0 ? this.#head : new JuteWriter()
+    const end = Math.min(this.#nodes.length, this.#next + SLICE_NODES)
+    while (this.#next < end && writer.length < SLICE_BYTES) {
+      const node = this.#nodes[this.#next]
+      const path = this.#paths[this.#next]
+      this.#next += 1
+      if (node === undefined || path === undefined) continue
+      writeTreeNode(writer, path, this.#kept.get(node) ?? node)
+      this.#kept.delete(node)
+    }
+    return writer.take()
+  }
+
+  /** Copies the znodes that this command may change. Call it before the command is applied. */
+  keep({ op, session }: ZnodeCommand): void {
+    switch (op.type) {
+      case 'noop': // also used for a change of the coordinators, which rewrites `/zookeeper/config`
+        return this.#keepNode(CONFIG_PATH)
+      case 'create-session':
+      case 'resume-session':
+      case 'abandon-reconfig':
+      case 'reconfig':
+        return
+      case 'expire-session':
+      case 'closeSession':
+        for (const path of this.#tree.sessions.get(session)?.ephemerals ?? []) this.#keepAround(path)
+        return
+      case 'multi':
+        for (const { path } of op.ops) this.#keepAround(path)
+        return
+      default:
+        return this.#keepAround(op.path)
+    }
+  }
+
+  /**
+   * Saves the old state of every znode that a write to `path` can change: the znode itself, its parent, and
+   * the usage counters of the quotas above it.
+   */
+  #keepAround(path: string): void {
+    this.#keepNode(path)
+    this.#keepNode(parentPath(path))
+    if (path.startsWith(QUOTA_ROOT)) this.#keepNode(`${parentPath(path)}/${QUOTA_STATS_NAME}`)
+    if (this.#tree.governed.size === 0) return
+    for (let above = path; above !== ROOT; above = parentPath(above))
+      this.#keepNode(`${QUOTA_ROOT}${above}/${QUOTA_STATS_NAME}`)
+  }
+
+  #keepNode(path: string): void {
+    const node = nodeAt(this.#tree, path)
+    if (node !== undefined && !this.#kept.has(node)) this.#kept.set(node, { ...node })
+  }
+}

@@ -1,0 +1,177 @@
+/**
+ * Formats the answers to ZooKeeper's admin commands (four-letter words such as `stat`). Clients and
+ * monitoring tools parse them, so the format is ZooKeeper's.
+ */
+import type { AdminCommandView, ConnectionView, NameValuePairs } from './server-view.ts'
+
+/** Clients match this line with a regular expression, so keep its format. */
+export const ZOOKEEPER_VERSION_TEXT = '3.8.0-catenary, built on 01/01/2025 00:00 UTC'
+
+export const sumBy = <Item>(items: Iterable<Item>, numberOf: (item: Item) => number): number => {
+  let total = 0
+  for (const item of items) total += numberOf(item)
+  return total
+}
+
+const hex = (value: number | bigint): string =>
+  `0x${(typeof value === 'bigint' ? BigInt.asUintN(64, value) : value).toString(16)}`
+
+const outstanding = ({ connections }: AdminCommandView) =>
+  sumBy(connections, ({ traffic }) => traffic.outstanding)
+
+/** Prints a double as Java does. */
+function decimal(value: number): string {
+  const rounded = Math.round(value * 10_000) / 10_000
+  return Number.isInteger(rounded) ? `${rounded}.0` : String(rounded)
+}
+
+export const formatPairs = (pairs: NameValuePairs): string =>
+  pairs.map(([name, value]) => `${name}=${value}\n`).join('')
+
+export function formatServerStats(view: AdminCommandView): string {
+  const { facts, traffic, connections } = view
+  const { latency } = traffic
+  const times = `${Math.round(latency.minMs)}/${decimal(latency.meanMs)}/${Math.round(latency.maxMs)}`
+  return [
+    `Latency min/avg/max: ${times}`,
+    `Received: ${traffic.received}`,
+    `Sent: ${traffic.sent}`,
+    `Connections: ${connections.length}`,
+    `Outstanding: ${outstanding(view)}`,
+    `Zxid: ${hex(facts.zxid)}`,
+    `Mode: ${facts.mode}`,
+    `Node count: ${facts.nodeCount}`,
+    '',
+  ].join('\n')
+}
+
+/** Formats the short description of a connection that the admin commands `stat` and `cons` both print. */
+function briefly({ remote, isReading, traffic }: ConnectionView): string {
+  const { outstanding: queued, received, sent } = traffic
+  return ` /${remote}[${isReading ? 1 : 0}](queued=${queued},recved=${received},sent=${sent}`
+}
+
+export const formatClientList = ({ connections }: AdminCommandView): string =>
+  connections.map((connection) => `${briefly(connection)})\n`).join('')
+
+export const formatConnectionDetails = ({ connections, wallOffsetMs }: AdminCommandView): string =>
+  connections.map((connection) => `${inFull(connection, wallOffsetMs)})\n`).join('')
+
+function inFull(connection: ConnectionView, wallOffsetMs: number): string {
+  const { session, timeoutMs, openedMs, traffic } = connection
+  if (session === 0n) return briefly(connection)
+  const { latency } = traffic
+  const wall = (ms: number) => (ms === 0 ? 0 : Math.round(ms + wallOffsetMs))
+  const parts = [
+    briefly(connection),
+    `sid=${hex(session)}`,
+    `lop=${traffic.lastOperation}`,
+    `est=${wall(openedMs)}`,
+    `to=${timeoutMs}`,
+    ...(traffic.lastXid >= 0 ? [`lcxid=${hex(traffic.lastXid)}`] : []),
+    `lzxid=${hex(traffic.lastZxid)}`,
+    `lresp=${wall(traffic.lastReplyMs)}`,
+    `llat=${Math.round(traffic.lastLatencyMs)}`,
+    `minlat=${Math.round(latency.minMs)}`,
+    `avglat=${Math.round(latency.meanMs)}`,
+    `maxlat=${Math.round(latency.maxMs)}`,
+  ]
+  return parts.join(',')
+}
+
+export function formatMonitorValues(view: AdminCommandView): string {
+  const { facts, traffic, watches, connections } = view
+  const lines: (readonly [name: string, value: string | number])[] = [
+    ['version', ZOOKEEPER_VERSION_TEXT],
+    ['server_state', facts.mode],
+    ['uptime', Math.round(facts.upMs)],
+    ['avg_latency', decimal(traffic.latency.meanMs)],
+    ['min_latency', Math.round(traffic.latency.minMs)],
+    ['max_latency', Math.round(traffic.latency.maxMs)],
+    ['packets_received', traffic.received],
+    ['packets_sent', traffic.sent],
+    ['num_alive_connections', connections.length],
+    ['outstanding_requests', outstanding(view)],
+    ['znode_count', facts.nodeCount],
+    ['watch_count', watches.count],
+    ['ephemerals_count', facts.ephemeralsCount],
+    ['approximate_data_size', facts.dataBytes],
+    ['global_sessions', facts.sessionCount],
+    ['local_sessions', 0],
+    ['election_count', facts.elections],
+    ['log_entries', facts.logEntries],
+    ['snapshot_zxid', facts.snapshotZxid],
+  ]
+  const descriptors = view.processFacts.fileDescriptors()
+  if (descriptors !== null)
+    lines.push(
+      ['open_file_descriptor_count', descriptors.open],
+      ['max_file_descriptor_count', descriptors.max],
+    )
+  if (facts.followers !== null) {
+    const { count, synced } = facts.followers
+    lines.push(['learners', count], ['synced_followers', synced], ['synced_observers', 0])
+  }
+  for (const [op, histogram] of traffic.byOperation) {
+    lines.push([`cnt_${op}_latency`, histogram.count], [`avg_${op}_latency`, decimal(histogram.meanMs)])
+    lines.push([`p50_${op}_latency`, decimal(histogram.percentileMs(0.5))])
+    lines.push([`p99_${op}_latency`, decimal(histogram.percentileMs(0.99))])
+    lines.push([`max_${op}_latency`, decimal(histogram.maxMs)])
+  }
+  return lines.map(([name, value]) => `zk_${name}\t${value}\n`).join('')
+}
+
+/**
+ * Answers the admin command `dump`: lists all sessions, their ephemeral znodes, and this coordinator's
+ * connections.
+ */
+export function formatSessionDump({ sessions, connections }: AdminCommandView): string {
+  const owners = sessions.filter(({ ephemerals }) => ephemerals.size > 0)
+  const connected = connections.filter(({ session }) => session !== 0n)
+  return [
+    'SessionTracker dump:',
+    `Global Sessions(${sessions.length}):`,
+    ...sessions.map(({ id, timeoutMs }) => `${hex(id)}\t${timeoutMs}ms`),
+    'ephemeral nodes dump:',
+    `Sessions with Ephemerals (${owners.length}):`,
+    ...owners.flatMap(({ id, ephemerals }) => [`${hex(id)}:`, ...[...ephemerals].map((path) => `\t${path}`)]),
+    'Connections dump:',
+    `Connections (${connected.length}):`,
+    ...connected.map(({ remote, session }) => `\tip: /${remote} sessionId: ${hex(session)}`),
+    '',
+  ].join('\n')
+}
+
+export function formatWatchSummary({ watches }: AdminCommandView): string {
+  const { connections, paths } = watches.breadth()
+  return `${connections} connections watching ${paths} paths\nTotal watches:${watches.count}\n`
+}
+
+/** Lists the watches by session. The output may be long. */
+export function formatWatchesBySession({ watches, connections }: AdminCommandView): string {
+  const lines: string[] = []
+  for (const { greeting, session } of connections) {
+    const paths = watches.pathsOf(greeting?.number ?? -1)
+    if (paths.size === 0) continue
+    lines.push(hex(session))
+    for (const path of paths) lines.push(`\t${path}`)
+  }
+  return [...lines, ''].join('\n')
+}
+
+/** Lists the watches by path. The output may be long. */
+export function formatWatchesByPath({ watches, connections }: AdminCommandView): string {
+  const byPath = new Map<string, string[]>()
+  for (const { greeting, session } of connections) {
+    for (const path of watches.pathsOf(greeting?.number ?? -1)) {
+      const sessions = byPath.get(path)
+      if (sessions === undefined) byPath.set(path, [hex(session)])
+      else sessions.push(hex(session))
+    }
+  }
+  const lines = [...byPath].flatMap(([path, sessions]) => [
+    path,
+    ...sessions.map((session) => `\t${session}`),
+  ])
+  return [...lines, ''].join('\n')
+}

@@ -1,0 +1,161 @@
+/**
+ * Carries out this node's steps towards an ensemble of three. It looks at the ensemble after every change,
+ * and remembers nothing about earlier steps. Each `reconfig` names the version that it was planned for, so of
+ * two nodes that want the last place, only one gets it.
+ */
+import type { Logger } from 'pino'
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { rowToEnsembleMember } from '../../coordinator/process/ask-members.ts'
+import {
+  type EnsembleRow,
+  formatEnsembleRow,
+  parseEnsembleConfig,
+  placeholderElectionPort,
+} from '../../coordinator/znodes/ensemble-rows.ts'
+import { CONFIG_PATH } from '../../coordinator/znodes/reconfig.ts'
+import { bracketedHost } from '../../protocol/address.ts'
+import { unreachable } from '../../protocol/invariants.ts'
+import { asError } from '../../runtime/as-error.ts'
+import type { SessionAccess } from '../../runtime/node-control-environment.ts'
+import type { CoordinatorChild } from './coordinator-child.ts'
+import { type EnsembleStep, nextEnsembleStep } from './ensemble-step.ts'
+import type { NodeDirectory } from './node-directory.ts'
+import { addToRoster, type NodeRoster, readEnsembleAndRoster } from './roster.ts'
+import { withTemporarySession } from './sessions.ts'
+
+interface KeeperParts {
+  readonly number: number
+  readonly client: CoordinatorClient
+  readonly access: SessionAccess
+  readonly directory: NodeDirectory
+  readonly child: CoordinatorChild
+  readonly logger: Logger
+  readonly say: (text: string) => void
+}
+
+const RETRY_MS = 500
+const CATCH_UP_MS = 5000
+
+export class EnsembleReconciler {
+  /** The ensemble and the roster, as last read. */
+  seen: { readonly rows: readonly EnsembleRow[]; readonly roster: NodeRoster } | null = null
+  readonly #parts: KeeperParts
+  #timer: NodeJS.Timeout | undefined
+  #isWorking = false
+  #isDue = false
+  #isStopped = false
+  #complaint = ''
+
+  constructor(parts: KeeperParts) {
+    this.#parts = parts
+    parts.client.watchData(CONFIG_PATH, (znode) => {
+      const config = znode && parseEnsembleConfig(new TextDecoder().decode(znode.data))
+      if (config === null || this.#isStopped) return
+      // Store the addresses at once, because a round may wait long for its `reconfig`.
+      this.#remember(config.rows)
+      void this.#work()
+    })
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    clearTimeout(this.#timer)
+  }
+
+  #remember(rows: readonly EnsembleRow[]): void {
+    try {
+      this.#parts.directory.update({ coordinators: rows.map(rowToEnsembleMember) })
+    } catch (error) {
+      this.#complain(error) // the next round tries again
+    }
+  }
+
+  async #work(): Promise<void> {
+    this.#isDue = true
+    if (this.#isWorking) return
+    clearTimeout(this.#timer)
+    this.#isWorking = true
+    this.#isDue = false
+    const isDone = await this.#round().catch((error: unknown) => this.#complain(error))
+    this.#isWorking = false
+    if (this.#isStopped || (isDone && !this.#isDue)) return
+    this.#timer = setTimeout(() => void this.#work(), this.#isDue ? 0 : RETRY_MS)
+  }
+
+  /** Takes one step. Returns true if there was none to take. */
+  async #round(): Promise<boolean> {
+    const { client, directory, number } = this.#parts
+    await addToRoster(client, directory.state)
+    const { config, roster } = await readEnsembleAndRoster(client)
+    if (this.#isStopped) return true
+    this.seen = { rows: config.rows, roster }
+    directory.update({ coordinators: config.rows.map(rowToEnsembleMember) })
+    const step = nextEnsembleStep(config.rows, roster, { ...directory.state, number })
+    if (step !== null) await this.#take(step, config.version)
+    return step === null
+  }
+
+  async #take(step: EnsembleStep, version: number): Promise<void> {
+    const { client, directory, child, say } = this.#parts
+    switch (step.type) {
+      case 'add':
+        return void (await client.reconfig({ joining: formatEnsembleRow(this.#learnerRow), version }))
+      case 'start':
+        directory.update({ coordinator: 'member' })
+        return child.start()
+      case 'promote': {
+        // The leader promotes one learner at a time. If the second were dead, two voters would remain.
+        if (!(await this.#haveCaughtUp(step.learners))) return
+        const joining = step.learners
+          .map((row) => formatEnsembleRow({ ...row, role: 'participant' }))
+          .join(',')
+        return void (await client.reconfig({ joining, version }))
+      }
+      case 'retire':
+        directory.update({ coordinator: 'removed' })
+        await child.stop()
+        return say("This node's coordinator was removed from the ensemble, and has stopped.")
+      default:
+        return unreachable(step)
+    }
+  }
+
+  get #learnerRow(): EnsembleRow {
+    const { host, ports } = this.#parts.directory.state
+    return {
+      number: this.#parts.number,
+      host: bracketedHost(host),
+      peerPort: ports['peer-port'],
+      electionPort: placeholderElectionPort(ports['peer-port']),
+      role: 'observer',
+      clientHost: bracketedHost(host),
+      clientPort: ports['coordinator-port'],
+    }
+  }
+
+  /** A coordinator answers `sync` only when it has applied everything that was committed before. */
+  async #haveCaughtUp(learners: readonly EnsembleRow[]): Promise<boolean> {
+    const { access } = this.#parts
+    const answers = learners.map((row) =>
+      withTemporarySession(
+        { members: [rowToEnsembleMember(row)], access, timeoutMs: CATCH_UP_MS },
+        (client) => client.sync(),
+      ),
+    )
+    return !(await Promise.all(answers)).includes(null)
+  }
+
+  /** Logs an error once. Races with other nodes and lost connections are normal. */
+  #complain(error: unknown): false {
+    const isNormal = isCoordinatorError(
+      error,
+      ...(['BAD_VERSION', 'RECONFIG_IN_PROGRESS', 'CONNECTION_LOSS', 'SESSION_EXPIRED', 'CLOSED'] as const),
+    )
+    const { message: reason } = asError(error)
+    if (isNormal || reason === this.#complaint) return false
+    this.#complaint = reason
+    this.#parts.logger.warn({ reason }, 'cannot look after the ensemble; trying again')
+    return false
+  }
+}

@@ -1,0 +1,95 @@
+/** Creates the simulated cluster for a run of the page. */
+
+import type { ReplicaEvent } from '../../../chain/events.ts'
+import { ChainHost } from '../../../replication/chain/host.ts'
+import type { HostOptions } from '../../../server/hosting/replica-host.ts'
+import { stepWithBrokenRule } from '../../../sim/broken/broken-replica.ts'
+import type { BrokenReplica, BrokenRule } from '../../../sim/broken/rule.ts'
+import { BROKEN_RULES } from '../../../sim/broken/rules.ts'
+import { SimCluster } from '../../../sim/cluster.ts'
+import type { ClusterShape } from '../../../sim/cluster-shape.ts'
+import type { SimEnvironment } from '../../../sim/faults/plan.ts'
+import { Rng } from '../../../sim/kernel/rng.ts'
+import type { SimHostFactory } from '../../../sim/replica-group-observer.ts'
+import type { SimulationFailure } from '../../../sim/result.ts'
+import { BOARD_LEASE_MS, type BoardOptions } from './options.ts'
+
+/**
+ * The link latency, in ms, for which the heartbeat and election timeouts are tuned. With slower links, the
+ * timeouts are made longer.
+ */
+const USUAL_LATENCY_MS = 20
+const PACE = 2
+const SPARES_MAX = 3
+
+/** A cut link stays open for one or two seconds, as with TCP. Then both ends close it. */
+const BREAK_AFTER_US = [1_000_000, 2_000_000] as const
+
+export function createBoardCluster(
+  options: BoardOptions,
+  onFailure: (failure: SimulationFailure) => void,
+): SimCluster {
+  const broken: BrokenRule | null = options.mutant === null ? null : BROKEN_RULES[options.mutant]
+  const tailReadsOnly = options.replication === 'chain'
+  return new SimCluster({
+    shape: shapeOf(options),
+    environment: environmentOf(options),
+    rng: new Rng(options.seed).fork('page'),
+    onFailure,
+    ...(broken?.replica === undefined ? {} : { makeHost: brokenHosts(broken.replica, tailReadsOnly) }),
+  })
+}
+
+/** Creates replica hosts in which the given rule is switched off. */
+const brokenHosts =
+  (broken: BrokenReplica, tailReadsOnly: boolean): SimHostFactory =>
+  () =>
+  (options) =>
+    new BrokenHost({ ...options, tailReadsOnly }, broken)
+
+class BrokenHost extends ChainHost {
+  readonly #broken: BrokenReplica
+
+  constructor(options: HostOptions & { readonly tailReadsOnly?: boolean }, broken: BrokenReplica) {
+    super(options)
+    this.#broken = broken
+  }
+
+  protected override stepCore(event: ReplicaEvent): void {
+    stepWithBrokenRule(this.#broken, this.replica, event, this)
+  }
+}
+
+const paceOf = ({ latencyMs }: BoardOptions): number => Math.max(PACE, latencyMs / (USUAL_LATENCY_MS / PACE))
+
+function shapeOf(options: BoardOptions): Partial<ClusterShape> {
+  const { coordinators, servers, chains, replicationFactor, clients, durability, replication } = options
+  const { sessionTimeoutMs, snapshotEntries } = options
+  return {
+    coordinators,
+    servers,
+    chains,
+    replicationFactor,
+    clients,
+    durability,
+    replication,
+    sessionTimeoutMs,
+    steadyLeaseMs: BOARD_LEASE_MS,
+    snapshotEntries,
+    serversMax: servers + SPARES_MAX,
+    thinkMs: [200, 1500],
+    plainClients: options.exactlyOnce ? 0 : 1,
+    pace: paceOf(options),
+  }
+}
+
+function environmentOf({ latencyMs, fsyncMs }: BoardOptions): SimEnvironment {
+  return {
+    latencyUs: [latencyMs * 500, latencyMs * 1500],
+    slowMessageShare: 0,
+    breakAfterUs: BREAK_AFTER_US,
+    fsyncUs: [fsyncMs * 750, fsyncMs * 1250],
+    slowSyncShare: 0,
+    clockRates: {},
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * A guided run (`GuidedRun`) is a simulated scenario of the tutorial. It pauses at chosen moments (stops),
+ * and shows a sentence at each. The whole run is recorded before it is displayed, so playing, stepping and
+ * seeking cannot change it.
+ */
+import type { TimedAction } from './action.ts'
+import { SimulationBoard } from './board.ts'
+import type { BoardOptions } from './options.ts'
+import type { YieldToBrowser } from './run.ts'
+import { isAboutCoordinators, type TutorialStop } from './stop.ts'
+
+export interface GuidedRunScript {
+  /** Overrides of `DEFAULT_BOARD_OPTIONS`, as passed to `SimulationBoard.open`. */
+  readonly options: Partial<BoardOptions>
+  /** The actions in the order of their times. */
+  readonly actions: readonly TimedAction[]
+  /** The simulated time from which the run is displayed. */
+  readonly fromMs: number
+  /**
+   * The simulated time by which the run must have reached all its pauses (stops). The simulation may continue
+   * after it.
+   */
+  readonly untilMs: number
+  /** The five to eight moments at which playback pauses and shows a sentence, in order. */
+  readonly stops: readonly TutorialStop[]
+}
+
+export interface GuidedRun {
+  /** The simulated cluster. It has already run up to the last moment at which playback pauses. */
+  readonly board: SimulationBoard
+  readonly stops: readonly (TutorialStop & { readonly atMs: number })[]
+  /** The times at which something happens that the reader can see. They include the times of all `stops`. */
+  readonly eventsMs: readonly number[]
+}
+
+/**
+ * How often to check the condition for the next pause while no event happens. A condition can become true
+ * without an event, for example when a lease expires.
+ */
+const LOOK_EVERY_MS = 100
+/** The maximum real time that playback spends between two events, and between two pauses (stops). */
+const EVENT_MS_MAX = 900
+const STOP_MS_MAX = 6000
+
+/** @throws {Error} the run never reaches the state that a stop describes. */
+export async function recordGuidedRun(
+  { options, actions, fromMs, untilMs, stops }: GuidedRunScript,
+  breathe: YieldToBrowser | null = null,
+): Promise<GuidedRun> {
+  const before = actions.filter(({ atMs }) => atMs <= fromMs)
+  const script = actions.slice(before.length)
+  const board = await SimulationBoard.open(options, before, { untilMs: fromMs, told: true, breathe })
+  const found: GuidedRun['stops'][number][] = []
+  const eventsMs = new Set<number>()
+  for (const stop of stops) {
+    board.quiet = !isAboutCoordinators(stop)
+    while (board.view.atMs === found.at(-1)?.atMs || !stop.when(board.view, board.verdict)) {
+      if (board.view.atMs >= untilMs) throw new Error(`The run never reaches this stop: ${stop.say}`)
+      if (await board.recordNext(script, LOOK_EVERY_MS)) eventsMs.add(board.view.atMs)
+      await breathe?.()
+    }
+    found.push({ ...stop, atMs: board.view.atMs })
+    eventsMs.add(board.view.atMs)
+  }
+  return { board, stops: found, eventsMs: [...eventsMs] }
+}
+
+/** Returns the index of the last pause (stop) at or before `nowMs`, or 0 if there is none. */
+export const stopIndexAt = (stops: readonly { readonly atMs: number }[], nowMs: number): number =>
+  Math.max(
+    0,
+    stops.findLastIndex(({ atMs }) => atMs <= nowMs),
+  )
+
+/**
+ * Returns the simulated time to display after `realMs` of playback. It never passes the next pause (stop).
+ * Long waits play faster than `speed`, so that one speed suits both a message of 20 ms and a timeout of four
+ * seconds.
+ */
+export function advancePlaybackTime(
+  run: GuidedRun,
+  { nowMs, realMs, speed }: { readonly nowMs: number; readonly realMs: number; readonly speed: number },
+): number {
+  const fromMs = run.stops.findLast(({ atMs }) => atMs <= nowMs)?.atMs ?? 0
+  const toMs = run.stops.find(({ atMs }) => atMs > nowMs)?.atMs ?? nowMs
+  const events = run.eventsMs.filter((atMs) => atMs > fromMs && atMs <= toMs)
+  const eachMs = Math.min(EVENT_MS_MAX, STOP_MS_MAX / events.length)
+  let [shownMs, leftMs] = [nowMs, realMs]
+  for (const [i, eventMs] of events.entries()) {
+    if (eventMs <= shownMs) continue
+    const rate = Math.max(speed, (eventMs - (events[i - 1] ?? fromMs)) / eachMs)
+    if (shownMs + leftMs * rate < eventMs) return shownMs + leftMs * rate
+    leftMs -= (eventMs - shownMs) / rate
+    shownMs = eventMs
+  }
+  return toMs
+}

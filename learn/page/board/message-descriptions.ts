@@ -1,0 +1,184 @@
+/** Creates the label of a message in flight, and describes its content. */
+
+import type { CoordinatorMessage, CoordinatorPayload } from '../../../coordinator/process/peer-messages.ts'
+import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
+import { decodeCommand } from '../../../coordinator/znodes/command.ts'
+import type { ChainMessage } from '../../../protocol/chain-messages.ts'
+import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
+import type { MessageBatch } from '../../../protocol/codec/batch.ts'
+import { isChainMessage, isProbe } from '../../../protocol/peer-messages.ts'
+import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.ts'
+import { describeLogEntry, formatOnOneLine } from './value-text.ts'
+import type { MessageFieldView, ProtocolLayer } from './view.ts'
+import { describeZooKeeperMessage, zookeeperMessageFields } from './zookeeper-descriptions.ts'
+
+/** A short description of a message. */
+export interface MessageDescription {
+  readonly plane: ProtocolLayer
+  readonly kind: string
+  readonly label: string
+  readonly routine: boolean
+}
+
+const NAMES_MAX = 3
+
+/**
+ * Describes messages as they are sent. A message that repeats the previous one on its link is classified as
+ * routine, like a heartbeat. The page hides routine messages by default.
+ */
+export class MessageDescriber {
+  readonly #said = new Map<string, string>()
+
+  /** Must be called once for each message, in the order of sending. */
+  tell(parcel: InFlightMessageView): MessageDescription {
+    const { from, to, listener, payload } = parcel
+    if (listener === 'client') return { plane: 'zookeeper', ...describeZooKeeperMessage(parcel) }
+    if (listener === 'peer') {
+      const words = (payload as CoordinatorPayload).messages.map((message) =>
+        this.#peerWords(`${from}>${to}`, message),
+      )
+      return joined('raft', words)
+    }
+    const batch = payload as MessageBatch
+    if (batch.type === 'chain') {
+      const words = batch.items.flatMap(({ chain, message }): Words[] => {
+        if (isProbe(message)) return [{ kind: message.type, label: message.type, routine: true }]
+        return isChainMessage(message) ? [this.#chainWords(`${from}>${to}/${chain}`, message)] : []
+      })
+      return joined('chain', words)
+    }
+    return joined(
+      'client',
+      batch.messages.map((message) => clientWords(message)),
+    )
+  }
+
+  #isNews(subject: string, what: string): boolean {
+    if (this.#said.get(subject) === what) return false
+    this.#said.set(subject, what)
+    return true
+  }
+
+  #chainWords(subject: string, message: ChainMessage): Words {
+    const { type } = message
+    if (type === 'append') {
+      const news = this.#isNews(`${subject} append`, `${message.upstreamDurable} ${message.commit}`)
+      const [first, last] = [message.entries[0]?.seq, message.entries.at(-1)?.seq]
+      if (first !== undefined)
+        return { kind: type, label: `append ${first === last ? first : `${first}..${last}`}`, routine: false }
+      return { kind: type, label: `append, on disk ${message.upstreamDurable}`, routine: !news }
+    }
+    if (type === 'ack') {
+      const news = this.#isNews(`${subject} ack`, `${message.commit} ${message.received}`)
+      return { kind: type, label: `ack ${message.commit}`, routine: !news }
+    }
+    if (type === 'version-reply') return words(type, `version-reply ${message.commit ?? 'none'}`)
+    if (type === 'slots-page' && message.isLast) return words(type, 'last page')
+    if (type === 'config') return words(type, `config ${message.config.epoch}`)
+    return words(type, type)
+  }
+
+  #peerWords(subject: string, message: CoordinatorMessage): Words {
+    if (message.type === 'heard') return { kind: 'heard', label: 'heard', routine: true }
+    if (message.type === 'forward') return words('forward', `forward ${describeRaftCommand(message.command)}`)
+    if (message.type === 'rejected') return words('rejected', 'rejected')
+    return this.#raftWords(subject, message.message)
+  }
+
+  #raftWords(subject: string, message: RaftMessage): Words {
+    const { type, term } = message
+    switch (type) {
+      case 'append-entries': {
+        const [first, last] = [message.entries[0]?.index, message.entries.at(-1)?.index]
+        const news = this.#isNews(`${subject} append`, `${term} ${message.commit}`)
+        if (first !== undefined)
+          return words(type, `append ${first === last ? first : `${first}..${last}`} term ${term}`)
+        return { kind: type, label: `heartbeat commit ${message.commit}`, routine: !news }
+      }
+      case 'append-reply': {
+        const { outcome } = message
+        if (outcome.type === 'conflict') return words(type, `conflict at ${outcome.prevIndex}`)
+        const news = this.#isNews(`${subject} reply`, `${term} ${outcome.index}`)
+        return { kind: type, label: `matched ${outcome.index}`, routine: !news }
+      }
+      case 'vote-reply':
+      case 'pre-vote-reply':
+        return words(type, `${type} ${message.granted ? 'yes' : 'no'}`)
+      case 'snapshot-chunk':
+        return words(type, `snapshot up to ${message.meta.lastIndex}`)
+      default:
+        return words(type, `${type} term ${term}`)
+    }
+  }
+}
+
+type Words = Omit<MessageDescription, 'plane'>
+
+const words = (kind: string, label: string): Words => ({ kind, label, routine: false })
+
+function clientWords(message: ClientMessage | ServerMessage): Words {
+  const { type } = message
+  if (type === 'write' || type === 'read') {
+    const { command } = message
+    const key = 'key' in command ? ` ${command.key}` : 'keys' in command ? ` ${command.keys.join(' ')}` : ''
+    return words(type, `${command.type}${key}`)
+  }
+  if (type === 'failed') return words(type, message.failure.code)
+  return { kind: type, label: type, routine: type === 'map-request' || type === 'map-reply' }
+}
+
+function joined(plane: ProtocolLayer, all: readonly Words[]): MessageDescription {
+  const telling = all.filter(({ routine }) => !routine)
+  const shown = telling.length > 0 ? telling : all.slice(0, 1)
+  const more = shown.length - NAMES_MAX
+  const label = shown.slice(0, NAMES_MAX).map((one) => one.label)
+  return {
+    plane,
+    kind: shown[0]?.kind ?? 'empty',
+    label: more > 0 ? `${label.join(', ')} and ${more} more` : label.join(', '),
+    routine: telling.length === 0,
+  }
+}
+
+export function describeRaftCommand(command: Uint8Array | null): string {
+  if (command === null) return 'no-op'
+  try {
+    const { op } = decodeCommand(command)
+    return 'path' in op ? `${op.type} ${op.path}` : op.type
+  } catch {
+    return 'members'
+  }
+}
+
+// Returns the fields of a message for the inspector.
+
+export function messageFieldViews({
+  listener,
+  payload,
+  ...parcel
+}: InFlightMessageView): readonly MessageFieldView[] {
+  if (listener === 'client') return zookeeperMessageFields({ listener, payload, ...parcel })
+  const messages: readonly object[] =
+    listener === 'peer'
+      ? (payload as CoordinatorPayload).messages.map((message) =>
+          message.type === 'raft' ? message.message : message,
+        )
+      : (payload as MessageBatch).type === 'chain'
+        ? (payload as Extract<MessageBatch, { type: 'chain' }>).items.map(({ chain, message }) => ({
+            chain,
+            ...message,
+          }))
+        : (payload as Extract<MessageBatch, { type: 'client' | 'server' }>).messages
+  return messages.flatMap((message, i) => fields(message, messages.length > 1 ? `${i + 1}. ` : ''))
+}
+
+const fields = (message: object, before: string): MessageFieldView[] =>
+  Object.entries(message).map(([name, value]) => ({
+    name: before + name,
+    value:
+      name === 'entries' && Array.isArray(value)
+        ? value
+            .map((entry) => ('seq' in entry ? describeLogEntry(entry) : describeRaftCommand(entry.command)))
+            .join(', ')
+        : formatOnOneLine(value),
+  }))

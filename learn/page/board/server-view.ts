@@ -1,0 +1,133 @@
+/** Builds the view of the data servers. */
+
+import { newestHandover } from '../../../chain/slots/slot-owner.ts'
+import { isJoiner, localDurableSeq, type Replica, selfMember } from '../../../chain/state.ts'
+import { memberIndex } from '../../../protocol/chain-config.ts'
+import { isReservedKey } from '../../../protocol/collections.ts'
+import { asSeq, type Key } from '../../../protocol/ids.ts'
+import { rangesContain, slotOfKey } from '../../../protocol/slots.ts'
+import { DRIFT_BOUND } from '../../../protocol/timers.ts'
+import type { SimProcess } from '../../../sim/kernel/process.ts'
+import type { SimDataServer } from '../../../sim/server/sim-data-server.ts'
+import { BOARD_LEASE_MS } from './options.ts'
+import { bytesText, describeLogEntry } from './value-text.ts'
+import {
+  type ChainEntryView,
+  KEYS_SHOWN_MAX,
+  type KeyView,
+  type LeaseView,
+  LOG_SHOWN_MAX,
+  type ProcessView,
+  type ReplicaRole,
+  type ReplicaView,
+  type ServerView,
+  type VersionView,
+} from './view.ts'
+
+/**
+ * The part of a lease that a server uses. The rest is a margin for clock drift (docs/architecture/leases.md).
+ */
+const USED_LEASE_MS = BOARD_LEASE_MS * (1 - DRIFT_BOUND)
+
+export function processView(process: SimProcess): ProcessView {
+  const { name, alive, paused, clockRate, costUs } = process
+  const state = !alive ? 'crashed' : paused ? 'paused' : 'up'
+  return { name, state, clockRate, slowMs: costUs / 1000 }
+}
+
+/** @param startUs - the virtual time that the page displays as 0. */
+export function serverView(server: SimDataServer, startUs: number): ServerView {
+  const replicas = [...(server.replicas?.values() ?? [])]
+  return {
+    ...processView(server.process),
+    replicas: replicas.map(replicaView),
+    lease: leaseView(server.process, replicas, { lengthMs: USED_LEASE_MS, startUs }),
+  }
+}
+
+/** Converts the expiry time of a lease from the server's own clock to the time that the page displays. */
+function leaseView(
+  process: SimProcess,
+  replicas: readonly Replica[],
+  { lengthMs, startUs }: { readonly lengthMs: number; readonly startUs: number },
+): LeaseView | null {
+  const until = Math.max(0, ...replicas.map(({ leaseUntil }) => leaseUntil))
+  if (until <= 0) return null
+  const nowMs = (process.kernel.scheduler.nowUs - startUs) / 1000
+  return { untilMs: Math.round(nowMs + (until - process.nowMs()) / process.clockRate), lengthMs }
+}
+
+function replicaView(replica: Replica): ReplicaView {
+  const { chain, config, serving, log, query, waitingReads, behindReads } = replica
+  return {
+    chain,
+    role: roleOf(replica),
+    epoch: config?.epoch ?? 0,
+    serving,
+    leaving: selfMember(replica)?.leaving ?? false,
+    last: log.last,
+    durable: localDurableSeq(replica),
+    commit: log.commit.seq,
+    log: logOf(replica),
+    keys: keysOf(replica),
+    waitingReads: waitingReads.length + behindReads.length + (query?.reads.length ?? 0),
+    query: query?.kind ?? null,
+  }
+}
+
+function roleOf(replica: Replica): ReplicaRole {
+  const { config, self } = replica
+  if (config === null) return 'outside'
+  if (isJoiner(replica)) return 'joining'
+  if (selfMember(replica) === null) return memberIndex(config, self) >= 0 ? 'outside' : 'removed'
+  const position = memberIndex(config, self)
+  if (config.members.length === 1) return 'only'
+  if (position === 0) return 'head'
+  return position === config.members.length - 1 ? 'tail' : 'middle'
+}
+
+function logOf({ log }: Replica): ChainEntryView[] {
+  const views: ChainEntryView[] = []
+  for (let seq = Math.max(log.base.seq + 1, log.last - LOG_SHOWN_MAX + 1); seq <= log.last; seq++) {
+    const entry = log.entryAt(asSeq(seq))
+    if (entry === null) continue
+    const state = seq > log.commit.seq ? 'dirty' : 'clean'
+    views.push({ seq, epoch: entry.epoch, text: describeLogEntry(entry), state })
+  }
+  return views
+}
+
+/**
+ * Returns the keys to display for a replica, sorted, with their versions. At most `KEYS_SHOWN_MAX` fit, so
+ * dirty keys are chosen first, and clean keys fill the rest.
+ */
+function keysOf(replica: Replica): KeyView[] {
+  const { store, log } = replica
+  const dirty = [...log.dirtyKeys()].slice(0, KEYS_SHOWN_MAX)
+  const keys = new Set<Key>(dirty)
+  for (const { key } of store.scan({ prefix: '' as Key, after: null, limit: KEYS_SHOWN_MAX })) {
+    if (keys.size >= KEYS_SHOWN_MAX) break
+    keys.add(key)
+  }
+  return [...keys]
+    .filter((key) => !isReservedKey(key))
+    .sort()
+    .map((key) => {
+      const versions: VersionView[] = (log.dirtyVersions(key) ?? [])
+        .map(
+          ({ version, write }): VersionView => ({ version, value: bytesText(write.value), state: 'dirty' }),
+        )
+        .reverse()
+      const clean = store.get(key)
+      if (clean !== null)
+        versions.push({ version: clean.version, value: bytesText(clean.value), state: 'clean' })
+      return { key, versions, ...slotView(replica, slotOfKey(key)) }
+    })
+}
+
+function slotView(replica: Replica, slot: number): Pick<KeyView, 'slot'> {
+  const { config, chain } = replica
+  if (rangesContain(newestHandover(replica)?.slots ?? [], slot)) return { slot: 'given up' }
+  if (config === null || rangesContain(config.slots, slot)) return {}
+  return { slot: config.moving?.to === chain ? 'copy' : 'given up' }
+}

@@ -1,0 +1,88 @@
+/** Encodes a run for a URL: its options, its actions, and the time that it had reached. */
+import type { TimedAction } from './action.ts'
+import { decodeBase64UrlJson, encodeBase64UrlJson } from './base64url.ts'
+import { type BoardOptions, DEFAULT_BOARD_OPTIONS } from './options.ts'
+import {
+  checkActions,
+  checkEndTime,
+  checkOptions,
+  isValidationFailure,
+  type ValidationFailure,
+} from './validate.ts'
+
+/** Everything that is needed to replay a run. A shared link or a scenario text contains it. */
+export interface RunRecording {
+  readonly options: BoardOptions
+  readonly actions: readonly TimedAction[]
+  /** Virtual time that the run had reached. */
+  readonly untilMs: number
+}
+
+const VERSION = '1'
+const LENGTH_MAX = 200_000
+
+/**
+ * Encodes a run for a URL, as `1.` followed by base64url of JSON. The JSON has the options that differ from
+ * the defaults, and one row for each action. A row holds the microseconds since the previous action, the
+ * number of simulator events since then, and the action itself.
+ */
+export function encodeShareLink({ options, actions, untilMs }: RunRecording): string {
+  const said = Object.fromEntries(
+    Object.entries(options).filter(
+      ([name, value]) => DEFAULT_BOARD_OPTIONS[name as keyof BoardOptions] !== value,
+    ),
+  )
+  let [lastUs, lastAfter] = [0, 0]
+  const rows = actions.map(({ atMs, after, action }) => {
+    const atUs = Math.round(atMs * 1000)
+    const row = [atUs - lastUs, after === undefined ? null : after - lastAfter, action]
+    lastUs = atUs
+    lastAfter = after ?? lastAfter
+    return row
+  })
+  return `${VERSION}.${encodeBase64UrlJson([said, rows, Math.round(untilMs * 1000)])}`
+}
+
+/** Decodes a link. It accepts any text and never throws. */
+export function decodeShareLink(text: string): RunRecording | ValidationFailure {
+  if (text.length > LENGTH_MAX)
+    return { error: `This link is ${text.length} characters long; at most ${LENGTH_MAX} are possible.` }
+  const [version, payload = ''] = text.split('.', 2)
+  if (version !== VERSION)
+    return { error: 'This link is of another version of the page, or was cut: it must begin with “1.”.' }
+  const data = decodeBase64UrlJson(payload)
+  if (!Array.isArray(data) || data.length !== 3)
+    return { error: 'This link is damaged: a part of it may be missing. Copy it again, whole.' }
+  return checkRecording(data[0], timed(data[1]), typeof data[2] === 'number' ? data[2] / 1000 : data[2])
+}
+
+/** Checks the content of a link or a scenario after it was parsed. */
+export function checkRecording(
+  said: unknown,
+  rows: unknown,
+  untilMs: unknown,
+): RunRecording | ValidationFailure {
+  const options = checkOptions(said)
+  if (isValidationFailure(options)) return { error: `This run cannot be shown: ${options.error}.` }
+  const actions = checkActions(rows)
+  if (isValidationFailure(actions)) return { error: `This run cannot be shown: ${actions.error}.` }
+  const wrong = checkEndTime(untilMs)
+  if (wrong !== null) return { error: `This run cannot be shown: ${wrong}.` }
+  return { options, actions, untilMs: untilMs as number }
+}
+
+/**
+ * Converts relative times and event counts to absolute ones. Malformed rows are left unchanged, so that the
+ * validation can report them.
+ */
+function timed(rows: unknown): unknown {
+  if (!Array.isArray(rows)) return rows
+  let [atUs, after] = [0, 0]
+  return rows.map((row: unknown) => {
+    if (!Array.isArray(row) || typeof row[0] !== 'number') return row
+    atUs += row[0]
+    if (row[1] === null) return { atMs: atUs / 1000, action: row[2] }
+    after += Number(row[1])
+    return { atMs: atUs / 1000, after, action: row[2] }
+  })
+}

@@ -1,0 +1,268 @@
+/**
+ * A few servers that run the real Raft code step by step, for the tutorial's pictures. Nothing happens
+ * automatically, and disk writes take no time. All messages in flight are delivered together (a wave). A
+ * picture (a frame) shows the servers, and the waves that `deliver` has passed on since the previous one.
+ */
+
+import type { LogEntry } from '../../../coordinator/raft/entry.ts'
+import type { RaftEvent } from '../../../coordinator/raft/events.ts'
+import { asLogIndex, asMemberId, asProposalId, asTerm } from '../../../coordinator/raft/ids.ts'
+import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
+import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
+import type { Raft } from '../../../coordinator/raft/state.ts'
+import { InvariantViolation } from '../../../protocol/invariants.ts'
+import { RAFT_RULES } from '../../../sim/broken/raft-rules.ts'
+import { EMPTY_DISK, type RaftEffects, RaftNode } from '../../../sim/raft-node.ts'
+import type { OptionalFrameParts, StageArrow, StageFrame, StageLogEntry, StageNode } from '../stage/frame.ts'
+import { type RaftMessageInFlight, raftMessageFields, raftMessageLabel } from './labels.ts'
+
+interface RaftBoardSetup {
+  /** The terms of each log's entries, from index 1. */
+  readonly logs: Readonly<Record<string, readonly number[]>>
+  /**
+   * The election timeout that each server draws, in ticks. If they are given, the pictures show the timers.
+   * Default: the longest for all, so that the script decides which server becomes a candidate.
+   */
+  readonly timeouts?: Readonly<Record<string, number>>
+  /** Switches off the rule that a higher last term wins against a longer log (Raft §5.4.1). */
+  readonly longestLogWins?: boolean
+}
+
+const LIMITS = { ...DEFAULT_RAFT_LIMITS, retainedEntriesMax: 0, retainedBytesMax: 0 }
+/** Creates a fake random number generator, from which Raft always draws this election timeout. */
+const drawing = (ticks = LIMITS.electionTicksMax) => ({
+  next: () =>
+    (ticks - LIMITS.electionTicksMin + 0.5) / (LIMITS.electionTicksMax - LIMITS.electionTicksMin + 1),
+})
+const WAVES_MAX = 60
+const bytesOf = (text: string) => new TextEncoder().encode(text)
+
+export class ScriptedRaftCluster {
+  readonly frames: StageFrame[] = []
+  /** The invariant that has stopped a server's Raft code, by server. */
+  readonly #violations = new Map<string, string>()
+  readonly #servers = new Map<string, RaftNode>()
+  readonly #cut = new Set<string>()
+  #inFlight: RaftMessageInFlight[] = []
+  #before = new Map<string, readonly StageLogEntry[]>()
+  #proposals = 0
+  /** The messages of the next picture. */
+  readonly #arrows: StageArrow[] = []
+  readonly #showsTimers: boolean
+
+  constructor({ logs, timeouts, longestLogWins = false }: RaftBoardSetup) {
+    this.#showsTimers = timeouts !== undefined
+    const known = Math.max(0, ...Object.values(logs).flat())
+    for (const [id, terms] of Object.entries(logs)) {
+      const server = new RaftNode({
+        id: asMemberId(id),
+        voters: Object.keys(logs).map(asMemberId),
+        limits: LIMITS,
+        rng: drawing(timeouts?.[id]),
+        disk: {
+          ...EMPTY_DISK,
+          hardState: { term: asTerm(known), votedFor: null },
+          entries: entriesOf(terms),
+        },
+        send: (to, message) => this.#inFlight.push({ from: id, to, message }),
+        ...(longestLogWins ? { broken: RAFT_RULES['longest-log'].raft } : {}),
+      })
+      this.#servers.set(id, server)
+    }
+    for (const id of this.#servers.keys()) this.#before.set(id, this.#slots(id))
+  }
+
+  /** @throws {RangeError} no server has that name. */
+  #server(id: string): RaftNode {
+    const server = this.#servers.get(id)
+    if (server === undefined) throw new RangeError(`no server ${id} on this board`)
+    return server
+  }
+
+  raft(id: string): Raft {
+    return this.#server(id).raft
+  }
+
+  get leaders(): readonly string[] {
+    return [...this.#servers].flatMap(([id, { up, raft }]) => (up && raft.role.type === 'leader' ? [id] : []))
+  }
+
+  crash(id: string): void {
+    this.#server(id).crash()
+    this.#inFlight = this.#inFlight.filter(({ from }) => from !== id)
+  }
+
+  /**
+   * Restarts a server from the state on its disk. With `forgetful`, it loses its term and its vote (Raft
+   * §5.1).
+   */
+  restart(id: string, { forgetful = false }: { readonly forgetful?: boolean } = {}): void {
+    const server = this.#server(id)
+    const forgotten = { term: server.raft.log.lastTerm, votedFor: null }
+    if (forgetful) server.disk = { ...server.disk, hardState: forgotten }
+    server.start()
+  }
+
+  /** Cuts the link between two servers. */
+  cut(a: string, b: string): void {
+    this.#cut.add(`${a} ${b}`).add(`${b} ${a}`)
+  }
+
+  heal(): void {
+    this.#cut.clear()
+  }
+
+  /**
+   * Starts an election: no server has heard from a leader for a long time, and this server times out first.
+   */
+  stand(id: string): void {
+    for (const [other, { up, raft }] of this.#servers) {
+      if (other === id || !up || raft.role.type === 'leader') continue
+      while (raft.electionElapsed < LIMITS.electionTicksMin) this.#step(other, { type: 'tick' })
+    }
+    for (let tick = 0; tick <= LIMITS.electionTicksMax; tick++) {
+      this.#step(id, { type: 'tick' })
+      if (this.raft(id).role.type !== 'follower') return
+    }
+  }
+
+  /** Lets a server win an election, without drawing its messages. */
+  elect(id: string): void {
+    this.stand(id)
+    this.settle(() => this.leaders.includes(id))
+  }
+
+  /** Lets time pass at all servers. No message is delivered meanwhile. */
+  tick(count: number): void {
+    for (let tick = 0; tick < count; tick++)
+      for (const id of this.#servers.keys()) this.#step(id, { type: 'tick' })
+  }
+
+  /** The leader takes a client's command. */
+  propose(id: string, command: string): void {
+    const commands = [{ id: asProposalId(++this.#proposals), command: bytesOf(command) }]
+    this.#step(id, { type: 'propose', commands })
+  }
+
+  /** Replaces the committed entries of this server's log with a snapshot (Raft §7). */
+  compact(id: string): void {
+    const server = this.#server(id)
+    const { commit, log } = server.raft
+    const lastTerm = log.termAt(commit)
+    if (lastTerm !== null) server.compact({ meta: { lastIndex: commit, lastTerm }, bytes: bytesOf('state') })
+  }
+
+  /** The leader sends heartbeats, and learns from the replies which entries were lost. */
+  heartbeat(id: string): void {
+    for (let tick = 0; tick < LIMITS.heartbeatTicks; tick++) this.#step(id, { type: 'tick' })
+  }
+
+  /** A copy of a message that was delivered long ago arrives again. */
+  again(message: RaftMessageInFlight): void {
+    this.#inFlight.push(message)
+  }
+
+  /**
+   * Delivers some waves of messages, which the next picture shows.
+   *
+   * @returns the messages, including the lost ones.
+   */
+  deliver(waves: number): readonly RaftMessageInFlight[] {
+    const sent: RaftMessageInFlight[] = []
+    for (let wave = 0; wave < waves; wave++)
+      for (const each of this.#inFlight.splice(0)) {
+        sent.push(each)
+        this.#arrows.push(this.#deliver(each))
+      }
+    return sent
+  }
+
+  /** Delivers waves that no picture shows, until no message is left or `until` returns true. */
+  settle(until: () => boolean = () => false): void {
+    for (let wave = 0; wave < WAVES_MAX && this.#inFlight.length > 0 && !until(); wave++)
+      for (const each of this.#inFlight.splice(0)) this.#deliver(each)
+  }
+
+  draw(caption: string, { tone = 'plain', cites = null }: Omit<OptionalFrameParts, 'arrows'> = {}): void {
+    const arrows = this.#arrows.splice(0)
+    const nodes = [...this.#servers.keys()].map((id) => this.#node(id))
+    this.frames.push({ caption, cites, nodes, arrows, tone, operations: [] })
+    for (const id of this.#servers.keys()) this.#before.set(id, this.#slots(id))
+  }
+
+  #deliver({ from, to, message }: RaftMessageInFlight): StageArrow {
+    const drawn = { from, to, label: raftMessageLabel(message), fields: raftMessageFields(message) }
+    if (!this.#server(to).up || this.#cut.has(`${from} ${to}`)) return { ...drawn, outcome: 'lost' }
+    this.#step(to, { type: 'message', from: asMemberId(from), message })
+    return { ...drawn, outcome: isRefusal(message) ? 'refused' : 'delivered' }
+  }
+
+  /** Passes an event to a server, followed by the completions of the disk writes that it causes. */
+  #step(id: string, event: RaftEvent): void {
+    const server = this.#server(id)
+    const finish = (effects: RaftEffects) => {
+      for (const wanted of effects.of('read-snapshot')) finish(server.readSnapshot(wanted))
+      if (server.pending.length > 0) finish(server.sync())
+    }
+    try {
+      finish(server.step(event))
+    } catch (error) {
+      if (!(error instanceof InvariantViolation)) throw error
+      this.#violations.set(id, error.invariant)
+      server.crash()
+    }
+  }
+
+  #slots(id: string): readonly StageLogEntry[] {
+    const { log, commit } = this.raft(id)
+    const covered = Array.from({ length: log.base.lastIndex }, (_, i) => ({
+      index: i + 1,
+      text: '',
+      mark: 'snapshot' as const,
+    }))
+    const held = log
+      .slice(asLogIndex(log.base.lastIndex + 1), log.last)
+      .map(({ index, term }): StageLogEntry => {
+        return { index, text: `${term}`, mark: index <= commit ? 'committed' : 'plain' }
+      })
+    return [...covered, ...held]
+  }
+
+  #node(id: string): StageNode {
+    const { up, raft } = this.#server(id)
+    const before = this.#before.get(id) ?? []
+    const now = this.#slots(id)
+    const isThere = (slot: StageLogEntry) =>
+      now.some(({ index, text, mark }) => index === slot.index && (text === slot.text || mark === 'snapshot'))
+    const wasThere = (slot: StageLogEntry) =>
+      before.some(({ index, text }) => index === slot.index && text === slot.text)
+    const slots = now.map((slot) =>
+      slot.mark === 'plain' && !wasThere(slot) ? { ...slot, mark: 'new' as const } : slot,
+    )
+    const notes = [`commit ${raft.commit}`]
+    if (raft.votedFor !== null) notes.push(`voted for ${raft.votedFor} in term ${raft.term}`)
+    if (raft.log.snapshot.lastIndex > 0) notes.push(`snapshot up to ${raft.log.snapshot.lastIndex}`)
+    if (this.#showsTimers && up && raft.role.type !== 'leader')
+      notes.push(`timer ${raft.electionElapsed} of ${raft.electionTimeout}`)
+    if (this.#violations.has(id)) notes.push(`stopped: ${this.#violations.get(id)}`)
+    return {
+      id,
+      role: up ? raft.role.type : 'down',
+      state: up ? 'up' : 'down',
+      term: raft.term,
+      slots,
+      dropped: before.filter((slot) => !isThere(slot)),
+      notes,
+    }
+  }
+}
+
+/**
+ * Creates log entries from a list of terms. Entries with the same index and term are equal on all servers.
+ */
+const entriesOf = (terms: readonly number[]): readonly LogEntry[] =>
+  terms.map((term, i) => ({ term: asTerm(term), index: asLogIndex(i + 1), command: bytesOf(`${term}`) }))
+
+const isRefusal = (message: RaftMessage): boolean =>
+  ((message.type === 'vote-reply' || message.type === 'pre-vote-reply') && !message.granted) ||
+  (message.type === 'append-reply' && message.outcome.type === 'conflict')

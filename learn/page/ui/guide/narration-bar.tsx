@@ -1,0 +1,182 @@
+import type { ComponentChildren } from 'preact'
+import { useEffect, useLayoutEffect } from 'preact/hooks'
+import { type GuidePosition, type Slide, slideTitle } from '../../chapters/position.ts'
+import { usePage } from '../run/page.ts'
+import { adjacentSlide, currentGuidePosition, openGuidePosition } from './open-scenario.ts'
+
+interface StopBarProps {
+  /**
+   * The index of the displayed step (stop) of the scenario, from 0. While playback is between two steps, it
+   * is a fraction.
+   */
+  readonly at?: number
+  readonly count?: number
+  readonly onGo?: (to: number) => void
+  /** Plays to the next stop. Without it, Next jumps there. */
+  readonly onAdvance?: () => void
+  /** Ends a transition that is still running at the displayed stop. @returns whether there was one. */
+  readonly onSkip?: () => boolean
+  readonly playing?: boolean
+  /** Plays or pauses. Without it, there is no such button. */
+  readonly onPlay?: () => void
+  readonly tone?: 'plain' | 'good' | 'bad'
+  /** The sentence that explains the current step of the scenario. */
+  readonly children?: ComponentChildren
+}
+
+/**
+ * Up to this many steps of a scenario get a numbered button each. With more steps, a slider is shown instead.
+ */
+const NUMBERED_MAX = 8
+/**
+ * The page simulates a neighbouring slide's scenario in the background, but only after this delay. So a
+ * reader who pages quickly through the slides starts no needless simulations.
+ */
+const PREPARE_AFTER_MS = 150
+
+const CALM = matchMedia('(prefers-reduced-motion: reduce)')
+
+const nameOf = ({ chapter, slide }: GuidePosition): string =>
+  slide === 'question' ? `Chapter ${chapter.number}` : slideTitle(slide)
+
+/**
+ * Displays the current sentence, and the buttons that step through a slide and on to the next one. The arrow
+ * keys, Space and a presentation remote work like the buttons. Next plays to the next stop. It jumps there
+ * if the run is playing already, or if the reader prefers reduced motion.
+ */
+export function NarrationBar(props: StopBarProps) {
+  const { at = 0, count = 1, onGo, onAdvance, onSkip, playing, onPlay, tone = 'plain', children } = props
+  const page = usePage()
+  const [before, after] = [adjacentSlide(page, -1), adjacentSlide(page, 1)]
+  const isLast = at >= count - 1
+  const move = (by: -1 | 1) => {
+    const to = by > 0 ? Math.floor(at) + 1 : Math.ceil(at) - 1
+    const slide = by > 0 ? after : before
+    if (by > 0 && onSkip?.()) return
+    if (by > 0 && to < count && onAdvance !== undefined && !playing && !CALM.matches) onAdvance()
+    else if (to >= 0 && to < count) onGo?.(to)
+    else if (slide !== null) void openGuidePosition(page, slide)
+  }
+  usePrepared(at >= (count - 1) / 2 && !playing ? after?.slide : undefined)
+  usePrepared(at <= (count - 1) / 2 && !playing ? before?.slide : undefined)
+  useLayoutEffect(() => {
+    page.player = { move, toggle: onPlay ?? null }
+    return () => {
+      if (page.player?.move === move) page.player = null
+    }
+  })
+  return (
+    <section class="stop-bar" aria-label="the story">
+      {children !== undefined && (
+        <p class={`sentence ${tone}`} aria-live="polite">
+          {children}
+        </p>
+      )}
+      <div class="stop-buttons">
+        <button
+          type="button"
+          aria-label="back"
+          title="back (←)"
+          disabled={at === 0 && before === null}
+          onClick={() => move(-1)}
+        >
+          ‹ Back
+        </button>
+        {onPlay !== undefined && (
+          <button type="button" title="play or pause (Space)" onClick={onPlay}>
+            {playing ? 'Pause' : 'Play'}
+          </button>
+        )}
+        <button
+          type="button"
+          class="primary next"
+          title="next (→)"
+          disabled={isLast && after === null}
+          onClick={() => move(1)}
+        >
+          {isLast && after !== null
+            ? `Next: ${page.state.quiz === 'question' ? 'The run' : nameOf(after)}`
+            : 'Next'}{' '}
+          ›
+        </button>
+        {onGo !== undefined && count > 1 && <Stops at={Math.floor(at)} count={count} onGo={onGo} />}
+      </div>
+    </section>
+  )
+}
+
+/** Records the run of a neighbouring slide in the background, so that it opens without delay. */
+function usePrepared(next: Slide | undefined): void {
+  const { runner } = usePage()
+  useEffect(() => {
+    if (typeof next !== 'object' || next.kind !== 'board') return
+    const timer = setTimeout(() => runner.prepare(next), PREPARE_AFTER_MS)
+    return () => clearTimeout(timer)
+  }, [next])
+}
+
+function Stops({ at, count, onGo }: Required<Pick<StopBarProps, 'at' | 'count' | 'onGo'>>) {
+  const said = `${at + 1} of ${count}`
+  return (
+    <span class="stops">
+      {count > NUMBERED_MAX ? (
+        <input
+          type="range"
+          min="0"
+          max={count - 1}
+          value={at}
+          aria-label="picture"
+          aria-valuetext={said}
+          onInput={(event) => onGo(Number(event.currentTarget.value))}
+        />
+      ) : (
+        Array.from({ length: count }, (_, i) => (
+          <button
+            key={i}
+            type="button"
+            aria-label={`stop ${i + 1}`}
+            aria-pressed={i === at}
+            onClick={() => onGo(i)}
+          >
+            {i + 1}
+          </button>
+        ))
+      )}
+      <span class="hint">{said}</span>
+    </span>
+  )
+}
+
+/** The bar with the sentence and the step buttons, for a scenario that runs in the simulated cluster. */
+export function BoardNarrationBar() {
+  const page = usePage()
+  const { runner } = page
+  const { told, stop, playing, isAtStop, board } = runner
+  const position = currentGuidePosition(page)
+  if (position === null || board === null) return null
+  const onGo = (to: number) => void openGuidePosition(page, { ...position, stop: to })
+  const onPlay = () => runner.toggle()
+  if (told === null)
+    return (
+      <NarrationBar playing={playing} onPlay={onPlay}>
+        This run has left the story, so it has no stops. The checker still watches it.{' '}
+        <button type="button" class="link" onClick={() => onGo(0)}>
+          Begin the story again
+        </button>
+      </NarrationBar>
+    )
+  const isWrong = board.verdict.conclusion === 'not-linearizable' || board.verdict.violations.length > 0
+  return (
+    <NarrationBar
+      at={isAtStop ? stop : stop + 0.5}
+      count={told.stops.length}
+      tone={isWrong ? 'bad' : 'plain'}
+      onGo={onGo}
+      onAdvance={() => runner.play()}
+      playing={playing}
+      onPlay={onPlay}
+    >
+      <span class={isAtStop ? '' : 'passed'}>{told.stops[stop]?.say}</span>
+    </NarrationBar>
+  )
+}

@@ -1,0 +1,32 @@
+import { Dialog } from '../parts/dialog.tsx'
+
+const KEYS: readonly (readonly [string, string])[] = [
+  ['→, Page Down', 'play to the next stop (press again to jump there); after the last one, the next slide'],
+  ['←, Page Up', 'the stop before'],
+  ['Space', 'play to the next stop, or pause; after Tab, use the selected control'],
+  ['.', 'step: the next event that matters'],
+  ['[ and ]', 'slower and faster'],
+  ['r, d, e', 'run to the next reconfiguration, dirty read, election'],
+  ['f', 'full screen, for a lecture'],
+  ['g', 'hide or show the guide'],
+  ['Tab, then Enter', 'select the next message or process; keep a message selected'],
+  ['Escape', 'end the selection, or close what is open'],
+  ['?', 'this list'],
+]
+
+export function KeyboardShortcutsDialog({ onClose }: { readonly onClose: () => void }) {
+  return (
+    <Dialog title="Keys" onClose={onClose}>
+      <dl class="keys-list">
+        {KEYS.map(([key, text]) => (
+          <div key={key}>
+            <dt>
+              <kbd>{key}</kbd>
+            </dt>
+            <dd>{text}</dd>
+          </div>
+        ))}
+      </dl>
+    </Dialog>
+  )
+}

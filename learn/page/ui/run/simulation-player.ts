@@ -1,0 +1,394 @@
+import type { TimedAction, VisitorAction } from '../../board/action.ts'
+import { type NotableEventKind, SimulationBoard } from '../../board/board.ts'
+import {
+  advancePlaybackTime,
+  type GuidedRun,
+  type GuidedRunScript,
+  recordGuidedRun,
+  stopIndexAt,
+} from '../../board/guided-run.ts'
+import type { BoardOptions } from '../../board/options.ts'
+import type { RunRecording } from '../../board/share-link.ts'
+import type { BoardTimeline, BoardView } from '../../board/view.ts'
+
+/**
+ * The real time that the simulation may use in each animation frame. The rest of the frame's 16 ms is left
+ * for drawing.
+ */
+const BUDGET_MS = 9
+/** The virtual time that is simulated between two checks of the frame's time budget. */
+const CHUNK_MS = 25
+/**
+ * Playback advances by at most this much real time per animation frame. So if the browser delays a frame,
+ * playback continues smoothly instead of jumping forward.
+ */
+const FRAME_MAX_MS = 100
+/**
+ * The playback speed of the tutorial's scenarios, relative to real time. It is slow enough to follow each
+ * message.
+ */
+const TOLD_SPEED = 0.05
+/** The number of cached recordings: the displayed run, the previous one and the next one. */
+const RECORDED_MAX = 3
+const JUMP_MAX_MS = 60_000
+const JUMP_CHUNK_MS = 500
+
+interface RunSetup {
+  readonly options: Partial<BoardOptions>
+  /** Actions that are replayed immediately when the run is loaded. */
+  readonly actions?: readonly TimedAction[]
+  readonly untilMs?: number
+  /** Actions that are performed when playback reaches their time, so that the visitor sees them. */
+  readonly script?: readonly TimedAction[]
+}
+
+const breathe = () => new Promise<void>((resolve) => setTimeout(resolve))
+
+/**
+ * True if the newest violation of a protocol rule has not been reported before. A rule that stays broken is
+ * reported again and again, but only the first report should pause the run.
+ */
+function isNews({ marks }: BoardTimeline): boolean {
+  const last = marks.findLast(({ kind }) => kind === 'violation' || kind === 'not-linearizable')
+  return marks.find(({ text }) => text === last?.text)?.atMs === last?.atMs
+}
+
+/** Called whenever the shown moment moves, up to once a frame. */
+export type AnimationPainter = (nowMs: number) => void
+
+/**
+ * Advances a simulated cluster (a `SimulationBoard`) through time, either automatically in each animation
+ * frame or on the visitor's commands. Commands are executed one at a time.
+ */
+export class SimulationPlayer {
+  board: SimulationBoard | null = null
+  /**
+   * The tutorial scenario that is being played, with its pauses. Null if there is none, or if the visitor has
+   * changed the run.
+   */
+  told: GuidedRun | null = null
+  /** The reason why something could not be done, in words for the visitor. */
+  error: string | null = null
+  playing = false
+  speed = 0.1
+  /** The moment that is shown. */
+  nowMs = 0
+  #script: TimedAction[] = []
+  #queue: Promise<void> = Promise.resolve()
+  #loads = 0
+  /** The guided runs that were most recently displayed or prepared, oldest first. */
+  readonly #recorded = new Map<GuidedRunScript, Promise<GuidedRun>>()
+  #advancing = false
+  #breathedMs = 0
+  #lastFrame = 0
+  #shown: unknown = null
+  readonly #listeners = new Set<() => void>()
+  readonly #painters = new Set<AnimationPainter>()
+
+  get view(): BoardView | null {
+    return this.board?.view ?? null
+  }
+
+  get history(): BoardTimeline {
+    return this.board?.history ?? { spanMs: 0, marks: [] }
+  }
+
+  get isLive(): boolean {
+    return this.board?.isLive ?? true
+  }
+
+  get loading(): boolean {
+    return this.#loads > 0
+  }
+
+  /** The index of the last pause point (stop) of the tutorial scenario that playback has reached. */
+  get stop(): number {
+    return this.told === null ? 0 : stopIndexAt(this.told.stops, this.nowMs)
+  }
+
+  get isAtStop(): boolean {
+    return this.told?.stops[this.stop]?.atMs === this.nowMs
+  }
+
+  get scriptLeft(): number {
+    return this.#script.length
+  }
+
+  /**
+   * The data for replaying this run: its options, the actions so far, and the actions that are still
+   * scheduled. The times of the scheduled actions are after `untilMs`.
+   */
+  get recording(): RunRecording | null {
+    const recording = this.board?.recording ?? null
+    if (recording === null) return null
+    const untilMs = this.told === null ? recording.untilMs : this.nowMs
+    return { ...recording, untilMs, actions: [...recording.actions, ...this.#script] }
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
+  onPaint(painter: AnimationPainter): () => void {
+    this.#painters.add(painter)
+    painter(this.nowMs)
+    return () => this.#painters.delete(painter)
+  }
+
+  load({ options, actions = [], untilMs = 0, script = [] }: RunSetup): Promise<void> {
+    return this.#load(async () => {
+      this.board = await SimulationBoard.open(options, actions, { untilMs, breathe })
+      this.told = null
+      this.#script = [...script].sort((a, b) => a.atMs - b.atMs)
+      this.nowMs = this.history.spanMs
+    })
+  }
+
+  /** Records a guided run in the background, so that it is ready when the reader opens it. */
+  prepare(plot: GuidedRunScript): void {
+    // If the recording fails, `loadTold` reports the reason.
+    this.#record(plot).catch(() => {})
+  }
+
+  #record(plot: GuidedRunScript): Promise<GuidedRun> {
+    const run = this.#recorded.get(plot) ?? recordGuidedRun(plot, this.#breatheInBackground)
+    this.#recorded.delete(plot)
+    this.#recorded.set(plot, run)
+    for (const old of [...this.#recorded.keys()].slice(0, -RECORDED_MAX)) this.#recorded.delete(old)
+    return run
+  }
+
+  /**
+   * Yields to the browser while a scenario is simulated in the background, so that the page stays responsive.
+   * It does not yield if the reader is waiting for a scenario to load.
+   */
+  readonly #breatheInBackground = async (): Promise<void> => {
+    if (this.loading || performance.now() < this.#breathedMs + BUDGET_MS) return
+    await breathe()
+    this.#breathedMs = performance.now()
+  }
+
+  /** Simulates and records a scenario of the tutorial, and displays its pause point with the index `stop`. */
+  loadTold(plot: GuidedRunScript, stop: number): Promise<void> {
+    return this.#load(async () => {
+      if (!this.#recorded.has(plot)) await breathe()
+      this.told = await this.#record(plot)
+      this.board = this.told.board
+      this.#script = plot.actions.filter(({ atMs }) => atMs > this.history.spanMs)
+      this.speed = TOLD_SPEED
+      this.#seek(this.board, (this.told.stops[stop] ?? this.told.stops.at(-1))?.atMs ?? 0)
+    })
+  }
+
+  #load(open: () => Promise<void>): Promise<void> {
+    this.playing = false
+    this.#loads++
+    this.#tell(true)
+    return this.#do(open).finally(() => {
+      this.#loads--
+      this.#tell(true)
+    })
+  }
+
+  /** Plays until the scenario's next pause point, or until the next violation of a rule. */
+  play(): void {
+    if (this.playing || this.board === null) return
+    this.playing = true
+    this.#lastFrame = performance.now()
+    requestAnimationFrame(this.#frame)
+    this.#tell(true)
+  }
+
+  pause(): void {
+    this.playing = false
+    this.#tell(true)
+  }
+
+  toggle(): void {
+    if (this.playing) this.pause()
+    else this.play()
+  }
+
+  setSpeed(speed: number): void {
+    this.speed = speed
+    this.#tell(true)
+  }
+
+  /**
+   * Advances to the next significant event. If the visitor has gone back in time, it advances by 5 ms
+   * instead, because the times of past events are unknown. Tutorial scenarios are an exception: they record
+   * those times.
+   */
+  step(): Promise<void> {
+    this.playing = false
+    return this.#onBoard(async (board) => {
+      if (board.isLive) {
+        // Do not step past the next scheduled action, so that it happens at the same time as during playback.
+        const atMostMs = this.#untilScript()
+        if (atMostMs > 0) await board.step({ atMostMs })
+        this.nowMs = this.history.spanMs
+        this.#actScript(board)
+      } else this.#seek(board, this.told?.eventsMs.find((atMs) => atMs > this.nowMs) ?? this.nowMs + 5)
+    })
+  }
+
+  /**
+   * Runs to the next event of the given kind, or gives up after a time limit. @returns whether the event
+   * came.
+   */
+  jump(what: NotableEventKind): Promise<boolean> {
+    this.playing = false
+    let found = false
+    return this.#onBoard(async (board) => {
+      const later = board.history.marks.find(({ atMs, kind }) => atMs > this.nowMs + 0.001 && kind === what)
+      if (!board.isLive && later !== undefined) {
+        found = true
+        return this.#seek(board, later.atMs)
+      }
+      if (!board.isLive) this.#seek(board, board.history.spanMs)
+      const endMs = this.history.spanMs + JUMP_MAX_MS
+      while (!found && this.history.spanMs < endMs) {
+        found = await board.runUntil(what, Math.min(JUMP_CHUNK_MS, this.#untilScript()))
+        this.nowMs = this.history.spanMs
+        this.#actScript(board)
+        this.#tell(false)
+        await breathe()
+      }
+    }).then(() => found)
+  }
+
+  seek(atMs: number): Promise<void> {
+    return this.#onBoard(async (board) => this.#seek(board, atMs))
+  }
+
+  /** Jumps to the given moment and pauses there. */
+  goTo(atMs: number): Promise<void> {
+    this.playing = false
+    return this.seek(atMs)
+  }
+
+  /**
+   * Performs a visitor's action at the displayed moment, and discards the part of the run after that moment.
+   * In a tutorial scenario, the later scheduled actions still happen, but playback no longer pauses to
+   * explain them.
+   */
+  act(action: VisitorAction): Promise<void> {
+    return this.#onBoard(async (board) => {
+      if (!board.isLive) {
+        const atMs = this.nowMs
+        const later = board.actions
+          .filter((each) => each.atMs > atMs)
+          .map(({ atMs, action }) => ({ atMs, action }))
+        this.#script = this.told === null ? [] : [...later, ...this.#script]
+        await board.resume()
+        this.nowMs = Math.max(atMs, this.history.spanMs)
+      }
+      this.told = null
+      this.#recorded.clear()
+      this.error = board.act(action)
+    })
+  }
+
+  dismiss(): void {
+    this.error = null
+    this.#tell(true)
+  }
+
+  fail(text: string): void {
+    this.error = text
+    this.#tell(true)
+  }
+
+  readonly #frame = (now: number): void => {
+    if (!this.playing) return
+    requestAnimationFrame(this.#frame)
+    const passedMs = Math.max(0, Math.min(FRAME_MAX_MS, now - this.#lastFrame))
+    this.#lastFrame = now
+    if (this.#advancing) return
+    this.#advancing = true
+    void this.#onBoard((board) => this.#advance(board, passedMs)).finally(() => {
+      this.#advancing = false
+    })
+  }
+
+  async #advance(board: SimulationBoard, realMs: number): Promise<void> {
+    const { told, nowMs, speed } = this
+    if (!this.playing || realMs === 0) return
+    if (told?.stops.some(({ atMs }) => atMs > nowMs)) {
+      this.#seek(board, advancePlaybackTime(told, { nowMs, realMs, speed }))
+      this.playing = !this.isAtStop
+      return
+    }
+    const ms = realMs * speed
+    if (!board.isLive) return this.#seek(board, this.nowMs + ms)
+    const end = performance.now() + BUDGET_MS
+    let left = ms
+    while (left > 0 && this.playing) {
+      const chunk = Math.min(left, CHUNK_MS, this.#untilScript())
+      if (chunk > 0 && (await board.runUntil('violation', chunk)) && isNews(board.history))
+        this.playing = false
+      left -= chunk
+      this.#actScript(board)
+      if (performance.now() > end) break
+    }
+    this.nowMs = this.history.spanMs
+  }
+
+  #untilScript(): number {
+    const next = this.#script[0]
+    return next === undefined ? Infinity : Math.max(0, next.atMs - this.history.spanMs)
+  }
+
+  #actScript(board: SimulationBoard): void {
+    for (let next = this.#script[0]; next !== undefined; next = this.#script[0]) {
+      if (next.atMs > board.history.spanMs + 1e-6) return
+      this.#script.shift()
+      board.act(next.action)
+    }
+  }
+
+  #seek(board: SimulationBoard, atMs: number): void {
+    const span = board.history.spanMs
+    this.nowMs = Math.max(0, Math.min(atMs, span))
+    board.seek(this.nowMs)
+  }
+
+  /** Runs `what` on the simulated cluster, once the cluster has been created. */
+  #onBoard(what: (board: SimulationBoard) => Promise<void>): Promise<void> {
+    return this.#do(async () => {
+      if (this.board !== null) await what(this.board)
+    })
+  }
+
+  #do(what: () => Promise<void>): Promise<void> {
+    const done = this.#queue.then(async () => {
+      try {
+        await what()
+      } catch (error) {
+        this.playing = false
+        this.error = error instanceof Error ? error.message : String(error)
+      }
+      this.#tell(false)
+    })
+    this.#queue = done
+    return done
+  }
+
+  /**
+   * Notifies the page of a change. Animations are always redrawn. Components are rerendered only if their
+   * state has changed, or if `always` is set.
+   */
+  #tell(always: boolean): void {
+    const { view, error } = this
+    const shown = `${error} ${this.playing} ${this.isLive} ${this.isAtStop}`
+    if (always || view !== this.#lastView || shown !== this.#shown) {
+      this.#lastView = view
+      this.#shown = shown
+      for (const listener of this.#listeners) listener()
+    }
+    for (const painter of this.#painters) painter(this.nowMs)
+  }
+
+  #lastView: BoardView | null = null
+}

@@ -1,0 +1,292 @@
+/**
+ * A few coordinators that share one log, each with the real znode tree, watches and request queue. Every
+ * entry in the log is committed, but a member applies it only when the scene says so. So a member can lag
+ * behind for as long as a chapter needs.
+ */
+import { applyToTree } from '../../../coordinator/znodes/apply.ts'
+import type { ZnodeCommand } from '../../../coordinator/znodes/command.ts'
+import { identitiesOfAddress } from '../../../coordinator/znodes/identities.ts'
+import type { RequestQueueOutbox } from '../../../coordinator/znodes/queue-events.ts'
+import { RequestQueue } from '../../../coordinator/znodes/request-queue.ts'
+import { newTree, type ZnodeTree } from '../../../coordinator/znodes/tree.ts'
+import { WatchTable } from '../../../coordinator/znodes/watches.ts'
+import { zkErrorName } from '../../../protocol/zookeeper/errors.ts'
+import { WATCHER_TYPES, type ZkRequest, type ZkResponse } from '../../../protocol/zookeeper/ops.ts'
+import type { StageArrow, StageFrame, StageNode, StageTone } from '../stage/frame.ts'
+import { createStageArrow, createStageNode, SceneBuilder } from '../stage/scene-builder.ts'
+import { watchEventLabel, znodeRequestLabel, znodeResponseLabel } from './texts.ts'
+
+interface StageMember {
+  readonly name: string
+  readonly tree: ZnodeTree
+  readonly watches: WatchTable
+  readonly queue: RequestQueue
+}
+
+interface StageOptions {
+  readonly members: readonly string[]
+  readonly clients: readonly string[]
+  /** An extra detail of each znode that the pictures show. Default: none. */
+  readonly shows?: 'versions' | 'watches'
+}
+
+interface Client {
+  readonly name: string
+  member: StageMember
+  connection: number
+  session: bigint
+  xid: number
+  /** The highest zxid that the client has seen in a reply. */
+  zxid: number
+}
+
+export interface CoordinatorReply {
+  readonly text: string
+  readonly zxid: number
+  readonly isError: boolean
+  readonly response: ZkResponse | null
+}
+
+const FOUNDED = ['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config']
+const bytesOf = (text: string) => new TextEncoder().encode(text)
+const textOf = (bytes: Uint8Array | null) => (bytes === null ? '' : new TextDecoder().decode(bytes))
+
+export class ScriptedEnsemble {
+  readonly #members = new Map<string, StageMember>()
+  readonly #clients = new Map<string, Client>()
+  readonly #log: ZnodeCommand[] = []
+  readonly #story: SceneBuilder
+  readonly #shows: StageOptions['shows']
+  /** Arrows since the last frame. */
+  #arrows: StageArrow[] = []
+  readonly #replies = new Map<string, CoordinatorReply[]>()
+  readonly #events = new Map<string, string[]>()
+  /** The number of watch events delivered to all clients so far. */
+  wakeUps = 0
+
+  constructor(options: StageOptions) {
+    this.#shows = options.shows
+    const nodes = [
+      ...options.clients.map((name) => createStageNode(name, 'client')),
+      ...options.members.map((name, i) => createStageNode(name, i === 0 ? 'leader' : 'follower')),
+    ]
+    this.#story = new SceneBuilder(nodes)
+    for (const [i, name] of options.members.entries()) this.#addMember(name, i + 1)
+    for (const [i, name] of options.clients.entries()) this.#openSession(name, i)
+  }
+
+  get frames(): readonly StageFrame[] {
+    return this.#story.frames
+  }
+
+  /**
+   * Sends a request to the coordinator that the client is connected to. The coordinator processes it as far
+   * as possible without applying more log entries.
+   */
+  ask(client: string, request: ZkRequest): void {
+    const one = this.#client(client)
+    this.#arrows.push(createStageArrow(client, one.member.name, znodeRequestLabel(request)))
+    one.xid += 1
+    one.member.queue.step({ type: 'request', connection: one.connection, xid: one.xid, request, bytes: 50 })
+  }
+
+  /** The named coordinator applies the next `count` entries of the log, by default all of them. */
+  apply(name: string, count = Number.POSITIVE_INFINITY): void {
+    const member = this.#member(name)
+    for (let applied = 0; applied < count && member.tree.zxid < this.#log.length; applied++) {
+      const zxid = member.tree.zxid + 1
+      const command = this.#log[zxid - 1]
+      if (command === undefined) return
+      const result = applyToTree(member.tree, zxid, { ...command, timeWallMs: zxid })
+      member.queue.step({ type: 'applied', command, result })
+    }
+  }
+
+  /**
+   * Moves the client's session to another coordinator. That coordinator answers only after it has applied the
+   * newest change (zxid) that the client has seen.
+   */
+  move(client: string, to: string): void {
+    const one = this.#client(client)
+    const member = this.#member(to)
+    const connection = one.connection + 100
+    member.queue.step({
+      type: 'connect',
+      connection,
+      session: one.session,
+      passwordMatches: true,
+      timeoutMs: 10_000,
+      lastZxidSeen: one.zxid,
+      identities: identitiesOfAddress('127.0.0.1'),
+    })
+    this.#arrows.push(createStageArrow(client, to, `go on from zxid ${one.zxid}`))
+    one.member = member
+    one.connection = connection
+  }
+
+  /** Breaks the client's connection. Its session continues. */
+  disconnect(client: string): void {
+    const { member, connection } = this.#client(client)
+    member.queue.step({ type: 'connection-lost', connection })
+    this.#arrows.push(createStageArrow(client, member.name, 'connection', 'lost'))
+  }
+
+  /** Sets the client's watch on a znode again, as a client library does after it has reconnected. */
+  watchAgain(client: string, path: string): void {
+    const relativeZxid = this.#client(client).zxid
+    this.ask(client, { type: 'setWatches', relativeZxid, data: [path], exist: [], child: [] })
+  }
+
+  /** Returns the replies that the client has received since the last call. */
+  takeReplies(client: string): readonly CoordinatorReply[] {
+    const replies = this.#replies.get(client) ?? []
+    this.#replies.set(client, [])
+    return replies
+  }
+
+  /** Returns the watch events that the client has received since the last call. */
+  takeEvents(client: string): readonly string[] {
+    const events = this.#events.get(client) ?? []
+    this.#events.set(client, [])
+    return events
+  }
+
+  draw(
+    caption: string,
+    { cites = null, tone = 'plain' }: { readonly cites?: string | null; readonly tone?: StageTone } = {},
+  ): void {
+    for (const member of this.#members.values())
+      this.#story.change(member.name, { notes: this.#notesOf(member) })
+    this.#story.draw(caption, { cites, tone, arrows: this.#arrows })
+    this.#arrows = []
+  }
+
+  /**
+   * Discards the message arrows collected so far, so that the first picture does not show the messages of the
+   * setup.
+   */
+  forgetArrows(): void {
+    this.#arrows = []
+  }
+
+  note(client: string, notes: readonly string[]): void {
+    this.#story.change(client, { notes } satisfies Partial<StageNode>)
+  }
+
+  #client(name: string): Client {
+    const client = this.#clients.get(name)
+    if (client === undefined) throw new RangeError(`no client ${name} on this stage`)
+    return client
+  }
+
+  #member(name: string): StageMember {
+    const member = this.#members.get(name)
+    if (member === undefined) throw new RangeError(`no member ${name} on this stage`)
+    return member
+  }
+
+  #addMember(name: string, number: number): void {
+    const tree = newTree()
+    const watches = new WatchTable()
+    const queue = new RequestQueue({ member: number, tree, watches, out: this.#outbox(name) })
+    this.#members.set(name, { name, tree, watches, queue })
+  }
+
+  #notesOf({ tree, watches }: StageMember): readonly string[] {
+    const notes = [`zxid ${tree.zxid}`]
+    for (const [path, { data, dataVersion }] of tree.nodes) {
+      if (FOUNDED.includes(path)) continue
+      notes.push(textOf(data) === '' ? path : `${path} = ${textOf(data)}`)
+      if (this.#shows === 'versions') notes.push(`version ${dataVersion}`)
+      if (this.#shows !== 'watches') continue
+      for (const { name, connection } of this.#clients.values())
+        if (watches.has(WATCHER_TYPES.data, path, connection)) notes.push(`${name} watches ${path}`)
+    }
+    return notes
+  }
+
+  /** Opens a client's session. Clients are assigned to the coordinators round-robin. */
+  #openSession(name: string, i: number): void {
+    const names = [...this.#members.keys()]
+    const member = this.#member(names[i % names.length] ?? '')
+    const client: Client = { name, member, connection: i + 1, session: 0n, xid: 0, zxid: 0 }
+    this.#clients.set(name, client)
+    member.queue.step({
+      type: 'connect',
+      connection: client.connection,
+      session: 0n,
+      passwordMatches: true,
+      timeoutMs: 10_000,
+      lastZxidSeen: 0,
+      identities: identitiesOfAddress('127.0.0.1'),
+    })
+    for (const each of names) this.apply(each)
+  }
+
+  #outbox(member: string): RequestQueueOutbox {
+    const clientOf = (connection: number) =>
+      [...this.#clients.values()].find((one) => one.connection === connection && one.member.name === member)
+    return {
+      forward: (command) => void this.#log.push(command),
+      // Every entry in the log is committed, so the read index is the end of the log.
+      askReadIndex: (token) => {
+        this.#arrows.push(createStageArrow(member, [...this.#members.keys()][0] ?? '', 'sync'))
+        this.apply(member)
+        this.#member(member).queue.step({ type: 'read-index-reached', token })
+      },
+      connected: (connection, session) => {
+        const client = clientOf(connection)
+        if (client !== undefined) client.session = session
+      },
+      refused: () => {},
+      reply: (connection, _xid, zxid, err, response) => {
+        const client = clientOf(connection)
+        if (client === undefined) return
+        const text = err === 0 ? znodeResponseLabel(response, this.#shows === 'versions') : zkErrorName(err)
+        client.zxid = Math.max(client.zxid, zxid)
+        this.#replies.set(client.name, [
+          ...(this.#replies.get(client.name) ?? []),
+          { text, zxid, isError: err !== 0, response },
+        ])
+        this.#arrows.push({ ...createStageArrow(member, client.name, text), fields: [`zxid: ${zxid}`] })
+      },
+      notify: (connection, event) => {
+        const client = clientOf(connection)
+        if (client === undefined) return
+        const text = watchEventLabel(event)
+        this.wakeUps += 1
+        this.#events.set(client.name, [...(this.#events.get(client.name) ?? []), text])
+        this.#arrows.push(createStageArrow(member, client.name, `watch: ${text}`))
+      },
+      pause: () => {},
+      resume: () => {},
+      close: () => {},
+    }
+  }
+}
+
+/** Constructors for the requests that the scenes send. */
+export const REQUEST_BUILDERS = {
+  create: (
+    path: string,
+    data = '',
+    flags: 'plain' | 'ephemeral' | 'ephemeral-sequential' = 'plain',
+  ): ZkRequest => ({
+    type: 'create',
+    path,
+    data: bytesOf(data),
+    acl: [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }],
+    flags: flags === 'plain' ? 0 : flags === 'ephemeral' ? 1 : 3,
+  }),
+  remove: (path: string): ZkRequest => ({ type: 'delete', path, version: -1 }),
+  set: (path: string, data: string, version = -1): ZkRequest => ({
+    type: 'setData',
+    path,
+    data: bytesOf(data),
+    version,
+  }),
+  get: (path: string, watch = false): ZkRequest => ({ type: 'getData', path, watch }),
+  exists: (path: string, watch = false): ZkRequest => ({ type: 'exists', path, watch }),
+  children: (path: string): ZkRequest => ({ type: 'getChildren', path, watch: false }),
+  sync: (path: string): ZkRequest => ({ type: 'sync', path }),
+} as const

@@ -1,0 +1,201 @@
+/** PUBLISH, SUBSCRIBE and related commands. */
+import { asKey } from '../../protocol/ids.ts'
+import { mayPublish, mayStaySubscribed, maySubscribe } from '../access/permissions.ts'
+import type { CommandHandler } from '../command.ts'
+import type { SubscriptionKind } from '../connection/client-state.ts'
+import type { ListenerServices, RedisSession, SessionCommand } from '../connection/session.ts'
+import { matchesGlob, patternArgument } from '../keys/glob.ts'
+import { TimeSliceClock } from '../programs/time-slice-clock.ts'
+import { encodePubSubMessage, mayReceiveKeyspaceEvents } from '../pubsub/channels.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { Args } from '../resp/request-reader.ts'
+import { commandWithSubcommands, type Subcommand, type Subcommands } from './subcommands.ts'
+
+/** The maximum number of subscriptions of each kind for one connection. */
+const SUBSCRIPTIONS_MAX = 10_000
+const TOO_MANY_TO_SHOW = 'ERR there are too many subscriptions to look at them in one request'
+
+function confirm(
+  session: RedisSession,
+  word: string,
+  name: string | null,
+  kind: SubscriptionKind,
+  reply: ReplyWriter,
+): void {
+  const { channels, patterns, shardChannels } = session.subscriptions
+  reply.push(3)
+  reply.text(word)
+  reply.textOrNull(name)
+  reply.integer(kind === 'shardChannels' ? shardChannels.size : channels.size + patterns.size)
+}
+
+function subscribe(name: string, kind: SubscriptionKind): SessionCommand {
+  const subscribeAll = (session: RedisSession, args: Args, reply: ReplyWriter): void => {
+    const { listener, subscriptions } = session
+    const added: string[] = []
+    try {
+      for (const channel of args.texts(1)) {
+        if (kind === 'shardChannels') checkShard(listener, channel)
+        const isNew = !subscriptions[kind].has(channel)
+        if (isNew && subscriptions[kind].size >= SUBSCRIPTIONS_MAX)
+          throw new ReplyError(`ERR a connection has at most ${SUBSCRIPTIONS_MAX} subscriptions of a kind`)
+        listener.channels.subscribe(session, kind, channel)
+        if (isNew) added.push(channel)
+        confirm(session, name, channel, kind, reply)
+      }
+    } catch (error) {
+      // Undo the subscriptions that this command has already added. The client gets only the error and no
+      // confirmation, so it expects no messages from these channels.
+      for (const channel of added) listener.channels.unsubscribe(session, kind, channel)
+      throw error
+    }
+  }
+  return {
+    name,
+    arity: -2,
+    flags: ['pubsub', 'noscript', 'loading', 'stale'],
+    group: 'pubsub',
+    summary: 'Subscribes to channels.',
+    // A subscription to keyspace events is confirmed only after the change feed has started. Otherwise a
+    // change just after the confirmation could produce no event.
+    serve: (session, args, reply, mayWait) => {
+      const { listener } = session
+      const hearsEvents = args.texts(1).some((channel) => mayReceiveKeyspaceEvents(kind, channel))
+      const begun = mayWait && hearsEvents ? listener.changes.untilBegun() : null
+      if (begun === null) return subscribeAll(session, args, reply)
+      return begun.then(() => (later) => {
+        listener.answer(later, () => subscribeAll(session, args, later))
+        // The user may have lost the permission for these channels while we waited.
+        if (session.principal === null || !mayStaySubscribed(session.principal, session)) session.kill()
+      })
+    },
+  }
+}
+
+const unsubscribe = (name: string, kind: SubscriptionKind): SessionCommand => ({
+  name,
+  arity: -1,
+  flags: ['pubsub', 'noscript', 'loading', 'stale'],
+  group: 'pubsub',
+  summary: 'Ends subscriptions.',
+  serve: (session, args, reply) => {
+    const names = args.count > 1 ? args.texts(1) : [...session.subscriptions[kind]]
+    if (names.length === 0) confirm(session, name, null, kind, reply)
+    for (const channel of names) {
+      session.listener.channels.unsubscribe(session, kind, channel)
+      confirm(session, name, channel, kind, reply)
+    }
+  },
+})
+
+/**
+ * A shard channel belongs to a slot, like a key. @throws {ReplyError} no replica at this server has that
+ * slot.
+ */
+const checkShard = (listener: ListenerServices, channel: string) =>
+  listener.routeFor({ readOnly: true }, { flags: [] }, [asKey(channel)])
+
+const mayKnow = ({ principal }: RedisSession, kind: SubscriptionKind, name: string): boolean =>
+  principal !== null && maySubscribe(principal, kind, name)
+
+/**
+ * Lists the channels that match `pattern` and have subscribers at the client's port. Channels to which the
+ * user may not subscribe are left out.
+ */
+function heardBy(session: RedisSession, kind: SubscriptionKind, pattern = '*'): string[] {
+  const clock = new TimeSliceClock(session.listener.ports)
+  const names: string[] = []
+  for (const name of session.listener.channels.names(session, kind)) {
+    if (clock.isOver) throw new ReplyError(TOO_MANY_TO_SHOW)
+    if (mayKnow(session, kind, name) && (pattern === '*' || matchesGlob(pattern, name))) names.push(name)
+  }
+  return names
+}
+
+const listed = (kind: SubscriptionKind): Subcommand => ({
+  arity: -2,
+  serve: (session, args, reply) => {
+    const pattern = args.count > 2 ? patternArgument(args, 2) : '*'
+    reply.texts(heardBy(session, kind, pattern))
+  },
+})
+
+const counted = (kind: SubscriptionKind): Subcommand => ({
+  arity: -2,
+  serve: (session, args, reply) => {
+    const names = args.texts(2)
+    const clock = new TimeSliceClock(session.listener.ports)
+    reply.array(2 * names.length)
+    for (const name of names) {
+      if (clock.isOver) throw new ReplyError(TOO_MANY_TO_SHOW)
+      reply.text(name)
+      reply.integer(mayKnow(session, kind, name) ? session.listener.channels.count(session, kind, name) : 0)
+    }
+  },
+})
+
+const PUBSUB: Subcommands = {
+  channels: listed('channels'),
+  shardchannels: listed('shardChannels'),
+  numsub: counted('channels'),
+  shardnumsub: counted('shardChannels'),
+  numpat: { arity: 2, serve: (session, _, reply) => reply.integer(heardBy(session, 'patterns').length) },
+}
+
+/**
+ * Publishes from a script. The message is sent only after the script has committed, so the reply always
+ * reports 0 receivers.
+ */
+const publishLater =
+  (kind: 'channels' | 'shardChannels'): CommandHandler =>
+  (space, args, reply) => {
+    const channel = args.text(1)
+    if (space.user === null) throw new ReplyError('ERR only a client of Redis can publish in a script')
+    if (!mayPublish(space.user, channel))
+      throw new ReplyError(
+        "ERR The user executing the script can't publish to the channel mentioned in the command",
+      )
+    space.publish(encodePubSubMessage(kind, channel, args.bytes(2)))
+    reply.integer(0)
+  }
+
+const publishing = (kind: 'channels' | 'shardChannels'): Pick<SessionCommand, 'serve' | 'run'> => ({
+  serve: ({ listener }, args, reply, mayWait) => {
+    if (kind === 'shardChannels') checkShard(listener, args.text(1))
+    const payload = encodePubSubMessage(kind, args.text(1), args.bytes(2))
+    const delivered = mayWait ? listener.channels.publishSlowly(payload) : null
+    if (delivered === null) return reply.integer(listener.channels.publish(payload))
+    return delivered.then((count) => (later: ReplyWriter) => later.integer(count))
+  },
+  run: publishLater(kind),
+})
+
+const PUBLISH = { arity: 3, flags: ['pubsub', 'loading', 'stale', 'fast'], group: 'pubsub' } as const
+
+export const PUB_SUB_COMMANDS: readonly SessionCommand[] = [
+  subscribe('subscribe', 'channels'),
+  subscribe('psubscribe', 'patterns'),
+  subscribe('ssubscribe', 'shardChannels'),
+  unsubscribe('unsubscribe', 'channels'),
+  unsubscribe('punsubscribe', 'patterns'),
+  unsubscribe('sunsubscribe', 'shardChannels'),
+  {
+    ...PUBLISH,
+    name: 'publish',
+    summary: 'Sends a message to all subscribers of a channel.',
+    ...publishing('channels'),
+  },
+  {
+    ...PUBLISH,
+    name: 'spublish',
+    summary: 'Sends a message to all subscribers at the chain of the channel.',
+    ...publishing('shardChannels'),
+  },
+  {
+    ...commandWithSubcommands('pubsub', PUBSUB),
+    flags: ['pubsub', 'loading', 'stale'],
+    group: 'pubsub',
+    summary: 'Shows the subscriptions at this server.',
+  },
+]

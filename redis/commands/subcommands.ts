@@ -1,0 +1,60 @@
+/** Commands that consist of subcommands. */
+import { checkArity } from '../command.ts'
+import type { SessionCommandHandler } from '../connection/session.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+
+export interface Subcommand {
+  /**
+   * The number of arguments, including the command and subcommand names. A negative value -n means at least
+   * n.
+   */
+  readonly arity: number
+  readonly serve: SessionCommandHandler
+}
+
+export type Subcommands = Readonly<Record<string, Subcommand>>
+
+/** Creates a handler that dispatches to a subcommand by its name. */
+export const dispatchSubcommand =
+  (name: string, table: Subcommands): SessionCommandHandler =>
+  (session, args, reply, mayWait) => {
+    const wanted = args.lower(1)
+    if (wanted === 'help' && args.count === 2) return help(name, table, reply)
+    const found = Object.hasOwn(table, wanted) ? table[wanted] : undefined
+    if (found === undefined)
+      throw new ReplyError(
+        `ERR unknown subcommand '${args.text(1).slice(0, 128)}'. Try ${name.toUpperCase()} HELP.`,
+      )
+    checkArity(found, args, `${name}|${wanted}`)
+    return found.serve(session, args, reply, mayWait)
+  }
+
+/** Creates the fields of a command that consists of these subcommands. */
+export const commandWithSubcommands = (name: string, table: Subcommands) => ({
+  name,
+  arity: -2,
+  subcommands: Object.keys(table),
+  serve: dispatchSubcommand(name, table),
+})
+
+/** Creates a subcommand that always answers with this error. */
+export const refusedSubcommand = (arity: number, error: string): Subcommand => ({
+  arity,
+  serve: () => {
+    throw new ReplyError(error)
+  },
+})
+
+export const replyOk: SessionCommandHandler = (_, __, reply) => reply.ok()
+export const replyEmptyArray: SessionCommandHandler = (_, __, reply) => reply.array(0)
+export const replyZero: SessionCommandHandler = (_, __, reply) => reply.integer(0)
+
+function help(name: string, table: Subcommands, reply: ReplyWriter): void {
+  reply.lines([
+    `${name.toUpperCase()} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`,
+    ...Object.keys(table).map((subcommand) => subcommand.toUpperCase()),
+    'HELP',
+    '    Prints this help.',
+  ])
+}

@@ -1,0 +1,114 @@
+/**
+ * Read-only tables for the globals and the libraries, which all scripts share.
+ *
+ * Lua 5.1 has no read-only tables. So a script sees an empty proxy table, whose metatable forwards reads to
+ * the real table. No key exists in the proxy, so the metatable also sees every write, and refuses it. A few
+ * Lua functions ignore metatables, so they are replaced by versions that handle these proxies.
+ */
+import { LUA_GLOBALS_INDEX, LUA_TYPE, type LuaVm } from './lua-vm.ts'
+import type { LuaFunction } from './web-assembly.ts'
+
+const READ_ONLY = 'Attempt to modify a readonly table'
+
+export class ReadOnlyTables {
+  readonly #lua: LuaVm
+  /**
+   * The addresses of the proxy tables. They stay valid, because the tables are reachable from the globals.
+   */
+  readonly #sealed = new Set<number>()
+  readonly #refuseWrite: number
+  readonly #missingGlobal: number
+
+  constructor(lua: LuaVm) {
+    this.#lua = lua
+    this.#refuseWrite = lua.addFunctions([
+      (thread) => lua.fail(thread, READ_ONLY),
+      (thread) => {
+        const name = lua.line(thread, 2)
+        return lua.fail(thread, `Script attempted to access nonexistent global variable '${name}'`)
+      },
+    ])
+    this.#missingGlobal = this.#refuseWrite + 1
+  }
+
+  /** True if the first argument of the called Lua function is one of the read-only (sealed) tables. */
+  has(thread: number): boolean {
+    return this.#sealed.has(this.#lua.api.lua_topointer(thread, 1))
+  }
+
+  /** Replaces the table on top of the stack by one that cannot be changed. */
+  seal(): void {
+    const { api, main } = this.#lua
+    api.lua_createtable(main, 0, 0)
+    this.#sealed.add(api.lua_topointer(main, -1))
+    api.lua_createtable(main, 0, 2)
+    this.#lua.pushText(main, '__index')
+    api.lua_pushvalue(main, -4)
+    api.lua_rawset(main, -3)
+    this.#lua.pushText(main, '__newindex')
+    api.lua_pushcclosure(main, this.#refuseWrite, 0)
+    api.lua_rawset(main, -3)
+    api.lua_setmetatable(main, -2)
+    api.lua_remove(main, -2)
+  }
+
+  /**
+   * Makes the table of globals and every library table read-only. Leaves the real, writable table of globals
+   * on the Lua stack.
+   */
+  sealGlobals(): void {
+    const { api, main } = this.#lua
+    const names: string[] = []
+    api.lua_pushvalue(main, LUA_GLOBALS_INDEX)
+    api.lua_pushnil(main)
+    while (api.lua_next(main, -2) !== 0) {
+      const isLibrary = api.lua_type(main, -1) === LUA_TYPE.table
+      api.lua_settop(main, -2)
+      if (isLibrary) names.push(this.#lua.text(main, -1))
+    }
+    for (const name of names) {
+      this.#lua.pushText(main, name)
+      this.#lua.pushText(main, name)
+      api.lua_rawget(main, -3)
+      this.seal()
+      if (name === '_G') {
+        api.lua_pushvalue(main, -1)
+        api.lua_replace(main, LUA_GLOBALS_INDEX)
+      }
+      api.lua_rawset(main, -3)
+    }
+    api.lua_createtable(main, 0, 1)
+    this.#lua.pushText(main, '__index')
+    api.lua_pushcclosure(main, this.#missingGlobal, 0)
+    api.lua_rawset(main, -3)
+    api.lua_setmetatable(main, -2)
+  }
+
+  /** Wraps a function so that it refuses to change a sealed table. */
+  writer(original: LuaFunction): LuaFunction {
+    return (thread) => {
+      if (!this.has(thread)) return original(thread)
+      this.#lua.pushText(thread, READ_ONLY)
+      return this.#lua.raise(thread)
+    }
+  }
+
+  /**
+   * Wraps a function so that it reads the real table behind a proxy. The function must not return that table.
+   */
+  reader(original: LuaFunction): LuaFunction {
+    return (thread) => {
+      if (this.has(thread)) this.#useReal(thread)
+      return original(thread)
+    }
+  }
+
+  #useReal(thread: number): void {
+    const { api } = this.#lua
+    api.lua_getmetatable(thread, 1)
+    this.#lua.pushText(thread, '__index')
+    api.lua_rawget(thread, -2)
+    api.lua_replace(thread, 1)
+    api.lua_settop(thread, -2)
+  }
+}

@@ -1,0 +1,173 @@
+/** A Lua instance that runs scripts one after another. No script can leave state behind for the next. */
+
+import { sha1 } from '../programs/sha1.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import { baseLibraries, openStandardLibraries } from './base-library.ts'
+import { bitLibrary } from './bit.ts'
+import { jsonLibrary } from './cjson.ts'
+import { messagePackLibrary } from './cmsgpack.ts'
+import { addLibraries, type LuaLibrary, makeLibraryInterruptible } from './library.ts'
+import { LuaToReply } from './lua-to-reply.ts'
+import { LUA_GLOBALS_INDEX, LUA_REGISTRY_INDEX, LUA_TYPE, LuaVm } from './lua-vm.ts'
+import { ReadOnlyTables } from './read-only-tables.ts'
+import { type CallRedis, RedisLibrary, type ScriptCall } from './redis-library.ts'
+import { pushSingleFieldTable } from './reply-to-lua.ts'
+import { withoutShebang } from './shebang.ts'
+import { stringLibrary, wrapNativeStringFunctions } from './string-library.ts'
+import { structLibrary } from './struct.ts'
+import { ScriptLimitError } from './time-budget.ts'
+
+/** The stack indexes of the values that stay on the main thread's stack between scripts. */
+const [ON_ERROR, REAL_GLOBALS, KEYS, ARGV, SEALED_GLOBALS] = [1, 2, 3, 4, 5]
+const KEPT = SEALED_GLOBALS
+
+/** The size of Lua 5.1's C struct `lua_Debug`, and the byte offsets of three of its fields. */
+const [DEBUG_BYTES, WHAT, SOURCE, LINE] = [100, 12, 16, 20]
+const NOT_ENOUGH_MEMORY = 4
+
+export interface LuaSandboxOptions {
+  readonly memoryBytesMax: number
+  /** Creates additional libraries, for tests. */
+  readonly moreLibraries?: (lua: LuaVm) => Readonly<Record<string, LuaLibrary>>
+}
+
+/** The libraries that are implemented in JavaScript. */
+const ownLibraries = (lua: LuaVm): Readonly<Record<string, LuaLibrary>> => ({
+  string: stringLibrary(lua),
+  bit: bitLibrary(lua),
+  struct: structLibrary(lua),
+  cjson: jsonLibrary(lua),
+  cmsgpack: messagePackLibrary(lua),
+})
+
+export class LuaSandbox {
+  readonly lua: LuaVm
+  readonly #redis: RedisLibrary
+  readonly #replies: LuaToReply
+  readonly #debugAt: number
+  /** The location of the error that ended the script, in Redis's format. */
+  #location = ''
+
+  constructor({ memoryBytesMax, moreLibraries }: LuaSandboxOptions) {
+    this.lua = new LuaVm(memoryBytesMax)
+    const { lua } = this
+    const { api, main } = lua
+    this.#redis = new RedisLibrary(lua)
+    this.#replies = new LuaToReply(lua)
+    this.#debugAt = api.malloc(DEBUG_BYTES)
+    openStandardLibraries(lua)
+    const sealed = new ReadOnlyTables(lua)
+    addLibraries(lua, this.#redis.libraries())
+    addLibraries(lua, baseLibraries(lua, sealed))
+    const own = Object.entries({ ...ownLibraries(lua), ...moreLibraries?.(lua) })
+    addLibraries(
+      lua,
+      Object.fromEntries(own.map(([name, library]) => [name, makeLibraryInterruptible(lua, library)])),
+    )
+    addLibraries(lua, { string: wrapNativeStringFunctions(lua) })
+    api.lua_pushcclosure(main, lua.addFunctions([(thread) => this.#onError(thread)]), 0)
+    sealed.sealGlobals()
+    lua.pushText(main, 'KEYS')
+    lua.pushText(main, 'ARGV')
+    api.lua_pushvalue(main, LUA_GLOBALS_INDEX)
+  }
+
+  /**
+   * Compiles a script.
+   * @returns a reference to the compiled script in Lua's registry, or the error message.
+   */
+  compile(source: string): number | string {
+    const { api, main } = this.lua
+    if (this.lua.compile(main, withoutShebang(source), '@user_script') === 0)
+      return api.luaL_ref(main, LUA_REGISTRY_INDEX)
+    const error = this.lua.line(main, -1)
+    api.lua_settop(main, KEPT)
+    return error
+  }
+
+  forget(script: number): void {
+    this.lua.api.luaL_unref(this.lua.main, LUA_REGISTRY_INDEX, script)
+  }
+
+  /** Runs a compiled script and writes its reply. @returns the error that has ended it, or null. */
+  run(
+    script: number,
+    { source, keys, args, isAllowed }: ScriptCall,
+    call: CallRedis,
+    reply: ReplyWriter,
+  ): string | null {
+    const { api, main } = this.lua
+    this.#location = ''
+    this.#redis.begin(call, isAllowed)
+    this.#setList(KEYS, keys)
+    this.#setList(ARGV, args)
+    api.lua_rawgeti(main, LUA_REGISTRY_INDEX, script)
+    const status = api.lua_pcall(main, 0, 1, ON_ERROR)
+    if (status === NOT_ENOUGH_MEMORY) throw new ScriptLimitError('ERR not enough memory')
+    const error = status === 0 ? null : this.#errorText(source)
+    if (status === 0) this.#replies.write(reply, this.#redis.protocol)
+    api.lua_settop(main, KEPT)
+    this.#redis.end()
+    return error
+  }
+
+  /**
+   * Sets the Lua global `KEYS` or `ARGV` to a list of strings. `name` is the stack index of the global's
+   * name.
+   */
+  #setList(name: number, texts: readonly string[]): void {
+    const { api, main } = this.lua
+    api.lua_pushvalue(main, name)
+    api.lua_createtable(main, texts.length, 0)
+    for (let i = 0; i < texts.length; i++) {
+      this.lua.pushText(main, texts[i] as string)
+      api.lua_rawseti(main, -2, i + 1)
+    }
+    api.lua_rawset(main, REAL_GLOBALS)
+  }
+
+  /** The error handler for uncaught Lua errors. It converts the error to `{err = 'CODE text'}`. */
+  #onError(thread: number): number {
+    const { lua } = this
+    const { api } = lua
+    this.#location = this.#findLocation(thread)
+    if (api.lua_type(thread, 1) === LUA_TYPE.table) return 1
+    pushSingleFieldTable(lua, thread, 'err', `ERR ${this.#describe(thread)}`)
+    return 1
+  }
+
+  #describe(thread: number): string {
+    const { api } = this.lua
+    const type = api.lua_type(thread, 1)
+    if (type === LUA_TYPE.boolean) return api.lua_toboolean(thread, 1) === 1 ? 'true' : 'false'
+    if (type === LUA_TYPE.string || type === LUA_TYPE.number) return this.lua.line(thread, 1)
+    return this.lua.typeName(thread, 1)
+  }
+
+  /** Finds the line of the error. For an error in a C function, that is the line of the call. */
+  #findLocation(thread: number): string {
+    const { api } = this.lua
+    const what = this.lua.name('Sl')
+    const field = (offset: number) => this.lua.integerAt(this.#debugAt + offset)
+    for (let level = 1; api.lua_getstack(thread, level, this.#debugAt) === 1; level++) {
+      api.lua_getinfo(thread, what, this.#debugAt)
+      if (this.lua.textAt(field(WHAT)) !== 'C') return `${this.lua.textAt(field(SOURCE))}:${field(LINE)}`
+    }
+    return ''
+  }
+
+  #errorText(source: string): string {
+    const { lua } = this
+    const { api, main } = lua
+    const type = api.lua_type(main, -1)
+    let text = `ERR ${type === LUA_TYPE.string ? lua.line(main, -1) : 'the script has failed without a text'}`
+    if (type === LUA_TYPE.table) {
+      lua.pushText(main, 'err')
+      api.lua_rawget(main, -2)
+      if (api.lua_isstring(main, -1) === 1) text = lua.line(main, -1)
+    }
+    if (this.#location === '') return text
+    const name = sha1(Buffer.from(source, 'latin1'))
+    return `${text} script: ${name}, on ${this.#location}.`
+  }
+}

@@ -1,0 +1,106 @@
+/** The compact forms in which Redis stores small collections: one string that holds all entries. */
+import { MemorySource, RdbReader, toLatin1Buffer } from './bytes.ts'
+import { RdbError } from './rdb-error.ts'
+
+const END = 0xff
+
+/**
+ * Creates a reader for a compact collection. Its entries lie entirely within the string, and are never
+ * compressed.
+ */
+const readerOf = (bytes: Buffer): RdbReader => new RdbReader(new MemorySource(bytes))
+
+const signed = (reader: RdbReader, byteCount: number): Buffer =>
+  toLatin1Buffer(
+    byteCount === 8 ? reader.take(8).readBigInt64LE() : reader.take(byteCount).readIntLE(0, byteCount),
+  )
+
+/**
+ * Yields the entries of a listpack, the compact encoding of Redis 7. Each entry is followed by its own
+ * length.
+ */
+export function* listpackEntries(bytes: Buffer): Generator<Buffer, void> {
+  const reader = readerOf(bytes)
+  reader.take(6) // number of bytes and of entries
+  for (let first = reader.byte(); first !== END; first = reader.byte()) {
+    const [entry, length] = listpackEntry(reader, first)
+    yield entry
+    reader.take(
+      length < 128 ? 1 : length < 16_383 ? 2 : length < 2_097_151 ? 3 : length < 268_435_455 ? 4 : 5,
+    )
+  }
+  if (!reader.done) throw new RdbError('a listpack ends too early')
+}
+
+/** The size in bytes of a listpack integer, by its first byte. */
+const LISTPACK_INTEGERS: Readonly<Record<number, number>> = { 241: 2, 242: 3, 243: 4, 244: 8 }
+
+/** @returns the entry, and how many bytes it takes. */
+function listpackEntry(reader: RdbReader, first: number): [entry: Buffer, length: number] {
+  const string = (headBytes: number, length: number): [Buffer, number] => [
+    reader.take(length),
+    headBytes + length,
+  ]
+  if (first < 0x80) return [toLatin1Buffer(first), 1]
+  if (first < 0xc0) return string(1, first & 0x3f)
+  if (first < 0xe0) {
+    const number = (first & 0x1f) * 0x100 + reader.byte()
+    return [toLatin1Buffer(number < 0x1000 ? number : number - 0x2000), 2]
+  }
+  if (first < 0xf0) return string(2, (first & 0x0f) * 0x100 + reader.byte())
+  if (first === 0xf0) return string(5, reader.take(4).readUInt32LE())
+  const byteCount = LISTPACK_INTEGERS[first]
+  if (byteCount === undefined) throw new RdbError('a listpack has an unknown entry')
+  return [signed(reader, byteCount), 1 + byteCount]
+}
+
+/**
+ * Yields the entries of a ziplist, the compact encoding before Redis 7. Each entry begins with the length of
+ * the previous one.
+ */
+export function* ziplistEntries(bytes: Buffer): Generator<Buffer, void> {
+  const reader = readerOf(bytes)
+  reader.take(10) // number of bytes, offset of the last entry, number of entries
+  for (let before = reader.byte(); before !== END; before = reader.byte()) {
+    if (before === 0xfe) reader.take(4)
+    yield ziplistEntry(reader)
+  }
+  if (!reader.done) throw new RdbError('a ziplist ends too early')
+}
+
+/** The size in bytes of a ziplist integer, by its first byte. */
+const ZIPLIST_INTEGERS: Readonly<Record<number, number>> = { 192: 2, 208: 4, 224: 8, 240: 3, 254: 1 }
+
+function ziplistEntry(reader: RdbReader): Buffer {
+  const first = reader.byte()
+  if (first < 0x40) return reader.take(first)
+  if (first < 0x80) return reader.take((first & 0x3f) * 0x100 + reader.byte())
+  if (first === 0x80) return reader.take(reader.take(4).readUInt32BE())
+  if (first > 0xf0 && first < 0xfe) return toLatin1Buffer((first & 0x0f) - 1)
+  const byteCount = ZIPLIST_INTEGERS[first]
+  if (byteCount === undefined) throw new RdbError('a ziplist has an unknown entry')
+  return signed(reader, byteCount)
+}
+
+/** Yields the members of a set of integers. */
+export function* intsetEntries(bytes: Buffer): Generator<Buffer, void> {
+  const reader = readerOf(bytes)
+  const byteCount = reader.take(4).readUInt32LE()
+  if (![2, 4, 8].includes(byteCount)) throw new RdbError('a set has integers of an unknown size')
+  for (let left = reader.take(4).readUInt32LE(); left > 0; left--) yield signed(reader, byteCount)
+  if (!reader.done) throw new RdbError('a set of integers ends too early')
+}
+
+/** Yields the fields and values of a zipmap, the form of small hashes before Redis 2.6. */
+export function* zipmapEntries(bytes: Buffer): Generator<Buffer, void> {
+  const reader = readerOf(bytes)
+  reader.take(1) // number of fields
+  const lengthFrom = (first: number) => (first < 0xfe ? first : reader.take(4).readUInt32LE())
+  for (let first = reader.byte(); first !== END; first = reader.byte()) {
+    yield reader.take(lengthFrom(first))
+    const valueBytes = lengthFrom(reader.byte())
+    const unusedBytes = reader.byte()
+    yield reader.take(valueBytes)
+    reader.take(unusedBytes)
+  }
+}

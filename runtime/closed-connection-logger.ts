@@ -1,0 +1,33 @@
+import type { Logger } from './logger.ts'
+
+const LINES_PER_SECOND = 100
+
+/**
+ * Logs why connections were closed. The rate of lines is limited, so that unauthenticated clients cannot fill
+ * the disk. The next logged line says how many were dropped.
+ *
+ * @example
+ * const onProtocolError = closedConnectionLogger(logger, 'connection closed: not our protocol')
+ */
+export function closedConnectionLogger(
+  logger: Logger,
+  text: string,
+  linesPerSecond = LINES_PER_SECOND,
+): (remote: string, reason: string) => void {
+  let second = 0
+  let said = 0
+  let unsaid = 0
+  return (remote, reason) => {
+    const now = Math.floor(performance.now() / 1000)
+    if (now !== second) {
+      second = now
+      said = 0
+    }
+    if (++said > linesPerSecond) {
+      unsaid++
+      return
+    }
+    logger.warn({ remote, reason, ...(unsaid > 0 && { unsaid }) }, text)
+    unsaid = 0
+  }
+}

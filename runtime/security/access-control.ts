@@ -1,0 +1,90 @@
+/**
+ * The access rules of one process. If the cluster has no secret, everybody may do everything. If it has one,
+ * every client that is not a process of the cluster must log in as a user.
+ */
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { Certificates } from '../../transport/certificates.ts'
+import type { ControlEnvironment } from '../control-environment.ts'
+import type { Logger } from '../logger.ts'
+import { LoginChecker } from './logins.ts'
+import { AdminTickets, type TicketSecret } from './tickets.ts'
+import type { NodeTls } from './tls.ts'
+import { Users } from './users.ts'
+import {
+  CERTIFICATE_ZNODE_ACCESS,
+  deriveZnodeAccess,
+  type ZnodeAccess,
+  type ZnodeSecret,
+} from './znode-access.ts'
+
+interface GuardSecret extends TicketSecret {
+  /** The password of the user `member`, with which processes read each other's http listeners. */
+  readonly httpPassword: string
+}
+
+interface GuardOptions {
+  readonly secret: GuardSecret | null
+  readonly former?: ZnodeSecret | null
+  readonly tls: NodeTls | null
+  readonly logger: Logger
+}
+
+export interface AccessControl {
+  /** The login that this process uses at the coordinators, and the ACL for the znodes that it creates. */
+  readonly tree: ZnodeAccess
+  /** Checks logins with passwords. Null if passwords are not used. */
+  readonly logins: LoginChecker | null
+  /**
+   * Checks logins with certificates. Null if certificates are not used. If `logins` is also null, no login is
+   * needed.
+   */
+  readonly certificates: Certificates | null
+  readonly users: Users | null
+  /** Issues and checks the tickets of users. Null if the cluster has no secret. */
+  readonly tickets: AdminTickets | null
+}
+
+/**
+ * Chooses the access rules. A secret takes precedence over certificates.
+ * @param former - the previous secret, which may still protect the tree.
+ * @throws if other processes would not accept this process's certificate as that of a cluster member.
+ */
+export function createAccessControl({ secret, former = null, tls, logger }: GuardOptions): AccessControl {
+  const tree = deriveZnodeAccess(secret, former)
+  const users = new Users(logger)
+  if (secret !== null) {
+    const tickets = new AdminTickets(secret, users)
+    const logins = new LoginChecker({ users, memberPassword: secret.httpPassword, tickets, logger })
+    return { tree, users, logins, tickets, certificates: null }
+  }
+  if (tls?.mutual !== true) return { tree, users: null, logins: null, tickets: null, certificates: null }
+  tls.relyOnUnit()
+  return {
+    tree: CERTIFICATE_ZNODE_ACCESS,
+    users,
+    logins: null,
+    tickets: null,
+    certificates: new Certificates(users),
+  }
+}
+
+const SESSION_TIMEOUT_MS = 10_000
+
+/**
+ * Opens a session that keeps the list of users up to date, for a process that has no other long-lived
+ * session. Returns null if the cluster has no users.
+ */
+export function watchUsers(
+  { users }: AccessControl,
+  coordinators: readonly string[],
+  { openSession }: Pick<ControlEnvironment, 'openSession'>,
+): CoordinatorClient | null {
+  if (users === null) return null
+  const client = openSession({
+    servers: coordinators,
+    sessionTimeoutMs: SESSION_TIMEOUT_MS,
+    renewExpired: true,
+  })
+  users.follow(client)
+  return client
+}

@@ -1,0 +1,70 @@
+/**
+ * Authentication between the processes of a cluster that has a secret. It covers the connections of our own
+ * protocol, to data servers and between coordinators.
+ */
+import { pbkdf2Sync } from 'node:crypto'
+import { CLUSTER_PRINCIPAL } from '../../protocol/access.ts'
+import { createScramRecord, ITERATIONS_MIN, type UserDirectory } from '../../protocol/scram.ts'
+import type { AuthenticatorOptions } from '../../transport/authenticator.ts'
+import { type Credentials, NODE_SCRAM_CRYPTO } from '../../transport/node-scram.ts'
+import type { Logger } from '../logger.ts'
+
+interface LinkSecret {
+  readonly linkKey: Uint8Array
+  readonly unknownUsersKey: Uint8Array
+}
+
+export interface LinkAuthentication {
+  /** The credentials for outgoing connections. */
+  readonly credentials: Credentials
+  /** The authentication of incoming connections. */
+  readonly gate: AuthenticatorOptions
+}
+
+const KEY_BYTES = 32
+const MEMBER_SALT = new TextEncoder().encode('catenary member')
+
+/** The login of a process of the cluster, or of a tool of its operator. */
+export const memberCredentials = ({ linkKey }: Pick<LinkSecret, 'linkKey'>): Credentials => ({
+  user: CLUSTER_PRINCIPAL.name,
+  password: Buffer.from(linkKey).toString('base64url'),
+})
+
+/**
+ * Builds one process's credentials and its check of incoming connections.
+ * @param users - users that may also connect, or null for none.
+ * @example
+ * const transport = await openTcp({ self: 'n1', ...createLinkAuthentication(secret, users), ... })
+ */
+export function createLinkAuthentication(
+  secret: LinkSecret,
+  users: UserDirectory | null,
+): LinkAuthentication {
+  const credentials = memberCredentials(secret)
+  // A random salt and many PBKDF2 iterations protect weak passwords. This password is a 256-bit key that
+  // cannot be guessed, so a fixed salt and few iterations are enough.
+  const [salt, iterations] = [MEMBER_SALT, ITERATIONS_MIN]
+  const salted = pbkdf2Sync(credentials.password, salt, iterations, KEY_BYTES, 'sha256')
+  const member = {
+    ...createScramRecord(NODE_SCRAM_CRYPTO, { salted, salt, iterations }),
+    principal: CLUSTER_PRINCIPAL,
+  }
+  const directory: UserDirectory = {
+    find: (name) => (name === CLUSTER_PRINCIPAL.name ? member : (users?.find(name) ?? null)),
+    isComplete: () => users?.isComplete?.() ?? true,
+    onChange: (listener) => users?.onChange?.(listener) ?? (() => {}),
+  }
+  return { credentials, gate: { users: directory, unknownUsersKey: secret.unknownUsersKey } }
+}
+
+/**
+ * Logs a warning if the processes communicate through a NATS message broker. The cluster's secret does not
+ * protect those links; only the broker's own access control does.
+ */
+export function warnIfBrokerUsed(transport: string, logger: Logger): void {
+  if (transport !== 'tcp')
+    logger.warn(
+      {},
+      'over nats the links of this process prove nothing: who may speak for a server is for the accounts of the broker to decide. The secret protects the other listeners',
+    )
+}

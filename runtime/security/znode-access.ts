@@ -1,0 +1,63 @@
+/**
+ * Access to the cluster's znodes below `/catenary`. Without a secret, every client of the coordinators has
+ * access. With a secret, only clients that know it do. This uses standard ZooKeeper features, so it also
+ * works with Apache ZooKeeper: the digest user `catenary`, whose password is derived from the secret, and
+ * ACLs that name only that user.
+ */
+import type { CoordinatorOptions } from '../../client/coordinator/api.ts'
+import { digestIdOf } from '../../protocol/zookeeper/digest.ts'
+import { PERMS } from '../../protocol/zookeeper/ops.ts'
+import type { Acl, AclIdentity } from '../../protocol/zookeeper/records.ts'
+
+/** The part of the cluster's secret that gives access to the tree. */
+export interface ZnodeSecret {
+  readonly coordinatorPassword: string
+}
+
+/**
+ * Logins and ACL for the sessions of the cluster's processes and the operator's tools. Empty means no
+ * protection.
+ */
+export type ZnodeAccess = Pick<CoordinatorOptions, 'auth' | 'acl'>
+
+/**
+ * Derives the login and the ACL from a secret.
+ * @param former - the previous secret. Znodes that it protects stay accessible, so that their ACLs can be
+ * changed to the new secret.
+ * @example
+ * const client = coordinator({ servers, ...deriveZnodeAccess(secret) }) // only the cluster can open what it
+ * creates
+ */
+export function deriveZnodeAccess(
+  secret: ZnodeSecret | null,
+  former: ZnodeSecret | null = null,
+): ZnodeAccess {
+  if (secret === null) return {}
+  const shown = [secret, ...(former === null ? [] : [former])].map(userOf)
+  return {
+    auth: shown.map((auth) => ({ scheme: 'digest', auth })),
+    // Name the user explicitly in the ACL. We do not use ZooKeeper's shortcut scheme `auth`, because it
+    // grants access to every identity of our session, and other clients might share one of those.
+    acl: clusterOnlyAcl(clusterDigestId(secret)),
+  }
+}
+
+/** The `digest` id of the cluster. It is a hash, and not enough to log in. */
+export const clusterDigestId = (secret: ZnodeSecret): string => digestIdOf(userOf(secret))
+
+/** The ACL that opens a znode only to the cluster with this `digest` id. */
+export const clusterOnlyAcl = (id: string): Acl[] => [{ perms: PERMS.all, id: { scheme: 'digest', id } }]
+
+/**
+ * The identity that coordinators give to a session whose TLS certificate marks it as a process of the
+ * cluster.
+ */
+export const CERTIFIED_MEMBER_ID: AclIdentity = { scheme: 'x509', id: 'member' }
+
+/**
+ * The ACL for the cluster's znodes if its processes authenticate with certificates instead of a secret. It
+ * works only with our own coordinators, not with Apache ZooKeeper.
+ */
+export const CERTIFICATE_ZNODE_ACCESS: ZnodeAccess = { acl: [{ perms: PERMS.all, id: CERTIFIED_MEMBER_ID }] }
+
+const userOf = ({ coordinatorPassword }: ZnodeSecret): string => `catenary:${coordinatorPassword}`

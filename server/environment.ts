@@ -1,0 +1,163 @@
+/**
+ * The interfaces through which a data server uses clock, disk and network. `openDataServer` provides real
+ * ones, and the simulator virtual ones.
+ */
+import type { LogRecord } from '../chain/events.ts'
+import type { ChainConfig } from '../protocol/chain-config.ts'
+import type { ServerMessage } from '../protocol/client-messages.ts'
+import type { ClusterOptions } from '../protocol/cluster.ts'
+import type { MessageWithChain } from '../protocol/codec/chain-codec.ts'
+import type { ChainId, Epoch, Position, ServerId } from '../protocol/ids.ts'
+import type { SuspendDetector } from '../protocol/suspend-detector.ts'
+import type { Timers } from '../protocol/timers.ts'
+import type { Address } from '../protocol/transport.ts'
+import type { Logger } from '../runtime/logger.ts'
+import type { DiskSpace } from '../runtime/storage/disk-space.ts'
+import type { FsyncPolicy } from '../runtime/storage/wal/wal.ts'
+import type { DurableStore } from './storage/durable-store.ts'
+
+export interface DataServerEnvironment {
+  /** The monotonic clock for leases, the wall clock, and the time of the machine's last suspension. */
+  readonly clock: Pick<SuspendDetector, 'nowMs' | 'wallMs' | 'wokeAtMs'>
+  /** A clock for measuring how long the clients' requests take. It is read very often. Default: `clock`. */
+  readonly stopwatchMs?: () => number
+  readonly timers: Timers
+  readonly logger: Logger
+  /** Calls `run` once, after all input of the current iteration has been handled, and never synchronously. */
+  readonly atIterationEnd: (run: () => void) => void
+  /** Handles an unexpected error of a background task. It must end the process. */
+  readonly onBug: (error: unknown) => void
+  /**
+   * Opens the write-ahead log. `records` is its content, and must be read to the end before the first append.
+   */
+  openWal(events: WalEvents): {
+    readonly wal: ServerWal
+    readonly writer: RecordWriter
+    readonly records: Iterable<StoredRecord>
+  }
+  /** Names the chains that have a store here. */
+  storedChains(): Iterable<ChainId>
+  openStore(chain: ChainId, events: StoreEvents): DurableStore
+  /** Deletes a store that is not open, if it exists. @throws if the disk fails. */
+  deleteStore(chain: ChainId): void
+  /** Describes the disk that holds all data. Absent: there is always room. */
+  disk?(): DiskSpace
+  /** Writes and syncs a few bytes in the background, to test the disk. Absent: the disk is not probed. */
+  probeDisk?(onEnded: () => void): void
+  /** Whether any store is writing to the disk. Default: false. */
+  isStoreWriting?(): boolean
+  /** The CPU time that this process has used so far, in milliseconds. Default: none. */
+  cpuMs?(): number
+  /** Stores on disk what this server knows about the cluster. If absent, nothing is stored. */
+  readonly memory?: {
+    readonly options: ClusterOptions | null
+    readonly configurations: readonly ChainConfig[]
+    /**
+     * Stores a configuration in the background, after all earlier ones. `onStored` is called when it is
+     * durable, never synchronously, and not at all if the disk fails.
+     */
+    learn(config: ChainConfig, onStored: () => void): void
+  }
+  /** Returns the facts about this process that `status` reports. */
+  resources(): {
+    readonly version?: string
+    readonly residentBytes: number
+    readonly uptimeMs: number
+    readonly traffic?: TrafficCounters
+  }
+}
+
+/** Counts what a server has sent to other servers, and the syncs of its log, since it started. */
+export interface TrafficCounters {
+  /**
+   * The number of messages of the replication protocol. Several messages may be sent together in one payload.
+   */
+  readonly messages: number
+  readonly payloads: number
+  readonly bytes: number
+  readonly syncs: number
+}
+
+export interface WalEvents {
+  onDurable(): void
+  /** Called when a sync begins. @returns the function to call when it has ended. */
+  beginSync(): () => void
+  /** The disk has failed, so nothing more becomes durable. */
+  onFailure(error: Error): void
+}
+
+export interface StoreEvents {
+  /**
+   * Called when the store is on the disk up to the position `applied`, so that the write-ahead log before it
+   * is no longer needed. `memberEpoch` is the stored last epoch in which the replica was a member.
+   */
+  onFlushed(applied: Position, memberEpoch: Epoch): void
+  onFailure(error: Error): void
+}
+
+/**
+ * A mark around the copy of a chain's records (see `ChainLog.copyForward`). `end` cancels the chain's records
+ * before the copy, and `abort` cancels the copy. Replicas never see these marks.
+ */
+export interface LogCopyMarker {
+  readonly type: 'copy'
+  readonly step: 'begin' | 'end' | 'abort'
+}
+
+/** A record of the log, and the chain whose replica wrote it. */
+export interface StoredRecord {
+  readonly chain: ChainId
+  readonly record: LogRecord | LogCopyMarker
+  readonly walPosition: number
+}
+
+/**
+ * The write-ahead log that all replicas of a server share. Positions are consecutive. The class `Wal`
+ * documents the methods.
+ */
+export interface ServerWal {
+  /** Every record up to here is durable, as the fsync policy defines it. */
+  readonly durablePosition: number
+  /** Every record up to here is synced. With the policy `never`, it is only written. */
+  readonly syncedPosition: number
+  readonly lastPosition: number
+  /** The fsync policy that applies now. If absent, the log still has the policy that it was opened with. */
+  readonly policy?: FsyncPolicy
+  /** Changes the policy while the server runs. */
+  usePolicy?(policy: FsyncPolicy): void
+  write(): void
+  writeHints(): void
+  dropBefore(walPosition: number): void
+  close(): PromiseLike<void>
+}
+
+/** Appends the records of chains to the server's log. */
+export interface RecordWriter {
+  /**
+   * Appends entries that follow one another in a chain, or one record of another type.
+   *
+   * @returns the position of the last one.
+   */
+  append(chain: ChainId, records: readonly LogRecord[]): number
+  /** Appends a record that may be lost, so it causes no write and no fdatasync of its own. */
+  appendHint(chain: ChainId, record: LogRecord | LogCopyMarker): void
+}
+
+/** Sends the messages of an iteration. It may keep the arrays that it is given. */
+export interface MessageSender {
+  toServer(to: ServerId, items: readonly MessageWithChain[]): void
+  /** @returns false if this client has disconnected, or is too slow and is being disconnected. */
+  toClient(to: string, messages: readonly ServerMessage[]): boolean
+  /** Returns how many bytes wait for this server or client. Absent: nothing ever waits. */
+  waitingBytes?(to: string): number
+  /** Returns how many bytes have arrived from this server. Absent: payloads always arrive in one piece. */
+  receivedBytes?(from: ServerId): number
+  /** Pauses or resumes reading from a client. Absent if the network has no backpressure. */
+  setPaused?(client: string, isPaused: boolean): void
+  /** Breaks the link with a client that has sent something wrong, or too much. */
+  refuse?(client: string, reason: string): void
+  /** Sends everything of this iteration now. */
+  flush(): void
+  setAddress(server: ServerId, address: Address): void
+  close(): PromiseLike<void>
+}

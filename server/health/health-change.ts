@@ -1,0 +1,34 @@
+import type { HealthReport, LinkHealth } from '../../protocol/health.ts'
+import { HEALTH_LIMITS as LIMITS } from './limits.ts'
+
+/**
+ * What a report says that the published one does not.
+ * - `state`: a link or the disk has stopped working, or works again. The manager must know at once.
+ * - `numbers`: a duration has changed much, or another set of links is measured.
+ */
+export type HealthChange = 'state' | 'numbers' | 'nothing'
+
+export function classifyHealthChange(report: HealthReport, published: HealthReport | null): HealthChange {
+  if (published?.incarnation !== report.incarnation || published.isDiskHung !== report.isDiskHung)
+    return 'state'
+  const before = new Map<string, LinkHealth>(Object.entries(published.links))
+  const links = Object.entries(report.links)
+  let hasChanged =
+    links.length !== before.size ||
+    report.isBusy !== published.isBusy ||
+    differ(report.syncMs, published.syncMs) ||
+    differ(report.lagMs, published.lagMs) ||
+    differ(report.loadMs, published.loadMs)
+  for (const [server, link] of links) {
+    const old = before.get(server)
+    if (link.state !== (old?.state ?? 'answers')) return 'state'
+    hasChanged ||=
+      link.incarnation !== old?.incarnation ||
+      differ(link.roundTripMs, old.roundTripMs) ||
+      differ(link.shortestMs, old.shortestMs)
+  }
+  return hasChanged ? 'numbers' : 'nothing'
+}
+
+const differ = (aMs: number, bMs: number): boolean =>
+  Math.abs(aMs - bMs) >= LIMITS.newsMs && Math.max(aMs, bMs) >= LIMITS.newsFactor * Math.min(aMs, bMs)

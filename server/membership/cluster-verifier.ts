@@ -1,0 +1,135 @@
+/**
+ * Finds the coordinators of a server's own cluster. Their address may now belong to another cluster, or they
+ * may have lost their disks and started a new cluster. So the server checks the cluster id in their tree
+ * before it reads or writes anything else there.
+ */
+import type { CoordinatorClient, Znode } from '../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+import { clusterOptionsFromJson, PATHS } from '../../runtime/cluster-znodes.ts'
+import type { MembershipOptions } from './membership-ports.ts'
+
+export const ACCESS_DENIED_MESSAGE =
+  'the coordinators refuse this server: /catenary is closed to it. Start it with the --secret-file of the cluster'
+
+/** The session timeout that a server uses until it knows the options of its cluster. */
+export const INITIAL_SESSION_TIMEOUT_MS = 2000
+
+/** The longest pause before the next try. */
+const PAUSE_MS_MAX = 1000
+
+/** A session with the coordinators of our own cluster. */
+export interface VerifiedSession {
+  readonly client: CoordinatorClient
+  /** The timeout that the session has asked for. The coordinators may have granted another one. */
+  readonly askedMs: number
+  /** Version of `/catenary/cluster` when this session read it. */
+  readonly clusterVersion: number
+  readonly options: ClusterOptions
+}
+
+const optionsOf = ({ data }: Pick<Znode, 'data'>) => clusterOptionsFromJson(new TextDecoder().decode(data))
+
+/** Returns the cluster that `/catenary/cluster` names; null if it names none. */
+export const clusterIdInZnode = (znode: Pick<Znode, 'data'>): string | null =>
+  optionsOf(znode)?.clusterId ?? null
+
+export class ClusterVerifier {
+  readonly #options: MembershipOptions
+  /** The session that `find` has open at present, so that `stop` can close it. */
+  #client: CoordinatorClient | null = null
+  #stopped = false
+  #complaint = ''
+
+  constructor(options: MembershipOptions) {
+    this.#options = options
+  }
+
+  /** Opens sessions until one reaches our own cluster. @returns null once `stop` was called. */
+  async find(): Promise<VerifiedSession | null> {
+    const { server, coordinators, clusterId, ports, sessionTimeoutMs, memory } = this.#options
+    for (let tries = 1; !this.#stopped; tries++) {
+      const askedMs = sessionTimeoutMs ?? memory?.options?.sessionTimeoutMs ?? INITIAL_SESSION_TIMEOUT_MS
+      // Each attempt opens a new session, which starts at another address.
+      const client = ports.openSession({ servers: coordinators, sessionTimeoutMs: askedMs })
+      this.#client = client
+      const znode = await this.#readCluster(client)
+      if (this.#stopped) return null
+      this.#client = null
+      const options = znode === null ? null : optionsOf(znode)
+      // Mutant: follows-any-cluster
+      const isOurs = options?.clusterId === clusterId
+      if (znode !== null && options !== null && isOurs && this.#isNewest(options)) {
+        this.#complaint = ''
+        server.meetCluster(null)
+        return { client, askedMs, clusterVersion: znode.stat.version, options }
+      }
+      if (options !== null && options.clusterId !== clusterId) this.#onOtherCluster(options.clusterId)
+      await client.close()
+      await this.#pause(Math.min(100 * tries, PAUSE_MS_MAX))
+    }
+    return null
+  }
+
+  /**
+   * Reads the cluster's znode, and retries while no coordinator is reachable. @returns null if the znode
+   * cannot be read.
+   */
+  async #readCluster(client: CoordinatorClient): Promise<Znode | null> {
+    for (;;) {
+      try {
+        const znode = await client.getData(PATHS.cluster)
+        if (clusterIdInZnode(znode) === null)
+          this.#complain(`${PATHS.cluster} holds no cluster options: waiting until somebody corrects it`)
+        return znode
+      } catch (error) {
+        if (!isCoordinatorError(error)) throw error
+        if (error.code === 'NO_AUTH') this.#complain(ACCESS_DENIED_MESSAGE)
+        if (error.code === 'NO_NODE')
+          this.#complain('the coordinators know of no cluster: waiting until they do')
+        if (error.code !== 'CONNECTION_LOSS') return null
+      }
+    }
+  }
+
+  /**
+   * Whether this coordinator's data is at least as new as what this server remembers. `generation` grows each
+   * time an operator recovers the cluster. A coordinator from before the recovery may start again with its
+   * old data, and must be ignored.
+   */
+  #isNewest({ generation = 0 }: ClusterOptions): boolean {
+    const { memory, coordinators } = this.#options
+    if (generation >= (memory?.options?.generation ?? 0)) return true
+    this.#complain(
+      `one of the coordinators ${coordinators.join(', ')} was given up when an operator recovered this cluster, and runs again: stop it, and throw its data directory away`,
+    )
+    return false
+  }
+
+  #onOtherCluster(other: string): void {
+    const { clusterId, server, coordinators } = this.#options
+    server.meetCluster(other)
+    this.#complain(
+      `the coordinators at ${coordinators.join(', ')} serve cluster "${other}", and this server holds data of cluster "${clusterId}". ` +
+        'It keeps its data and takes no part there. Correct the addresses of the coordinators. If they are the right ones and have lost their disks, ' +
+        '`catenary coordinator recover --from-servers` gives them this cluster back',
+    )
+  }
+
+  /** Logs a problem once, not at each try. */
+  #complain(problem: string): void {
+    if (problem !== this.#complaint) this.#options.ports.logger.error(problem)
+    this.#complaint = problem
+  }
+
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.#options.ports.timers.after(ms, resolve)
+    })
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true
+    await this.#client?.close()
+  }
+}

@@ -1,0 +1,71 @@
+/**
+ * Shares the memory for batches among the stores of a process. Sizes here are fractions of a *full batch*,
+ * which is the batch of a store that is alone.
+ *
+ * A batch costs memory twice. Its changes wait in an overlay, until they are written. And LMDB keeps the
+ * buffers of the pages that a file's largest transaction has changed, until that file is closed. So both the
+ * present batches and the largest past ones are limited.
+ */
+
+/** No store gets less. Smaller batches would cost the disk too many syncs. */
+const SIZE_MIN = 1 / 48
+/** The largest batches of all stores may together exceed their even shares by this much. */
+const EXCESS_MAX = 2
+/** A store counts as needing the size of its last batch for this long. */
+const NEED_MS = 5000
+
+/**
+ * Returns the size of a batch beside this many other busy stores. Many stores together get about a quarter of
+ * a full batch. That costs more syncs, and saves most of their page buffers.
+ */
+const sizeBeside = (busy: number): number => 1 / (1 + 4 * busy)
+
+/** One store's part of the memory for batches: an even share, and more while other stores are not busy. */
+export class BatchMemoryQuota {
+  readonly #all: Set<BatchMemoryQuota>
+  /** The size of the batch that the store is collecting. */
+  #size = 0
+  /** The size up to which the batch may grow before the other stores are looked at again. */
+  #granted = 0
+  #lastSize = 0
+  #lastAtMs = 0
+  #largestSize = 0
+
+  /** @param all - the shares of all open stores. This one is a member until it is closed. */
+  constructor(all: Set<BatchMemoryQuota>) {
+    this.#all = all.add(this)
+  }
+
+  /** Notes the size of the batch that the store is collecting. @returns whether it may grow further. */
+  mayGrow(size: number): boolean {
+    this.#size = size
+    if (size >= this.#granted) this.#granted = Math.min(size + SIZE_MIN, this.#limit())
+    return size < this.#granted
+  }
+
+  #limit(): number {
+    const even = Math.max(SIZE_MIN, sizeBeside(this.#all.size - 1))
+    const nowMs = performance.now()
+    let [busy, excessLeft] = [0, EXCESS_MAX]
+    for (const other of this.#all) {
+      if (other === this) continue
+      const needed = Math.max(other.#size, nowMs - other.#lastAtMs < NEED_MS ? other.#lastSize : 0)
+      busy += Math.min(1, needed / even) // a store that needs less than its share counts in part
+      excessLeft -= Math.max(0, other.#largestSize - even)
+    }
+    return Math.max(even, Math.min(sizeBeside(busy), Math.max(even + excessLeft, this.#largestSize)))
+  }
+
+  /** Notes that the batch is complete, and that the next one begins. */
+  onSealed(): void {
+    this.#lastSize = this.#size
+    this.#lastAtMs = performance.now()
+    // One large entry can take a batch far beyond its limit. That must not count as a right to this size.
+    this.#largestSize = Math.max(this.#largestSize, Math.min(this.#size, this.#granted))
+    this.#size = this.#granted = 0
+  }
+
+  close(): void {
+    this.#all.delete(this)
+  }
+}

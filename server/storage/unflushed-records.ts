@@ -1,0 +1,81 @@
+/** Tracks which part of the server's shared log one chain still needs for its recovery. */
+import type { LogRecord } from '../../chain/events.ts'
+import { entryBytes } from '../../protocol/entry.ts'
+import type { Epoch } from '../../protocol/ids.ts'
+
+/** The place of a record in the log. */
+export interface WalRecordPosition {
+  readonly walPosition: number
+  /** The size of all records that the chains of this server had appended before. */
+  readonly atBytes: number
+}
+
+/** Consecutive records of one chain, which are released together. The place is that of the first one. */
+interface Span extends WalRecordPosition {
+  /** The records are no longer needed once the store has flushed this seq. */
+  lastSeq: number
+  bytes: number
+}
+
+const HEADER_BYTES = 32
+
+/** Returns the approximate size of a record in the log. */
+export function recordBytes(record: LogRecord): number {
+  if (record.type === 'entry') return entryBytes(record.entry)
+  return HEADER_BYTES + (record.type === 'encoded' ? record.payload.length : 0)
+}
+
+export class UnflushedRecords {
+  readonly #spanBytes: number
+  #spans: Span[] = []
+  /**
+   * The newest `member` record, until the store has the same epoch on the disk. It proves that the replica
+   * was a serving member. Without that proof, the replica could not restart the chain after all members have
+   * failed.
+   */
+  #member: (WalRecordPosition & { readonly epoch: Epoch }) | null = null
+
+  /** @param spanBytes - a new span begins when the log has grown by this much, by whichever chain. */
+  constructor(spanBytes: number) {
+    this.#spanBytes = spanBytes
+  }
+
+  /** The place of the oldest record that is needed, or null if none is. */
+  get oldest(): WalRecordPosition | null {
+    const [span = null] = this.#spans
+    const member = this.#member
+    return member !== null && (span === null || member.walPosition < span.walPosition) ? member : span
+  }
+
+  get bytes(): number {
+    return this.#spans.reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
+  get hasMember(): boolean {
+    return this.#member !== null
+  }
+
+  /** Adds records that were appended together. `last` is the newest of them, and `bytes` the size of all. */
+  add(last: LogRecord, bytes: number, { walPosition, atBytes }: WalRecordPosition): void {
+    if (last.type === 'commit') return
+    if (last.type === 'member') {
+      this.#member = { epoch: last.epoch, walPosition, atBytes }
+      return
+    }
+    const { seq } = last.type === 'entry' ? last.entry : last.to
+    if (last.type === 'reset') this.#member = null // recovery ignores a `member` record before a `reset`
+    if (last.type === 'reset' || last.type === 'truncate')
+      for (const span of this.#spans) span.lastSeq = Math.min(span.lastSeq, seq)
+    const span = this.#spans.at(-1)
+    if (span !== undefined && atBytes - span.atBytes < this.#spanBytes) {
+      span.lastSeq = seq
+      span.bytes += bytes
+    } else this.#spans.push({ walPosition, atBytes, lastSeq: seq, bytes })
+  }
+
+  /** Forgets the records that a store has on the disk when it has flushed `seq` and `memberEpoch`. */
+  release(seq: number, memberEpoch: number): void {
+    this.#spans = this.#spans.filter(({ lastSeq }) => lastSeq > seq)
+    if (this.#member !== null && this.#member.epoch <= memberEpoch) this.#member = null
+  }
+}

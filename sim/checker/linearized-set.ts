@@ -1,0 +1,80 @@
+import type { IndexedHistory } from './event-list.ts'
+
+/**
+ * The operations that the search has already put in order ("taken"), as a bit set. The set becomes part of a
+ * cache key. Among the bits of completed operations, the key omits the leading run of ones and the trailing
+ * run of zeros. So keys do not grow with the length of the history.
+ */
+export class LinearizedOperationSet {
+  /** The key that `writeKey` wrote last. */
+  readonly key: Uint32Array
+  readonly #completed: Uint32Array
+  readonly #open: Uint32Array
+  readonly #completedCount: number
+  readonly #salts: Int32Array
+  /** Index of the highest 32-bit word that may have the bit of a completed operation set. */
+  #top = 0
+  #hash = 0
+
+  constructor(plan: IndexedHistory) {
+    this.#completedCount = plan.completedCount
+    this.#completed = new Uint32Array((plan.completedCount >>> 5) + 1)
+    this.#open = new Uint32Array(((plan.operations.length - plan.completedCount) >>> 5) + 1)
+    this.key = new Uint32Array(4 + this.#completed.length + this.#open.length)
+    this.#salts = Int32Array.from(plan.operations, (_, i) => scramble(i + 1))
+  }
+
+  has(operation: number): boolean {
+    const isOpen = operation >= this.#completedCount
+    const bit = isOpen ? operation - this.#completedCount : operation
+    return (((isOpen ? this.#open : this.#completed)[bit >>> 5] ?? 0) & (1 << (bit & 31))) !== 0
+  }
+
+  add(operation: number): void {
+    this.#flip(operation)
+    if (operation < this.#completedCount && operation >>> 5 > this.#top) this.#top = operation >>> 5
+  }
+
+  delete(operation: number): void {
+    this.#flip(operation)
+    while (this.#top > 0 && this.#completed[this.#top] === 0) this.#top--
+  }
+
+  /**
+   * Writes the cache key for this set and a model state into `key`. `low` is the first completed operation
+   * that is not in the set. @returns the key's length in 32-bit words.
+   */
+  writeKey({ low, state, unnoticed }: { low: number; state: number; unnoticed: number }): number {
+    const key = this.key
+    key[0] = state
+    key[1] = low
+    key[2] = unnoticed
+    let length = 3
+    for (let word = low >>> 5; word <= this.#top; word++) key[length++] = this.#completed[word] ?? 0
+    key[length] = length
+    length++
+    for (let word = 0; word < this.#open.length; word++) key[length++] = this.#open[word] ?? 0
+    return length
+  }
+
+  hash(state: number): number {
+    return scramble(this.#hash ^ Math.imul(state, 0x9e3779b1)) >>> 0
+  }
+
+  #flip(operation: number): void {
+    const isOpen = operation >= this.#completedCount
+    const bit = isOpen ? operation - this.#completedCount : operation
+    const words = isOpen ? this.#open : this.#completed
+    words[bit >>> 5] = (words[bit >>> 5] ?? 0) ^ (1 << (bit & 31))
+    this.#hash ^= this.#salts[operation] ?? 0
+  }
+}
+
+/** Mixes the bits of a 32-bit number (the finalizer of MurmurHash3). */
+function scramble(number: number): number {
+  let bits = number ^ (number >>> 16)
+  bits = Math.imul(bits, 0x85ebca6b)
+  bits ^= bits >>> 13
+  bits = Math.imul(bits, 0xc2b2ae35)
+  return bits ^ (bits >>> 16)
+}

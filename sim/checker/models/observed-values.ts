@@ -1,0 +1,61 @@
+import { extractOperationFacts } from '../explain/facts.ts'
+import type { KvInput, KvOutput, Operation } from '../operations.ts'
+
+/**
+ * A placeholder for any value that no answer in the history returns, either whole or as a prefix. It cannot
+ * collide with a real value, because real values consist of bytes and this character is above 0xff.
+ */
+export const UNOBSERVED_VALUE = '\uffff'
+
+/**
+ * The values that the answers and conditions of a history mention, for each key. The search merges two states
+ * if no answer can tell their values apart. Otherwise ten concurrent appends that are never read would create
+ * 10! states.
+ */
+export class ObservedValues {
+  /** The values of each key, sorted. So all values that begin with a given prefix are next to each other. */
+  readonly #seen = new Map<string, readonly string[]>()
+
+  constructor(operations: readonly Operation<KvInput, KvOutput>[]) {
+    const seen = new Map<string, Set<string>>()
+    const counted = new Set<string>()
+    for (const operation of operations) {
+      const { input } = operation
+      // An increment reveals something about the old value without returning it, so this key's values must
+      // not be merged.
+      if (input.f === 'increment') counted.add(input.key)
+      const { shows, misses } = extractOperationFacts(operation)
+      for (const { key, value } of [...shows, ...misses, ...conditionsOf(input)]) {
+        if (value === null) continue
+        const values = seen.get(key) ?? new Set()
+        seen.set(key, values.add(value))
+      }
+    }
+    for (const { input } of operations)
+      if ('key' in input && !counted.has(input.key)) this.#seen.set(input.key, [])
+    for (const [key, values] of seen) if (!counted.has(key)) this.#seen.set(key, [...values].sort())
+  }
+
+  /**
+   * Returns `value` if some value of this key in the history begins with it, and otherwise
+   * `UNOBSERVED_VALUE`.
+   */
+  told(key: string, value: string): string {
+    const seen = this.#seen.get(key)
+    if (seen === undefined) return value
+    let [low, high] = [0, seen.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((seen[middle] ?? '') < value) low = middle + 1
+      else high = middle
+    }
+    return seen[low]?.startsWith(value) === true ? value : UNOBSERVED_VALUE
+  }
+}
+
+function conditionsOf(input: KvInput): readonly { readonly key: string; readonly value: string | null }[] {
+  if (input.f !== 'txn') return []
+  return input.compares.flatMap(({ key, expect }) =>
+    'value' in expect ? [{ key, value: expect.value }] : [],
+  )
+}

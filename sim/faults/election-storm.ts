@@ -1,0 +1,156 @@
+import type { Rng } from '../kernel/rng.ts'
+import { type FaultGeneratorOptions, generateOldLeaderFault } from './generate-plan.ts'
+import type { FaultKind } from './kinds.ts'
+import type { Fault, FaultPlan, FaultTargetSelector, ScheduledFault, SimEnvironment } from './plan.ts'
+
+/**
+ * Draws an election storm: a run with only coordinators and their clients, and several faults per election.
+ * Leaders then fail and return while their logs end in different uncommitted entries. Normal runs hardly test
+ * this, because they have few elections.
+ */
+export function generateElectionStorm(rng: Rng, options: FaultGeneratorOptions): FaultPlan {
+  const context: DrawContext = {
+    rng: rng.fork('storm'),
+    names: options.coordinators,
+    durationMs: options.durationMs,
+  }
+  const { seed, durationMs, clients } = options
+  const scenes = rng.fork('scenes')
+  const type = scenes.pick(['scenes', 'scenes', 'scenes', 'echoes', 'trouble'] as const)
+  const actions =
+    type === 'scenes' ? drawScenes(scenes, durationMs) : type === 'echoes' ? drawEchoes(scenes, options) : []
+  // Scripted scenarios need quiet periods, so random faults are rare in a run that has them.
+  actions.push(...drawTrouble(context, actions.length > 0 ? [2_000, 20_000] : [60, 1_500]))
+  actions.sort((a, b) => a.atMs - b.atMs)
+  const environment = drawEnvironment(rng.fork('environment'))
+  return { seed, durationMs, clients, kinds: KINDS, storm: true, environment, actions }
+}
+
+const TROUBLE = ['crash', 'partition', 'one-way', 'link-break', 'slow-disk', 'pause', 'harsh-raft'] as const
+const KINDS: readonly FaultKind[] = [...TROUBLE, 'elections']
+
+interface DrawContext {
+  readonly rng: Rng
+  readonly names: readonly string[]
+  readonly durationMs: number
+}
+
+/** Time between the starts of two scenarios. A scenario is skipped if another is still running. */
+const SCENE_MS = [500, 4_000] as const
+
+function drawScenes(rng: Rng, durationMs: number): ScheduledFault[] {
+  const actions: ScheduledFault[] = []
+  for (let atMs = 500; atMs < durationMs * 0.95; atMs += rng.scale(...SCENE_MS))
+    actions.push(...drawScene(rng, Math.round(atMs)))
+  return actions
+}
+
+function drawScene(rng: Rng, atMs: number): ScheduledFault[] {
+  if (rng.chance(0.7)) return [{ kind: 'elections', atMs, fault: generateOldLeaderFault(rng) }]
+  // Pause the Raft leader, so that a new leader is elected and commits entries. When the old leader resumes,
+  // its clients' requests reach it before it learns of the new leader (Raft §8).
+  const target: FaultTargetSelector = { role: 'leader' }
+  const asleepMs = rng.scale(400, 2_500)
+  const shape = { type: 'alone', target, clientsToo: false } as const
+  const forMs = asleepMs + rng.scale(200, 1_000)
+  return [
+    { kind: 'partition', atMs, fault: { type: 'partition', shape, forMs } },
+    { kind: 'pause', atMs, fault: { type: 'pause', target, forMs: asleepMs } },
+  ]
+}
+
+/**
+ * Duplicates and delays most messages between coordinators, while clients reconnect from one coordinator to
+ * the next. So a request that was forwarded to the leader may arrive again after its client has moved to
+ * another connection.
+ */
+function drawEchoes(
+  rng: Rng,
+  { coordinators, clients, durationMs }: FaultGeneratorOptions,
+): ScheduledFault[] {
+  const lateUs = rng.scale(200_000, 3_000_000)
+  const model = { duplicate: 0.8, late: 0, lateUs, lose: 0 }
+  const kind = 'link-break'
+  const actions: ScheduledFault[] = [
+    { kind: 'harsh-raft', atMs: 500, fault: { type: 'harsh-raft', model, forMs: durationMs } },
+  ]
+  const gapMs = rng.scale(50, 500)
+  for (let at = 1_000; at < durationMs * 0.95; at += 2 * gapMs * rng.fraction()) {
+    const a: FaultTargetSelector = { role: 'client', index: rng.below(clients) }
+    for (const name of coordinators)
+      actions.push({ kind, atMs: Math.round(at), fault: { type: kind, a, b: { role: 'process', name } } })
+  }
+  return actions
+}
+
+function drawTrouble(context: DrawContext, gaps: readonly [number, number]): ScheduledFault[] {
+  const { rng, durationMs } = context
+  const gapMs = rng.scale(...gaps)
+  const kinds = TROUBLE.filter(() => rng.chance(0.6))
+  const actions: ScheduledFault[] = []
+  if (kinds.length === 0) return actions
+  for (let atMs = 0; ; ) {
+    atMs += -Math.log(1 - rng.fraction()) * gapMs
+    if (atMs > durationMs * 0.95) return actions
+    const kind = rng.pick(kinds)
+    actions.push({ kind, atMs: Math.round(atMs), fault: FAULTS[kind](context) })
+  }
+}
+
+/** Draws the coordinator that a fault hits. It is the Raft leader more than half of the time. */
+function anyOf({ rng, names }: DrawContext): FaultTargetSelector {
+  return rng.chance(0.55) ? { role: 'leader' } : { role: 'process', name: rng.pick(names) }
+}
+
+/** Draws the duration of a fault: from less than one election to a few elections. */
+const forMs = ({ rng }: DrawContext) => rng.scale(20, 3_000)
+
+const FAULTS: { readonly [K in (typeof TROUBLE)[number]]: (context: DrawContext) => Fault } = {
+  crash: (context) => ({ type: 'crash', targets: [anyOf(context)], downMs: [context.rng.scale(2, 1_500)] }),
+  partition: (context) => ({
+    type: 'partition',
+    shape: context.rng.chance(0.7)
+      ? { type: 'alone', target: anyOf(context), clientsToo: false }
+      : { type: 'halves', share: 0.5, order: context.rng.below(1_000_000) },
+    forMs: forMs(context),
+  }),
+  'one-way': (context) => ({
+    type: 'one-way',
+    target: anyOf(context),
+    mute: context.rng.pick(['out', 'in'] as const),
+    share: context.rng.pick([0.5, 1]),
+    forMs: forMs(context),
+  }),
+  'link-break': (context) => ({ type: 'link-break', a: anyOf(context), b: anyOf(context) }),
+  'slow-disk': (context) => ({
+    type: 'slow-disk',
+    target: anyOf(context),
+    factor: context.rng.scale(5, 300),
+    forMs: forMs(context),
+  }),
+  pause: (context) => ({ type: 'pause', target: anyOf(context), forMs: context.rng.scale(20, 1_500) }),
+  'harsh-raft': (context) => ({
+    type: 'harsh-raft',
+    model: {
+      duplicate: context.rng.pick([0, 0.2]),
+      late: context.rng.pick([0, 0.2]),
+      lateUs: context.rng.scale(1_000, 2_000_000),
+      lose: context.rng.pick([0, 0.1, 0.3]),
+    },
+    forMs: context.rng.scale(300, 8_000),
+  }),
+}
+
+function drawEnvironment(rng: Rng): SimEnvironment {
+  const latency = rng.scale(500, 20_000)
+  const sync = rng.scale(100, 3_000)
+  return {
+    latencyUs: [latency, Math.round(latency * (1 + 2 * rng.fraction()))],
+    slowMessageShare: rng.pick([0, 0.02]),
+    // A connection breaks only after a cut of at least 0.3 s. After a shorter cut, its messages arrive late.
+    breakAfterUs: [300_000, rng.scale(400_000, 8_000_000)],
+    fsyncUs: [sync, sync * 2],
+    slowSyncShare: rng.pick([0, 0.02]),
+    clockRates: {},
+  }
+}

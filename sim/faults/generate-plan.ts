@@ -1,0 +1,547 @@
+import type { Rng } from '../kernel/rng.ts'
+import type { MessageFaultRates } from '../kernel/transport.ts'
+import {
+  CLIENT_CACHE_FAULT_KINDS,
+  COORDINATOR_DATA_LOSS_KINDS,
+  DEFAULT_FAULT_KINDS,
+  type FaultKind,
+  PERMANENT_FAULT_KINDS,
+} from './kinds.ts'
+import type {
+  Fault,
+  FaultPlan,
+  FaultTargetSelector,
+  PartitionShape,
+  ScheduledFault,
+  SimEnvironment,
+} from './plan.ts'
+
+export interface FaultGeneratorOptions {
+  /** Seed of the plan. The run's other random number generators are derived from it. */
+  readonly seed: number
+  readonly durationMs: number
+  readonly coordinators: readonly string[]
+  readonly servers: readonly string[]
+  readonly clients: number
+  readonly chains: readonly string[]
+  /** Session timeout of the data servers. A fault of the kind `long-pause` lasts longer than this. */
+  readonly sessionTimeoutMs: number
+  /**
+   * Kinds of faults that may be drawn; all others are off in every run. Default: all that the store promises
+   * to survive.
+   */
+  readonly kinds?: readonly FaultKind[]
+  /**
+   * If true, every allowed kind of fault is enabled, for runs that test one kind. Default: false, which
+   * disables about half of the kinds in each run.
+   */
+  readonly everyKind?: boolean
+  /**
+   * True if clients serve reads from their caches, so that their pauses and clocks matter too. Default:
+   * false.
+   */
+  readonly clientsCache?: boolean
+}
+
+/** The inputs for drawing a fault. */
+interface DrawContext extends FaultGeneratorOptions {
+  readonly rng: Rng
+}
+
+/** One clock may run faster than another by this share. */
+const DRIFT_BOUND = 0.1
+
+/**
+ * Draws the faults of a run by swarm testing (Groce et al., 2012). A run with all kinds of faults at once
+ * hides bugs that a single kind would expose. So each seed disables about half of the kinds, and draws its
+ * own rates for the others. The environment (latencies, disks, clocks) is drawn too.
+ *
+ * @example
+ * const plan = generateFaultPlan(new Rng(7).fork('faults'), { seed: 7, durationMs: 60_000, ...names })
+ */
+export function generateFaultPlan(rng: Rng, options: FaultGeneratorOptions): FaultPlan {
+  const context: DrawContext = { ...options, rng }
+  const allowed = (options.kinds ?? DEFAULT_FAULT_KINDS).filter(
+    (kind) => options.clientsCache === true || !CLIENT_CACHE_FAULT_KINDS.includes(kind),
+  )
+  // A few runs are calm: they have no faults. In the others, each kind of fault has its own rng that decides
+  // whether it is enabled. So excluding one kind does not change which other kinds are enabled.
+  const calm = rng.chance(0.04) && options.everyKind !== true
+  const drawn = allowed.filter((kind) => !calm && rng.fork(`on ${kind}`).chance(0.5))
+  const kinds =
+    options.everyKind === true
+      ? allowed
+      : together(drawn, rng.fork('losses'), options.kinds === undefined ? LOSS_SHARE : 1)
+  const environment = drawEnvironment({ ...context, rng: rng.fork('environment') }, kinds)
+  const actions: ScheduledFault[] = []
+  for (const kind of kinds) actions.push(...drawKind({ ...context, rng: rng.fork(kind) }, kind))
+  if (kinds.includes('crash') || kinds.includes('pause'))
+    actions.push(...aftershocks({ ...context, rng: rng.fork('aftershocks') }, kinds, actions))
+  actions.push(...lastingFaults({ ...context, rng: rng.fork('lasting') }, kinds))
+  actions.sort((a, b) => a.atMs - b.atMs)
+  const { seed, durationMs, clients } = options
+  return { seed, durationMs, clients, kinds, environment, actions }
+}
+
+/**
+ * If a fault that destroys the coordinators' data is drawn for a run, it is kept only with this probability.
+ * The reason: such a run cannot check the coordinators' own guarantees. The probability does not apply if the
+ * caller has named the kinds of faults.
+ */
+const LOSS_SHARE = 1 / 6
+
+/**
+ * Removes kinds of faults that must not occur in the same run. At most one kind may destroy the coordinators'
+ * data.
+ */
+function together(drawn: readonly FaultKind[], rng: Rng, lossShare: number): readonly FaultKind[] {
+  const losses = drawn.filter((kind) => COORDINATOR_DATA_LOSS_KINDS.includes(kind))
+  const loss = losses.length > 0 && rng.chance(lossShare) ? rng.pick(losses) : null
+  return drawn.filter((kind) => kind === loss || !losses.includes(kind))
+}
+
+/** Range of the mean time between two faults of a kind, in milliseconds. */
+const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
+  crash: [3_000, 40_000],
+  'crash-pair': [8_000, 60_000],
+  'crash-with-leader': [10_000, 90_000],
+  vanish: [8_000, 60_000],
+  'power-cut': [20_000, 120_000],
+  pause: [1_000, 20_000],
+  'long-pause': [6_000, 60_000],
+  suspend: [2_000, 40_000],
+  partition: [5_000, 40_000],
+  'one-way': [5_000, 40_000],
+  'server-cut': [5_000, 40_000],
+  distance: [8_000, 60_000],
+  'link-break': [1_000, 20_000],
+  'slow-link': [3_000, 30_000],
+  'slow-process': [5_000, 40_000],
+  'slow-disk': [4_000, 40_000],
+  throttle: [8_000, 60_000],
+  'slow-sync': [8_000, 60_000],
+  'hung-disk': [8_000, 60_000],
+  'full-disk': [15_000, 90_000],
+  'bit-rot': [20_000, 120_000],
+  'clock-rate': [5_000, 60_000],
+  'wall-jump': [5_000, 60_000],
+  'coordinator-outage': [20_000, 120_000],
+  'other-coordinators': [10_000, 90_000],
+  'coordinators-emptied': [2_000, 15_000],
+  'coordinators-restored': [2_000, 15_000],
+  'harsh-raft': [5_000, 30_000],
+  elections: [8_000, 60_000],
+  operator: [2_000, 20_000],
+  reshape: [1_000, 10_000],
+  'slot-moves': [1_000, 12_000],
+  'scale-chains': [3_000, 20_000],
+  'crash-in-move': [1_500, 10_000],
+  'outage-in-move': [4_000, 20_000],
+  'cut-in-move': [1_500, 10_000],
+  'client-crash': [4_000, 40_000],
+  'client-burst': [3_000, 30_000],
+  'client-pause': [500, 10_000],
+  'client-suspend': [500, 10_000],
+  'client-clock': [2_000, 20_000],
+  'drift-beyond': [4_000, 40_000],
+  override: [30_000, 120_000],
+}
+
+function drawKind(context: DrawContext, kind: FaultKind): ScheduledFault[] {
+  const { rng, durationMs } = context
+  const [often, rarely] = GAPS[kind]
+  const gapMs = rng.scale(often, rarely)
+  const actions: ScheduledFault[] = []
+  // In half of the runs, faults begin only after the cluster has had time to start. No faults are scheduled
+  // near the end of a run, which leaves time for recovery.
+  let atMs = rng.chance(0.5) ? 0 : Math.min(3_000, durationMs * 0.1)
+  for (;;) {
+    atMs += -Math.log(1 - rng.fraction()) * gapMs
+    if (atMs > durationMs * 0.95) return actions
+    actions.push({ kind, atMs: Math.round(atMs), fault: FAULTS[kind](context) })
+  }
+}
+
+/**
+ * Draws follow-up faults: shortly after some faults, an important process crashes or pauses. Real faults also
+ * often come together.
+ */
+function aftershocks(
+  context: DrawContext,
+  kinds: readonly FaultKind[],
+  actions: readonly ScheduledFault[],
+): ScheduledFault[] {
+  const { rng, durationMs } = context
+  const share = rng.pick([0, 0.1, 0.3])
+  const shocks: ScheduledFault[] = []
+  const may = (['crash', 'pause'] as const).filter((kind) => kinds.includes(kind))
+  for (const { atMs } of actions) {
+    if (!rng.chance(share)) continue
+    const kind = rng.pick(may)
+    const at = Math.round(atMs + rng.scale(1, 3_000))
+    if (at < durationMs * 0.95) shocks.push({ kind, atMs: at, fault: FAULTS[kind](context) })
+  }
+  return shocks
+}
+
+/**
+ * Draws up to two faults that begin late, and are still active when the chains must make progress (see
+ * `checkLiveness`). Few of the other faults last that long.
+ */
+function lastingFaults(context: DrawContext, kinds: readonly FaultKind[]): ScheduledFault[] {
+  const { rng, durationMs } = context
+  const lasting = kinds.filter((kind) => PERMANENT_FAULT_KINDS.includes(kind))
+  return Array.from({ length: lasting.length === 0 ? 0 : rng.below(3) }, () => {
+    const kind = rng.pick(lasting)
+    const fault = FAULTS[kind](context)
+    const atMs = Math.floor(durationMs * (0.9 + 0.05 * rng.fraction()))
+    return { kind, atMs, fault: 'forMs' in fault ? { ...fault, forMs: Math.ceil(durationMs) } : fault }
+  })
+}
+
+const forMs = ({ rng }: DrawContext, from: number, to: number) => rng.scale(from, to)
+
+/**
+ * Draws a coordinator or a data server. Half of the time it is chosen by name, and otherwise by role, such as
+ * "the tail".
+ */
+function anyNode(context: DrawContext): FaultTargetSelector {
+  const { rng, coordinators, servers } = context
+  if (rng.chance(0.5)) return { role: 'process', name: rng.pick([...coordinators, ...servers]) }
+  return rng.chance(0.7) ? inChain(context) : inEnsemble(context)
+}
+
+function anyServer(context: DrawContext): FaultTargetSelector {
+  return context.rng.chance(0.5)
+    ? { role: 'process', name: context.rng.pick(context.servers) }
+    : inChain(context)
+}
+
+function inChain({ rng, chains, servers }: DrawContext, role = rng.pick(POSITIONS)): FaultTargetSelector {
+  return chains.length === 0
+    ? { role: 'process', name: rng.pick(servers) }
+    : { role, chain: rng.pick(chains) }
+}
+
+const POSITIONS: readonly Extract<FaultTargetSelector, { readonly chain: string }>['role'][] = [
+  'head',
+  'head',
+  'middle',
+  'tail',
+  'tail',
+  'joiner',
+]
+
+const inEnsemble = ({ rng }: DrawContext): FaultTargetSelector => ({
+  role: rng.pick(['leader', 'leader', 'follower', 'manager'] as const),
+})
+
+const anyClient = ({ rng, clients }: DrawContext): FaultTargetSelector => ({
+  role: 'client',
+  index: rng.below(Math.max(1, clients)),
+})
+
+/** Two processes that may exchange messages. */
+function anyPair(context: DrawContext): readonly [FaultTargetSelector, FaultTargetSelector] {
+  const { rng } = context
+  const client = anyClient(context)
+  const pairs: readonly (() => readonly [FaultTargetSelector, FaultTargetSelector])[] = [
+    () => [anyNode(context), anyNode(context)],
+    () => [inChain(context), inChain(context)],
+    () => [{ role: 'leader' }, { role: 'follower' }],
+    () => [
+      { role: 'process', name: rng.pick(context.coordinators) },
+      rng.chance(0.5) ? client : anyServer(context),
+    ],
+    () => [anyServer(context), client],
+  ]
+  const [a, b] = rng.pick(pairs)()
+  return rng.chance(0.5) ? [a, b] : [b, a]
+}
+
+const fromTo = ([from, to]: readonly [FaultTargetSelector, FaultTargetSelector]) => ({ from, to })
+
+const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
+  crash: (context) => ({ type: 'crash', targets: [anyNode(context)], downMs: [forMs(context, 5, 15_000)] }),
+  'crash-pair': (context) => ({
+    type: 'crash',
+    targets: [anyNode(context), context.rng.chance(0.6) ? anyServer(context) : anyNode(context)],
+    downMs: [forMs(context, 5, 15_000), forMs(context, 5, 15_000)],
+  }),
+  'crash-with-leader': (context) => ({
+    type: 'crash',
+    targets: [inChain(context), { role: 'leader' }],
+    downMs: [forMs(context, 200, 15_000), forMs(context, 200, 15_000)],
+  }),
+  vanish: (context) => ({ type: 'vanish', target: anyNode(context), forMs: forMs(context, 200, 15_000) }),
+  'power-cut': (context) => ({
+    type: 'power-cut',
+    downMs: forMs(context, 10, 10_000),
+    spreadMs: forMs(context, 1, 5_000),
+  }),
+  pause: (context) => ({ type: 'pause', target: anyNode(context), forMs: forMs(context, 10, 500) }),
+  'long-pause': (context) => ({
+    type: 'pause',
+    target: context.rng.chance(0.4) ? inChain(context, 'asker') : anyNode(context),
+    forMs: Math.round(context.sessionTimeoutMs * (1.05 + 3 * context.rng.fraction())),
+  }),
+  suspend: (context) => ({ type: 'suspend', target: anyNode(context), forMs: forMs(context, 20, 8_000) }),
+  partition: (context) => ({
+    type: 'partition',
+    shape: drawShape(context),
+    forMs: forMs(context, 50, 20_000),
+  }),
+  'one-way': (context) => ({
+    type: 'one-way',
+    target: anyNode(context),
+    mute: context.rng.pick(['out', 'in'] as const),
+    share: context.rng.chance(0.5) ? 1 : roughly(context.rng.fraction()),
+    forMs: forMs(context, 50, 20_000),
+  }),
+  'server-cut': (context) => ({
+    type: 'server-cut',
+    target: anyServer(context),
+    ...(context.rng.chance(0.5) && { peer: inChain(context) }),
+    mute: context.rng.pick(['out', 'in', 'both', 'both'] as const),
+    forMs: forMs(context, 300, 20_000),
+  }),
+  distance: (context) => ({
+    type: 'distance',
+    target: anyServer(context),
+    extraMs: context.rng.pick([20, 80, 100, 400]),
+    forMs: forMs(context, 1_000, 20_000),
+  }),
+  'link-break': (context) => {
+    const [a, b] = anyPair(context)
+    return { type: 'link-break', a, b }
+  },
+  'slow-link': (context) => ({
+    ...fromTo(anyPair(context)),
+    type: 'slow-link',
+    factor: context.rng.scale(3, 1_000),
+    forMs: forMs(context, 100, 20_000),
+  }),
+  'slow-process': (context) => ({
+    type: 'slow-process',
+    target: anyNode(context),
+    costUs: context.rng.scale(100, 20_000),
+    forMs: forMs(context, 200, 15_000),
+  }),
+  'slow-disk': (context) => ({
+    type: 'slow-disk',
+    target: anyNode(context),
+    factor: context.rng.scale(3, 500),
+    forMs: forMs(context, 100, 20_000),
+  }),
+  throttle: (context) => ({
+    type: 'throttle',
+    target: anyNode(context),
+    runMs: 10,
+    everyMs: context.rng.pick([50, 200, 200, 600]),
+    forMs: forMs(context, 1_000, 20_000),
+  }),
+  'slow-sync': (context) => ({
+    type: 'slow-sync',
+    target: anyNode(context),
+    extraMs: context.rng.scale(20, 500),
+    forMs: forMs(context, 1_000, 20_000),
+  }),
+  'hung-disk': (context) => ({
+    type: 'hung-disk',
+    target: anyNode(context),
+    forMs: forMs(context, 500, 20_000),
+  }),
+  'full-disk': (context) => ({
+    type: 'full-disk',
+    target: anyNode(context),
+    forMs: forMs(context, 200, 10_000),
+    downMs: forMs(context, 10, 3_000),
+  }),
+  'bit-rot': (context) => ({
+    type: 'bit-rot',
+    target: context.rng.chance(0.8) ? anyServer(context) : inEnsemble(context),
+    // The server must stay down long enough to be replaced in its chains. Until it is replaced, the chains
+    // may still need its disk, so the corruption would be skipped.
+    downMs: forMs(context, context.sessionTimeoutMs * 1.2, context.sessionTimeoutMs * 6),
+  }),
+  'clock-rate': (context) => ({
+    type: 'clock-rate',
+    target: anyNode(context),
+    rate: drawRate(context.rng),
+  }),
+  'wall-jump': (context) => ({
+    type: 'wall-jump',
+    target: anyNode(context),
+    ms: context.rng.scale(10, 86_400_000) * (context.rng.chance(0.5) ? 1 : -1),
+  }),
+  'coordinator-outage': (context) => ({ type: 'coordinator-outage', downMs: forMs(context, 1_000, 30_000) }),
+  'other-coordinators': (context) => ({ type: 'other-coordinators', forMs: forMs(context, 3_000, 30_000) }),
+  'coordinators-emptied': (context) => ({
+    type: 'coordinators-emptied',
+    downMs: forMs(context, 100, 10_000),
+  }),
+  'coordinators-restored': (context) => ({
+    type: 'coordinators-restored',
+    copyAgeMs: forMs(context, 500, 20_000),
+    downMs: forMs(context, 100, 10_000),
+  }),
+  'harsh-raft': (context) => ({
+    type: 'harsh-raft',
+    model: drawHarsh(context.rng),
+    forMs: forMs(context, 500, 20_000),
+  }),
+  elections: ({ rng }) => generateOldLeaderFault(rng),
+  operator: (context) =>
+    context.rng.chance(0.2)
+      ? { type: 'add-server' }
+      : { type: 'drain', target: whomToDrain(context), forMs: forMs(context, 300, 10_000) },
+  reshape: (context) => {
+    const scale: Fault = {
+      type: 'scale',
+      replicas: context.rng.pick([1, 2, 3, 3, 4, 5]),
+      forMs: forMs(context, 300, 15_000),
+    }
+    return context.rng.pick([scale, moveHead(context), moveHead(context), { type: 'balance' }])
+  },
+  'slot-moves': (context) => ({
+    type: 'move-slots',
+    to: context.rng.pick(context.chains),
+    from: roughly(context.rng.fraction()),
+    share: roughly(context.rng.pick([0.1, 0.3, 0.6])),
+    forMs: context.rng.chance(0.3) ? forMs(context, 20, 3_000) : 120_000,
+  }),
+  'scale-chains': ({ rng, chains }) => ({ type: 'scale-chains', chains: 1 + rng.below(chains.length + 1) }),
+  'crash-in-move': (context) => ({
+    type: 'ambush',
+    target: { role: 'mover', part: context.rng.pick(['manager', 'manager', 'from', 'to'] as const) },
+    afterMs: forMs(context, 1, 200),
+    downMs: forMs(context, 5, 8_000),
+  }),
+  'outage-in-move': (context) => inMove(context, 'outage', forMs(context, 1_000, 15_000)),
+  'cut-in-move': (context) => inMove(context, 'cut', forMs(context, 500, 15_000)),
+  'client-crash': (context) => ({
+    type: 'client-crash',
+    client: context.rng.below(Math.max(1, context.clients)),
+    downMs: forMs(context, 5, 5_000),
+  }),
+  'client-burst': (context) => ({
+    type: 'client-burst',
+    client: context.rng.below(Math.max(1, context.clients)),
+    requests: context.rng.scale(5, 200),
+  }),
+  'client-pause': (context) => ({
+    type: 'pause',
+    target: anyClient(context),
+    forMs: forMs(context, 50, 4_000),
+  }),
+  'client-suspend': (context) => ({
+    type: 'suspend',
+    target: anyClient(context),
+    forMs: forMs(context, 20, 8_000),
+  }),
+  'client-clock': (context) => ({
+    type: 'clock-rate',
+    target: anyClient(context),
+    rate: drawRate(context.rng),
+  }),
+  'drift-beyond': (context) => ({
+    type: 'clock-rate',
+    target: anyNode(context),
+    rate: roughly(context.rng.chance(0.5) ? 1 + 5 * DRIFT_BOUND : 1 / (1 + 5 * DRIFT_BOUND)),
+  }),
+  override: (context) => ({ type: 'override', chain: context.rng.pick(context.chains) }),
+}
+
+const inMove = ({ rng }: DrawContext, what: 'outage' | 'cut', forMs: number): Fault => ({
+  type: 'in-move',
+  what,
+  stage: rng.pick(['copy', 'handover'] as const),
+  forMs,
+})
+
+function moveHead({ rng, chains, servers }: DrawContext): Fault {
+  const chain = rng.pick(chains)
+  const target: FaultTargetSelector = rng.chance(0.8)
+    ? { role: rng.pick(['middle', 'tail'] as const), chain }
+    : { role: 'process', name: rng.pick(servers) }
+  // While a head hands its position to another member, it pauses writes for one second. Cut the old head off
+  // for longer than that, so that it may resume writes although the chain already has a new head.
+  const cut = rng.chance(0.4) && { cutMs: 1_200 + rng.below(800) }
+  const crash = rng.chance(0.2) && { crashes: { role: rng.pick(['head', 'middle', 'tail'] as const), chain } }
+  return { type: 'move-head', target, chain, ...cut, ...crash }
+}
+
+/**
+ * Draws the server to remove from its chains. Prefers the tail, because all other replicas send their version
+ * queries to it.
+ */
+const whomToDrain = (context: DrawContext): FaultTargetSelector =>
+  context.rng.chance(0.6) ? inChain(context, 'tail') : anyServer(context)
+
+function drawShape(context: DrawContext): PartitionShape {
+  const { rng } = context
+  const order = rng.below(1_000_000)
+  const share = roughly(0.2 + 0.6 * rng.fraction())
+  const type = rng.pick(['halves', 'alone', 'alone', 'control', 'bridge', 'leader'] as const)
+  if (type === 'halves') return { type, share, order }
+  if (type === 'control') return { type, target: anyServer(context) }
+  // Cut the Raft leader off from all but its clients. It then does not learn that a new leader was elected,
+  // and still receives requests.
+  if (type === 'leader') return { type: 'alone', target: { role: 'leader' }, clientsToo: false }
+  if (type === 'bridge') return { type, over: anyNode(context), share, order }
+  return { type, target: anyNode(context), clientsToo: rng.chance(0.5) }
+}
+
+function drawHarsh(rng: Rng): MessageFaultRates {
+  const sometimes = (most: number) => (rng.chance(0.7) ? roughly(most * rng.fraction()) : 0)
+  return {
+    duplicate: sometimes(0.3),
+    late: sometimes(0.3),
+    lateUs: rng.scale(1_000, 3_000_000),
+    lose: sometimes(0.3),
+  }
+}
+
+function drawEnvironment(
+  { rng, coordinators, servers }: DrawContext,
+  kinds: readonly FaultKind[],
+): SimEnvironment {
+  const latency = rng.scale(50, 20_000)
+  const sync = rng.scale(20, 10_000)
+  const clockRates: Record<string, number> = {}
+  if (kinds.includes('clock-rate'))
+    for (const name of [...coordinators, ...servers]) clockRates[name] = drawRate(rng)
+  return {
+    latencyUs: [latency, Math.round(latency * (1 + 4 * rng.fraction()))],
+    slowMessageShare: rng.pick([0, 0.01, 0.1]),
+    breakAfterUs: [300_000, rng.scale(400_000, 8_000_000)],
+    fsyncUs: [sync, Math.round(sync * (1 + 10 * rng.fraction()))],
+    slowSyncShare: rng.pick([0, 0.01, 0.05]),
+    clockRates,
+  }
+}
+
+/**
+ * Draws the rate of one clock, within the drift that leases tolerate. A lease is shortened by the factor `1 -
+ * bound`, so it is safe if no clock runs more than `1 / (1 - bound)` times as fast as another. One clock may
+ * be slow while another is fast. So each may be off by a little less than half of the bound.
+ */
+function drawRate(rng: Rng): number {
+  const most = 0.47 * DRIFT_BOUND
+  // Prefer the extreme rates, because they expose bugs.
+  const off = rng.chance(0.4) ? rng.pick([-1, 1]) : 2 * rng.fraction() - 1
+  return roughly(1 + most * off)
+}
+
+/** Rounds to few digits, so that a plan is easy to read. */
+const roughly = (value: number) => Math.round(value * 10_000) / 10_000
+
+/** Draws the parameters of the `OldLeaderScenario` scenario. */
+export function generateOldLeaderFault(rng: Rng): Fault {
+  return {
+    type: 'old-leader',
+    meanwhile: rng.pick(['commits', 'nothing'] as const),
+    tail: rng.scale(1, 12),
+    downMs: rng.scale(1, 200),
+  }
+}

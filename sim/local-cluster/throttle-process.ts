@@ -1,0 +1,58 @@
+/** Makes a process slow without root, by stopping and continuing it many times a second. */
+import { spawn } from 'node:child_process'
+
+const RUN_MS = 2
+/** No pause is longer, so that the process is slow, and is not taken for dead. */
+const PAUSE_MS_MAX = 250
+
+/**
+ * Lets a process run for only one part in `times` of the time. Timers are late, so each pause follows from
+ * how long the process really ran. The process continues when the caller exits, even if the caller is killed.
+ *
+ * @param options.runMs - how long the process runs between two pauses. Default: 2.
+ * @returns a function that lets the process run at full speed again.
+ */
+export function throttleProcess(
+  pid: number,
+  { times, runMs = RUN_MS }: { times: number; runMs?: number },
+): () => void {
+  // The shell waits for the end of its input, which comes when this process exits.
+  const guard = spawn('sh', ['-c', `read line; kill -CONT ${pid}`], {
+    stdio: ['pipe', 'ignore', 'ignore'],
+    detached: true,
+  })
+  let timer: NodeJS.Timeout | undefined
+  /** How long the process must still pause for the time that it has run. */
+  let owedMs = 0
+  const pause = (ranMs: number) => {
+    if (!signal(pid, 'SIGSTOP')) return cure()
+    const stoppedMs = performance.now()
+    owedMs = Math.min(owedMs + ranMs * (times - 1), PAUSE_MS_MAX)
+    timer = setTimeout(() => run(performance.now() - stoppedMs), Math.max(0, owedMs))
+  }
+  const run = (pausedMs: number) => {
+    const continuedMs = performance.now()
+    signal(pid, 'SIGCONT')
+    owedMs -= pausedMs
+    // If the pause was too long, the process runs longer in return.
+    const forMs = runMs + Math.max(0, -owedMs) / (times - 1)
+    timer = setTimeout(() => pause(performance.now() - continuedMs), forMs)
+  }
+  const cure = () => {
+    clearTimeout(timer)
+    if (guard.killed) return
+    signal(pid, 'SIGCONT')
+    guard.kill('SIGKILL')
+  }
+  pause(runMs)
+  return cure
+}
+
+/** @returns false if the process has exited. */
+function signal(pid: number, name: NodeJS.Signals): boolean {
+  try {
+    return process.kill(pid, name)
+  } catch {
+    return false
+  }
+}

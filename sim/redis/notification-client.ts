@@ -1,0 +1,64 @@
+import { SimRedisClient } from './client.ts'
+import type { SimRedisConnection } from './connection.ts'
+
+/**
+ * A notification that the server must send to this client but has not sent yet, such as a cache invalidation
+ * or a keyspace event.
+ */
+export interface ExpectedNotification {
+  /** Number of pings that the server has answered since this notification became due. */
+  pings: number
+  readonly what: string
+}
+
+const PING_MS = 400
+
+/**
+ * A client that stays connected to one server, and expects to be notified of changes while it is connected.
+ */
+export abstract class NotificationClient extends SimRedisClient {
+  /** The rule that is violated if an expected message never arrives. */
+  protected abstract readonly rule: string
+  /**
+   * An expected notification must arrive before the server has answered this many pings. By then the server
+   * must have sent it, or have noticed that it cannot. The deadline counts pings instead of time, so that it
+   * does not run while the server is paused or cut off.
+   */
+  protected abstract readonly pingsMax: number
+  #connection: SimRedisConnection | null = null
+
+  /** Does some work on the connection, and returns the messages that are still expected. */
+  protected abstract work(connection: SimRedisConnection): Promise<readonly ExpectedNotification[]>
+
+  override start(): void {
+    this.#connection = null
+    super.start()
+  }
+
+  protected async round(): Promise<void> {
+    await this.#listen()
+  }
+
+  protected async lastRound(): Promise<void> {
+    while ((await this.#listen()) > 0);
+  }
+
+  /**
+   * Runs one round of work on the connection. @returns the number of notifications that are still expected.
+   */
+  async #listen(): Promise<number> {
+    await this.sleep(PING_MS)
+    if (!this.#connection?.isOpen) this.#connection = this.connectionTo(this.anyAddress('any port'))
+    const connection = this.#connection
+    if ((await connection.ask(['ping'])) === null) return 0
+    const debts = await this.work(connection)
+    if (!connection.isOpen) return 0
+    const late = debts.find((debt) => ++debt.pings > this.pingsMax)
+    if (late !== undefined)
+      this.fail(
+        this.rule,
+        `${connection.address} has answered ${this.pingsMax} pings and not told ${late.what}`,
+      )
+    return debts.length
+  }
+}

@@ -1,0 +1,119 @@
+import type { CleanStore, SessionRecord, StoredItem, StoreMeta } from '../../chain/store/clean-store.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
+import type { Entry } from '../../protocol/entry.ts'
+import { asKey, asSessionId } from '../../protocol/ids.ts'
+
+export type StoreWrite = (store: MemoryStore) => void
+
+/** Writes that reach the disk together or not at all. */
+export interface StoreBatch {
+  readonly number: number
+  readonly writes: readonly StoreWrite[]
+  /** The store's metadata, such as its last applied log position, after these writes. */
+  readonly meta: StoreMeta
+}
+
+/**
+ * An in-memory store of committed values that behaves in a crash like the real `LmdbStore`. A write is
+ * visible at once, and reaches the disk later as part of a batch. Batches reach the disk in order. A crash
+ * keeps the flushed batches, and any prefix of the rest.
+ */
+export class CrashableStore extends MemoryStore {
+  #flushed = new MemoryStore()
+  #open: StoreWrite[] = []
+  #sealed: StoreBatch[] = []
+  #sealCount = 0
+  /** Called for each entry that is applied. The same entry may be applied more than once. */
+  onApply: (entry: Entry) => void = () => {}
+
+  /** The state that survives any crash. */
+  get flushed(): CleanStore {
+    return this.#flushed
+  }
+
+  /** Sealed (complete) batches that are not on the disk yet, oldest first. */
+  get sealed(): readonly StoreBatch[] {
+    return this.#sealed
+  }
+
+  /** Whether some writes are not on the disk yet. */
+  get hasUnflushed(): boolean {
+    return this.#open.length + this.#sealed.length > 0
+  }
+
+  /** Number of the newest sealed batch. */
+  get sealCount(): number {
+    return this.#sealCount
+  }
+
+  /** Seals the writes since the last batch into a new batch. Does nothing if there are none. */
+  seal(): void {
+    if (this.#open.length === 0) return
+    this.#sealed.push({ number: ++this.#sealCount, writes: this.#open, meta: this.meta })
+    this.#open = []
+  }
+
+  /** Writes the oldest `count` sealed batches to the disk. Default: all. */
+  flushSealed(count = this.#sealed.length): void {
+    for (const { writes } of this.#sealed.splice(0, count)) for (const write of writes) write(this.#flushed)
+  }
+
+  /** Drops the writes that are not on the disk, except for the first `kept` sealed batches. */
+  forget(kept: number): void {
+    this.flushSealed(kept)
+    this.#open = []
+    this.#sealed = []
+    const { items, sessions, meta } = dumpStoreContent(this.#flushed)
+    super.clear()
+    for (const item of items) super.putSnapshotItem(item)
+    for (const session of sessions) super.putSnapshotSession(session)
+    super.setMeta(meta)
+  }
+
+  /** Empties the store. */
+  wipe(): void {
+    this.#flushed = new MemoryStore()
+    this.#sealed = []
+    this.forget(0)
+  }
+
+  /** Records a write, so that it can be replayed on the disk's copy. */
+  protected wrote(write: StoreWrite): void {
+    this.#open.push(write)
+  }
+
+  override apply(entry: Entry): void {
+    super.apply(entry)
+    this.wrote((store) => store.apply(entry))
+    this.onApply(entry)
+  }
+
+  override putSnapshotItem(item: StoredItem): void {
+    super.putSnapshotItem(item)
+    this.wrote((store) => store.putSnapshotItem(item))
+  }
+
+  override putSnapshotSession(record: SessionRecord): void {
+    super.putSnapshotSession(record)
+    this.wrote((store) => store.putSnapshotSession(record))
+  }
+
+  override clear(): void {
+    super.clear()
+    this.wrote((store) => store.clear())
+  }
+
+  override setMeta(meta: Partial<StoreMeta>): void {
+    super.setMeta(meta)
+    this.wrote((store) => store.setMeta(meta))
+  }
+}
+
+const ALL = Number.POSITIVE_INFINITY
+
+/** Everything that a store holds, as plain data. */
+export const dumpStoreContent = (store: CleanStore) => ({
+  items: store.scan({ prefix: asKey(''), after: null, limit: ALL }),
+  sessions: store.sessionsAfter(asSessionId(0), ALL),
+  meta: store.meta,
+})

@@ -1,0 +1,118 @@
+import type { LogRecord, ReplicaEvent } from '../../chain/events.ts'
+import type { Epoch, Position, Seq } from '../../protocol/ids.ts'
+import { CrashableLog } from '../kernel/crashable-log.ts'
+
+/** Replays the log records of one chain, to find the entries that a replica would recover from them. */
+export class RecoverableEntries {
+  /** Epoch of each entry, by seq. */
+  readonly epochs = new Map<Seq, Epoch>()
+  /** The newest seq, or 0 if there is none. */
+  last = 0
+  /**
+   * The store already includes every entry up to this seq, so the log need not hold them. 0 if the store
+   * includes none.
+   */
+  base = 0
+
+  add(record: LogRecord): void {
+    if (record.type === 'entry') {
+      this.epochs.set(record.entry.seq, record.entry.epoch)
+      this.last = record.entry.seq
+    } else if (record.type === 'truncate') {
+      for (const seq of this.epochs.keys()) if (seq > record.to.seq) this.epochs.delete(seq)
+      this.last = record.to.seq
+    } else if (record.type === 'reset') {
+      this.epochs.clear()
+      this.last = this.base = record.to.seq
+    }
+  }
+
+  /** Returns `entry` if this exact entry is held, or `state` if the store's state includes its seq. */
+  holds({ epoch, seq }: Position): 'entry' | 'state' | null {
+    if (this.epochs.get(seq) === epoch) return 'entry'
+    return this.base >= seq ? 'state' : null
+  }
+}
+
+/** The write-ahead log of one replica, for tests that control when each disk sync completes. */
+export class ManualSyncWal extends CrashableLog<LogRecord> {
+  /** Position of the last record that was there when this incarnation began. */
+  #incarnationStart = 0
+  /** Positions of the `truncate` and `reset` records of this incarnation. */
+  #rewrites: number[] = []
+  /**
+   * The last seq among the old records that were dropped from the log. The store holds the state at that seq.
+   */
+  droppedUpTo = 0
+
+  get incarnationStart(): number {
+    return this.#incarnationStart
+  }
+
+  override append(record: LogRecord): number {
+    if (record.type === 'truncate' || record.type === 'reset') this.#rewrites.push(this.lastPosition + 1)
+    return super.append(record)
+  }
+
+  /** The entries that would survive a power cut now. */
+  get surviving(): RecoverableEntries {
+    const held = new RecoverableEntries()
+    held.base = this.droppedUpTo
+    for (const record of this.durableFrom(1)) held.add(record)
+    return held
+  }
+
+  /** Whether the log has an unsynced record other than a hint: an entry, a truncation or a reset. */
+  get canSync(): boolean {
+    return this.records.slice(this.durablePosition - this.firstPosition + 1).some(positionOf)
+  }
+
+  /**
+   * Syncs the next entry, truncation or reset, together with the hint records around it. Hints, such as the
+   * commit point, never cause a sync of their own.
+   */
+  syncNext(): void {
+    const next = (): LogRecord | undefined => this.records[this.durablePosition - this.firstPosition + 1]
+    const syncHints = () => {
+      for (let record = next(); record !== undefined && positionOf(record) === null; record = next())
+        this.onSynced(this.durablePosition + 1)
+    }
+    syncHints()
+    this.onSynced(Math.min(this.durablePosition + 1, this.lastPosition))
+    syncHints()
+  }
+
+  /**
+   * Returns the event that tells the replica that its log is synced up to the record `upTo`. Returns null if
+   * the records since the last restart, up to `upTo`, include no entry, truncation or reset.
+   */
+  durableEvent(upTo = this.durablePosition): Extract<ReplicaEvent, { type: 'durable' }> | null {
+    for (let at = upTo; at > this.#incarnationStart && at >= this.firstPosition; at--) {
+      const record = this.records[at - this.firstPosition]
+      const position = record === undefined ? null : positionOf(record)
+      if (position === null) continue
+      const rewrites = this.#rewrites.filter((rewrite) => rewrite <= upTo).length
+      return { type: 'durable', position: { epoch: position.epoch, seq: position.seq }, rewrites }
+    }
+    return null
+  }
+
+  /** Drops unsynced records as `CrashableLog` does, and starts a new incarnation. */
+  override forget(kept: number): void {
+    super.forget(kept)
+    this.#incarnationStart = this.lastPosition
+    this.#rewrites = []
+  }
+}
+
+function positionOf(record: LogRecord): Position | null {
+  switch (record.type) {
+    case 'entry':
+      return record.entry
+    case 'truncate':
+    case 'reset':
+      return record.to
+    default:
+      return null
+  }
+}

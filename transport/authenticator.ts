@@ -1,0 +1,163 @@
+/**
+ * Authenticates incoming connections with SCRAM (protocol/scram.ts). To slow down password guessing, the
+ * reply to a wrong password is delayed. An attacker could guess over many connections at once, so all logins
+ * from an address are refused while it has too many delayed replies. The cluster's own servers are exempt,
+ * because their secret cannot be guessed.
+ */
+
+import { CLUSTER_PRINCIPAL, type Principal } from '../protocol/access.ts'
+import { FrameError } from '../protocol/frame.ts'
+import { loginRefusalMessage, ScramError, ScramServer, type UserDirectory } from '../protocol/scram.ts'
+import { addressCountKey } from './address-counts.ts'
+import { channelBinding, type HelloPair } from './dialler-login.ts'
+import { NODE_SCRAM_CRYPTO } from './node-scram.ts'
+import type { TcpConnection } from './tcp-connection.ts'
+
+export interface AuthenticatorOptions {
+  readonly users: UserDirectory
+  /**
+   * The key from which fake salts for unknown user names are derived. All servers of a cluster have the same
+   * key.
+   */
+  readonly unknownUsersKey: Uint8Array
+  /** A wrong proof is answered after this long. Default: 1000. */
+  readonly refusalMs?: number
+}
+
+const REFUSAL_MS = 1000
+/**
+ * The most failed logins from one address (in IPv6: one network) whose replies may be delayed at the same
+ * time. While this limit is reached, users' logins from that address are refused without checking the
+ * password.
+ */
+const WRONG_PER_ADDRESS_MAX = 16
+/** Longest user name that we repeat in the log. */
+const NAME_SHOWN = 64
+
+interface GateCall {
+  readonly connection: TcpConnection
+  readonly hellos: HelloPair
+  /** The address without a port. */
+  readonly address: string
+  /** Called with the reason as soon as authentication has failed. The connection is closed only later. */
+  readonly onWrong: (reason: string) => void
+}
+
+export class Authenticator {
+  readonly #options: AuthenticatorOptions
+  /**
+   * For each client address or IPv6 network, the number of failed logins whose reply is still being delayed.
+   */
+  readonly #wrong = new Map<string, number>()
+
+  constructor(options: AuthenticatorOptions) {
+    this.#options = options
+  }
+
+  /** Starts to authenticate a peer that has sent its first frame, the hello. */
+  ask(call: GateCall): ConnectionLogin {
+    return new ConnectionLogin(this, call)
+  }
+
+  server({ hellos }: GateCall): ScramServer {
+    const { users, unknownUsersKey } = this.#options
+    return new ScramServer({
+      primitives: NODE_SCRAM_CRYPTO,
+      users,
+      unknownUsersKey,
+      binding: channelBinding(hellos),
+    })
+  }
+
+  /**
+   * Whether the list of users has been loaded completely. If not, a login that is refused now may succeed
+   * soon.
+   */
+  get isComplete(): boolean {
+    return this.#options.users.isComplete?.() ?? true
+  }
+
+  isBusyWith(network: string): boolean {
+    return (this.#wrong.get(network) ?? 0) >= WRONG_PER_ADDRESS_MAX
+  }
+
+  /**
+   * Delays the reply to a failed login, to slow down password guessing, and then calls `answer`. The failure
+   * counts against `network` for the whole delay, even if the client disconnects.
+   */
+  delay(network: string, answer: () => void): void {
+    this.#wrong.set(network, (this.#wrong.get(network) ?? 0) + 1)
+    setTimeout(() => {
+      const left = (this.#wrong.get(network) ?? 1) - 1
+      if (left > 0) this.#wrong.set(network, left)
+      else this.#wrong.delete(network)
+      answer()
+    }, this.#options.refusalMs ?? REFUSAL_MS).unref()
+  }
+}
+
+/** The authentication of one connection. */
+export class ConnectionLogin {
+  readonly #gate: Authenticator
+  readonly #call: GateCall
+  readonly #network: string
+  readonly #scram: ScramServer
+  #waitsFor: 'first' | 'final' | 'nothing' = 'first'
+  /**
+   * Whether the list of users was completely loaded when this user was looked up. If not, a refused client is
+   * told that a later login may succeed.
+   */
+  #wasComplete = false
+
+  constructor(gate: Authenticator, call: GateCall) {
+    this.#gate = gate
+    this.#call = call
+    this.#network = addressCountKey(call.address)
+    this.#scram = gate.server(call)
+  }
+
+  /**
+   * @returns null until the peer is authenticated, and then its principal. `welcome` sends the last SCRAM
+   * message.
+   * @throws {FrameError} the frame is not a valid SCRAM message.
+   */
+  onFrame(payload: Uint8Array): { readonly principal: Principal; readonly welcome: () => void } | null {
+    try {
+      return this.#onText(new TextDecoder().decode(payload))
+    } catch (error) {
+      throw error instanceof ScramError ? new FrameError(`no proof: ${error.message}`) : error
+    }
+  }
+
+  #onText(text: string): ReturnType<ConnectionLogin['onFrame']> {
+    const { connection } = this.#call
+    if (this.#waitsFor === 'nothing') return null // the login has failed, and the refusal is being delayed
+    if (this.#waitsFor === 'first') {
+      this.#waitsFor = 'final'
+      this.#wasComplete = this.#gate.isComplete
+      connection.sendProof(this.#scram.onFirst(text))
+      return null
+    }
+    this.#waitsFor = 'nothing'
+    if (this.#gate.isBusyWith(this.#network) && this.#scram.user !== CLUSTER_PRINCIPAL.name) {
+      connection.sendProof(loginRefusalMessage('other-error'))
+      throw new FrameError('no proof is looked at while so many of its address are wrong')
+    }
+    const verdict = this.#scram.onFinal(text)
+    if (verdict.type === 'refused') {
+      this.#refuse(verdict.reason)
+      return null
+    }
+    return { principal: verdict.principal, welcome: () => connection.sendProof(verdict.text) }
+  }
+
+  #refuse(why: string): void {
+    const { connection, onWrong } = this.#call
+    const reason = `user ${JSON.stringify(this.#scram.user.slice(0, NAME_SHOWN))} ${why}`
+    onWrong(reason)
+    this.#gate.delay(this.#network, () => {
+      connection.sendProof(loginRefusalMessage(this.#wasComplete ? 'invalid-proof' : 'other-error'))
+      connection.part(reason)
+    })
+  }
+}

@@ -1,0 +1,76 @@
+import { encodeHello, FrameError, type Hello } from '../protocol/frame.ts'
+import { ScramClient, ScramError } from '../protocol/scram.ts'
+import { NODE_SCRAM_CRYPTO, type ScramCredentials } from './node-scram.ts'
+import type { TcpConnection } from './tcp-connection.ts'
+
+/** The two hellos: the first frame that each side of a connection sends, before authentication. */
+export interface HelloPair {
+  readonly dialler: Hello
+  readonly listener: Hello
+}
+
+/**
+ * Returns the hash of both hellos (the first frame of each side). The SCRAM login covers this hash, so it
+ * fails if an attacker has changed a hello in transit.
+ */
+export function channelBinding({ dialler, listener }: HelloPair): Uint8Array {
+  return NODE_SCRAM_CRYPTO.sha256(Buffer.concat([encodeHello(dialler), encodeHello(listener)]))
+}
+
+interface DiallerProofEvents {
+  onProved(): void
+  /** Authentication has failed, and a retry would fail too. */
+  onRefused(reason: string): void
+}
+
+/** Runs SCRAM authentication for the side that opened the connection. This side sends the first message. */
+export class DiallerLogin {
+  readonly #prover: ScramCredentials
+  readonly #connection: TcpConnection
+  readonly #events: DiallerProofEvents
+  readonly #scram: ScramClient
+  #waitsFor: 'challenge' | 'key' | 'verdict' = 'challenge'
+
+  constructor(options: {
+    readonly prover: ScramCredentials
+    readonly connection: TcpConnection
+    readonly hellos: HelloPair
+    readonly events: DiallerProofEvents
+  }) {
+    this.#prover = options.prover
+    this.#connection = options.connection
+    this.#events = options.events
+    const { user, iterationsMin } = options.prover
+    const binding = channelBinding(options.hellos)
+    this.#scram = new ScramClient({ primitives: NODE_SCRAM_CRYPTO, user, iterationsMin, binding })
+    this.#connection.sendProof(this.#scram.first)
+  }
+
+  /** @throws {FrameError} the frame is not a valid SCRAM message. */
+  onFrame(payload: Uint8Array): void {
+    try {
+      this.#onText(new TextDecoder().decode(payload))
+    } catch (error) {
+      if (!(error instanceof ScramError)) throw error
+      if (error.code !== 'invalid-proof') throw new FrameError(error.message)
+      this.#events.onRefused(error.message)
+    }
+  }
+
+  #onText(text: string): void {
+    if (this.#waitsFor === 'verdict') {
+      this.#scram.onVerdict(text)
+      return this.#events.onProved()
+    }
+    if (this.#waitsFor === 'key') throw new FrameError('says more than it was asked')
+    const challenge = this.#scram.onChallenge(text)
+    this.#waitsFor = 'key'
+    // This promise has no error handler on purpose. No input from the network can make it fail, so a failure
+    // is a bug and should end the process.
+    void this.#prover.salted(challenge).then((salted) => {
+      this.#waitsFor = 'verdict'
+      this.#connection.restartHandshakeTimer() // the verdict takes another round trip
+      this.#connection.sendProof(this.#scram.proof(salted))
+    })
+  }
+}
