@@ -9,9 +9,10 @@ const ROOT = '../../../../'
  */
 const SOURCES: Readonly<Record<string, string>> = import.meta.glob(
   [
-    '../../../../chain/{link-downstream,link-upstream,read-path,write-path,configuration,step,snapshot-incoming,snapshot-outgoing}.ts',
+    '../../../../chain/{link-downstream,link-upstream,read-path,write-path,configuration,step}.ts',
+    '../../../../chain/recovery/snapshot-outgoing.ts',
     '../../../../coordinator/raft/{election,acceptance,replication,snapshot,read-index,step}.ts',
-    '../../../../client/core/{tries,map-refresh}.ts',
+    '../../../../client/core/{attempts,map-refresh}.ts',
   ],
   { query: '?raw', import: 'default', eager: true },
 )
