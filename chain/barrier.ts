@@ -8,20 +8,27 @@
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { Seq, ServerId } from '../protocol/ids.ts'
 import { commitAtTail } from './commit.ts'
-import type { Outbox } from './events.ts'
-import { answerReadsOfQuery, askTail, beginQuery } from './read-path.ts'
-import { isHead, isLeaseValid, isTail, type QueryInFlight, type Replica, selfMember } from './state.ts'
+import type { ReplicaOutbox } from './events.ts'
+import { answerReadsOfQuery, beginQueryForWaitingReads, sendQueryInFlightToTail } from './read-path.ts'
+import {
+  isHead,
+  isLeaseValid,
+  isTail,
+  ownMemberRecord,
+  type ReadQueryInFlight,
+  type Replica,
+} from './state.ts'
 
 /**
  * Whether the waiting reads need a barrier instead of a version query. A barrier is a message that passes
  * every member of the chain. It is slower, but is safe without a lease.
  */
-export const needsBarrier = (replica: Replica): boolean => replica.barrierNext || !isLeaseValid(replica)
+export const needsReadBarrier = (replica: Replica): boolean => replica.barrierNext || !isLeaseValid(replica)
 
 /** Sends one barrier to the head for all waiting reads. */
-export function sendBarrier(replica: Replica, out: Outbox): void {
+export function sendReadBarrier(replica: Replica, out: ReplicaOutbox): void {
   const { config, counters } = replica
-  const query = beginQuery(replica, 'barrier')
+  const query = beginQueryForWaitingReads(replica, 'barrier')
   if (query === null || config === null) return
   replica.barrierNext = false
   counters.barriers++
@@ -29,7 +36,7 @@ export function sendBarrier(replica: Replica, out: Outbox): void {
   askHead(replica, query, out)
 }
 
-function askHead(replica: Replica, { id }: QueryInFlight, out: Outbox): void {
+function askHead(replica: Replica, { id }: ReadQueryInFlight, out: ReplicaOutbox): void {
   const { config, self } = replica
   const head = config?.members[0]
   if (isHead(replica)) moveBarrier(replica, id, self, out)
@@ -41,13 +48,13 @@ function askHead(replica: Replica, { id }: QueryInFlight, out: Outbox): void {
  * Sends the version query or barrier in flight again, because it may have been lost. It keeps its number and
  * its reads, so the reply to an earlier copy still counts, however far away the tail is.
  */
-export function resendQueryOrBarrier(replica: Replica, out: Outbox): void {
+export function resendVersionQueryOrBarrier(replica: Replica, out: ReplicaOutbox): void {
   const { query } = replica
   if (query === null) return
   query.requestedAt = replica.nowMs
   if (query.reads.length === 0)
     replica.query = null // acks have answered them all
-  else if (query.kind === 'version') askTail(replica, query, out)
+  else if (query.kind === 'version') sendQueryInFlightToTail(replica, query, out)
   else askHead(replica, query, out)
 }
 
@@ -55,11 +62,11 @@ export function resendQueryOrBarrier(replica: Replica, out: Outbox): void {
  * Handles a barrier. The head accepts it from any replica. Other members accept it only from their
  * predecessor, so that it stays in order with the entries.
  */
-export function onBarrier(
+export function onReadBarrier(
   replica: Replica,
   from: ServerId,
   message: Extract<ChainMessage, { type: 'barrier' }>,
-  out: Outbox,
+  out: ReplicaOutbox,
 ): void {
   const head = replica.config?.members[0]?.server === replica.self
   if (!head && (replica.upstream?.server !== from || !replica.upstream.linked)) return
@@ -68,19 +75,19 @@ export function onBarrier(
 
 /**
  * Moves a barrier one step down the chain. A serving tail replies to the replica that sent it. Any other
- * member queues it for `forwardBarriers`.
+ * member queues it for `forwardReadBarriers`.
  */
-function moveBarrier(replica: Replica, query: number, origin: ServerId, out: Outbox): void {
-  if (replica.config === null || selfMember(replica) === null) return
+function moveBarrier(replica: Replica, query: number, origin: ServerId, out: ReplicaOutbox): void {
+  if (replica.config === null || ownMemberRecord(replica) === null) return
   // Only a tail that already serves clients answers a barrier at once. Other members queue it and pass it on.
-  // A new tail queues it until it has caught up with its predecessor (see `answerHeldBarriers`).
+  // A new tail queues it until it has caught up with its predecessor (see `answerHeldReadBarriers`).
   if (!isTail(replica) || !replica.serving) {
     replica.barriers.set(origin, query)
     return
   }
   commitAtTail(replica, out)
   const commit = replica.log.commit.seq
-  if (origin === replica.self) return onBarrierReply(replica, query, commit, out)
+  if (origin === replica.self) return onReadBarrierReply(replica, query, commit, out)
   out.send(origin, { type: 'barrier-reply', epoch: replica.config.epoch, query, commit })
 }
 
@@ -88,7 +95,7 @@ function moveBarrier(replica: Replica, query: number, origin: ServerId, out: Out
  * Sends the queued barriers to the successor. Call it after sending this iteration's entries. A barrier may
  * overtake entries that still wait for a batch or for room on the link, because those cannot have committed.
  */
-export function forwardBarriers(replica: Replica, out: Outbox): void {
+export function forwardReadBarriers(replica: Replica, out: ReplicaOutbox): void {
   if (replica.barriers.size === 0 || replica.config === null || replica.downstream === null) return
   for (const [origin, query] of replica.barriers) {
     out.send(replica.downstream.server, { type: 'barrier', epoch: replica.config.epoch, query, origin })
@@ -97,13 +104,13 @@ export function forwardBarriers(replica: Replica, out: Outbox): void {
 }
 
 /** Answers the barriers that this replica has held back while it was a new tail that did not serve yet. */
-export function answerHeldBarriers(replica: Replica, out: Outbox): void {
+export function answerHeldReadBarriers(replica: Replica, out: ReplicaOutbox): void {
   const held = [...replica.barriers]
   replica.barriers.clear()
   for (const [origin, query] of held) moveBarrier(replica, query, origin, out)
 }
 
-export function onBarrierReply(replica: Replica, id: number, commit: Seq, out: Outbox): void {
+export function onReadBarrierReply(replica: Replica, id: number, commit: Seq, out: ReplicaOutbox): void {
   const { query } = replica
   if (query?.id !== id || query.kind !== 'barrier') return
   replica.query = null

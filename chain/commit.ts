@@ -7,16 +7,16 @@
  * durable.
  */
 
-import { type Entry, resultBytes } from '../protocol/entry.ts'
+import { type Entry, writeResultBytes } from '../protocol/entry.ts'
 import { asSeq, type Seq } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
-import type { Outbox, ReplicaEvent } from './events.ts'
+import type { ReplicaEvent, ReplicaOutbox } from './events.ts'
 import { chainDurableSeq, isHead, isTail, type Replica } from './state.ts'
 
 /**
  * Appends the next entry to the log, and starts writing it to the disk. The entry is dirty until it commits.
  */
-export function appendAndPersist(replica: Replica, entry: Entry, out: Outbox): void {
+export function appendAndPersistEntry(replica: Replica, entry: Entry, out: ReplicaOutbox): void {
   replica.log.push(entry, replica.nowMs)
   out.persist({ type: 'entry', entry })
   replica.hooks.onEntry(replica, entry, out)
@@ -41,14 +41,14 @@ export function recordDurablePosition(
  * At the tail, commits the entries that are durable at every member. A new tail does this before it answers
  * anything, so it commits every entry that the old tail may have committed.
  */
-export function commitAtTail(replica: Replica, out: Outbox): void {
+export function commitAtTail(replica: Replica, out: ReplicaOutbox): void {
   if (!replica.serving || !isTail(replica)) return
   const commit = asSeq(Math.min(chainDurableSeq(replica), replica.log.last))
-  if (commit > replica.log.commit.seq) advanceCommit(replica, commit, out)
+  if (commit > replica.log.commit.seq) advanceCommitPoint(replica, commit, out)
 }
 
 /** Advances this replica's commit point to `commit`, which the tail of this epoch has reported. */
-export function learnCommit(replica: Replica, commit: Seq, out: Outbox): void {
+export function learnCommitPoint(replica: Replica, commit: Seq, out: ReplicaOutbox): void {
   if (commit <= replica.log.commit.seq) return
   invariant(
     'AckAfterDurable',
@@ -56,11 +56,11 @@ export function learnCommit(replica: Replica, commit: Seq, out: Outbox): void {
     () =>
       `${replica.chain} at ${replica.self}: commit ${commit} was learned, ${replica.walDurable} is durable`,
   )
-  advanceCommit(replica, commit, out)
+  advanceCommitPoint(replica, commit, out)
 }
 
 /** Makes the entries up to `commit` clean. The head then answers the writes that waited for them. */
-export function advanceCommit(replica: Replica, commit: Seq, out: Outbox): void {
+export function advanceCommitPoint(replica: Replica, commit: Seq, out: ReplicaOutbox): void {
   const { log, store, hooks } = replica
   invariant(
     'CleanMeansCommitted',
@@ -83,7 +83,7 @@ export function advanceCommit(replica: Replica, commit: Seq, out: Outbox): void 
     if (waiters === undefined) continue
     replica.waiters.delete(entry.seq)
     for (const { request, result } of waiters) {
-      replica.waiterBytes -= resultBytes(result)
+      replica.waiterBytes -= writeResultBytes(result)
       out.reply(request, result)
     }
   }

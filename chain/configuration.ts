@@ -5,7 +5,7 @@
 import { type ChainConfig, findMember, servingMembers } from '../protocol/chain-config.ts'
 import { asMillis, type Incarnation, NO_EPOCH, NO_SEQ } from '../protocol/ids.ts'
 import { commitAtTail } from './commit.ts'
-import type { Outbox } from './events.ts'
+import type { ReplicaOutbox } from './events.ts'
 import type { PreviousConfig } from './hooks.ts'
 import { reconnectUpstream } from './link-upstream.ts'
 import { cancelQueriesOfOldEpoch, failAllWaitingReads } from './read-path.ts'
@@ -15,13 +15,13 @@ import {
   isHead,
   isJoiner,
   isTail,
+  ownMemberRecord,
   type Replica,
-  selfMember,
   upstreamServer,
 } from './state.ts'
 import { failWaitingWrites } from './write-path.ts'
 
-export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): void {
+export function onConfig(replica: Replica, config: ChainConfig, out: ReplicaOutbox): void {
   if (config.chain !== replica.chain) return
   if (replica.config !== null && config.epoch <= replica.config.epoch) return // outdated or already known
   const { hooks } = replica
@@ -46,8 +46,8 @@ export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): vo
 }
 
 /** Starts or stops serving, according to the new configuration. */
-function takeRole(replica: Replica, previous: PreviousConfig, out: Outbox): void {
-  const member = selfMember(replica)
+function takeRole(replica: Replica, previous: PreviousConfig, out: ReplicaOutbox): void {
+  const member = ownMemberRecord(replica)
   if (member === null) {
     leaveChain(replica, isJoiner(replica) ? 'joins anew' : 'is no longer a member of the chain', out)
   } else if (replica.isOvertaken) {
@@ -73,7 +73,7 @@ function takeRole(replica: Replica, previous: PreviousConfig, out: Outbox): void
  * cases: it is a member of the chain's first configuration, it was the last serving member before a restart,
  * or an operator has chosen it.
  */
-function beginServing(replica: Replica, out: Outbox): void {
+function beginServing(replica: Replica, out: ReplicaOutbox): void {
   const { config } = replica
   if (config === null) return
   const sole = servingMembers(config).length === 1
@@ -99,7 +99,7 @@ function beginServing(replica: Replica, out: Outbox): void {
  * If its predecessor has changed or restarted, that predecessor may have lost entries. Then the replica stops
  * serving until it has caught up with the predecessor again.
  */
-function awaitMark(replica: Replica, before: ChainConfig | null, out: Outbox): void {
+function awaitMark(replica: Replica, before: ChainConfig | null, out: ReplicaOutbox): void {
   const source = upstreamServer(replica)
   const known = before !== null && source !== null ? findMember(before, source.server) : null
   if (known !== null && known.incarnation === source?.incarnation) {
@@ -110,7 +110,7 @@ function awaitMark(replica: Replica, before: ChainConfig | null, out: Outbox): v
   failAllWaitingReads(replica, 'waits for its predecessor to hand off again', out)
 }
 
-function leaveChain(replica: Replica, reason: string, out: Outbox): void {
+function leaveChain(replica: Replica, reason: string, out: ReplicaOutbox): void {
   replica.serving = false
   replica.upstreamDurable = NO_SEQ
   replica.hooks.beforeLeave(replica, out)
@@ -124,7 +124,7 @@ function leaveChain(replica: Replica, reason: string, out: Outbox): void {
  * server with the same incarnation, so it has not restarted. A replica that does not serve yet repeats the
  * handshake in every epoch.
  */
-function updateLinks(replica: Replica, out: Outbox): void {
+function updateLinks(replica: Replica, out: ReplicaOutbox): void {
   const source = upstreamServer(replica)
   const { upstream, downstream } = replica
   const same =
@@ -159,7 +159,7 @@ export function suspectSilentNeighbours(replica: Replica): void {
  * Stops serving at once. The coordinator session has expired, so the chain may already have a new
  * configuration without this replica (docs/architecture/failover.md).
  */
-export function onSessionLost(replica: Replica, out: Outbox): void {
+export function onCoordinatorSessionLost(replica: Replica, out: ReplicaOutbox): void {
   replica.alive = false
   replica.leaseUntil = asMillis(0)
   // Mutant: session-outlives-its-server
@@ -169,13 +169,13 @@ export function onSessionLost(replica: Replica, out: Outbox): void {
 /**
  * Leaves the chain after a disk failure, because a replica must not acknowledge entries that it cannot store.
  */
-export function onStorageFailed(replica: Replica, reason: string, out: Outbox): void {
+export function onStorageFailed(replica: Replica, reason: string, out: ReplicaOutbox): void {
   replica.storageFailed = true
   replica.alive = false
   retire(replica, `has a failing disk: ${reason}`, out)
 }
 
-function retire(replica: Replica, reason: string, out: Outbox): void {
+function retire(replica: Replica, reason: string, out: ReplicaOutbox): void {
   leaveChain(replica, reason, out)
   replica.upstream = null
   replica.downstream = null
@@ -187,9 +187,9 @@ function retire(replica: Replica, reason: string, out: Outbox): void {
  * chain and must join again, even if the change was too fast for the other members to notice
  * (docs/PROTOCOL.md, trap 9).
  */
-export function onNewIncarnation(replica: Replica, incarnation: Incarnation, out: Outbox): void {
+export function onNewIncarnation(replica: Replica, incarnation: Incarnation, out: ReplicaOutbox): void {
   if (replica.storageFailed || incarnation <= replica.incarnation) return
-  if (replica.alive) onSessionLost(replica, out)
+  if (replica.alive) onCoordinatorSessionLost(replica, out)
   replica.incarnation = incarnation
   replica.alive = true
   replica.lastReport = null
@@ -198,7 +198,7 @@ export function onNewIncarnation(replica: Replica, incarnation: Incarnation, out
 
 export function describeChainRole(replica: Replica): string {
   if (isJoiner(replica)) return 'joining'
-  if (selfMember(replica) === null) return 'none'
+  if (ownMemberRecord(replica) === null) return 'none'
   if (!replica.serving) return isTail(replica) ? 'tail, not serving yet' : 'member, not serving yet'
   if (isHead(replica)) return isTail(replica) ? 'head and tail' : 'head'
   return isTail(replica) ? 'tail' : 'middle'

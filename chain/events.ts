@@ -1,10 +1,10 @@
-import type { ChainConfig, ChainRecipient } from '../protocol/chain-config.ts'
+import type { ChainConfig, CrossChainRecipient } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
-import type { RequestIdentity } from '../protocol/client-messages.ts'
+import type { ExactlyOnceWriteId } from '../protocol/client-messages.ts'
 import type { ReplicaReport } from '../protocol/cluster.ts'
 import type {
-  ChangesCommand,
-  ChangesResult,
+  ChangefeedCommand,
+  ChangefeedPage,
   Failure,
   ReadCommand,
   ReadOptions,
@@ -18,8 +18,8 @@ import type {
   Epoch,
   Incarnation,
   Key,
+  LogPosition,
   Millis,
-  Position,
   RequestId,
   Seq,
   ServerId,
@@ -29,7 +29,7 @@ import type {
  * The holder of a delegation, which is the right to answer reads of a key from a client's cache. It names the
  * client, and the call whose reply granted the delegation.
  */
-export interface DelegationHolder {
+export interface CacheDelegationHolder {
   readonly client: string
   readonly call: number
 }
@@ -63,7 +63,7 @@ export type ReplicaEvent =
        * its owner.
        */
       readonly owner: string
-      readonly identity: RequestIdentity | null
+      readonly identity: ExactlyOnceWriteId | null
       readonly command: WriteCommand
     }
   | {
@@ -72,7 +72,7 @@ export type ReplicaEvent =
       readonly command: ReadCommand
       readonly options: ReadOptions
       /** Set if the client requests a delegation, so that it may cache the value of the read's only key. */
-      readonly holder?: DelegationHolder
+      readonly holder?: CacheDelegationHolder
       /**
        * Set if the read has found expired keys, has asked the head about them, and is now repeated
        * (`expiry/`). The value is the head's wall clock when it checked those keys. The read may return keys
@@ -100,9 +100,9 @@ export type ReplicaEvent =
       readonly verdictAtWallMs?: Millis | undefined
     }
   /** A client has returned a delegation, so it no longer answers reads of the key from its cache. */
-  | { readonly type: 'returned'; readonly key: Key; readonly holder: DelegationHolder }
+  | { readonly type: 'returned'; readonly key: Key; readonly holder: CacheDelegationHolder }
   /** A client watches for changes (see `changefeed/`). */
-  | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangesCommand }
+  | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangefeedCommand }
   /**
    * The write-ahead log is on the disk up to this position.
    *
@@ -110,7 +110,7 @@ export type ReplicaEvent =
    * uses it to ignore outdated events. For example, entry 8 is truncated and then appended again. A sync from
    * before the truncation also reports 8, but does not cover the new copy.
    */
-  | { readonly type: 'durable'; readonly position: Position; readonly rewrites: number }
+  | { readonly type: 'durable'; readonly position: LogPosition; readonly rewrites: number }
   /** The store has flushed everything that it held when `flushStore` was called. */
   | { readonly type: 'store-flushed' }
   | { readonly type: 'config'; readonly config: ChainConfig }
@@ -133,7 +133,7 @@ export type ReplicaEvent =
    */
   | { readonly type: 'flush' }
 
-export type ExtensionEvent = Extract<
+export type ReplicaExtensionEvent = Extract<
   ReplicaEvent,
   { type: 'lease' | 'returned' | 'changes' | 'store-flushed' }
 >
@@ -154,17 +154,17 @@ const CORE_MESSAGES = [
 ] as const
 const CORE_MESSAGE_SET: ReadonlySet<string> = new Set(CORE_MESSAGES)
 
-export type CoreMessage = Extract<ChainMessage, { type: (typeof CORE_MESSAGES)[number] }>
-export type ExtensionMessage = Exclude<ChainMessage, CoreMessage>
+export type CoreChainMessage = Extract<ChainMessage, { type: (typeof CORE_MESSAGES)[number] }>
+export type ExtensionChainMessage = Exclude<ChainMessage, CoreChainMessage>
 
-export const isCoreMessage = (message: ChainMessage): message is CoreMessage =>
+export const isCoreChainMessage = (message: ChainMessage): message is CoreChainMessage =>
   CORE_MESSAGE_SET.has(message.type)
 
 type Asked<Type> = Omit<Extract<ReplicaEvent, { type: Type }>, 'type'>
 export type ClientRead = Asked<'read'>
 export type ClientWrite = Asked<'write'>
 export type ClientRequest = ClientRead | ClientWrite
-export type ClearedRead = Asked<'cleared-read'>
+export type ReadyReadEvent = Asked<'cleared-read'>
 
 /** A read that waits in the replica. */
 export interface WaitingRead {
@@ -181,7 +181,7 @@ export interface WaitingRead {
 }
 
 /** A read that is about to be answered from the clean store. */
-export type AnswerableRead = ClientRead & {
+export type CleanStoreRead = ClientRead & {
   /**
    * Whether the tail has reported its commit point after the read began. If so, dirty keys need no further
    * query.
@@ -195,10 +195,10 @@ export type AnswerableRead = ClientRead & {
 }
 
 /** A request that has waited in the replica, and may now continue. */
-export type DeferredEvent = Extract<ReplicaEvent, { type: 'read' | 'write' | 'cleared-read' }>
+export type ResumedRequestEvent = Extract<ReplicaEvent, { type: 'read' | 'write' | 'cleared-read' }>
 
 /** A record of the write-ahead log. Recovery replays the records in order. */
-export type LogRecord =
+export type WriteAheadLogRecord =
   | {
       readonly type: 'entry'
       readonly entry: Entry
@@ -209,32 +209,32 @@ export type LogRecord =
       readonly unreadable?: string
     }
   /** Discards all entries after this position. */
-  | { readonly type: 'truncate'; readonly to: Position }
+  | { readonly type: 'truncate'; readonly to: LogPosition }
   /** Discards all earlier records. The state now comes from a snapshot at this position. */
-  | { readonly type: 'reset'; readonly to: Position }
+  | { readonly type: 'reset'; readonly to: LogPosition }
   /** All entries up to this position have committed. This is only a hint, so it causes no sync. */
-  | { readonly type: 'commit'; readonly position: Position }
+  | { readonly type: 'commit'; readonly position: LogPosition }
   /** This replica is a serving member since this epoch. */
   | { readonly type: 'member'; readonly epoch: Epoch }
   /**
    * A record of a replication protocol other than the chain, such as Raft. Only that protocol can decode
    * `payload`. These records are numbered consecutively in `to.seq`.
    */
-  | { readonly type: 'encoded'; readonly to: Position; readonly payload: Uint8Array }
+  | { readonly type: 'encoded'; readonly to: LogPosition; readonly payload: Uint8Array }
 
 /**
  * The effects that a replica requests, and that the runtime performs in order. The core has no socket, file
  * or timer.
  */
-export interface Outbox {
+export interface ReplicaOutbox {
   /**
    * Appends a record to the write-ahead log. A `durable` event later reports the position of an `entry`,
    * `truncate`, `reset` or `encoded` record.
    */
-  persist(record: LogRecord): void
+  persist(record: WriteAheadLogRecord): void
   send(to: ServerId, message: ChainMessage): void
   /** Sends a message to replicas of another chain. Absent if there is only one chain. */
-  tellChain?(chain: ChainId, to: ChainRecipient, message: ChainMessage): void
+  tellChain?(chain: ChainId, to: CrossChainRecipient, message: ChainMessage): void
   /**
    * Whether one more `append` with entries, or one more snapshot page, may be sent to the server `to` now.
    * The link may be full, because other chains share it. After a false result, a `flush` event follows when
@@ -253,7 +253,7 @@ export interface Outbox {
    */
   holdLog?(untilMs: Millis): void
   /** Answers a client: exactly once per request, unless the client no longer waits for it. */
-  reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void
+  reply(request: RequestId, result: WriteResult | ReadResult | ChangefeedPage | Failure): void
   /**
    * Asks the server's scheduler to continue a request later. One event may release thousands of waiting
    * requests, and handling all at once would block the server.
@@ -262,9 +262,9 @@ export interface Outbox {
    * and run before that client's newer requests. If this method is absent, the core handles the request at
    * once.
    */
-  defer?(event: DeferredEvent): void
+  defer?(event: ResumedRequestEvent): void
   /** Asks a client to stop answering reads of `key` from its cache. Absent if clients may not cache keys. */
-  recall?(holder: DelegationHolder, key: Key): void
+  recall?(holder: CacheDelegationHolder, key: Key): void
   /** Whether the client still waits for the reply to a request. Default: true. */
   isWanted?(request: RequestId): boolean
   /** Sends a report to the manager (docs/architecture/failover.md). It replaces the previous report. */

@@ -6,12 +6,12 @@
  * All replicas share one object of hooks, so that each call has one target and Node.js can inline it.
  */
 
-import { hasSlotMoves } from '../protocol/chain-config.ts'
+import { hasPastOrCurrentSlotMove } from '../protocol/chain-config.ts'
 import { type Failure, isExpired } from '../protocol/commands.ts'
 import { asSessionId } from '../protocol/ids.ts'
 import { unreachable } from '../protocol/invariants.ts'
 import {
-  resetBackgroundAllowance,
+  resetBackgroundStepLimits,
   restartBackgroundWork,
   runBackgroundWork,
 } from './background/background.ts'
@@ -19,70 +19,84 @@ import { newBackgroundThrottles } from './background/background-state.ts'
 import {
   answerChangesRequests,
   failChangesRequests,
-  newChangefeed,
+  newChangefeedState,
   onChangesRequest,
   timeOutChangesRequests,
 } from './changefeed/changes.ts'
-import { DelegationTable } from './client-caches/delegation-table.ts'
+import { CacheDelegationTable } from './client-caches/delegation-table.ts'
 import {
-  expireDelegations,
-  grantDelegation,
-  onDelegationReturned,
-  recallAllDelegations,
+  expireCacheDelegations,
+  grantCacheDelegation,
+  onCacheDelegationReturned,
+  recallAllCacheDelegations,
   recallDelegationsForEntry,
 } from './client-caches/delegations.ts'
 import {
-  detectDirtyParts,
-  detectPartsInEntry,
   newCollectionsState,
-  withTombstones,
+  noteCollectionPartsInEntry,
+  noteDirtyCollectionParts,
+  withCollectionTombstones,
 } from './collections/collections.ts'
-import type { ClientWrite, Outbox } from './events.ts'
+import type { ClientWrite, ReplicaOutbox } from './events.ts'
 import { newExpiryState, rewindExpiryScan, withExpiryDeletions } from './expiry/expiry.ts'
 import {
-  advanceExpiryQueries,
-  dropDisconnectedReads,
+  advanceReadsOfExpiredKeys,
+  dropReadsOfDisconnectedClients,
   findExpiredItems,
-  holdReadIfExpired,
+  holdReadIfKeyExpired,
   onExpiryQuery,
 } from './expiry/expiry-reads.ts'
-import type { Hooks } from './hooks.ts'
+import type { ReplicaExtensionHooks } from './hooks.ts'
 import {
-  beginLeaving,
-  holdWrite,
-  isReplacedWhileDirty,
+  beginLeavingIfOrdered,
+  holdWriteWhileLeaving,
+  isHeadReplacedWhileDirty,
   mustHoldWrites,
   reportLeavingProgress,
-  retryOrTimeOutParked,
+  retryOrTimeOutParkedRequests,
 } from './leaving/leaving.ts'
 import {
-  redirectAllParked,
-  redirectParkedUnlessRetried,
+  redirectAllParkedRequests,
+  redirectUnservableParkedRequests,
   retryParkedRequests,
-  takeParkedForRetry,
+  takeRequestsParkedForRetry,
 } from './parking/parked.ts'
 import { answerReadOnlyProgram } from './programs/program-reads.ts'
-import { refuseOrParkForUsedKeys, runProgram } from './programs/program-writes.ts'
+import { refuseOrParkForUndeclaredKeys, runProgramAtHead } from './programs/program-writes.ts'
 import { noOpProgramRunner, type ProgramRunner } from './programs/programs.ts'
 import { failReads, onRead } from './read-path.ts'
 import { answerScan } from './scans/strong-scan.ts'
-import { answerRetry, entryOriginForWrite, openSessionChange } from './sessions/exactly-once.ts'
-import { validateResultQuota, validateSessionQuota } from './sessions/quotas.ts'
-import { newClientSessions } from './sessions/session-state.ts'
+import { answerRetriedWrite, entryOriginForWrite, newSessionOpeningChange } from './sessions/exactly-once.ts'
+import { validateSessionQuota, validateStoredResultQuota } from './sessions/quotas.ts'
+import { newClientSessionsState } from './sessions/session-state.ts'
 import { validateWriteOrder } from './sessions/write-order.ts'
-import { readVersionIfOwner, refuseOrParkIfNotOwner } from './slots/slot-owner.ts'
-import { updateMoveProgress, withMoveProgress } from './slots/slot-progress.ts'
-import { askIfSlotsUnwritten, onSlotsQuery, onSlotsUnwritten, sendSlotsQuery } from './slots/slot-reads.ts'
+import { admitReadIfSlotOwner, refuseOrParkIfNotSlotOwner } from './slots/slot-owner.ts'
+import { updateSlotMoveProgress, withSlotMoveProgress } from './slots/slot-progress.ts'
+import {
+  askTargetIfSlotsUnwritten,
+  onSlotsUnwrittenQuery,
+  onSlotsUnwrittenReply,
+  sendSlotsUnwrittenQuery,
+} from './slots/slot-reads.ts'
 import { flushMovedSlots, onSlotsFlushed } from './slots/slot-report.ts'
-import { answerHeldSlotsRequest, handOverSlotsIfOrdered, onSlotsRequest } from './slots/slot-source.ts'
+import {
+  answerHeldSlotsPageRequest,
+  handOverSlotsIfOrdered,
+  onSlotsPageRequest,
+} from './slots/slot-source.ts'
 import { lastSeqCopiedByTarget, newSlotMoveState } from './slots/slot-state.ts'
-import { cleanUpAfterMove, cleanUpWhileIdle, onSlotsPage, requestSlotsPage } from './slots/slot-target.ts'
-import { newestVersionShift, refreshCleanVersionShift } from './slots/version-clock.ts'
-import { type CoreOptions, isMemberOrJoiner, newReplica, type Replica } from './state.ts'
+import {
+  cleanUpAfterSlotMove,
+  deleteForeignKeysWhileIdle,
+  onSlotsPage,
+  requestSlotsPage,
+} from './slots/slot-target.ts'
+import { newestSeqToVersionOffset, refreshCleanSeqToVersionOffset } from './slots/version-clock.ts'
+import { isMemberOrJoiner, newReplicaState, type Replica, type ReplicaCoreOptions } from './state.ts'
 import { passesEpochFence } from './step.ts'
-import { answerCaughtUpReads, onWeakRead, timeOutWeakReads } from './weak-reads/weak-reads.ts'
+import { answerWeakReadsAfterCatchUp, onWeakRead, timeOutWeakReads } from './weak-reads/weak-reads.ts'
 
-export interface ReplicaOptions extends CoreOptions {
+export interface ReplicaOptions extends ReplicaCoreOptions {
   /** Runs programs, such as batches of Redis commands. Default: every program gets an empty reply. */
   readonly programRunner?: ProgramRunner
 }
@@ -92,15 +106,15 @@ export interface ReplicaOptions extends CoreOptions {
  * first step.
  */
 export function createReplica(options: ReplicaOptions): Replica {
-  return newReplica(options, {
+  return newReplicaState(options, {
     hooks: HOOKS,
-    clientSessions: newClientSessions(),
+    clientSessions: newClientSessionsState(),
     slots: newSlotMoveState(),
-    delegations: new DelegationTable(),
+    delegations: new CacheDelegationTable(),
     expiry: newExpiryState(),
     collections: newCollectionsState(),
     programRunner: options.programRunner ?? noOpProgramRunner,
-    changefeed: newChangefeed(),
+    changefeed: newChangefeedState(),
     behindReads: [],
     background: newBackgroundThrottles(),
     leavingSince: null,
@@ -108,43 +122,46 @@ export function createReplica(options: ReplicaOptions): Replica {
   })
 }
 
-const HOOKS: Hooks<Replica> = {
+const HOOKS: ReplicaExtensionHooks<Replica> = {
   // Hooks of the write path.
 
   admitWrite(replica, write, out) {
     const { identity } = write
     if (isRefused(write, validateSessionQuota(replica, write.command, write.owner), out)) return false
-    if (identity !== null && answerRetry(replica, identity, write, out)) return false
-    if (refuseOrParkIfNotOwner(replica, write, out)) return false
+    if (identity !== null && answerRetriedWrite(replica, identity, write, out)) return false
+    if (refuseOrParkIfNotSlotOwner(replica, write, out)) return false
     if (mustHoldWrites(replica)) {
-      holdWrite(replica, write)
+      holdWriteWhileLeaving(replica, write)
       return false
     }
     return !isRefused(write, validateWriteOrder(replica, identity), out)
   },
 
-  versionShift: newestVersionShift,
+  versionShift: newestSeqToVersionOffset,
 
   admitVersion: (replica, newest) => !isExpired(newest, replica.wallMs),
 
-  runProgram,
+  runProgram: runProgramAtHead,
 
   admitOutcome(replica, write, { writes, result }, context, out) {
     const { identity, owner, command } = write
-    if (refuseOrParkForUsedKeys(replica, write, context.usedKeys, out)) return null
-    if (identity !== null && isRefused(write, validateResultQuota(replica, owner, identity, result), out))
+    if (refuseOrParkForUndeclaredKeys(replica, write, context.usedKeys, out)) return null
+    if (
+      identity !== null &&
+      isRefused(write, validateStoredResultQuota(replica, owner, identity, result), out)
+    )
       return null
     return {
       origin: entryOriginForWrite(write, result),
       writes: withExpiryDeletions(writes, context.hiddenKeys, replica.wallMs),
-      sessions: command.type === 'open-session' ? openSessionChange(owner) : null,
+      sessions: command.type === 'open-session' ? newSessionOpeningChange(owner) : null,
     }
   },
 
   entryOf(replica, epoch, seq, change) {
-    const { origin, sessions, copied, shift = newestVersionShift(replica) } = change
+    const { origin, sessions, copied, shift = newestSeqToVersionOffset(replica) } = change
     if (sessions?.opens) replica.clientSessions.heard.set(asSessionId(seq), replica.nowMs)
-    const writes = withTombstones(replica, change)
+    const writes = withCollectionTombstones(replica, change)
     return {
       epoch,
       seq,
@@ -159,7 +176,7 @@ const HOOKS: Hooks<Replica> = {
   // Hooks for changes of the log.
 
   onEntry(replica, entry, out) {
-    detectPartsInEntry(replica, entry)
+    noteCollectionPartsInEntry(replica, entry)
     recallDelegationsForEntry(replica, entry, out)
   },
 
@@ -175,8 +192,8 @@ const HOOKS: Hooks<Replica> = {
 
   onLogReplaced(replica) {
     replica.clientSessions.dirty.clear()
-    refreshCleanVersionShift(replica)
-    detectDirtyParts(replica)
+    refreshCleanSeqToVersionOffset(replica)
+    noteDirtyCollectionParts(replica)
   },
 
   // Hooks of the read path.
@@ -187,18 +204,18 @@ const HOOKS: Hooks<Replica> = {
     return false
   },
 
-  admitCleanRead: readVersionIfOwner,
+  admitCleanRead: admitReadIfSlotOwner,
 
   admitAnswer(replica, read, answer, holder) {
     const { command } = read
     const { values } = answer
     if (
       command.type === 'get' &&
-      holdReadIfExpired(replica, read, findExpiredItems(command.keys, values, replica.wallMs))
+      holdReadIfKeyExpired(replica, read, findExpiredItems(command.keys, values, replica.wallMs))
     )
       return null
     const delegation =
-      holder === undefined ? null : grantDelegation(replica, command, holder, values[0] ?? null)
+      holder === undefined ? null : grantCacheDelegation(replica, command, holder, values[0] ?? null)
     return delegation === null ? answer : { delegation, ...answer }
   },
 
@@ -221,12 +238,12 @@ const HOOKS: Hooks<Replica> = {
   onEvent(replica, event, out) {
     switch (event.type) {
       case 'lease':
-        if (event.untilMs === 0) recallAllDelegations(replica, out) // the server wants to return its lease
+        if (event.untilMs === 0) recallAllCacheDelegations(replica, out) // the server wants to return its lease
         return
       case 'changes':
         return onChangesRequest(replica, event, out)
       case 'returned':
-        return onDelegationReturned(replica, event.key, event.holder, out)
+        return onCacheDelegationReturned(replica, event.key, event.holder, out)
       case 'store-flushed':
         return onSlotsFlushed(replica)
       default:
@@ -239,13 +256,13 @@ const HOOKS: Hooks<Replica> = {
       // These messages come from another chain, so their epochs are not comparable with ours. Each handler
       // does its own checks.
       case 'slots-request':
-        return onSlotsRequest(replica, from, message, out)
+        return onSlotsPageRequest(replica, from, message, out)
       case 'slots-page':
         return onSlotsPage(replica, message, out)
       case 'slots-query':
-        return onSlotsQuery(replica, from, message, out)
+        return onSlotsUnwrittenQuery(replica, from, message, out)
       case 'slots-unwritten':
-        return onSlotsUnwritten(replica, message, out)
+        return onSlotsUnwrittenReply(replica, message, out)
       case 'expiry-query':
       case 'expiry-verdict':
         if (!passesEpochFence(replica.config, from, message, out) || !isMemberOrJoiner(replica)) return
@@ -260,34 +277,34 @@ const HOOKS: Hooks<Replica> = {
     if (config?.members[0]?.server === server) expiry.verdicts.sendAgain()
   },
 
-  beforeTick: expireDelegations,
+  beforeTick: expireCacheDelegations,
 
   afterTick(replica, out) {
-    dropDisconnectedReads(replica, out)
+    dropReadsOfDisconnectedClients(replica, out)
     timeOutWeakReads(replica, out)
     timeOutChangesRequests(replica, out)
-    retryOrTimeOutParked(replica, out)
-    sendSlotsQuery(replica, out)
-    cleanUpAfterMove(replica, out)
-    updateMoveProgress(replica)
-    resetBackgroundAllowance(replica)
+    retryOrTimeOutParkedRequests(replica, out)
+    sendSlotsUnwrittenQuery(replica, out)
+    cleanUpAfterSlotMove(replica, out)
+    updateSlotMoveProgress(replica)
+    resetBackgroundStepLimits(replica)
   },
 
   beforeFlush(replica, out) {
-    answerCaughtUpReads(replica, out)
+    answerWeakReadsAfterCatchUp(replica, out)
     answerChangesRequests(replica, out)
-    advanceExpiryQueries(replica, out, onRead)
+    advanceReadsOfExpiredKeys(replica, out, onRead)
     runBackgroundWork(replica, out)
-    cleanUpWhileIdle(replica, out)
+    deleteForeignKeysWhileIdle(replica, out)
     handOverSlotsIfOrdered(replica, out)
   },
 
   afterFlush(replica, out) {
-    if (replica.config !== null && hasSlotMoves(replica.config)) {
-      answerHeldSlotsRequest(replica, out)
+    if (replica.config !== null && hasPastOrCurrentSlotMove(replica.config)) {
+      answerHeldSlotsPageRequest(replica, out)
       requestSlotsPage(replica, out)
       flushMovedSlots(replica, out)
-      askIfSlotsUnwritten(replica, out)
+      askTargetIfSlotsUnwritten(replica, out)
     }
   },
 
@@ -295,11 +312,11 @@ const HOOKS: Hooks<Replica> = {
 
   beforeReport: reportLeavingProgress,
 
-  extendReport: withMoveProgress,
+  extendReport: withSlotMoveProgress,
 
   // Hooks for changes of the chain's configuration.
 
-  isOvertaken: isReplacedWhileDirty,
+  isOvertaken: isHeadReplacedWhileDirty,
 
   onConfig(replica, { wasHead }, out) {
     // A new head restarts the idle timeout of every client session.
@@ -307,20 +324,20 @@ const HOOKS: Hooks<Replica> = {
     replica.slots.pageRequest = null
     replica.expiry.verdicts.askAnew()
     restartBackgroundWork(replica)
-    redirectParkedUnlessRetried(replica, out)
+    redirectUnservableParkedRequests(replica, out)
   },
 
   afterConfig(replica, previous, out) {
-    beginLeaving(replica, previous, out)
-    retryParkedRequests(replica, takeParkedForRetry(replica), out)
+    beginLeavingIfOrdered(replica, previous, out)
+    retryParkedRequests(replica, takeRequestsParkedForRetry(replica), out)
   },
 
-  beforeLeave: recallAllDelegations,
+  beforeLeave: recallAllCacheDelegations,
 
-  afterLeave: redirectAllParked,
+  afterLeave: redirectAllParkedRequests,
 }
 
-function isRefused({ request }: ClientWrite, refusal: Failure | null, out: Outbox): boolean {
+function isRefused({ request }: ClientWrite, refusal: Failure | null, out: ReplicaOutbox): boolean {
   if (refusal !== null) out.reply(request, refusal)
   return refusal !== null
 }

@@ -7,7 +7,7 @@
  * a slower link, so no guarantee depends on this file.
  */
 import { asMillis, type Seq } from '../protocol/ids.ts'
-import type { Outbox } from './events.ts'
+import type { ReplicaOutbox } from './events.ts'
 import { isHead, type Replica } from './state.ts'
 
 /** A batch with this many entries or bytes is worth its price, and does not wait for more. */
@@ -38,7 +38,7 @@ export const readRateFromHereToTail = ({ batching, downstream }: Replica): numbe
  *
  * @returns the last seq that may go to the successor now.
  */
-export function lastSeqToSend(replica: Replica, out: Outbox): Seq {
+export function releaseBatchIfDue(replica: Replica, out: ReplicaOutbox): Seq {
   const { batching, log, nowMs } = replica
   if (out.holdLog === undefined || replica.limits.batchIntervalMsMax === 0) return log.last
   measureReads(replica)

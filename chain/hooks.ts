@@ -11,22 +11,22 @@ import type { Entry } from '../protocol/entry.ts'
 import type { Epoch, Key, Seq, ServerId } from '../protocol/ids.ts'
 import type { CommandOutcome, EvaluationContext } from './commands/evaluate.ts'
 import type {
-  AnswerableRead,
+  CacheDelegationHolder,
+  CleanStoreRead,
   ClientRead,
   ClientWrite,
-  DelegationHolder,
-  ExtensionEvent,
-  ExtensionMessage,
-  Outbox,
+  ExtensionChainMessage,
+  ReplicaExtensionEvent,
+  ReplicaOutbox,
 } from './events.ts'
 
 /** An entry that has no position in the log yet. */
 export type ProposedEntry = Omit<Entry, 'epoch' | 'seq'>
 
-export type ValuesResult = Extract<ReadResult, { type: 'values' }>
+export type ValuesReadResult = Extract<ReadResult, { type: 'values' }>
 
 /** The state that the head evaluates one write against, with notes for `admitOutcome`. */
-export interface WriteContext extends EvaluationContext {
+export interface WriteEvaluationContext extends EvaluationContext {
   /** The keys that the write has read and that `admitVersion` has hidden, or null if there are none. */
   readonly hiddenKeys: readonly Key[] | null
   /** All keys that a program has used, or null if it has declared them all. `runProgram` sets it. */
@@ -45,10 +45,10 @@ export interface PreviousConfig {
  *
  * `Replica` is a type parameter only because `state.ts` imports this file.
  */
-export interface Hooks<Replica> {
+export interface ReplicaExtensionHooks<Replica> {
   // Writes.
   /** Decides whether the head evaluates a write now. */
-  admitWrite(replica: Replica, write: ClientWrite, out: Outbox): boolean
+  admitWrite(replica: Replica, write: ClientWrite, out: ReplicaOutbox): boolean
   /** Returns what is added to the next entry's seq to give the version of its keys. Without extensions, 0. */
   versionShift(replica: Replica): number
   /** Decides whether a write sees this newest version of a key. If not, the key counts as absent. */
@@ -57,7 +57,7 @@ export interface Hooks<Replica> {
   runProgram(
     replica: Replica,
     call: ProgramCall,
-    context: WriteContext,
+    context: WriteEvaluationContext,
   ): ReturnType<EvaluationContext['call']>
   /**
    * Decides whether an evaluated write is appended to the log. @returns the change to append, with the
@@ -67,15 +67,15 @@ export interface Hooks<Replica> {
     replica: Replica,
     write: ClientWrite,
     outcome: CommandOutcome,
-    context: WriteContext,
-    out: Outbox,
+    context: WriteEvaluationContext,
+    out: ReplicaOutbox,
   ): ProposedEntry | null
   /** Returns the head's next entry: the change with its epoch and seq. */
   entryOf(replica: Replica, epoch: Epoch, seq: Seq, change: ProposedEntry): Entry
 
   // The log.
   /** Called at every replica when an entry has been appended to its log. */
-  onEntry(replica: Replica, entry: Entry, out: Outbox): void
+  onEntry(replica: Replica, entry: Entry, out: ReplicaOutbox): void
   /**
    * Returns the highest seq that this replica may report as durable. An extension uses this to keep later
    * entries from committing, for example while a client still caches a key that they write. Without
@@ -97,46 +97,46 @@ export interface Hooks<Replica> {
    * Returns true if the core is to handle this read as a strong read. Returns false if an extension has taken
    * it over, for example because it is an eventual read.
    */
-  admitRead(replica: Replica, read: ClientRead, out: Outbox): boolean
+  admitRead(replica: Replica, read: ClientRead, out: ReplicaOutbox): boolean
   /**
    * Decides whether the clean store may be read now. @returns the commit point, as the version that clients
    * see.
    */
-  admitCleanRead(replica: Replica, read: AnswerableRead, out: Outbox): Seq | null
+  admitCleanRead(replica: Replica, read: CleanStoreRead, out: ReplicaOutbox): Seq | null
   /** Decides whether the values that a `get` has found may be sent. @returns the reply to send. */
   admitAnswer(
     replica: Replica,
-    read: AnswerableRead,
-    answer: ValuesResult,
-    holder: DelegationHolder | undefined,
-  ): ValuesResult | null
+    read: CleanStoreRead,
+    answer: ValuesReadResult,
+    holder: CacheDelegationHolder | undefined,
+  ): ValuesReadResult | null
   /** Answers a scan or a program call from the clean store, whose commit point is `at`. */
-  answerOtherRead(replica: Replica, read: AnswerableRead, at: Seq, out: Outbox): void
+  answerOtherRead(replica: Replica, read: CleanStoreRead, at: Seq, out: ReplicaOutbox): void
   /**
    * Returns the number of requests that wait in extensions. They count against the limit on waiting reads.
    */
   waitingCount(replica: Replica): number
   /** Fails the reads that wait in extensions, because the replica no longer answers reads. */
-  abandonReads(replica: Replica, reason: string, out: Outbox): void
+  abandonReads(replica: Replica, reason: string, out: ReplicaOutbox): void
 
   // Events.
   /** Handles an event that belongs to an extension. */
-  onEvent(replica: Replica, event: ExtensionEvent, out: Outbox): void
+  onEvent(replica: Replica, event: ReplicaExtensionEvent, out: ReplicaOutbox): void
   /** Handles a message that belongs to an extension. Its epoch has not been checked yet. */
-  onMessage(replica: Replica, from: ServerId, message: ExtensionMessage, out: Outbox): void
+  onMessage(replica: Replica, from: ServerId, message: ExtensionChainMessage, out: ReplicaOutbox): void
   /**
    * Called when `server` may have dropped messages from this replica, because the two were in different
    * epochs.
    */
   onFenced(replica: Replica, server: ServerId): void
-  beforeTick(replica: Replica, out: Outbox): void
-  afterTick(replica: Replica, out: Outbox): void
+  beforeTick(replica: Replica, out: ReplicaOutbox): void
+  afterTick(replica: Replica, out: ReplicaOutbox): void
   /**
    * Called when an event loop iteration ends. Entries that this hook appends are still sent in the same
    * iteration.
    */
-  beforeFlush(replica: Replica, out: Outbox): void
-  afterFlush(replica: Replica, out: Outbox): void
+  beforeFlush(replica: Replica, out: ReplicaOutbox): void
+  afterFlush(replica: Replica, out: ReplicaOutbox): void
 
   // Reports to the manager.
   /** Called before the report is made. An extension may set `reportState` here. */
@@ -151,13 +151,13 @@ export interface Hooks<Replica> {
    */
   isOvertaken(replica: Replica, previous: PreviousConfig): boolean
   /** Called when the replica has its new role, before it links to its neighbours. */
-  onConfig(replica: Replica, previous: PreviousConfig, out: Outbox): void
+  onConfig(replica: Replica, previous: PreviousConfig, out: ReplicaOutbox): void
   /** Called when the replica is ready for requests in the new epoch. */
-  afterConfig(replica: Replica, previous: PreviousConfig, out: Outbox): void
+  afterConfig(replica: Replica, previous: PreviousConfig, out: ReplicaOutbox): void
   /**
    * Called when the replica leaves the chain, before it fails all waiting requests. `afterLeave` is called
    * after that.
    */
-  beforeLeave(replica: Replica, out: Outbox): void
-  afterLeave(replica: Replica, out: Outbox): void
+  beforeLeave(replica: Replica, out: ReplicaOutbox): void
+  afterLeave(replica: Replica, out: ReplicaOutbox): void
 }

@@ -1,4 +1,9 @@
-import { COMMAND_KEY_BYTES_MAX, KEY_BYTES_MAX, READ_BYTES_MAX, VALUE_BYTES_MAX } from '../protocol/limits.ts'
+import {
+  COMMAND_KEY_BYTES_MAX,
+  KEY_BYTES_MAX,
+  MULTI_GET_BYTES_MAX,
+  VALUE_BYTES_MAX,
+} from '../protocol/limits.ts'
 
 /** All limits and timeouts of a replica. `checkChainLimits` checks that they are consistent. */
 export interface ChainLimits {
@@ -7,7 +12,7 @@ export interface ChainLimits {
   /** Most bytes of all values in one multi-get. */
   readonly readBytesMax: number
   /**
-   * Limit on the total size of the keys in one command (see `countedKeyBytes`). The same limit applies to the
+   * Limit on the total size of the keys in one command (see `totalKeyCostBytes`). The same limit applies to the
    * keys that the command changes.
    */
   readonly commandKeyBytesMax: number
@@ -104,7 +109,7 @@ export interface ChainLimits {
 export const CHAIN_LIMITS: ChainLimits = {
   keyBytesMax: KEY_BYTES_MAX,
   valueBytesMax: VALUE_BYTES_MAX,
-  readBytesMax: READ_BYTES_MAX,
+  readBytesMax: MULTI_GET_BYTES_MAX,
   commandKeyBytesMax: COMMAND_KEY_BYTES_MAX,
   writesPerEntryMax: 32_768,
   dirtyEntriesMax: 65_536,

@@ -4,18 +4,18 @@
  */
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { type Entry, entryBytes } from '../protocol/entry.ts'
-import { asMillis, asSeq, type Position, type Seq, type ServerId } from '../protocol/ids.ts'
+import { asMillis, asSeq, type LogPosition, type Seq, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
-import { learnCommit } from './commit.ts'
-import type { Outbox } from './events.ts'
+import { learnCommitPoint } from './commit.ts'
+import type { ReplicaOutbox } from './events.ts'
 import type { ChainLimits } from './limits.ts'
-import { answerCommittedReads } from './read-path.ts'
+import { answerReadsOfCommittedVersions } from './read-path.ts'
 import { hasRepeatedDecodeFailure } from './recovery/decode-failures.ts'
 import {
   beginOutgoingSnapshot,
+  joinerSendWindowFactor,
   recordJoinerRoundTrip,
   rewindOutgoingSnapshot,
-  sendWindowFactor,
 } from './recovery/snapshot-outgoing.ts'
 import { roundTripToHeadMs } from './round-trip.ts'
 import { chainDurableSeq, type DownstreamLink, downstreamServer, isTail, type Replica } from './state.ts'
@@ -32,7 +32,7 @@ type Ack = Extract<ChainMessage, { type: 'ack' }>
  *
  * @param last - the last seq that may be sent (`group-commit.ts`).
  */
-export function sendEntriesDownstream(replica: Replica, out: Outbox, last = replica.log.last): void {
+export function sendEntriesDownstream(replica: Replica, out: ReplicaOutbox, last = replica.log.last): void {
   const { downstream, log, limits } = replica
   if (downstream === null || replica.config === null || gathers(replica, downstream)) return
   if (downstream.sent < log.base.seq) {
@@ -78,7 +78,7 @@ function sendAppend(
   replica: Replica,
   downstream: DownstreamLink,
   entries: readonly Entry[],
-  out: Outbox,
+  out: ReplicaOutbox,
 ): void {
   const { log, config } = replica
   const previous = log.positionAt(downstream.sent)
@@ -102,7 +102,7 @@ function sendAppend(
 }
 
 /** Handles an ack: the entries up to its commit point become clean here. */
-export function onAck(replica: Replica, from: ServerId, message: Ack, out: Outbox): void {
+export function onAck(replica: Replica, from: ServerId, message: Ack, out: ReplicaOutbox): void {
   const { downstream } = replica
   if (downstream === null || downstream.server !== from || downstream.attempt !== message.attempt) return
   updateLinkFromAck(replica, downstream, message)
@@ -110,8 +110,8 @@ export function onAck(replica: Replica, from: ServerId, message: Ack, out: Outbo
   // The tail's downstream neighbour is a joining replica. Its ack only repeats the commit point that the tail
   // sent, so the tail learns nothing from it.
   if (isTail(replica) || message.commit <= replica.log.commit.seq) return
-  learnCommit(replica, asSeq(Math.min(message.commit, replica.log.last)), out)
-  answerCommittedReads(replica, out)
+  learnCommitPoint(replica, asSeq(Math.min(message.commit, replica.log.last)), out)
+  answerReadsOfCommittedVersions(replica, out)
 }
 
 /**
@@ -153,7 +153,12 @@ export function updateLinkFromAck(replica: Replica, downstream: DownstreamLink, 
  */
 const REPLAYED_ENTRIES_MAX = 50_000
 
-export function onLinkRequest(replica: Replica, from: ServerId, message: LinkRequest, out: Outbox): void {
+export function onLinkRequest(
+  replica: Replica,
+  from: ServerId,
+  message: LinkRequest,
+  out: ReplicaOutbox,
+): void {
   const target = downstreamServer(replica)
   if (target === null || target.server !== from || target.incarnation !== message.incarnation) return
   if (!replica.serving || replica.config === null) return // the successor will retry
@@ -223,7 +228,7 @@ export function onLinkRequest(replica: Replica, from: ServerId, message: LinkReq
  * Returns null if the successor needs a snapshot. It does if it is too far behind, has different entries, or
  * is ahead of this replica (docs/PROTOCOL.md, trap 8).
  */
-function commonPosition(replica: Replica, message: LinkRequest): Position | null {
+function commonPosition(replica: Replica, message: LinkRequest): LogPosition | null {
   if (replica.log.has(message.last)) return message.last
   return replica.log.has(message.commit) ? message.commit : null
 }
@@ -253,6 +258,6 @@ function boundsOf(
   if (!isTail(replica)) return replica.limits
   return {
     appendBytesMax: Math.min(appendBytesMax, joinerBytesMax / 4),
-    inFlightBytesMax: Math.min(inFlightBytesMax, joinerBytesMax * sendWindowFactor(downstream)),
+    inFlightBytesMax: Math.min(inFlightBytesMax, joinerBytesMax * joinerSendWindowFactor(downstream)),
   }
 }

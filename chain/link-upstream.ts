@@ -6,9 +6,9 @@
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { asMillis, asSeq, NO_SEQ, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
-import { answerHeldBarriers } from './barrier.ts'
-import { advanceCommit, appendAndPersist, commitAtTail } from './commit.ts'
-import type { Outbox } from './events.ts'
+import { answerHeldReadBarriers } from './barrier.ts'
+import { advanceCommitPoint, appendAndPersistEntry, commitAtTail } from './commit.ts'
+import type { ReplicaOutbox } from './events.ts'
 import { readRateFromHereToTail } from './group-commit.ts'
 import { hasCorruptLog, hasRepeatedDecodeFailure } from './recovery/decode-failures.ts'
 import { persistTruncateOrReset } from './recovery/rewrite.ts'
@@ -18,7 +18,7 @@ import {
   storeSnapshotPage,
 } from './recovery/snapshot-incoming.ts'
 import { roundTripToTailMs, timeoutWithRoundTripMs } from './round-trip.ts'
-import { isJoiner, isTail, localDurableSeq, type Replica, selfMember, upstreamServer } from './state.ts'
+import { isJoiner, isTail, localDurableSeq, ownMemberRecord, type Replica, upstreamServer } from './state.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 type Append = Extract<ChainMessage, { type: 'append' }>
@@ -27,7 +27,7 @@ type SnapshotPage = Extract<ChainMessage, { type: 'snapshot-page' }>
 // Entries and acks.
 
 /** Appends the predecessor's entries as dirty entries, and records how far the log is durable upstream. */
-export function onAppend(replica: Replica, from: ServerId, message: Append, out: Outbox): void {
+export function onAppend(replica: Replica, from: ServerId, message: Append, out: ReplicaOutbox): void {
   const { upstream, log } = replica
   if (
     upstream === null ||
@@ -65,17 +65,17 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
       )
       continue
     }
-    appendAndPersist(replica, entry, out)
+    appendAndPersistEntry(replica, entry, out)
   }
   if (message.upstreamDurable > replica.upstreamDurable) {
     replica.upstreamDurable = asSeq(Math.min(message.upstreamDurable, log.last))
   }
   // A replica that does not serve yet takes the commit point from the append, because it cannot commit
   // entries itself.
-  const mayLearn = isJoiner(replica) || (!replica.serving && selfMember(replica) !== null)
+  const mayLearn = isJoiner(replica) || (!replica.serving && ownMemberRecord(replica) !== null)
   if (mayLearn && message.commit > log.commit.seq)
-    advanceCommit(replica, asSeq(Math.min(message.commit, log.last)), out)
-  advanceReplica(replica, out)
+    advanceCommitPoint(replica, asSeq(Math.min(message.commit, log.last)), out)
+  advanceCommitAndRecovery(replica, out)
 }
 
 /**
@@ -83,11 +83,11 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
  * only `commitAtTail` matters: the tail commits. The other steps finish a snapshot, let a new member begin to
  * serve, and answer barriers.
  */
-export function advanceReplica(replica: Replica, out: Outbox): void {
+export function advanceCommitAndRecovery(replica: Replica, out: ReplicaOutbox): void {
   flushSnapshotIfComplete(replica, out)
   if (holdsTarget(replica)) caughtUp(replica, out)
   commitAtTail(replica, out)
-  if (replica.serving && replica.barriers.size > 0 && isTail(replica)) answerHeldBarriers(replica, out)
+  if (replica.serving && replica.barriers.size > 0 && isTail(replica)) answerHeldReadBarriers(replica, out)
 }
 
 /**
@@ -98,7 +98,7 @@ export function advanceReplica(replica: Replica, out: Outbox): void {
 const ACK_EVERY = 256
 
 /** Sends an ack if there is something new to report. Acks are cumulative, so one per iteration is enough. */
-export function sendAck(replica: Replica, out: Outbox): void {
+export function sendAck(replica: Replica, out: ReplicaOutbox): void {
   const { upstream, config, log, limits } = replica
   if (upstream === null || !upstream.linked || config === null) return
   const news = log.commit.seq > upstream.ackedCommit
@@ -128,7 +128,7 @@ export function sendAck(replica: Replica, out: Outbox): void {
 /**
  * Discards the upstream link, and starts a new handshake with the predecessor, or as a joiner with the tail.
  */
-export function reconnectUpstream(replica: Replica, out: Outbox): void {
+export function reconnectUpstream(replica: Replica, out: ReplicaOutbox): void {
   const source = upstreamServer(replica)
   if (source === null) {
     replica.upstream = null
@@ -153,10 +153,10 @@ export function reconnectUpstream(replica: Replica, out: Outbox): void {
     ackWanted: false,
     ackedAt: replica.nowMs,
   }
-  requestLink(replica, out)
+  requestUpstreamLink(replica, out)
 }
 
-export function requestLink(replica: Replica, out: Outbox): void {
+export function requestUpstreamLink(replica: Replica, out: ReplicaOutbox): void {
   const { upstream, config, log, incoming } = replica
   if (upstream === null || config === null || hasRepeatedDecodeFailure(replica, upstream.server)) return
   upstream.requestedAt = replica.nowMs
@@ -175,7 +175,12 @@ export function requestLink(replica: Replica, out: Outbox): void {
   })
 }
 
-export function onLinkAccept(replica: Replica, from: ServerId, message: LinkAccept, out: Outbox): void {
+export function onLinkAccept(
+  replica: Replica,
+  from: ServerId,
+  message: LinkAccept,
+  out: ReplicaOutbox,
+): void {
   const { upstream, log } = replica
   if (upstream === null || upstream.server !== from || upstream.incarnation !== message.incarnation) return
   if (upstream.attempt !== message.attempt || upstream.linked) return // it answers an earlier handshake
@@ -195,7 +200,7 @@ export function onLinkAccept(replica: Replica, from: ServerId, message: LinkAcce
   upstream.target = message.last
   upstream.handsOff = message.serving
   upstream.ackWanted = true
-  advanceReplica(replica, out)
+  advanceCommitAndRecovery(replica, out)
   out.note(`linked to ${from} at seq ${log.last}, epoch ${message.epoch}`)
 }
 
@@ -214,7 +219,7 @@ const resumes = ({ incoming, upstream }: Replica, transfer: number): boolean =>
  * writes (docs/PROTOCOL.md, traps 6, 7). It asserts that no clean entry is dropped, and that a serving
  * replica drops nothing.
  */
-function dropAbove(replica: Replica, { from }: LinkAccept, out: Outbox): void {
+function dropAbove(replica: Replica, { from }: LinkAccept, out: ReplicaOutbox): void {
   const { log } = replica
   invariant(
     'UpdatePropagation',
@@ -230,7 +235,12 @@ function dropAbove(replica: Replica, { from }: LinkAccept, out: Outbox): void {
   persistTruncateOrReset(replica, { type: 'truncate', to: from }, out)
 }
 
-export function onSnapshotPage(replica: Replica, from: ServerId, message: SnapshotPage, out: Outbox): void {
+export function onSnapshotPage(
+  replica: Replica,
+  from: ServerId,
+  message: SnapshotPage,
+  out: ReplicaOutbox,
+): void {
   const { incoming, upstream, config } = replica
   if (
     incoming === null ||
@@ -265,14 +275,14 @@ function holdsTarget(replica: Replica): boolean {
  * predecessor has adopted this epoch, so it no longer commits as the tail. And `target` is its last entry,
  * not its commit point, so it covers all that a failed tail may have committed.
  */
-function caughtUp(replica: Replica, out: Outbox): void {
+function caughtUp(replica: Replica, out: ReplicaOutbox): void {
   const { upstream, config } = replica
   if (upstream === null || config === null) return
   if (isJoiner(replica)) {
     if (replica.reportState === 'synced') return
     replica.reportState = 'synced'
     out.note(`has caught up with ${upstream.server} at seq ${replica.log.last}, epoch ${config.epoch}`)
-  } else if (!replica.serving && upstream.handsOff && selfMember(replica)?.leaving === false) {
+  } else if (!replica.serving && upstream.handsOff && ownMemberRecord(replica)?.leaving === false) {
     // The condition above excludes a replica that is leaving. It may already have told the manager that it
     // has left, so it must not start to serve.
     replica.serving = true
@@ -291,11 +301,11 @@ function caughtUp(replica: Replica, out: Outbox): void {
  * Repeats a handshake that was not answered, under the same number. Begins a new one if the link has gone
  * silent, which discards the appends and pages that are under way.
  */
-export function retryUpstreamHandshake(replica: Replica, out: Outbox): void {
+export function retryUpstreamHandshake(replica: Replica, out: ReplicaOutbox): void {
   const { upstream, incoming, limits, nowMs } = replica
   if (upstream === null) return
   if (!upstream.linked) {
-    if (nowMs - upstream.requestedAt >= limits.retryMs) requestLink(replica, out)
+    if (nowMs - upstream.requestedAt >= limits.retryMs) requestUpstreamLink(replica, out)
     return
   }
   const silent = nowMs - upstream.heardAt >= timeoutWithRoundTripMs(replica, limits.retryMs * 4)
@@ -311,6 +321,6 @@ export function retryUpstreamHandshake(replica: Replica, out: Outbox): void {
  * Starts a new handshake when the link to the predecessor breaks. This only saves time: the next append would
  * reveal the gap anyway.
  */
-export function onPeerDown(replica: Replica, server: ServerId, out: Outbox): void {
+export function onPeerDown(replica: Replica, server: ServerId, out: ReplicaOutbox): void {
   if (replica.upstream?.server === server && replica.upstream.linked) reconnectUpstream(replica, out)
 }

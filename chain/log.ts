@@ -1,33 +1,33 @@
-import { isChangeNoteKey } from '../protocol/collections.ts'
+import { isChangefeedHintKey } from '../protocol/collections.ts'
 import type { VersionedValue } from '../protocol/commands.ts'
-import { type Entry, emptyEntry, entryBytes, versionOfWrite, type Write } from '../protocol/entry.ts'
+import { type Entry, emptyEntry, entryBytes, type KeyWrite, versionOfWrite } from '../protocol/entry.ts'
 import {
   asSeq,
+  isSameLogPosition,
   type Key,
+  type LogPosition,
   type Millis,
   NO_EPOCH,
   NO_SEQ,
-  type Position,
   type Seq,
-  samePosition,
 } from '../protocol/ids.ts'
-import { ShortLivedMap } from '../protocol/short-lived-map.ts'
-import { ENTRIES_PER_PACK, RetainedEntries } from './store/retained-entries.ts'
+import { ShortLivedEntryMap } from '../protocol/short-lived-map.ts'
+import { ENTRIES_PER_PACKED_BLOCK, RetainedCleanEntries } from './store/retained-entries.ts'
 
 /** A dirty version of a key: a write in an entry above the commit point. */
 export interface DirtyVersion {
   readonly seq: Seq
   readonly version: Seq
-  readonly write: Write
+  readonly write: KeyWrite
   /** When it reached this replica, on the replica's own clock (bounded-age reads, CRAQ §2.4). */
   readonly receivedAt: Millis
 }
 
 /** Returns a dirty version as clients see it; null if it deletes the key. */
-export const dirtyToVersioned = ({ version, write }: DirtyVersion): VersionedValue | null =>
+export const dirtyVersionToValue = ({ version, write }: DirtyVersion): VersionedValue | null =>
   write.value === null ? null : { value: write.value, version, expiresAtWallMs: write.expiresAtWallMs }
 
-const EMPTY: Position = { epoch: NO_EPOCH, seq: NO_SEQ }
+const EMPTY: LogPosition = { epoch: NO_EPOCH, seq: NO_SEQ }
 /**
  * A placeholder that replaces a dropped entry in the array of entries, so that the garbage collector can free
  * the entry's values.
@@ -39,12 +39,12 @@ const GONE = emptyEntry(NO_EPOCH, NO_SEQ)
  * `commit`, and recent clean entries that a successor or joiner may still lack. Dirty entries are indexed by
  * key lazily, because many entries commit before any lookup.
  */
-export class Log {
+export class InMemoryChainLog {
   /**
    * The oldest entries, which are all clean. To save memory, they are encoded as bytes in groups of
-   * `ENTRIES_PER_PACK`.
+   * `ENTRIES_PER_PACKED_BLOCK`.
    */
-  #kept: RetainedEntries[] = []
+  #kept: RetainedCleanEntries[] = []
   /**
    * The newer entries. `#entries[#skip + i]` has seq `#front.seq + 1 + i`. The first `#skip` elements are
    * placeholders, which `#cut` removes later.
@@ -54,10 +54,10 @@ export class Log {
   #receivedAt: Millis[] = []
   #skip = 0
   /** Position of the entry before the first one of `#entries`. */
-  #front: Position = EMPTY
+  #front: LogPosition = EMPTY
   /** Position of the entry before the oldest one that the log still has. */
-  #base: Position = EMPTY
-  #commit: Position = EMPTY
+  #base: LogPosition = EMPTY
+  #commit: LogPosition = EMPTY
   #bytes = 0
   #dirtyBytes = 0
   /** Size of all entries that were ever added. */
@@ -68,18 +68,18 @@ export class Log {
    * The dirty versions of each key. Nearly every dirty key has only one, which is stored without an array to
    * save memory.
    */
-  readonly #dirtyKeys = new ShortLivedMap<Key, DirtyVersion | DirtyVersion[]>()
+  readonly #dirtyKeys = new ShortLivedEntryMap<Key, DirtyVersion | DirtyVersion[]>()
 
-  get base(): Position {
+  get base(): LogPosition {
     return this.#base
   }
-  get commit(): Position {
+  get commit(): LogPosition {
     return this.#commit
   }
   get last(): Seq {
     return asSeq(this.#front.seq + this.#entries.length - this.#skip)
   }
-  get lastPosition(): Position {
+  get lastPosition(): LogPosition {
     const entry = this.#entries.at(-1)
     return entry === undefined || this.#entries.length === this.#skip
       ? this.#front
@@ -98,11 +98,11 @@ export class Log {
   entryAt(seq: Seq): Entry | null {
     if (seq > this.#front.seq) return this.#entries[this.#skip + seq - this.#front.seq - 1] ?? null
     if (seq <= this.#base.seq) return null
-    return this.#kept[Math.floor((seq - this.#base.seq - 1) / ENTRIES_PER_PACK)]?.at(seq) ?? null
+    return this.#kept[Math.floor((seq - this.#base.seq - 1) / ENTRIES_PER_PACKED_BLOCK)]?.at(seq) ?? null
   }
 
   /** Returns the position of the entry at `seq`, or null if the log does not hold it. */
-  positionAt(seq: Seq): Position | null {
+  positionAt(seq: Seq): LogPosition | null {
     if (seq === this.#base.seq) return this.#base
     const entry = this.entryAt(seq)
     return entry === null ? null : { epoch: entry.epoch, seq: entry.seq }
@@ -112,9 +112,9 @@ export class Log {
    * Whether this log has the entry with this epoch and seq. If two logs share an entry, they share all
    * earlier entries too, because every append names the entry before it.
    */
-  has(position: Position): boolean {
+  has(position: LogPosition): boolean {
     const mine = this.positionAt(position.seq)
-    return mine !== null && samePosition(mine, position)
+    return mine !== null && isSameLogPosition(mine, position)
   }
 
   push(entry: Entry, receivedAt: Millis): void {
@@ -147,7 +147,7 @@ export class Log {
 
   #indexWrite(version: DirtyVersion): void {
     const { key } = version.write
-    if (isChangeNoteKey(key)) return
+    if (isChangefeedHintKey(key)) return
     const versions = this.#dirtyKeys.get(key)
     if (versions === undefined) this.#dirtyKeys.set(key, version)
     else if (Array.isArray(versions)) versions.push(version)
@@ -180,7 +180,7 @@ export class Log {
   }
 
   /** Drops all entries. The log continues after `base`, which counts as committed. */
-  reset(base: Position): void {
+  reset(base: LogPosition): void {
     this.#kept = []
     this.#entries = []
     this.#receivedAt = []
@@ -203,7 +203,7 @@ export class Log {
    * packed group is dropped as a whole.
    */
   trim(bytesMax: number, upTo: Seq = this.#commit.seq): void {
-    while (this.#commit.seq - this.#front.seq >= 2 * ENTRIES_PER_PACK) this.#keepTogether()
+    while (this.#commit.seq - this.#front.seq >= 2 * ENTRIES_PER_PACKED_BLOCK) this.#keepTogether()
     while (this.#bytes > bytesMax && this.#base.seq < this.#commit.seq) {
       if ((this.#kept[0]?.last.seq ?? this.#base.seq + 1) > upTo) break
       const kept = this.#kept.shift()
@@ -222,11 +222,13 @@ export class Log {
   }
 
   #keepTogether(): void {
-    const kept = new RetainedEntries(this.#entries.slice(this.#skip, this.#skip + ENTRIES_PER_PACK))
+    const kept = new RetainedCleanEntries(
+      this.#entries.slice(this.#skip, this.#skip + ENTRIES_PER_PACKED_BLOCK),
+    )
     this.#kept.push(kept)
     this.#front = kept.last
-    this.#entries.fill(GONE, this.#skip, this.#skip + ENTRIES_PER_PACK)
-    this.#skip += ENTRIES_PER_PACK
+    this.#entries.fill(GONE, this.#skip, this.#skip + ENTRIES_PER_PACKED_BLOCK)
+    this.#skip += ENTRIES_PER_PACKED_BLOCK
   }
 
   /**

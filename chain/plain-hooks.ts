@@ -3,12 +3,12 @@
  * the hooks in `extensions.ts`. The scenarios in test/chain/scenarios/core give the same output on both.
  */
 import { asSeq } from '../protocol/ids.ts'
-import type { Hooks } from './hooks.ts'
+import type { ReplicaExtensionHooks } from './hooks.ts'
 import type { Replica } from './state.ts'
 
 const doNothing = () => {}
 
-export const PLAIN_HOOKS: Hooks<Replica> = {
+export const PLAIN_CRAQ_HOOKS: ReplicaExtensionHooks<Replica> = {
   admitWrite: () => true,
   versionShift: () => 0,
   admitVersion: () => true,

@@ -11,19 +11,19 @@ import { tailOf } from '../protocol/chain-config.ts'
 import type { Failure, ReadCommand, VersionedValue } from '../protocol/commands.ts'
 import { asSeq, type Key, type Millis, type Seq, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
-import { failure, validateReadFields } from './commands/validation.ts'
-import { commitAtTail, learnCommit } from './commit.ts'
+import { newFailure, validateReadFields } from './commands/validation.ts'
+import { commitAtTail, learnCommitPoint } from './commit.ts'
 import type {
-  AnswerableRead,
-  ClearedRead,
+  CacheDelegationHolder,
+  CleanStoreRead,
   ClientRead,
-  DelegationHolder,
-  Outbox,
+  ReadyReadEvent,
+  ReplicaOutbox,
   WaitingRead,
 } from './events.ts'
-import { isLeaseValid, isTail, type QueryInFlight, type Replica, selfMember } from './state.ts'
+import { isLeaseValid, isTail, ownMemberRecord, type ReadQueryInFlight, type Replica } from './state.ts'
 
-export function onRead(replica: Replica, read: ClientRead, out: Outbox): void {
+export function onRead(replica: Replica, read: ClientRead, out: ReplicaOutbox): void {
   const refusal = validateRead(replica, read.command)
   if (refusal !== null) return out.reply(read.request, refusal)
   if (!replica.hooks.admitRead(replica, read, out)) return
@@ -37,11 +37,11 @@ export function onRead(replica: Replica, read: ClientRead, out: Outbox): void {
 export function serveStrongRead(
   replica: Replica,
   read: ClientRead,
-  out: Outbox,
-  holder?: DelegationHolder,
+  out: ReplicaOutbox,
+  holder?: CacheDelegationHolder,
 ): void {
   // Nearly every read takes this path, so it allocates nothing but the answer.
-  if (mayAnswerLocally(replica, read.command)) return answerLocally(replica, read, out, holder)
+  if (mayAnswerLocally(replica, read.command)) return answerReadLocally(replica, read, out, holder)
   // The read must not join a query that is already in flight, because the tail may have replied before the
   // read began.
   // Mutant: share-query-in-flight
@@ -76,7 +76,7 @@ function touchesDirty(replica: Replica, command: ReadCommand): boolean {
  * Takes a renewed lease. The first reads after an idle time wait for a barrier, and the lease may come first.
  * Those that it allows are answered now. The others keep their place.
  */
-export function onLeaseRenewed(replica: Replica, untilMs: Millis, out: Outbox): void {
+export function onLeaseRenewed(replica: Replica, untilMs: Millis, out: ReplicaOutbox): void {
   const hadLease = isLeaseValid(replica)
   replica.leaseUntil = untilMs
   if (hadLease || !isLeaseValid(replica)) return
@@ -97,11 +97,11 @@ export function onLeaseRenewed(replica: Replica, untilMs: Millis, out: Outbox): 
 
 // Clean reads.
 
-export function answerLocally(
+export function answerReadLocally(
   replica: Replica,
-  read: AnswerableRead,
-  out: Outbox,
-  holder?: DelegationHolder,
+  read: CleanStoreRead,
+  out: ReplicaOutbox,
+  holder?: CacheDelegationHolder,
 ): void {
   replica.counters.localReads++
   answerFromCleanStore(replica, read, out, holder)
@@ -115,9 +115,9 @@ export function answerLocally(
  */
 export function answerFromCleanStore(
   replica: Replica,
-  read: AnswerableRead,
-  out: Outbox,
-  holder?: DelegationHolder,
+  read: CleanStoreRead,
+  out: ReplicaOutbox,
+  holder?: CacheDelegationHolder,
 ): void {
   const { hooks, store } = replica
   const { request, command } = read
@@ -181,7 +181,7 @@ function newestMet(replica: Replica, command: ReadCommand): Seq | undefined {
  * store now has all those that write the read's keys, and only committed ones. So the keys had the store's
  * values at some moment after the read began, and the lease is no longer needed.
  */
-export function answerCommittedReads(replica: Replica, out: Outbox): void {
+export function answerReadsOfCommittedVersions(replica: Replica, out: ReplicaOutbox): void {
   const { query, waitingReads, log } = replica
   if (query === null && waitingReads.length === 0) return
   const due: WaitingRead[] = []
@@ -196,17 +196,21 @@ export function answerCommittedReads(replica: Replica, out: Outbox): void {
 }
 
 /** Sends one version query to the tail for all waiting reads. Called when an iteration ends. */
-export function sendVersionQuery(replica: Replica, out: Outbox): void {
+export function sendVersionQuery(replica: Replica, out: ReplicaOutbox): void {
   const { config, counters, log } = replica
-  const query = beginQuery(replica, 'version')
+  const query = beginQueryForWaitingReads(replica, 'version')
   if (query === null || config === null) return
   counters.versionQueries++
   counters.versionQueryReads += query.reads.length
   if (isTail(replica)) onVersionReply(replica, query.id, log.commit.seq, out)
-  else askTail(replica, query, out)
+  else sendQueryInFlightToTail(replica, query, out)
 }
 
-export function askTail({ config }: Replica, { id }: QueryInFlight, out: Outbox): void {
+export function sendQueryInFlightToTail(
+  { config }: Replica,
+  { id }: ReadQueryInFlight,
+  out: ReplicaOutbox,
+): void {
   const tail = config === null ? null : tailOf(config)
   if (config !== null && tail !== null)
     out.send(tail.server, { type: 'version-query', epoch: config.epoch, query: id })
@@ -215,7 +219,10 @@ export function askTail({ config }: Replica, { id }: QueryInFlight, out: Outbox)
 /**
  * Creates a query for all waiting reads. @returns null if no read waits, or if a query is already in flight.
  */
-export function beginQuery(replica: Replica, kind: QueryInFlight['kind']): QueryInFlight | null {
+export function beginQueryForWaitingReads(
+  replica: Replica,
+  kind: ReadQueryInFlight['kind'],
+): ReadQueryInFlight | null {
   if (replica.query !== null || replica.waitingReads.length === 0 || replica.config === null) return null
   const { nowMs, waitingReads: reads } = replica
   replica.query = { id: ++replica.queries, kind, askedAt: nowMs, requestedAt: nowMs, reads }
@@ -227,10 +234,10 @@ export function beginQuery(replica: Replica, kind: QueryInFlight['kind']): Query
  * At the tail, replies to a version query with the commit point. The reply is null if the tail has no lease
  * or is leaving (docs/architecture/leases.md, trap 2).
  */
-export function onVersionQuery(replica: Replica, from: ServerId, query: number, out: Outbox): void {
+export function onVersionQuery(replica: Replica, from: ServerId, query: number, out: ReplicaOutbox): void {
   if (replica.config === null || !isTail(replica)) return
   commitAtTail(replica, out)
-  const commit = isSurelyMember(replica) ? replica.log.commit.seq : null
+  const commit = isCertainlyServingMember(replica) ? replica.log.commit.seq : null
   out.send(from, { type: 'version-reply', epoch: replica.config.epoch, query, commit })
 }
 
@@ -238,11 +245,11 @@ export function onVersionQuery(replica: Replica, from: ServerId, query: number, 
  * Whether this replica is certainly still a serving member, so that the chain cannot have committed anything
  * without it.
  */
-export function isSurelyMember(replica: Replica): boolean {
+export function isCertainlyServingMember(replica: Replica): boolean {
   // Mutant: tail-without-lease
   if (!isLeaseValid(replica)) return false
   // Mutant: leaving-tail-answers
-  if (selfMember(replica)?.leaving !== false) return false
+  if (ownMemberRecord(replica)?.leaving !== false) return false
   return replica.serving
 }
 
@@ -250,7 +257,7 @@ export function isSurelyMember(replica: Replica): boolean {
  * Handles the tail's reply to a version query. `commit` is null if the tail cannot be sure that it is still
  * the tail.
  */
-export function onVersionReply(replica: Replica, id: number, commit: Seq | null, out: Outbox): void {
+export function onVersionReply(replica: Replica, id: number, commit: Seq | null, out: ReplicaOutbox): void {
   const { query } = replica
   if (query?.id !== id || query.kind !== 'version') return // the query was cancelled
   // Mutant: asker-does-not-look-again
@@ -271,19 +278,20 @@ export function onVersionReply(replica: Replica, id: number, commit: Seq | null,
  */
 export function answerReadsOfQuery(
   replica: Replica,
-  { kind, reads }: QueryInFlight,
+  { kind, reads }: ReadQueryInFlight,
   commit: Seq,
-  out: Outbox,
+  out: ReplicaOutbox,
 ): void {
-  if (!isTail(replica)) learnCommit(replica, commit, out)
+  if (!isTail(replica)) learnCommitPoint(replica, commit, out)
   invariant(
     'ReadUnderLease',
     replica.serving && (kind === 'barrier' || isLeaseValid(replica)),
     () => `${replica.chain} at ${replica.self}: answers ${reads.length} reads without a lease`,
   )
-  if (selfMember(replica)?.leaving !== false) return failReads(replica, reads, 'is leaving the chain', out)
+  if (ownMemberRecord(replica)?.leaving !== false)
+    return failReads(replica, reads, 'is leaving the chain', out)
   for (const read of reads) scheduleReadAnswer(replica, { isAsked: true, ...read }, out)
-  answerCommittedReads(replica, out)
+  answerReadsOfCommittedVersions(replica, out)
 }
 
 /**
@@ -291,7 +299,7 @@ export function answerReadsOfQuery(
  * the scheduler and come back as `cleared-read` events. The delay is safe: the clean store only advances, and
  * each later commit point was the chain's newest at some moment after the read began.
  */
-export function scheduleReadAnswer(replica: Replica, read: AnswerableRead, out: Outbox): void {
+export function scheduleReadAnswer(replica: Replica, read: CleanStoreRead, out: ReplicaOutbox): void {
   const { request, command, options, isAsked = false, isConfirmed = false, verdictAtWallMs } = read
   // Skip the read if its client has disconnected, or does not read its replies.
   if (out.isWanted?.(request) === false) return
@@ -301,7 +309,7 @@ export function scheduleReadAnswer(replica: Replica, read: AnswerableRead, out: 
   out.defer({ type, request, command, options, epoch, isAsked, isConfirmed, verdictAtWallMs })
 }
 
-export function onClearedRead(replica: Replica, read: ClearedRead, out: Outbox): void {
+export function onReadyRead(replica: Replica, read: ReadyReadEvent, out: ReplicaOutbox): void {
   const { request, command, options } = read
   if (isReadStillAnswerable(replica, read)) answerFromCleanStore(replica, read, out)
   else onRead(replica, { request, command, options }, out)
@@ -311,7 +319,7 @@ export function onClearedRead(replica: Replica, read: ClearedRead, out: Outbox):
  * Whether a read that has waited in the scheduler may still be answered from the store. If the epoch has
  * changed meanwhile, the read must start again, because the store may have been replaced.
  */
-export const isReadStillAnswerable = (replica: Replica, { epoch }: ClearedRead): boolean =>
+export const isReadStillAnswerable = (replica: Replica, { epoch }: ReadyReadEvent): boolean =>
   replica.serving && replica.config?.epoch === epoch
 
 // Lost queries, and refusals.
@@ -332,7 +340,7 @@ export function cancelQueriesOfOldEpoch(replica: Replica): void {
   replica.barriers.clear()
 }
 
-export function failAllWaitingReads(replica: Replica, reason: string, out: Outbox): void {
+export function failAllWaitingReads(replica: Replica, reason: string, out: ReplicaOutbox): void {
   cancelQueriesOfOldEpoch(replica)
   const reads = replica.waitingReads
   replica.waitingReads = []
@@ -344,17 +352,17 @@ export function failReads(
   replica: Replica,
   reads: readonly WaitingRead[],
   reason: string,
-  out: Outbox,
+  out: ReplicaOutbox,
 ): void {
   const message = `${replica.self} ${reason}; ask another replica`
-  for (const { request } of reads) out.reply(request, failure('NOT_SERVING', message))
+  for (const { request } of reads) out.reply(request, newFailure('NOT_SERVING', message))
 }
 
 export function validateRead(replica: Replica, command: ReadCommand): Failure | null {
   const { limits } = replica
-  const member = selfMember(replica)
+  const member = ownMemberRecord(replica)
   if (!replica.serving || member === null || member.leaving) {
-    return failure(
+    return newFailure(
       'NOT_SERVING',
       `${replica.self} does not serve reads of ${replica.chain}; ask another replica`,
     )
@@ -362,7 +370,7 @@ export function validateRead(replica: Replica, command: ReadCommand): Failure | 
   const { waitingReads, query, hooks } = replica
   const waiting = waitingReads.length + (query?.reads.length ?? 0) + hooks.waitingCount(replica)
   if (waiting >= limits.waitingReadsMax) {
-    return failure(
+    return newFailure(
       'OVERLOADED',
       `${replica.self}: ${waiting} reads of ${replica.chain} wait; try again later`,
     )
@@ -375,10 +383,10 @@ export function validateRead(replica: Replica, command: ReadCommand): Failure | 
  * the tail answers reads (Chain Replication §2). Such a read comes from a client with an outdated map.
  */
 const notTheTail = ({ self, chain }: Replica): Failure =>
-  failure('NOT_SERVING', `${self} is not the tail of ${chain}, which alone answers reads; ask the tail`)
+  newFailure('NOT_SERVING', `${self} is not the tail of ${chain}, which alone answers reads; ask the tail`)
 
 export const replyTooLargeFailure = ({ limits }: Replica): Failure =>
-  failure(
+  newFailure(
     'TOO_LARGE',
     `get: the values of these keys have more than ${limits.readBytesMax} bytes together; read fewer at a time`,
   )

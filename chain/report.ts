@@ -3,11 +3,11 @@
  * a new member serves, or that a neighbour is silent.
  */
 import type { ReplicaReport } from '../protocol/cluster.ts'
-import type { Outbox } from './events.ts'
+import type { ReplicaOutbox } from './events.ts'
 import { isMemberOrJoiner, type Replica } from './state.ts'
 
 /** Sends the replica's report to the manager, if it has changed. */
-export function sendReport(replica: Replica, out: Outbox): void {
+export function sendReplicaReportIfChanged(replica: Replica, out: ReplicaOutbox): void {
   const { config, lastReport, hooks } = replica
   if (config === null || !isMemberOrJoiner(replica)) return
   hooks.beforeReport(replica)

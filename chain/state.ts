@@ -22,11 +22,11 @@ import {
   type Seq,
   type ServerId,
 } from '../protocol/ids.ts'
-import { ShortLivedMap } from '../protocol/short-lived-map.ts'
+import { ShortLivedEntryMap } from '../protocol/short-lived-map.ts'
 import type { DecodeFailure, WaitingRead } from './events.ts'
-import type { Hooks } from './hooks.ts'
+import type { ReplicaExtensionHooks } from './hooks.ts'
 import { CHAIN_LIMITS, type ChainLimits, checkChainLimits } from './limits.ts'
-import { Log } from './log.ts'
+import { InMemoryChainLog } from './log.ts'
 import type { IncomingSnapshot, OutgoingSnapshot } from './recovery/snapshot-state.ts'
 import type { CleanStore } from './store/clean-store.ts'
 
@@ -135,7 +135,7 @@ interface ReplicaCounters {
 }
 
 /** A version query or barrier in flight, and the reads that wait for its reply (`read-path.ts`). */
-export interface QueryInFlight {
+export interface ReadQueryInFlight {
   readonly id: number
   readonly kind: 'version' | 'barrier'
   /** When the query was first sent. All its reads began before that. */
@@ -149,12 +149,12 @@ export interface QueryInFlight {
  * The state of a replica's extensions. Each extension adds its own fields to this interface with `declare
  * module`. The core uses only `hooks`.
  */
-export interface Extensions {
-  readonly hooks: Hooks<Replica>
+export interface ReplicaExtensionState {
+  readonly hooks: ReplicaExtensionHooks<Replica>
 }
 
 /** Everything that one replica of one chain knows. Changed only by `step`. */
-export interface Replica extends Extensions {
+export interface Replica extends ReplicaExtensionState {
   readonly chain: ChainId
   readonly self: ServerId
   readonly limits: ChainLimits
@@ -173,7 +173,7 @@ export interface Replica extends Extensions {
   /** The clean version of every key. */
   readonly store: CleanStore
   /** The dirty versions, which are the entries above the commit point, and some committed entries. */
-  readonly log: Log
+  readonly log: InMemoryChainLog
   /** The last seq that is durable in this replica's write-ahead log. */
   walDurable: Seq
   /**
@@ -184,7 +184,7 @@ export interface Replica extends Extensions {
 
   // Writes.
   /** At the head, the writes that wait for their commit, by the seq of their entry. */
-  readonly waiters: ShortLivedMap<Seq, WriteAwaitingCommit[]>
+  readonly waiters: ShortLivedEntryMap<Seq, WriteAwaitingCommit[]>
   /** Total size of the values in the results of the writes that wait for their commit. */
   waiterBytes: number
   readonly batching: Batching
@@ -194,7 +194,7 @@ export interface Replica extends Extensions {
   /** Strong reads that wait for the next query. */
   waitingReads: WaitingRead[]
   /** The one query that is in flight. */
-  query: QueryInFlight | null
+  query: ReadQueryInFlight | null
   queries: number
   /**
    * Whether the next query must be a barrier, because the tail or this replica had no lease at the last
@@ -218,7 +218,7 @@ export interface Replica extends Extensions {
   // Membership.
   incarnation: Incarnation
   config: ChainConfig | null
-  /** The last result of `selfMember`, kept because each request needs it several times. */
+  /** The last result of `ownMemberRecord`, kept because each request needs it several times. */
   selfCache: {
     readonly config: ChainConfig | null
     readonly incarnation: Incarnation
@@ -260,7 +260,7 @@ export interface Replica extends Extensions {
     | null
 }
 
-export interface CoreOptions {
+export interface ReplicaCoreOptions {
   readonly chain: ChainId
   readonly self: ServerId
   readonly incarnation: Incarnation
@@ -273,7 +273,7 @@ export interface CoreOptions {
 }
 
 /** Creates the initial state of a replica. `createReplica` in `extensions.ts` calls it. */
-export function newReplica(options: CoreOptions, extensions: Extensions): Replica {
+export function newReplicaState(options: ReplicaCoreOptions, extensions: ReplicaExtensionState): Replica {
   return {
     chain: options.chain,
     self: options.self,
@@ -291,10 +291,10 @@ export function newReplica(options: CoreOptions, extensions: Extensions): Replic
       barrierReads: 0,
     },
     store: options.store,
-    log: new Log(),
+    log: new InMemoryChainLog(),
     walDurable: NO_SEQ,
     upstreamDurable: NO_SEQ,
-    waiters: new ShortLivedMap(),
+    waiters: new ShortLivedEntryMap(),
     waiterBytes: 0,
     batching: {
       started: NO_SEQ,
@@ -334,7 +334,7 @@ export function newReplica(options: CoreOptions, extensions: Extensions): Replic
 }
 
 /** Returns this replica's record in the configuration, or null unless its current incarnation is a member. */
-export function selfMember(replica: Replica): Member | null {
+export function ownMemberRecord(replica: Replica): Member | null {
   const { config, incarnation, selfCache } = replica
   if (config === null || !replica.alive) return null
   if (selfCache.config === config && selfCache.incarnation === incarnation) return selfCache.member
@@ -352,14 +352,14 @@ export const isJoiner = (replica: Replica): boolean =>
 
 /** Whether the configuration lists this incarnation, as a member or as the joiner. */
 export const isMemberOrJoiner = (replica: Replica): boolean =>
-  selfMember(replica) !== null || isJoiner(replica)
+  ownMemberRecord(replica) !== null || isJoiner(replica)
 
 export const isHead = (replica: Replica): boolean =>
-  selfMember(replica) !== null && replica.config?.members[0]?.server === replica.self
+  ownMemberRecord(replica) !== null && replica.config?.members[0]?.server === replica.self
 
 /** Whether this replica is the last member. It commits entries only once it serves. */
 export const isTail = (replica: Replica): boolean =>
-  selfMember(replica) !== null && replica.config?.members.at(-1)?.server === replica.self
+  ownMemberRecord(replica) !== null && replica.config?.members.at(-1)?.server === replica.self
 
 /**
  * Returns the server that sends entries to this replica: the predecessor, or the tail if this replica is
@@ -368,7 +368,7 @@ export const isTail = (replica: Replica): boolean =>
  */
 export function upstreamServer(replica: Replica): ServerIncarnation | null {
   if (replica.config === null || replica.isOvertaken) return null
-  if (selfMember(replica) !== null) return predecessorOf(replica.config, replica.self)
+  if (ownMemberRecord(replica) !== null) return predecessorOf(replica.config, replica.self)
   return isJoiner(replica) ? tailOf(replica.config) : null
 }
 
@@ -376,7 +376,7 @@ export function upstreamServer(replica: Replica): ServerIncarnation | null {
  * Returns the server to which this replica sends entries: the successor, or the joiner if this is the tail.
  */
 export function downstreamServer(replica: Replica): ServerIncarnation | null {
-  if (replica.config === null || selfMember(replica) === null) return null
+  if (replica.config === null || ownMemberRecord(replica) === null) return null
   return successorOf(replica.config, replica.self) ?? replica.config.joining
 }
 

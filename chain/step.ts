@@ -9,38 +9,38 @@ import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { asEpoch, asSeq, type ServerId } from '../protocol/ids.ts'
 import { invariant, unreachable } from '../protocol/invariants.ts'
 import {
-  forwardBarriers,
-  needsBarrier,
-  onBarrier,
-  onBarrierReply,
-  resendQueryOrBarrier,
-  sendBarrier,
+  forwardReadBarriers,
+  needsReadBarrier,
+  onReadBarrier,
+  onReadBarrierReply,
+  resendVersionQueryOrBarrier,
+  sendReadBarrier,
 } from './barrier.ts'
 import { recordDurablePosition } from './commit.ts'
 import {
   onConfig,
+  onCoordinatorSessionLost,
   onNewIncarnation,
-  onSessionLost,
   onStorageFailed,
   suspectSilentNeighbours,
 } from './configuration.ts'
-import { type CoreMessage, isCoreMessage, type Outbox, type ReplicaEvent } from './events.ts'
-import { lastSeqToSend } from './group-commit.ts'
+import { type CoreChainMessage, isCoreChainMessage, type ReplicaEvent, type ReplicaOutbox } from './events.ts'
+import { releaseBatchIfDue } from './group-commit.ts'
 import { onAck, onLinkRequest, sendEntriesDownstream } from './link-downstream.ts'
 import {
-  advanceReplica,
+  advanceCommitAndRecovery,
   onAppend,
   onLinkAccept,
   onPeerDown,
   onSnapshotPage,
-  requestLink,
+  requestUpstreamLink,
   retryUpstreamHandshake,
   sendAck,
 } from './link-upstream.ts'
 import {
-  onClearedRead,
   onLeaseRenewed,
   onRead,
+  onReadyRead,
   onVersionQuery,
   onVersionReply,
   sendVersionQuery,
@@ -48,7 +48,7 @@ import {
 import { expireDecodeFailure, recordDecodeFailure } from './recovery/decode-failures.ts'
 import { onStoreFlushed } from './recovery/snapshot-incoming.ts'
 import { onSnapshotAck, sendSnapshotPages } from './recovery/snapshot-outgoing.ts'
-import { sendReport } from './report.ts'
+import { sendReplicaReportIfChanged } from './report.ts'
 import { isMemberOrJoiner, type Replica } from './state.ts'
 import { onWrite } from './write-path.ts'
 
@@ -56,18 +56,18 @@ import { onWrite } from './write-path.ts'
  * Handles one event. It is deterministic: the same state and event always give the same effects. It changes
  * only `replica` and `out`.
  */
-export function step(replica: Replica, event: ReplicaEvent, out: Outbox): void {
+export function step(replica: Replica, event: ReplicaEvent, out: ReplicaOutbox): void {
   switch (event.type) {
     case 'write':
       return onWrite(replica, event, out)
     case 'read':
       return onRead(replica, event, out)
     case 'cleared-read':
-      return onClearedRead(replica, event, out)
+      return onReadyRead(replica, event, out)
     case 'message':
       return onMessage(replica, event.from, event.message, out)
     case 'durable':
-      if (recordDurablePosition(replica, event)) advanceReplica(replica, out)
+      if (recordDurablePosition(replica, event)) advanceCommitAndRecovery(replica, out)
       return
     case 'flush':
       return flush(replica, out)
@@ -88,7 +88,7 @@ export function step(replica: Replica, event: ReplicaEvent, out: Outbox): void {
       if (event.unreadable !== undefined) recordDecodeFailure(replica, event.server, event.unreadable, out)
       return onPeerDown(replica, event.server, out)
     case 'session-lost':
-      return onSessionLost(replica, out)
+      return onCoordinatorSessionLost(replica, out)
     case 'incarnation':
       return onNewIncarnation(replica, event.incarnation, out)
     case 'storage-failed':
@@ -96,15 +96,15 @@ export function step(replica: Replica, event: ReplicaEvent, out: Outbox): void {
     case 'store-flushed':
       onStoreFlushed(replica, out)
       replica.hooks.onEvent(replica, event, out)
-      return advanceReplica(replica, out)
+      return advanceCommitAndRecovery(replica, out)
 
     default:
       return replica.hooks.onEvent(replica, event, out)
   }
 }
 
-function onMessage(replica: Replica, from: ServerId, message: ChainMessage, out: Outbox): void {
-  if (!isCoreMessage(message)) return replica.hooks.onMessage(replica, from, message, out)
+function onMessage(replica: Replica, from: ServerId, message: ChainMessage, out: ReplicaOutbox): void {
+  if (!isCoreChainMessage(message)) return replica.hooks.onMessage(replica, from, message, out)
   if (message.type === 'config') onConfig(replica, message.config, out)
   else if (passesEpochFence(replica.config, from, message, out) && isMemberOrJoiner(replica))
     dispatch(replica, from, message, out)
@@ -114,8 +114,8 @@ function onMessage(replica: Replica, from: ServerId, message: ChainMessage, out:
 function dispatch(
   replica: Replica,
   from: ServerId,
-  message: Exclude<CoreMessage, { type: 'config' | 'config-request' }>,
-  out: Outbox,
+  message: Exclude<CoreChainMessage, { type: 'config' | 'config-request' }>,
+  out: ReplicaOutbox,
 ): void {
   switch (message.type) {
     case 'append':
@@ -127,9 +127,9 @@ function dispatch(
     case 'version-reply':
       return onVersionReply(replica, message.query, message.commit, out)
     case 'barrier':
-      return onBarrier(replica, from, message, out)
+      return onReadBarrier(replica, from, message, out)
     case 'barrier-reply':
-      return onBarrierReply(replica, message.query, message.commit, out)
+      return onReadBarrierReply(replica, message.query, message.commit, out)
     case 'link-request':
       return onLinkRequest(replica, from, message, out)
     case 'link-accept':
@@ -147,25 +147,25 @@ function dispatch(
  * Ends an iteration of the event loop. It sends the appends, the query and the ack for all events of the
  * iteration together.
  */
-function flush(replica: Replica, out: Outbox): void {
+function flush(replica: Replica, out: ReplicaOutbox): void {
   replica.hooks.beforeFlush(replica, out)
-  sendEntriesDownstream(replica, out, lastSeqToSend(replica, out))
-  forwardBarriers(replica, out)
+  sendEntriesDownstream(replica, out, releaseBatchIfDue(replica, out))
+  forwardReadBarriers(replica, out)
   sendSnapshotPages(replica, out)
-  if (needsBarrier(replica)) sendBarrier(replica, out)
+  if (needsReadBarrier(replica)) sendReadBarrier(replica, out)
   else sendVersionQuery(replica, out)
-  forwardBarriers(replica, out) // the head may just have queued its own barrier
+  forwardReadBarriers(replica, out) // the head may just have queued its own barrier
   sendAck(replica, out)
   replica.hooks.afterFlush(replica, out)
-  sendReport(replica, out)
+  sendReplicaReportIfChanged(replica, out)
 }
 
 /** Handles timeouts: it retries requests, and detects silent neighbours. */
-function onTick(replica: Replica, out: Outbox): void {
+function onTick(replica: Replica, out: ReplicaOutbox): void {
   replica.hooks.beforeTick(replica, out)
   retryUpstreamHandshake(replica, out)
   const { query, nowMs, limits } = replica
-  if (query !== null && nowMs - query.requestedAt >= limits.retryMs) resendQueryOrBarrier(replica, out)
+  if (query !== null && nowMs - query.requestedAt >= limits.retryMs) resendVersionQueryOrBarrier(replica, out)
   expireDecodeFailure(replica)
   suspectSilentNeighbours(replica)
   replica.hooks.afterTick(replica, out)
@@ -183,7 +183,7 @@ export function passesEpochFence(
   config: ChainConfig | null,
   from: ServerId,
   message: ChainMessage,
-  out: Outbox,
+  out: ReplicaOutbox,
 ): message is Exclude<ChainMessage, { type: 'config-request' }> {
   const epoch = config?.epoch ?? asEpoch(0)
   // Mutant: no-fence
@@ -213,7 +213,7 @@ export function resendAfterEpochMismatch(
   replica: Replica,
   from: ServerId,
   { type, epoch }: ChainMessage,
-  out: Outbox,
+  out: ReplicaOutbox,
 ): void {
   if (type !== 'config' && type !== 'config-request') return
   const { config, upstream, downstream } = replica
@@ -224,9 +224,9 @@ export function resendAfterEpochMismatch(
   // Force an append even if there are no new entries. It names the last entry that was sent, so the successor
   // notices that it has missed some.
   if (downstream?.server === from) downstream.toldDurable = asSeq(-1)
-  if (tailOf(config)?.server === from) resendQueryOrBarrier(replica, out)
+  if (tailOf(config)?.server === from) resendVersionQueryOrBarrier(replica, out)
   replica.hooks.onFenced(replica, from)
   if (upstream?.server !== from) return
   if (upstream.linked) upstream.ackWanted = true
-  else requestLink(replica, out)
+  else requestUpstreamLink(replica, out)
 }

@@ -8,26 +8,26 @@
  * versions have committed and this replica is still the head. The commit of the empty entry proves both.
  */
 import type { Failure, ProgramCall, VersionedValue, WriteCommand } from '../protocol/commands.ts'
-import { resultBytes } from '../protocol/entry.ts'
+import { writeResultBytes } from '../protocol/entry.ts'
 import { asSeq, type Key, type Millis, type Seq } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
-import { evaluate } from './commands/evaluate.ts'
-import { failure, validateWriteFields } from './commands/validation.ts'
-import { appendAndPersist } from './commit.ts'
-import type { ClientWrite, Outbox } from './events.ts'
-import type { ProposedEntry, WriteContext } from './hooks.ts'
+import { evaluateWriteCommand } from './commands/evaluate.ts'
+import { newFailure, validateWriteFields } from './commands/validation.ts'
+import { appendAndPersistEntry } from './commit.ts'
+import type { ClientWrite, ReplicaOutbox } from './events.ts'
+import type { ProposedEntry, WriteEvaluationContext } from './hooks.ts'
 import type { ChainLimits } from './limits.ts'
-import { dirtyToVersioned } from './log.ts'
+import { dirtyVersionToValue } from './log.ts'
 import { isHead, type Replica, type WriteAwaitingCommit } from './state.ts'
 
-export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void {
+export function onWrite(replica: Replica, write: ClientWrite, out: ReplicaOutbox): void {
   const { hooks } = replica
   const refusal = refuseWrite(replica, write.command)
   if (refusal !== null) return out.reply(write.request, refusal)
   if (!hooks.admitWrite(replica, write, out)) return
 
   const context = new HeadContext(replica, write)
-  const outcome = evaluate(write.command, context)
+  const outcome = evaluateWriteCommand(write.command, context)
   const change = hooks.admitOutcome(replica, write, outcome, context, out)
   if (change === null) return
 
@@ -44,14 +44,15 @@ export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void
 function refuseWrite(replica: Replica, command: WriteCommand): Failure | null {
   const { limits, log } = replica
   if (replica.storageFailed)
-    return failure('NOT_SERVING', `${replica.self} has left its chains: its disk failed`)
-  if (!isHead(replica)) return failure('NOT_HEAD', `${replica.self} is not the head of ${replica.chain}`)
-  if (!replica.serving) return failure('NOT_SERVING', `${replica.self} does not serve ${replica.chain} yet`)
+    return newFailure('NOT_SERVING', `${replica.self} has left its chains: its disk failed`)
+  if (!isHead(replica)) return newFailure('NOT_HEAD', `${replica.self} is not the head of ${replica.chain}`)
+  if (!replica.serving)
+    return newFailure('NOT_SERVING', `${replica.self} does not serve ${replica.chain} yet`)
   if (
     log.dirtyCount >= limits.dirtyEntriesMax ||
     log.dirtyBytes + replica.waiterBytes >= limits.dirtyBytesMax
   ) {
-    return failure(
+    return newFailure(
       'OVERLOADED',
       `${replica.chain}: ${log.dirtyCount} writes wait for their commit; try again later`,
     )
@@ -60,12 +61,12 @@ function refuseWrite(replica: Replica, command: WriteCommand): Failure | null {
 }
 
 /** The state that the head evaluates a command against: the newest version of each key, dirty or not. */
-class HeadContext implements WriteContext {
+class HeadContext implements WriteEvaluationContext {
   readonly session: Seq
   readonly seq: Seq
   readonly keepsResult: boolean
   hiddenKeys: Key[] | null = null
-  usedKeys: WriteContext['usedKeys'] = null
+  usedKeys: WriteEvaluationContext['usedKeys'] = null
   readonly #replica: Replica
 
   constructor(replica: Replica, write: ClientWrite) {
@@ -101,21 +102,25 @@ class HeadContext implements WriteContext {
 /** Returns the newest version of a key, dirty or not, or null if the key is absent or deleted. */
 export function newestVersionOfKey(replica: Replica, key: Key): VersionedValue | null {
   const dirty = replica.log.newestDirtyVersion(key)
-  return dirty === null ? replica.store.get(key) : dirtyToVersioned(dirty)
+  return dirty === null ? replica.store.get(key) : dirtyVersionToValue(dirty)
 }
 
 /**
  * Appends a change to the head's log, with the next seq. The change comes from a client or from the head
  * itself.
  */
-export function appendAtHead(replica: Replica, change: ProposedEntry, out: Outbox): void {
+export function appendAtHead(replica: Replica, change: ProposedEntry, out: ReplicaOutbox): void {
   const epoch = replica.config?.epoch
   invariant(
     'EpochFence',
     epoch !== undefined && replica.serving,
     () => `${replica.self} appends without a configuration`,
   )
-  appendAndPersist(replica, replica.hooks.entryOf(replica, epoch, asSeq(replica.log.last + 1), change), out)
+  appendAndPersistEntry(
+    replica,
+    replica.hooks.entryOf(replica, epoch, asSeq(replica.log.last + 1), change),
+    out,
+  )
 }
 
 /** Delays a reply until the entry at `seq` has committed. */
@@ -123,18 +128,21 @@ export function answerOnCommit(replica: Replica, seq: Seq, waiter: WriteAwaiting
   const waiters = replica.waiters.get(seq)
   if (waiters === undefined) replica.waiters.set(seq, [waiter])
   else waiters.push(waiter)
-  replica.waiterBytes += resultBytes(waiter.result)
+  replica.waiterBytes += writeResultBytes(waiter.result)
 }
 
 /**
  * Fails the waiting writes when this replica stops being the head. They may still commit, so their outcome is
  * unknown.
  */
-export function failWaitingWrites(replica: Replica, reason: string, out: Outbox): void {
+export function failWaitingWrites(replica: Replica, reason: string, out: ReplicaOutbox): void {
   const seqs: Seq[] = [...replica.waiters.keys()]
   for (const seq of seqs) {
     for (const { request } of replica.waiters.get(seq) ?? []) {
-      out.reply(request, failure('CONNECTION_LOST', `${replica.self} ${reason}; the write may have happened`))
+      out.reply(
+        request,
+        newFailure('CONNECTION_LOST', `${replica.self} ${reason}; the write may have happened`),
+      )
     }
   }
   replica.waiters.clear()

@@ -1,11 +1,11 @@
 /** Runs the command that the command line names. scripts/bundle-commands.mjs bundles this program. */
-import { asksForOverview, loadCommands } from './commands.ts'
+import { asksForHelpOverview, loadCommands } from './commands.ts'
 
 // Do not use a top-level `await`: the command's chunk may import this chunk, which would deadlock.
 void run(process.argv.slice(2))
 
 async function run(words: readonly string[]): Promise<void> {
-  if (asksForOverview(words)) {
+  if (asksForHelpOverview(words)) {
     const { formatHelpOverview } = await import('./overview.ts')
     console.log(formatHelpOverview())
   } else {

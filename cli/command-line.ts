@@ -4,7 +4,7 @@ import { packageVersion } from '../runtime/package-version.ts'
 import { setPrivateUmask } from '../runtime/storage/private-files.ts'
 import { escapeDashArguments, unescapeDashArguments } from './options/dash-arguments.ts'
 import { ignoreUnrelatedEnvVariables } from './options/foreign-variables.ts'
-import { applyNatsOptions, refuseNatsWithoutBroker } from './options/nats-options.ts'
+import { addNatsOptionsToTransportUrl, refuseUnusedNatsOptions } from './options/nats-options.ts'
 import { validateNumericOptions } from './options/number-ranges.ts'
 import { HELP_ALL_FLAG } from './options/option-groups.ts'
 import { usageErrorMessage } from './options/parse-values.ts'
@@ -32,11 +32,14 @@ export async function runCommandLine(commands: CommandModule[]): Promise<void> {
     })
     .version(packageVersion())
     .env('CATENARY')
-    .middleware([unescapeDashArguments, ignoreUnrelatedEnvVariables, applyNatsOptions] as never, true)
+    .middleware(
+      [unescapeDashArguments, ignoreUnrelatedEnvVariables, addNatsOptionsToTransportUrl] as never,
+      true,
+    )
     .config('config', 'A JSON file with any of the options; flags and environment (CATENARY_...) come first')
     .check(refuseRepeatedOptions as never, true)
     .check(validateNumericOptions as never, true)
-    .check(refuseNatsWithoutBroker as never, true)
+    .check(refuseUnusedNatsOptions as never, true)
     .completion('completion', 'Print a completion script for bash or zsh')
     .demandCommand(1, 'Which command?')
     .recommendCommands()

@@ -9,11 +9,11 @@ const COMMANDS: CommandLoaders = {
   lab: async () => (await import('./commands/lab.ts')).labCommand,
   sim: async () => (await import('./commands/sim.ts')).simCommand,
   compare: async () => (await import('./commands/compare.ts')).compareCommand,
-  check: async () => (await import('./commands/check.ts')).checkCommand,
+  check: async () => (await import('./commands/check.ts')).checkHistoryCommand,
 }
 
 /** Whether a command line is empty, or asks for help without naming a command. */
-export function asksForOverview(words: readonly string[]): boolean {
+export function asksForHelpOverview(words: readonly string[]): boolean {
   const isForCommand = (word: string) =>
     findCommandLoader(word, COMMANDS) !== undefined || word === '--get-yargs-completions'
   const isHelp = (word: string) => ['help', '--help', '-h', HELP_ALL_FLAG].includes(word)

@@ -43,7 +43,7 @@ function listen(signal: AbortSignal): Listening {
  *
  * @param errorOf - makes the error to reject with. Default: the signal's reason.
  */
-export function unlessAborted<Result>(
+export function awaitUnlessAborted<Result>(
   work: Promise<Result>,
   signal: AbortSignal | undefined,
   errorOf = (aborted: AbortSignal): unknown => aborted.reason,

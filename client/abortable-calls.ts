@@ -2,9 +2,9 @@
 import { StoreError } from '../protocol/errors.ts'
 import type { RequestId } from '../protocol/ids.ts'
 import { onAbort } from './abort.ts'
-import { operationSummary } from './core/describe.ts'
-import type { Operation } from './core/events.ts'
-import type { ClientEngine, EngineCallbacks } from './engine.ts'
+import { describeOperationForError } from './core/describe.ts'
+import type { SubmittedOperation } from './core/events.ts'
+import type { ClientEngine, OperationResultCallbacks } from './engine.ts'
 
 /** The unfinished operations of one signal. */
 interface Group {
@@ -30,9 +30,13 @@ export class AbortableCalls {
   }
 
   /** Submits an operation, unless its signal has aborted already. */
-  submit(operation: Operation, waiter: EngineCallbacks, signal: AbortSignal | undefined): void {
+  submit(
+    operation: SubmittedOperation,
+    waiter: OperationResultCallbacks,
+    signal: AbortSignal | undefined,
+  ): void {
     if (signal === undefined) return this.#engine.submit(operation, waiter)
-    if (signal.aborted) return waiter.failed(abortError(operationSummary(operation), signal))
+    if (signal.aborted) return waiter.failed(abortError(describeOperationForError(operation), signal))
     const { ids, stopListening } = this.#groups.get(signal) ?? this.#newGroup(signal)
     ids.add(operation.id)
     const ending =

@@ -1,13 +1,13 @@
 /** Converts a caller's arguments to the protocol's types, and rejects those that no server would accept. */
 
-import type { Condition, Consistency, Expiry, WriteCommand } from '../protocol/commands.ts'
+import type { Consistency, Expiry, WriteCommand, WriteCondition } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import { asKey, asMillis, asSeq, type Key } from '../protocol/ids.ts'
 import { isBytes } from '../protocol/is-bytes.ts'
 import { KEY_BYTES_MAX, MILLIS_MAX, VALUE_BYTES_MAX } from '../protocol/limits.ts'
-import type { RedisArguments } from '../protocol/programs.ts'
+import type { RedisCommandArguments } from '../protocol/programs.ts'
 import { READ_POLICIES, type ReadPolicy } from './core/events.ts'
-import { type FieldKind, findFieldMismatch } from './fields.ts'
+import { findInvalidOptionField, type OptionFieldType } from './fields.ts'
 
 /** Keys and values: a string stands for its UTF-8 bytes. */
 export type Bytes = string | Uint8Array
@@ -47,7 +47,7 @@ export interface ConditionOptions {
   readonly ifVersion?: number
 }
 
-export const PAGE_SIZE_MAX = 10_000
+export const SCAN_PAGE_SIZE_MAX = 10_000
 /**
  * The longest timeout that a caller may give. A longer one could make retries unsafe: a chain recognises a
  * retried write only while it remembers the client's session, and it forgets idle sessions.
@@ -56,19 +56,19 @@ const TIMEOUT_MS_MAX = 30 * 60_000
 
 const ASCII = /^[\0-\x7f]*$/
 
-export const badArgument = (message: string) => new StoreError('BAD_ARGUMENT', message)
+export const badArgumentError = (message: string) => new StoreError('BAD_ARGUMENT', message)
 
 /** A key as a byte string. @throws {StoreError} `BAD_ARGUMENT`, `TOO_LARGE`. */
-export function toKey(key: Bytes): Key {
+export function parseKeyArgument(key: Bytes): Key {
   const bytes = toByteString(key, 'a key')
-  if (bytes.length === 0) throw badArgument(`the key is empty; a key has 1 to ${KEY_BYTES_MAX} bytes`)
+  if (bytes.length === 0) throw badArgumentError(`the key is empty; a key has 1 to ${KEY_BYTES_MAX} bytes`)
   if (bytes.length > KEY_BYTES_MAX) {
     throw new StoreError('TOO_LARGE', `the key has ${bytes.length} bytes; the limit is ${KEY_BYTES_MAX}`)
   }
   return asKey(bytes)
 }
 
-export function toPrefix(prefix: Bytes): Key {
+export function parsePrefixArgument(prefix: Bytes): Key {
   const bytes = toByteString(prefix, 'a prefix')
   if (bytes.length <= KEY_BYTES_MAX) return asKey(bytes)
   throw new StoreError('TOO_LARGE', `the prefix has ${bytes.length} bytes; the limit is ${KEY_BYTES_MAX}`)
@@ -77,14 +77,14 @@ export function toPrefix(prefix: Bytes): Key {
 function toByteString(text: Bytes, what: string): string {
   if (typeof text === 'string') return ASCII.test(text) ? text : Buffer.from(text, 'utf8').toString('latin1')
   if (isBytes(text)) return Buffer.from(text.buffer, text.byteOffset, text.byteLength).toString('latin1')
-  throw badArgument(`${what} is a string or a Uint8Array, not ${typeof text}`)
+  throw badArgumentError(`${what} is a string or a Uint8Array, not ${typeof text}`)
 }
 
 /** @throws {StoreError} `BAD_ARGUMENT`, `TOO_LARGE`. */
-export function toValue(value: Bytes): Uint8Array {
+export function parseValueArgument(value: Bytes): Uint8Array {
   if (typeof value !== 'string' && !isBytes(value)) {
     const help = typeof value === 'object' && value !== null ? '; `client.view` stores objects' : ''
-    throw badArgument(`a value is a string or a Uint8Array, not ${typeof value}${help}`)
+    throw badArgumentError(`a value is a string or a Uint8Array, not ${typeof value}${help}`)
   }
   const bytes = typeof value === 'string' ? Buffer.from(value, 'utf8') : value
   if (bytes.length <= VALUE_BYTES_MAX) return bytes
@@ -92,8 +92,8 @@ export function toValue(value: Bytes): Uint8Array {
 }
 
 /** Packs the arguments of a Redis command into one buffer. */
-export function packRedisArguments(parts: readonly Bytes[]): RedisArguments {
-  const values = parts.map(toValue)
+export function packRedisArguments(parts: readonly Bytes[]): RedisCommandArguments {
+  const values = parts.map(parseValueArgument)
   const [starts, ends]: [number[], number[]] = [[], []]
   let at = 0
   for (const { length } of values) {
@@ -107,7 +107,7 @@ export function packRedisArguments(parts: readonly Bytes[]): RedisArguments {
 const STRONG: Consistency = { type: 'strong' }
 const EVENTUAL: Consistency = { type: 'eventual' }
 
-export function toConsistency(option: ConsistencyOption | undefined): Consistency {
+export function parseReadConsistencyOption(option: ConsistencyOption | undefined): Consistency {
   if (option === undefined || option === 'strong') return STRONG
   if (option === 'eventual') return EVENTUAL
   if (hasOnly(option, 'maxAgeMs', ['number'])) {
@@ -120,29 +120,29 @@ export function toConsistency(option: ConsistencyOption | undefined): Consistenc
   ) {
     return { type: 'bounded-versions', maxVersions: option.maxVersions }
   }
-  throw badArgument(
+  throw badArgumentError(
     `consistency ${JSON.stringify(option)}: use 'strong', 'eventual', { maxAgeMs } or { maxVersions }`,
   )
 }
 
-export function toReadPolicy(policy: ReadPolicy): ReadPolicy {
+export function parseReadPolicyOption(policy: ReadPolicy): ReadPolicy {
   if (READ_POLICIES.includes(policy)) return policy
-  throw badArgument(`read policy ${JSON.stringify(policy)}: use one of ${READ_POLICIES.join(', ')}`)
+  throw badArgumentError(`read policy ${JSON.stringify(policy)}: use one of ${READ_POLICIES.join(', ')}`)
 }
 
-export function toTimeout(timeoutMs: number): number {
+export function parseTimeoutOption(timeoutMs: number): number {
   if (timeoutMs > 0 && timeoutMs <= TIMEOUT_MS_MAX) return timeoutMs
-  throw badArgument(`timeoutMs ${timeoutMs}: use a number above 0 and up to ${TIMEOUT_MS_MAX}`)
+  throw badArgumentError(`timeoutMs ${timeoutMs}: use a number above 0 and up to ${TIMEOUT_MS_MAX}`)
 }
 
 const NEVER: Expiry = { type: 'set', atWallMs: asMillis(0) }
 const KEEP: Expiry = { type: 'keep' }
 
-export function toExpiry(options: ExpiryOptions): Expiry {
+export function parseExpiryOptions(options: ExpiryOptions): Expiry {
   const { expiresInMs, expiresAt, keepExpiry = false } = options
   if (expiresInMs === undefined && expiresAt === undefined) return keepExpiry ? KEEP : NEVER
   if (keepExpiry || (expiresInMs !== undefined && expiresAt !== undefined)) {
-    throw badArgument('use only one of expiresInMs, expiresAt and keepExpiry')
+    throw badArgumentError('use only one of expiresInMs, expiresAt and keepExpiry')
   }
   if (expiresInMs !== undefined) return { type: 'span', ms: asMillis(positive('expiresInMs', expiresInMs)) }
   // Clamp a time that is too far in the future to the largest supported time.
@@ -159,43 +159,43 @@ export function toExpireCommand(key: Key, when: ExpiryTime | null): WriteCommand
 
 function toMoment(when: ExpiryTime | null): Expiry {
   if (when === null) return NEVER
-  if (hasOnly(when, 'inMs', ['number'])) return toExpiry({ expiresInMs: when.inMs })
-  if (hasOnly(when, 'at', ['date', 'number'])) return toExpiry({ expiresAt: when.at })
-  throw badArgument('expire: use { inMs }, { at }, or null for never')
+  if (hasOnly(when, 'inMs', ['number'])) return parseExpiryOptions({ expiresInMs: when.inMs })
+  if (hasOnly(when, 'at', ['date', 'number'])) return parseExpiryOptions({ expiresAt: when.at })
+  throw badArgumentError('expire: use { inMs }, { at }, or null for never')
 }
 
 /** Whether an object has this field, with a value of one of these kinds, and no other field. */
 function hasOnly<Given, Name extends string>(
   given: Given,
   name: Name,
-  kinds: readonly FieldKind[],
+  kinds: readonly OptionFieldType[],
 ): given is Extract<Given, Readonly<Record<Name, unknown>>> {
   return (
-    findFieldMismatch(given, { [name]: kinds }) === null &&
+    findInvalidOptionField(given, { [name]: kinds }) === null &&
     (given as Record<Name, unknown>)[name] !== undefined
   )
 }
 
-export function toCondition(options: ConditionOptions): Condition | null {
+export function parseConditionOptions(options: ConditionOptions): WriteCondition | null {
   const { ifAbsent = false, ifPresent = false, ifVersion } = options
   if (!ifAbsent && !ifPresent && ifVersion === undefined) return null
   if (Number(ifAbsent) + Number(ifPresent) + Number(ifVersion !== undefined) > 1) {
-    throw badArgument('use only one of ifAbsent, ifPresent and ifVersion')
+    throw badArgumentError('use only one of ifAbsent, ifPresent and ifVersion')
   }
   if (ifVersion !== undefined) return { type: 'version', version: toVersion(ifVersion) }
   return { type: ifAbsent ? 'absent' : 'present' }
 }
 
 /** Builds the condition of a compare-and-set from a version, a value, or null for an absent key. */
-export function toCompareCondition(expected: number | Bytes | null): Condition {
+export function buildCompareAndSetCondition(expected: number | Bytes | null): WriteCondition {
   if (expected === null) return { type: 'absent' }
   if (typeof expected === 'number') return { type: 'version', version: toVersion(expected) }
-  return { type: 'value', value: toValue(expected) }
+  return { type: 'value', value: parseValueArgument(expected) }
 }
 
 function toVersion(version: number) {
   if (Number.isSafeInteger(version) && version >= 0) return asSeq(version)
-  throw badArgument(`version ${version}: use the version that a read returned`)
+  throw badArgumentError(`version ${version}: use the version that a read returned`)
 }
 
 /**
@@ -211,15 +211,17 @@ export function toWatchStartSeq(
   // later, so its changes are read from seq 1.
   if (from === undefined) return typeof fromSeq === 'object' ? 1 : null
   if (Number.isSafeInteger(from) && from >= 1) return from
-  throw badArgument(`fromSeq ${from}: use a whole number from 1 on, or the positions of an earlier watch`)
+  throw badArgumentError(
+    `fromSeq ${from}: use a whole number from 1 on, or the positions of an earlier watch`,
+  )
 }
 
-export function toIncrementAmount(by: number): number {
+export function parseIncrementAmount(by: number): number {
   if (Number.isSafeInteger(by)) return by
-  throw badArgument(`increment by ${by}: use a whole number between -(2^53 - 1) and 2^53 - 1`)
+  throw badArgumentError(`increment by ${by}: use a whole number between -(2^53 - 1) and 2^53 - 1`)
 }
 
 function positive(name: string, value: number): number {
   if (value > 0 && value <= MILLIS_MAX) return value
-  throw badArgument(`${name} ${value}: use a number above 0 and up to ${MILLIS_MAX}`)
+  throw badArgumentError(`${name} ${value}: use a number above 0 and up to ${MILLIS_MAX}`)
 }

@@ -3,12 +3,21 @@
  * been consumed. So a slow reader costs the servers nothing, and buffers only one page. If a replica dies,
  * the one pending request is sent to another replica.
  */
-import { type CollectionType, decodeCollectionRoot, decodePartKey } from '../protocol/collections.ts'
-import type { ChangefeedSlotMove, ChangeRecord, ChangesCommand, ChangesResult } from '../protocol/commands.ts'
+import {
+  type CollectionType,
+  decodeCollectionPartKey,
+  decodeCollectionRoot,
+} from '../protocol/collections.ts'
+import type {
+  ChangefeedCommand,
+  ChangefeedPage,
+  ChangefeedSlotMove,
+  ChangeRecord,
+} from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
-import { asSeq, type ChainId, type Key, type Millis, NO_EPOCH, type Position } from '../protocol/ids.ts'
+import { asSeq, type ChainId, type Key, type LogPosition, type Millis, NO_EPOCH } from '../protocol/ids.ts'
 import type { Member } from './key-commands.ts'
-import { nextPageCursor, type PageReader, type ScanClusterMap } from './scan.ts'
+import { nextPageCursor, type ScanClusterMap, type ScanPageReader } from './scan.ts'
 import type { ValueType } from './stored-value.ts'
 
 /**
@@ -19,7 +28,7 @@ import type { ValueType } from './stored-value.ts'
 export type DecodedChange = ChangeRecord & { readonly field: string | null; readonly type: ValueType | null }
 
 function readChange(record: ChangeRecord): DecodedChange {
-  const part = decodePartKey(record.key)
+  const part = decodeCollectionPartKey(record.key)
   if (part !== null) return { field: part.member, type: part.type, ...record, key: part.key }
   return { field: null, type: typeOf(record.value), ...record }
 }
@@ -31,7 +40,7 @@ const isCollection = (change: DecodedChange): change is ReadCollection =>
 const typeOf = (value: Uint8Array | null): ValueType | null =>
   value === null ? null : (decodeCollectionRoot(value)?.type ?? 'string')
 
-export interface FeedItem {
+export interface ChangeFeedItem {
   readonly chain: ChainId
   readonly change: DecodedChange
   /**
@@ -45,12 +54,12 @@ export interface FeedItem {
  * The functions with which a changefeed reads from the chains. The client library and the Redis listener each
  * implement them.
  */
-export interface FeedSource {
+export interface ChangeFeedReadFunctions {
   readonly prefix: Key
   /** How long a server may hold a request while its chain has no changes. */
   readonly waitMs: Millis
-  askChanges(chain: ChainId, command: ChangesCommand): Promise<ChangesResult>
-  readonly readPage: PageReader
+  askChanges(chain: ChainId, command: ChangefeedCommand): Promise<ChangefeedPage>
+  readonly readPage: ScanPageReader
   readMembers(key: Key, type: CollectionType): AsyncIterator<Member, void>
   /** The current map of the chains. */
   readonly map: ScanClusterMap
@@ -58,7 +67,7 @@ export interface FeedSource {
   pause(): Promise<void>
 }
 
-export interface ChainFeedSource extends FeedSource {
+export interface ChainFeedSource extends ChangeFeedReadFunctions {
   /**
    * Called when slots (groups of keys) have moved from chain `from` to chain `to`. Later changes of their
    * keys must be read from `to`.
@@ -68,7 +77,7 @@ export interface ChainFeedSource extends FeedSource {
   hasShown(chain: ChainId, upTo: number): boolean
 }
 
-export interface FeedStart {
+export interface ChainFeedStartPosition {
   readonly chain: ChainId
   /** The first seq to deliver, or null to start with the next change. */
   readonly fromSeq: number | null
@@ -97,12 +106,12 @@ interface Covered {
  * Reads the changes of one chain for a watch. It holds the position in the chain's log, and one buffered page
  * of changes.
  */
-export class ChainFeed {
+export class SingleChainChangeFeed {
   readonly chain: ChainId
   readonly #ports: ChainFeedSource
-  #items: readonly FeedItem[] = []
+  #items: readonly ChangeFeedItem[] = []
   #taken = 0
-  #after: Position | null
+  #after: LogPosition | null
   #cursor: Key | null = null
   #covered: Covered[] = []
   /** The seq at which the latest page of the initial snapshot was read, or -1 before the first page. */
@@ -130,7 +139,7 @@ export class ChainFeed {
    */
   position: number | null
 
-  constructor({ chain, fromSeq, snapshot }: FeedStart, ports: ChainFeedSource) {
+  constructor({ chain, fromSeq, snapshot }: ChainFeedStartPosition, ports: ChainFeedSource) {
     this.chain = chain
     this.#ports = ports
     this.position = fromSeq
@@ -167,7 +176,7 @@ export class ChainFeed {
       this.position = this.#after.seq + (this.#waitsFor === null ? 1 : 0)
   }
 
-  take(): FeedItem | null {
+  take(): ChangeFeedItem | null {
     const item = this.#items[this.#taken]
     if (item === undefined) return null
     this.#taken++
@@ -234,7 +243,7 @@ export class ChainFeed {
     else this.#waitsFor = move
   }
 
-  #put(items: readonly FeedItem[]): void {
+  #put(items: readonly ChangeFeedItem[]): void {
     this.#items = items
     this.#taken = 0
   }
@@ -260,7 +269,7 @@ export class ChainFeed {
     this.#cursor = last
     this.#lastPageAt = page.at
     this.#hasPages = page.more
-    const plain: FeedItem[] = []
+    const plain: ChangeFeedItem[] = []
     for (const [i, key] of page.keys.entries()) {
       const versioned = page.values[i]
       if (versioned === undefined) continue
@@ -290,7 +299,7 @@ export class ChainFeed {
   async #nextMembers(): Promise<void> {
     const [collection] = this.#collections
     if (collection === undefined) return
-    const items: FeedItem[] = []
+    const items: ChangeFeedItem[] = []
     try {
       this.#members ??= this.#ports.readMembers(collection.key, collection.type)
       while (items.length < PAGE_MEMBERS) {

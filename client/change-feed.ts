@@ -5,14 +5,14 @@
 import { ERRORS, StoreError } from '../protocol/errors.ts'
 import type { ChainId } from '../protocol/ids.ts'
 import {
-  ChainFeed,
   type ChainFeedSource,
-  type FeedItem,
-  type FeedSource,
-  type FeedStart,
+  type ChainFeedStartPosition,
+  type ChangeFeedItem,
+  type ChangeFeedReadFunctions,
+  SingleChainChangeFeed,
 } from './chain-feed.ts'
 
-export interface ChangeFeedSource extends FeedSource {
+export interface ChangeFeedSource extends ChangeFeedReadFunctions {
   /**
    * Called when keys move to a chain `to` that is unknown: this feed does not read it, and the cluster map
    * does not list it yet. By default, the feed starts to read that chain from its first entry.
@@ -21,7 +21,7 @@ export interface ChangeFeedSource extends FeedSource {
 }
 
 export class ChangeFeed {
-  #feeds: ChainFeed[] = []
+  #feeds: SingleChainChangeFeed[] = []
   readonly #ports: ChainFeedSource
   readonly #snapshot: boolean
   #nextFeed = 0
@@ -29,7 +29,7 @@ export class ChangeFeed {
   #closed = false
   #wakers: (() => void)[] = []
 
-  constructor(starts: readonly FeedStart[], ports: ChangeFeedSource) {
+  constructor(starts: readonly ChainFeedStartPosition[], ports: ChangeFeedSource) {
     const { onUnknownChain = (_, to) => this.addNew(to) } = ports
     this.#ports = {
       ...ports,
@@ -48,9 +48,9 @@ export class ChangeFeed {
   }
 
   /** Starts to read the changes of a chain, unless this feed reads them already. */
-  add(start: FeedStart): void {
+  add(start: ChainFeedStartPosition): void {
     if (this.has(start.chain)) return
-    const feed = new ChainFeed(start, this.#ports)
+    const feed = new SingleChainChangeFeed(start, this.#ports)
     this.#feeds.push(feed)
     this.#ask(feed)
   }
@@ -91,7 +91,7 @@ export class ChangeFeed {
   /**
    * Waits for the next change, and marks the earlier ones as handled. Returns null if the feed was closed.
    */
-  async next(): Promise<FeedItem | null> {
+  async next(): Promise<ChangeFeedItem | null> {
     if (!this.#closed) this.markHandled()
     while (!this.#closed) {
       const item = this.take()
@@ -115,7 +115,7 @@ export class ChangeFeed {
    * Takes a change that is already buffered. Chains are served round-robin, so that a busy chain cannot
    * starve the others.
    */
-  take(): FeedItem | null {
+  take(): ChangeFeedItem | null {
     for (let i = 0; i < this.#feeds.length; i++) {
       const item = this.#feeds[this.#nextFeed++ % this.#feeds.length]?.take() ?? null
       if (item !== null) return item
@@ -132,11 +132,11 @@ export class ChangeFeed {
     this.#wake()
   }
 
-  #find(chain: ChainId): ChainFeed | undefined {
+  #find(chain: ChainId): SingleChainChangeFeed | undefined {
     return this.#feeds.find((feed) => feed.chain === chain)
   }
 
-  #ask(feed: ChainFeed): void {
+  #ask(feed: SingleChainChangeFeed): void {
     feed.asking = true
     void this.#fill(feed).then(() => {
       feed.asking = false
@@ -145,7 +145,7 @@ export class ChangeFeed {
   }
 
   /** Reads a feed's next page. While its chain is unavailable, this retries without a deadline. */
-  async #fill(feed: ChainFeed): Promise<void> {
+  async #fill(feed: SingleChainChangeFeed): Promise<void> {
     while (!this.#closed && this.#feeds.includes(feed)) {
       try {
         return await feed.fill()

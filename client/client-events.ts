@@ -1,6 +1,6 @@
 import type { EventEmitter } from 'node:events'
 import type { ChainConfig } from '../protocol/chain-config.ts'
-import type { ClientEngine, EngineObserver } from './engine.ts'
+import type { ClientEngine, ClientEngineObserver } from './engine.ts'
 
 /** Tells that the connection to a server broke, or could not be made. */
 export interface DisconnectEvent {
@@ -52,7 +52,7 @@ const EVENTS = ['disconnect', 'reconnect', 'reconfigure'] as const
  * Turns what the engine observes into the events of a client.
  * @internal
  */
-export class EventReporter implements EngineObserver {
+export class ClientEventReporter implements ClientEngineObserver {
   readonly #engine: ClientEngine
   readonly #emitter: EventEmitter
   /** The servers whose last event was `disconnect`. */

@@ -4,31 +4,36 @@ import type { WriteCommand } from '../protocol/commands.ts'
 import { throwIfAborted } from './abortable-calls.ts'
 import {
   type Bytes,
-  badArgument,
+  badArgumentError,
+  buildCompareAndSetCondition,
   type ExpiryOptions,
   type ExpiryTime,
-  PAGE_SIZE_MAX,
-  toCompareCondition,
-  toCondition,
+  parseConditionOptions,
+  parseExpiryOptions,
+  parseIncrementAmount,
+  parseKeyArgument,
+  parsePrefixArgument,
+  parseReadPolicyOption,
+  parseValueArgument,
+  SCAN_PAGE_SIZE_MAX,
   toExpireCommand,
-  toExpiry,
-  toIncrementAmount,
-  toKey,
-  toPrefix,
-  toReadPolicy,
-  toValue,
   toWatchStartSeq,
 } from './arguments.ts'
-import type { FeedSource } from './chain-feed.ts'
-import { type ClientEvents, EventReporter } from './client-events.ts'
+import type { ChangeFeedReadFunctions } from './chain-feed.ts'
+import { ClientEventReporter, type ClientEvents } from './client-events.ts'
 import type { OperationResult, ReadPolicy } from './core/events.ts'
-import { runTraced } from './diagnostics.ts'
+import { runTracedOperation } from './diagnostics.ts'
 import type { ClientEngine } from './engine.ts'
 import { Hash } from './hash.ts'
-import { KeyCommands, type Member, type MembersOptions, scanMembers } from './key-commands.ts'
+import {
+  CollectionCommandSender,
+  type Member,
+  type MembersOptions,
+  scanCollectionMembers,
+} from './key-commands.ts'
 import { OperationSubmitter } from './operation-submitter.ts'
 import {
-  CALL_FIELDS,
+  COMMON_CALL_OPTION_FIELDS,
   checkOptionFields,
   DELETE_FIELDS,
   GET_FIELDS,
@@ -64,8 +69,8 @@ import {
 import { scanAllChains } from './scan.ts'
 import { sleep } from './sleep.ts'
 import { ScanItem, type StoredValue } from './stored-value.ts'
-import { toTransaction } from './transaction.ts'
-import { UpdateRunner, type Updater } from './update.ts'
+import { buildTransactionCommand } from './transaction.ts'
+import { ReadModifyWriteRunner, type Updater } from './update.ts'
 import { View, type ViewOptions } from './view.ts'
 import { type Change, Watch } from './watch.ts'
 
@@ -97,15 +102,15 @@ const WATCH_PAUSE_MS = 100
 export class Client extends EventEmitter<ClientEvents> {
   readonly #engine: ClientEngine
   readonly #calls: OperationSubmitter
-  readonly #updates: UpdateRunner
+  readonly #updates: ReadModifyWriteRunner
 
   /** Applications do not call this constructor. They get a client from `connect`. @internal */
   constructor(options: { engine: ClientEngine; timeoutMs: number; readPolicy: ReadPolicy }) {
     super()
-    options.engine.observer = new EventReporter(options.engine, this)
+    options.engine.observer = new ClientEventReporter(options.engine, this)
     this.#engine = options.engine
     this.#calls = new OperationSubmitter(options)
-    this.#updates = new UpdateRunner(this, options.engine.loop.timers)
+    this.#updates = new ReadModifyWriteRunner(this, options.engine.loop.timers)
   }
 
   /**
@@ -123,7 +128,7 @@ export class Client extends EventEmitter<ClientEvents> {
    * keys together.
    */
   chainOf(key: Bytes): string | null {
-    return this.#engine.chainOf(toKey(key))
+    return this.#engine.chainOf(parseKeyArgument(key))
   }
 
   /**
@@ -145,14 +150,14 @@ export class Client extends EventEmitter<ClientEvents> {
    * if (user !== null) await client.put('user:42', next(user.text()), { ifVersion: user.version })
    */
   get(key: Bytes, options: GetOptions = NO_OPTIONS): Promise<StoredValue | null> {
-    return runTraced('get', key, () => this.#get(key, options))
+    return runTracedOperation('get', key, () => this.#get(key, options))
   }
 
   #get(key: Bytes, options: GetOptions): Promise<StoredValue | null> {
     return new Promise((resolve, reject) => {
       checkOptionFields('get', options, GET_FIELDS)
       const done = (result: OperationResult) => resolve(toStoredValues(result)[0] ?? null)
-      this.#calls.read([toKey(key)], options, done, reject)
+      this.#calls.read([parseKeyArgument(key)], options, done, reject)
     })
   }
 
@@ -169,8 +174,8 @@ export class Client extends EventEmitter<ClientEvents> {
    * const [name, mail] = await client.getMany(['{user:42}.name', '{user:42}.mail'])
    */
   async getMany(keys: readonly Bytes[], options: GetOptions = NO_OPTIONS): Promise<(StoredValue | null)[]> {
-    if (!Array.isArray(keys)) throw badArgument('getMany: the keys are an array')
-    return runTraced('getMany', keys[0], async () => {
+    if (!Array.isArray(keys)) throw badArgumentError('getMany: the keys are an array')
+    return runTracedOperation('getMany', keys[0], async () => {
       checkOptionFields('getMany', options, GET_FIELDS)
       throwIfAborted('getMany', options.signal)
       return this.#calls.readMany(keys, options)
@@ -197,10 +202,10 @@ export class Client extends EventEmitter<ClientEvents> {
   put(key: Bytes, value: Bytes, options: PutOptions = NO_OPTIONS): Promise<WriteOutcome> {
     const command = (): WriteCommand => ({
       type: 'put',
-      key: toKey(key),
-      value: toValue(value),
-      expiry: toExpiry(options),
-      condition: toCondition(options),
+      key: parseKeyArgument(key),
+      value: parseValueArgument(value),
+      expiry: parseExpiryOptions(options),
+      condition: parseConditionOptions(options),
     })
     return this.#calls.write({ name: 'put', key, fields: PUT_FIELDS }, options, command, toWriteOutcome)
   }
@@ -214,8 +219,8 @@ export class Client extends EventEmitter<ClientEvents> {
   delete(key: Bytes, options: DeleteOptions = NO_OPTIONS): Promise<WriteOutcome> {
     const command = (): WriteCommand => ({
       type: 'delete',
-      key: toKey(key),
-      condition: toCondition(options),
+      key: parseKeyArgument(key),
+      condition: parseConditionOptions(options),
     })
     return this.#calls.write({ name: 'delete', key, fields: DELETE_FIELDS }, options, command, toWriteOutcome)
   }
@@ -236,13 +241,13 @@ export class Client extends EventEmitter<ClientEvents> {
     options: CallOptions & ExpiryOptions = NO_OPTIONS,
   ): Promise<WriteOutcome> {
     const command = (): WriteCommand => {
-      const condition = toCompareCondition(expected)
-      if (next === null) return { type: 'delete', key: toKey(key), condition }
-      const expiry = toExpiry(options)
-      return { type: 'put', key: toKey(key), value: toValue(next), expiry, condition }
+      const condition = buildCompareAndSetCondition(expected)
+      if (next === null) return { type: 'delete', key: parseKeyArgument(key), condition }
+      const expiry = parseExpiryOptions(options)
+      return { type: 'put', key: parseKeyArgument(key), value: parseValueArgument(next), expiry, condition }
     }
     return this.#calls.write(
-      { name: 'compareAndSet', key, fields: next === null ? CALL_FIELDS : REPLACE_FIELDS },
+      { name: 'compareAndSet', key, fields: next === null ? COMMON_CALL_OPTION_FIELDS : REPLACE_FIELDS },
       options,
       command,
       toWriteOutcome,
@@ -275,7 +280,7 @@ export class Client extends EventEmitter<ClientEvents> {
     updater: Updater<StoredValue, Bytes | StoredValue>,
     options: UpdateOptions = NO_OPTIONS,
   ): Promise<StoredValue | null> {
-    return runTraced('update', key, async () => {
+    return runTracedOperation('update', key, async () => {
       checkOptionFields('update', options, REPLACE_FIELDS)
       return this.#updates.run(key, updater, { ...options, timeoutMs: this.#calls.timeoutOf(options) })
     })
@@ -292,9 +297,9 @@ export class Client extends EventEmitter<ClientEvents> {
    */
   append(key: Bytes, value: Bytes, options: CallOptions = NO_OPTIONS): Promise<number> {
     return this.#calls.write(
-      { name: 'append', key, fields: CALL_FIELDS },
+      { name: 'append', key, fields: COMMON_CALL_OPTION_FIELDS },
       options,
-      () => ({ type: 'append', key: toKey(key), value: toValue(value) }),
+      () => ({ type: 'append', key: parseKeyArgument(key), value: parseValueArgument(value) }),
       writtenVersion,
     )
   }
@@ -302,9 +307,9 @@ export class Client extends EventEmitter<ClientEvents> {
   /** Adds bytes to the beginning of a value, and is otherwise like `append`. */
   prepend(key: Bytes, value: Bytes, options: CallOptions = NO_OPTIONS): Promise<number> {
     return this.#calls.write(
-      { name: 'prepend', key, fields: CALL_FIELDS },
+      { name: 'prepend', key, fields: COMMON_CALL_OPTION_FIELDS },
       options,
-      () => ({ type: 'prepend', key: toKey(key), value: toValue(value) }),
+      () => ({ type: 'prepend', key: parseKeyArgument(key), value: parseValueArgument(value) }),
       writtenVersion,
     )
   }
@@ -323,9 +328,9 @@ export class Client extends EventEmitter<ClientEvents> {
    */
   increment(key: Bytes, by = 1, options: CallOptions = NO_OPTIONS): Promise<number> {
     return this.#calls.write(
-      { name: 'increment', key, fields: CALL_FIELDS },
+      { name: 'increment', key, fields: COMMON_CALL_OPTION_FIELDS },
       options,
-      () => ({ type: 'increment', key: toKey(key), by: toIncrementAmount(by) }),
+      () => ({ type: 'increment', key: parseKeyArgument(key), by: parseIncrementAmount(by) }),
       incrementedValue,
     )
   }
@@ -333,9 +338,9 @@ export class Client extends EventEmitter<ClientEvents> {
   /** Subtracts, and is otherwise like `increment`. */
   decrement(key: Bytes, by = 1, options: CallOptions = NO_OPTIONS): Promise<number> {
     return this.#calls.write(
-      { name: 'decrement', key, fields: CALL_FIELDS },
+      { name: 'decrement', key, fields: COMMON_CALL_OPTION_FIELDS },
       options,
-      () => ({ type: 'increment', key: toKey(key), by: -toIncrementAmount(by) }),
+      () => ({ type: 'increment', key: parseKeyArgument(key), by: -parseIncrementAmount(by) }),
       incrementedValue,
     )
   }
@@ -353,12 +358,12 @@ export class Client extends EventEmitter<ClientEvents> {
   ): Promise<StoredValue | null> {
     const command = (): WriteCommand => ({
       type: 'get-and-set',
-      key: toKey(key),
-      value: value === null ? null : toValue(value),
-      expiry: toExpiry(options),
+      key: parseKeyArgument(key),
+      value: value === null ? null : parseValueArgument(value),
+      expiry: parseExpiryOptions(options),
     })
     return this.#calls.write(
-      { name: 'getAndSet', key, fields: value === null ? CALL_FIELDS : REPLACE_FIELDS },
+      { name: 'getAndSet', key, fields: value === null ? COMMON_CALL_OPTION_FIELDS : REPLACE_FIELDS },
       options,
       command,
       (result) => toTransactionReads(result)[0] ?? null,
@@ -374,9 +379,9 @@ export class Client extends EventEmitter<ClientEvents> {
    * await client.expire('session:7', { inMs: 60_000 })
    */
   expire(key: Bytes, when: ExpiryTime | null, options: CallOptions = NO_OPTIONS): Promise<boolean> {
-    const command = () => toExpireCommand(toKey(key), when)
+    const command = () => toExpireCommand(parseKeyArgument(key), when)
     return this.#calls.write(
-      { name: 'expire', key, fields: CALL_FIELDS },
+      { name: 'expire', key, fields: COMMON_CALL_OPTION_FIELDS },
       options,
       command,
       (result) => result.type === 'written',
@@ -400,13 +405,16 @@ export class Client extends EventEmitter<ClientEvents> {
    */
   transaction(transaction: Transaction, options: CallOptions = NO_OPTIONS): Promise<TransactionOutcome> {
     const command = () => {
-      const { command: built, keys } = toTransaction(transaction)
+      const { command: built, keys } = buildTransactionCommand(transaction)
       this.#calls.checkOneChain(keys)
       return built
     }
     const key = transaction?.compare?.[0]?.key ?? transaction?.read?.[0] ?? transaction?.write?.[0]?.key
-    return this.#calls.write({ name: 'transaction', key, fields: CALL_FIELDS }, options, command, (result) =>
-      toTransactionOutcome(result, (transaction.write?.length ?? 0) > 0),
+    return this.#calls.write(
+      { name: 'transaction', key, fields: COMMON_CALL_OPTION_FIELDS },
+      options,
+      command,
+      (result) => toTransactionOutcome(result, (transaction.write?.length ?? 0) > 0),
     )
   }
 
@@ -453,7 +461,7 @@ export class Client extends EventEmitter<ClientEvents> {
     type: CollectionType,
     options: MembersOptions = NO_OPTIONS,
   ): AsyncGenerator<Member, void, void> {
-    return scanMembers(this.#commandsOn(key), type, options)
+    return scanCollectionMembers(this.#commandsOn(key), type, options)
   }
 
   /**
@@ -461,13 +469,13 @@ export class Client extends EventEmitter<ClientEvents> {
    * Applications cannot call this static method, because the package exports the class only as a type.
    * @internal
    */
-  static commandsOn(client: Client, key: Bytes): KeyCommands {
+  static commandsOn(client: Client, key: Bytes): CollectionCommandSender {
     return client.#commandsOn(key)
   }
 
-  #commandsOn(key: Bytes): KeyCommands {
-    const own = toKey(key)
-    return new KeyCommands(own, (requests, options) =>
+  #commandsOn(key: Bytes): CollectionCommandSender {
+    const own = parseKeyArgument(key)
+    return new CollectionCommandSender(own, (requests, options) =>
       this.#calls.runRequests([own], requests, { refusal: 'TOO_LARGE', ...options }),
     )
   }
@@ -490,7 +498,7 @@ export class Client extends EventEmitter<ClientEvents> {
    * )
    */
   script(source: string, options: ScriptOptions = {}): Promise<ScriptValue> {
-    return runTraced('script', options?.keys?.[0], () => this.#script(source, options))
+    return runTracedOperation('script', options?.keys?.[0], () => this.#script(source, options))
   }
 
   async #script(source: string, options: ScriptOptions): Promise<ScriptValue> {
@@ -498,7 +506,7 @@ export class Client extends EventEmitter<ClientEvents> {
     const { keys = [], args = [], ...how } = options
     const request = ['EVAL', source, String(keys.length), ...keys, ...args]
     const all = { writes: true, refusal: 'SCRIPT_FAILED', ...how } as const
-    const [reply] = await this.#calls.runRequests(keys.map(toKey), [request], all)
+    const [reply] = await this.#calls.runRequests(keys.map(parseKeyArgument), [request], all)
     return toScriptValue(reply ?? new Uint8Array())
   }
 
@@ -515,14 +523,14 @@ export class Client extends EventEmitter<ClientEvents> {
   async *scan(options: ScanOptions = NO_OPTIONS): AsyncGenerator<ScanItem, void, void> {
     checkOptionFields('scan', options, SCAN_FIELDS)
     const { prefix = '', pageSize = PAGE_SIZE } = options
-    if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > PAGE_SIZE_MAX) {
-      throw badArgument(`pageSize ${pageSize}: use a whole number from 1 to ${PAGE_SIZE_MAX}`)
+    if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > SCAN_PAGE_SIZE_MAX) {
+      throw badArgumentError(`pageSize ${pageSize}: use a whole number from 1 to ${SCAN_PAGE_SIZE_MAX}`)
     }
-    const from = toPrefix(prefix)
+    const from = parsePrefixArgument(prefix)
     const scan = scanAllChains(
       this.#engine,
       (chain, after, lastMove) =>
-        runTraced('scan', prefix, () =>
+        runTracedOperation('scan', prefix, () =>
           this.#calls.ask(chain, { type: 'scan', prefix: from, after, limit: pageSize, lastMove }, options),
         ),
       { timers: this.#engine.loop.timers, patienceMs: this.#calls.timeoutOf(options) },
@@ -558,20 +566,20 @@ export class Client extends EventEmitter<ClientEvents> {
     checkOptionFields('watch', options, WATCH_FIELDS)
     const { fromSeq, snapshot = false, readPolicy, signal } = options
     throwIfAborted('watch', signal)
-    if (snapshot && fromSeq !== undefined) throw badArgument('watch: use either fromSeq or snapshot')
-    const from = toPrefix(prefix)
+    if (snapshot && fromSeq !== undefined) throw badArgumentError('watch: use either fromSeq or snapshot')
+    const from = parsePrefixArgument(prefix)
     // The watch's requests end with it. A request that waits for changes would keep the process alive.
     const requests = new AbortController()
     const how = {
       signal: requests.signal,
-      ...(readPolicy !== undefined && { readPolicy: toReadPolicy(readPolicy) }),
+      ...(readPolicy !== undefined && { readPolicy: parseReadPolicyOption(readPolicy) }),
     }
     const starts = this.#engine.chains.map((chain) => ({
       chain,
       fromSeq: toWatchStartSeq(fromSeq, chain),
       snapshot,
     }))
-    const ports: Omit<FeedSource, 'waitMs'> = {
+    const ports: Omit<ChangeFeedReadFunctions, 'waitMs'> = {
       prefix: from,
       askChanges: (chain, command) => {
         const lastMove = this.#engine.lastMoveOf(chain)
@@ -597,8 +605,8 @@ export class Client extends EventEmitter<ClientEvents> {
    * for (const { server, error } of await client.status()) console.log(server, error?.message ?? 'is up')
    */
   async status(options: CallOptions = NO_OPTIONS): Promise<ServerStatus[]> {
-    checkOptionFields('status', options, CALL_FIELDS)
-    return runTraced('status', null, () =>
+    checkOptionFields('status', options, COMMON_CALL_OPTION_FIELDS)
+    return runTracedOperation('status', null, () =>
       Promise.all(this.#engine.servers.map((server) => this.#calls.status(server, options))),
     )
   }

@@ -1,22 +1,22 @@
 import { randomBytes } from 'node:crypto'
 import { parseHostPort } from '../protocol/address.ts'
 import { StoreError } from '../protocol/errors.ts'
-import { isNodeId } from '../protocol/ids.ts'
-import { unsupportedMessage } from '../protocol/replication.ts'
+import { isValidNodeId } from '../protocol/ids.ts'
+import { unsupportedFeatureMessage } from '../protocol/replication.ts'
 import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
 import type { Credentials } from '../transport/node-scram.ts'
 import { openClientTransport } from '../transport/open-client.ts'
 import type { TlsSource } from '../transport/tls-options.ts'
-import { unlessAborted } from './abort.ts'
+import { awaitUnlessAborted } from './abort.ts'
 import { abortError, throwIfAborted } from './abortable-calls.ts'
-import { badArgument, toReadPolicy, toTimeout } from './arguments.ts'
+import { badArgumentError, parseReadPolicyOption, parseTimeoutOption } from './arguments.ts'
 import { Client } from './client.ts'
 import type { ReadPolicy } from './core/events.ts'
 import { CLIENT_LIMITS, type ClientLimits, checkClientLimits } from './core/limits.ts'
 import { CACHE_LIMITS, type CacheLimits } from './core/read-cache.ts'
 import { createClientState } from './core/state.ts'
 import { ClientEngine } from './engine.ts'
-import { type FieldSchema, numericFieldSchema, TLS_FIELDS } from './fields.ts'
+import { buildNumericOptionsSchema, type OptionsSchema, TLS_OPTION_FIELDS } from './fields.ts'
 import { nodeEventLoop } from './node-timers.ts'
 import { checkOptionFields } from './option-fields.ts'
 import { DEFAULT_PORT } from './url.ts'
@@ -95,7 +95,7 @@ export interface ConnectOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-const CONNECT: FieldSchema<ConnectOptions> = {
+const CONNECT: OptionsSchema<ConnectOptions> = {
   servers: ['array'],
   transport: ['string'],
   cluster: ['string'],
@@ -151,13 +151,17 @@ export async function connect(
   second?: Partial<ConnectOptions>,
 ): Promise<Client> {
   const isUrl = first === undefined || typeof first === 'string' || first instanceof URL
-  if (!isUrl && second !== undefined) throw badArgument('connect: give the URL first, and then the options')
+  if (!isUrl && second !== undefined)
+    throw badArgumentError('connect: give the URL first, and then the options')
   const [url, given = {}] = isUrl ? [first, second] : [undefined, first]
   checkOptions(given)
   const { servers, transport = 'tcp' } = given
-  if (servers !== undefined && url !== undefined) throw badArgument('connect: give either a URL or servers')
+  if (servers !== undefined && url !== undefined)
+    throw badArgumentError('connect: give either a URL or servers')
   if (servers === undefined && transport !== 'tcp')
-    throw badArgument('connect: a URL is for tcp; over another transport, give the ids of servers as servers')
+    throw badArgumentError(
+      'connect: a URL is for tcp; over another transport, give the ids of servers as servers',
+    )
   const options = servers === undefined ? mergeUrlOptions(url, given) : { ...given, servers }
   return connectOverTransport(options, dialler(options))
 }
@@ -166,10 +170,11 @@ function checkOptions(options: Partial<ConnectOptions>): void {
   checkOptionFields('connect', options, CONNECT)
   const { servers = [], tls, cache, limits = {} } = options
   if (!servers.every((server) => typeof server === 'string'))
-    throw badArgument('servers: name them in an array of strings')
-  if (typeof tls === 'object') checkOptionFields('connect: tls', tls, TLS_FIELDS)
-  if (typeof cache === 'object') checkOptionFields('connect: cache', cache, numericFieldSchema(CACHE_LIMITS))
-  checkOptionFields('connect: limits', limits, numericFieldSchema(CLIENT_LIMITS))
+    throw badArgumentError('servers: name them in an array of strings')
+  if (typeof tls === 'object') checkOptionFields('connect: tls', tls, TLS_OPTION_FIELDS)
+  if (typeof cache === 'object')
+    checkOptionFields('connect: cache', cache, buildNumericOptionsSchema(CACHE_LIMITS))
+  checkOptionFields('connect: limits', limits, buildNumericOptionsSchema(CLIENT_LIMITS))
 }
 
 type OpenTransport = (events: TransportEvents) => Promise<Transport> | Transport
@@ -180,7 +185,7 @@ function dialler(options: ConnectOptions): OpenTransport {
   const self = `client-${randomBytes(8).toString('hex')}`
   const proof = proofOf(options)
   if (tls !== undefined && transport !== 'tcp')
-    throw badArgument('tls is for tcp: over nats, ask the broker for it (nats://host:port?ca=FILE)')
+    throw badArgumentError('tls is for tcp: over nats, ask the broker for it (nats://host:port?ca=FILE)')
   const security = { ...proof, ...(tls !== undefined && { tls }) }
   // An idle client keeps one connection open, to receive updates of the cluster map. `unref` lets the process
   // exit although that connection is open.
@@ -189,9 +194,9 @@ function dialler(options: ConnectOptions): OpenTransport {
 
 /** Connects over a transport that the caller provides. @internal */
 export async function connectOverTransport(options: ConnectOptions, open: OpenTransport): Promise<Client> {
-  const timeoutMs = toTimeout(options.timeoutMs ?? TIMEOUT_MS)
-  const readPolicy = toReadPolicy(options.readPolicy ?? 'spread')
-  return new Client({ engine: await startEngine(options, open), timeoutMs, readPolicy })
+  const timeoutMs = parseTimeoutOption(options.timeoutMs ?? TIMEOUT_MS)
+  const readPolicy = parseReadPolicyOption(options.readPolicy ?? 'spread')
+  return new Client({ engine: await startClientEngine(options, open), timeoutMs, readPolicy })
 }
 
 /**
@@ -199,13 +204,16 @@ export async function connectOverTransport(options: ConnectOptions, open: OpenTr
  * directly, to avoid the cost of a promise per operation.
  * @internal
  */
-export async function startEngine(options: ConnectOptions, open = dialler(options)): Promise<ClientEngine> {
+export async function startClientEngine(
+  options: ConnectOptions,
+  open = dialler(options),
+): Promise<ClientEngine> {
   const { transport: kind = 'tcp', zone = null, exactlyOnce = true, limits, signal } = options
   throwIfAborted('connect', signal)
-  const connectTimeoutMs = toTimeout(options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS)
+  const connectTimeoutMs = parseTimeoutOption(options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS)
   const addresses = kind === 'tcp' ? addressesOf(options.servers) : new Map<string, Address>()
   const bootstrap = kind === 'tcp' ? [...addresses.keys()] : options.servers.map(toServerName)
-  if (bootstrap.length === 0) throw badArgument('servers: name at least one')
+  if (bootstrap.length === 0) throw badArgumentError('servers: name at least one')
   const rng = { next: Math.random }
   const state = createClientState({
     bootstrap,
@@ -220,7 +228,7 @@ export async function startEngine(options: ConnectOptions, open = dialler(option
   const engine = new ClientEngine({ state, bootstrap: addresses, loop: nodeEventLoop })
   const aborted = (by: AbortSignal) => abortError('connect', by)
   const opening = Promise.resolve(open(engine.events))
-  const transport = await unlessAborted(opening, signal, aborted).catch((error: unknown) => {
+  const transport = await awaitUnlessAborted(opening, signal, aborted).catch((error: unknown) => {
     opening.then((late) => late.close()).catch(() => {}) // the caller already gets an error
     throw error
   })
@@ -228,13 +236,13 @@ export async function startEngine(options: ConnectOptions, open = dialler(option
     options.user === undefined && options.servers.every((server) => DEV_ADDRESSES.includes(server))
   try {
     const endsIfRefused = isDev && options.connectTimeoutMs === undefined
-    const isKnown = await unlessAborted(
+    const isKnown = await awaitUnlessAborted(
       engine.start(transport, connectTimeoutMs, { endsIfRefused }),
       signal,
       aborted,
     )
     if (isKnown && state.cache !== null && !state.routing.delegates)
-      throw badArgument(`cache: ${unsupportedMessage('delegations')}`)
+      throw badArgumentError(`cache: ${unsupportedFeatureMessage('delegations')}`)
     if (isKnown) return engine
     const { lastFailure } = engine
     if (lastFailure instanceof StoreError)
@@ -258,7 +266,7 @@ function toClientLimits(limits: Partial<ClientLimits> = {}): ClientLimits {
   try {
     return checkClientLimits({ ...CLIENT_LIMITS, ...limits })
   } catch (error) {
-    throw badArgument((error as RangeError).message)
+    throw badArgumentError((error as RangeError).message)
   }
 }
 
@@ -266,16 +274,16 @@ function toCacheLimits(cache: boolean | Partial<CacheLimits>): CacheLimits | nul
   if (cache === false) return null
   const limits = { ...CACHE_LIMITS, ...(cache === true ? {} : cache) }
   for (const [name, value] of Object.entries(limits))
-    if (!(value > 0)) throw badArgument(`cache: ${name} ${value}: use a positive number`)
+    if (!(value > 0)) throw badArgumentError(`cache: ${name} ${value}: use a positive number`)
   return limits
 }
 
 function proofOf({ user, password, transport = 'tcp' }: ConnectOptions): { credentials?: Credentials } {
   if (user === undefined && password === undefined) return {}
   if (user === undefined || password === undefined || user === '')
-    throw badArgument('user and password belong together: give both, or neither')
+    throw badArgumentError('user and password belong together: give both, or neither')
   if (transport !== 'tcp')
-    throw badArgument('user and password are for tcp: over nats, say who you are to the broker')
+    throw badArgumentError('user and password are for tcp: over nats, say who you are to the broker')
   return { credentials: { user, password } }
 }
 
@@ -290,10 +298,10 @@ function addressesOf(servers: readonly string[]): Map<string, Address> {
 function toAddress(server: string): Address {
   const address = parseHostPort(server)
   if (address !== null && address.port > 0) return address
-  throw badArgument(`server ${JSON.stringify(server)}: use host:port, or [address]:port for IPv6`)
+  throw badArgumentError(`server ${JSON.stringify(server)}: use host:port, or [address]:port for IPv6`)
 }
 
 function toServerName(server: string): string {
-  if (isNodeId(server)) return server
-  throw badArgument(`server ${JSON.stringify(server)}: over nats, use the ids of servers`)
+  if (isValidNodeId(server)) return server
+  throw badArgumentError(`server ${JSON.stringify(server)}: over nats, use the ids of servers`)
 }

@@ -37,7 +37,7 @@ const channel = tracingChannel<unknown, OperationMessage>('catenary:operation')
  * @param key - the argument as the application gave it, which may be invalid.
  * @internal
  */
-export function runTraced<Result>(
+export function runTracedOperation<Result>(
   operation: string,
   key: unknown,
   run: () => Promise<Result>,

@@ -1,5 +1,5 @@
 import type { ChainConfig } from '../protocol/chain-config.ts'
-import type { ClientMessage } from '../protocol/client-messages.ts'
+import type { ClientToServerMessage } from '../protocol/client-messages.ts'
 import type { ClusterMap } from '../protocol/cluster.ts'
 import { decodeServerBatch, encodeClientPayloads } from '../protocol/codec/client-codec.ts'
 import { CodecError } from '../protocol/codec/fields.ts'
@@ -13,25 +13,25 @@ import {
   type RequestId,
   type ServerId,
 } from '../protocol/ids.ts'
-import { ShortLivedMap } from '../protocol/short-lived-map.ts'
+import { ShortLivedEntryMap } from '../protocol/short-lived-map.ts'
 import { slotOfKey } from '../protocol/slots.ts'
 import { SuspendDetector } from '../protocol/suspend-detector.ts'
-import type { EventLoop, Timer } from '../protocol/timers.ts'
+import type { EventLoop, TimerHandle } from '../protocol/timers.ts'
 import type { Address, HandshakeRefusal, Transport, TransportEvents } from '../protocol/transport.ts'
-import { cachedAnswer } from './core/delegated-reads.ts'
-import type { ClientOutbox, Operation, OperationResult } from './core/events.ts'
+import { lookUpCachedRead } from './core/delegated-reads.ts'
+import type { ClientOutbox, OperationResult, SubmittedOperation } from './core/events.ts'
 import { CLIENT_TICK_MS } from './core/limits.ts'
 import type { ClientState } from './core/state.ts'
-import { readClock, step } from './core/step.ts'
+import { readClockAndDetectSuspend, step } from './core/step.ts'
 
 /** The callbacks of one operation. Exactly one of them is called, once. */
-export interface EngineCallbacks {
+export interface OperationResultCallbacks {
   done(result: OperationResult): void
   failed(error: StoreError): void
 }
 
 /** Hears of the engine's connections and maps. It must not call the engine back, except to read from it. */
-export interface EngineObserver {
+export interface ClientEngineObserver {
   /** While this is true, the engine looks for changes every second, even if it is idle. */
   readonly hasListeners: boolean
   /** A server of the map cannot be reached. The call repeats with each failed attempt. */
@@ -54,25 +54,25 @@ export class ClientEngine implements ClientOutbox {
   readonly #bootstrap: ReadonlyMap<string, Address>
   readonly #addresses = new Map<string, Address>()
   #transport: Transport | null = null
-  readonly #waiters = new ShortLivedMap<RequestId, EngineCallbacks>()
+  readonly #waiters = new ShortLivedEntryMap<RequestId, OperationResultCallbacks>()
   /**
    * The messages for each server that will be sent together at the end of this iteration of the event loop.
    */
-  readonly #batches = new Map<string, ClientMessage[]>()
+  readonly #batches = new Map<string, ClientToServerMessage[]>()
   #nextId = 1
   #isSendPlanned = false
   /**
    * The timer that checks timeouts. It runs while any request is outstanding, and keeps the process alive
    * during that time.
    */
-  #ticker: Timer | null = null
-  #slowTicker: Timer | null = null
+  #ticker: TimerHandle | null = null
+  #slowTicker: TimerHandle | null = null
   readonly #sleep: SuspendDetector | null
   /** Peers for which `transport.send` has returned false, and so has dropped our messages. */
   #refused: string[] = []
   /** Why the last connection ended or could not be made. */
   lastFailure: Error | undefined = undefined
-  observer: EngineObserver | null = null
+  observer: ClientEngineObserver | null = null
   /** Whether the last connection failed because nothing listens at its address. */
   wasRefused = false
   #whenReady: {
@@ -129,7 +129,7 @@ export class ClientEngine implements ClientOutbox {
   #now(): Millis {
     return this.#sleep === null
       ? asMillis(this.loop.timers.nowMs())
-      : readClock(this.#state, this.#sleep, this)
+      : readClockAndDetectSuspend(this.#state, this.#sleep, this)
   }
 
   /** The id of the cluster that this client uses, or null while it is not known yet. */
@@ -181,10 +181,10 @@ export class ClientEngine implements ClientOutbox {
    * submit the read.
    */
   cached(key: Key): OperationResult | null {
-    return this.#sleep === null ? null : cachedAnswer(this.#state, key, this.#now(), this)
+    return this.#sleep === null ? null : lookUpCachedRead(this.#state, key, this.#now(), this)
   }
 
-  submit(operation: Operation, waiter: EngineCallbacks, isAbortable = false): void {
+  submit(operation: SubmittedOperation, waiter: OperationResultCallbacks, isAbortable = false): void {
     this.#waiters.set(operation.id, waiter)
     step(this.#state, { type: 'submit', nowMs: this.#now(), operation, isAbortable }, this)
     if (this.#ticker === null && this.#waiters.size > 0) this.#startTicking()
@@ -207,7 +207,7 @@ export class ClientEngine implements ClientOutbox {
     await this.#transport?.close()
   }
 
-  send(to: string, message: ClientMessage): void {
+  send(to: string, message: ClientToServerMessage): void {
     let batch = this.#batches.get(to)
     if (batch === undefined) {
       batch = []
@@ -266,7 +266,7 @@ export class ClientEngine implements ClientOutbox {
       this.#onDown(peer, 'its queue is full, or its address unknown')
   }
 
-  #sendBatch(peer: string, batch: ClientMessage[]): void {
+  #sendBatch(peer: string, batch: ClientToServerMessage[]): void {
     for (const payload of encodeClientPayloads(batch.splice(0), this.clusterId ?? ''))
       if (this.#transport?.send(peer, payload) === false) this.#refused.push(peer)
   }

@@ -6,7 +6,7 @@
 import { isBytes } from '../protocol/is-bytes.ts'
 import type { TlsOptions } from '../transport/tls-options.ts'
 
-export type FieldKind =
+export type OptionFieldType =
   | 'boolean'
   | 'number'
   | 'string'
@@ -22,14 +22,14 @@ export type FieldKind =
  * Lists the kinds of value that each field may have. The compiler checks that every field of `Given` is
  * listed.
  */
-export type FieldSchema<Given> = { readonly [Name in keyof Given]-?: readonly FieldKind[] }
+export type OptionsSchema<Given> = { readonly [Name in keyof Given]-?: readonly OptionFieldType[] }
 
-export const BYTES_KINDS = ['string', 'bytes'] as const
+export const BYTES_ALLOWED_TYPES = ['string', 'bytes'] as const
 
-export const TLS_FIELDS: FieldSchema<TlsOptions> = {
-  ca: BYTES_KINDS,
-  cert: BYTES_KINDS,
-  key: BYTES_KINDS,
+export const TLS_OPTION_FIELDS: OptionsSchema<TlsOptions> = {
+  ca: BYTES_ALLOWED_TYPES,
+  cert: BYTES_ALLOWED_TYPES,
+  key: BYTES_ALLOWED_TYPES,
   servername: ['string'],
   unit: ['string'],
 }
@@ -40,9 +40,9 @@ export const TLS_FIELDS: FieldSchema<TlsOptions> = {
  *
  * @returns an error message, or null if the object is valid.
  */
-export function findFieldMismatch(
+export function findInvalidOptionField(
   given: unknown,
-  fields: FieldSchema<Record<string, unknown>>,
+  fields: OptionsSchema<Record<string, unknown>>,
 ): string | null {
   if (kindOf(given) !== 'object')
     return `expected an object with any of ${namesOf(fields)}, not ${kindOf(given)}`
@@ -59,11 +59,13 @@ export function findFieldMismatch(
 }
 
 /**
- * Builds the `FieldSchema` (the allowed names and kinds) for an options object whose values are all numbers.
+ * Builds the `OptionsSchema` (the allowed names and kinds) for an options object whose values are all numbers.
  * The names are those of `defaults`.
  */
-export const numericFieldSchema = <Given extends object>(defaults: Given): FieldSchema<Given> =>
-  Object.fromEntries(Object.keys(defaults).map((name) => [name, ['number']])) as unknown as FieldSchema<Given>
+export const buildNumericOptionsSchema = <Given extends object>(defaults: Given): OptionsSchema<Given> =>
+  Object.fromEntries(
+    Object.keys(defaults).map((name) => [name, ['number']]),
+  ) as unknown as OptionsSchema<Given>
 
 const namesOf = (fields: object) => Object.keys(fields).join(', ')
 

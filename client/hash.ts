@@ -1,14 +1,14 @@
 import { isBytes } from '../protocol/is-bytes.ts'
-import { type Bytes, badArgument, toIncrementAmount, toValue } from './arguments.ts'
+import { type Bytes, badArgumentError, parseIncrementAmount, parseValueArgument } from './arguments.ts'
 import {
-  type KeyCommand,
-  type KeyCommands,
+  type CollectionCommandSender,
+  type CollectionKeyCommand,
   type Member,
   type MembersOptions,
-  scanMembers,
+  scanCollectionMembers,
 } from './key-commands.ts'
 import type { CallOptions, GetOptions } from './options.ts'
-import { asFieldValue, type FieldValue } from './value-formats.ts'
+import { addFieldValueMethods, type FieldValue } from './value-formats.ts'
 
 /** Fields with their values: an object, a `Map`, or pairs. */
 export type HashFields = Readonly<Record<string, Bytes>> | Iterable<readonly [Bytes, Bytes]>
@@ -30,10 +30,10 @@ const FIELDS_ARE = 'the fields of a hash are an object, a Map, or pairs of a nam
  * other than a hash.
  */
 export class Hash {
-  readonly #commands: KeyCommands
+  readonly #commands: CollectionCommandSender
 
   /** Applications do not call this constructor. They call `client.hash(key)`. @internal */
-  constructor(commands: KeyCommands) {
+  constructor(commands: CollectionCommandSender) {
     this.#commands = commands
   }
 
@@ -46,7 +46,7 @@ export class Hash {
    */
   async get(field: Bytes, options: GetOptions = NO_OPTIONS): Promise<FieldValue | null> {
     const value = (await this.#commands.read(['HGET', field], options)) as Buffer | null
-    return value && asFieldValue(value)
+    return value && addFieldValueMethods(value)
   }
 
   /**
@@ -56,7 +56,7 @@ export class Hash {
    */
   async getAll(options: GetOptions = NO_OPTIONS): Promise<Map<string, FieldValue>> {
     const fields = (await this.#commands.read(['HGETALL'], options)) as Map<Buffer, Buffer>
-    return new Map(Array.from(fields, ([field, value]) => [field.toString(), asFieldValue(value)]))
+    return new Map(Array.from(fields, ([field, value]) => [field.toString(), addFieldValueMethods(value)]))
   }
 
   /** Tells whether there is such a field. */
@@ -88,7 +88,7 @@ export class Hash {
   ): Promise<number> {
     const isOne = typeof first === 'string' || isBytes(first)
     const fields: HashFields = isOne ? [[first, second as Bytes]] : first
-    if (!isOne && third !== NO_OPTIONS) throw badArgument('set: the options follow the fields')
+    if (!isOne && third !== NO_OPTIONS) throw badArgumentError('set: the options follow the fields')
     const options = isOne ? third : (second as CallOptions)
     return (await this.#commands.write([setting(fields)], options)) as number
   }
@@ -106,7 +106,7 @@ export class Hash {
   /** Deletes one field, or several atomically. Returns how many of them existed. */
   async delete(fields: Bytes | readonly Bytes[], options: CallOptions = NO_OPTIONS): Promise<number> {
     const all = typeof fields === 'string' || isBytes(fields) ? [fields] : fields
-    if (!Array.isArray(all)) throw badArgument('delete: name a field, or an array of fields')
+    if (!Array.isArray(all)) throw badArgumentError('delete: name a field, or an array of fields')
     if (all.length === 0) return 0
     return (await this.#commands.write([['HDEL', ...all]], options)) as number
   }
@@ -122,7 +122,7 @@ export class Hash {
    * const visits = await client.hash('page:7').increment('visits')
    */
   async increment(field: Bytes, by = 1, options: CallOptions = NO_OPTIONS): Promise<number> {
-    const command = ['HINCRBY', field, String(toIncrementAmount(by))] as const
+    const command = ['HINCRBY', field, String(parseIncrementAmount(by))] as const
     return Number(await this.#commands.write([command], options, 'NOT_A_NUMBER'))
   }
 
@@ -135,14 +135,14 @@ export class Hash {
    * for await (const { field, value } of client.hash('user:42').scan()) console.log(field, String(value))
    */
   scan(options: MembersOptions = NO_OPTIONS): AsyncGenerator<Member, void, void> {
-    return scanMembers(this.#commands, 'hash', options)
+    return scanCollectionMembers(this.#commands, 'hash', options)
   }
 }
 
-function setting(fields: HashFields): KeyCommand {
-  if (typeof fields !== 'object' || fields === null) throw badArgument(FIELDS_ARE)
+function setting(fields: HashFields): CollectionKeyCommand {
+  if (typeof fields !== 'object' || fields === null) throw badArgumentError(FIELDS_ARE)
   const pairs = Symbol.iterator in fields ? [...fields] : Object.entries(fields)
-  if (!pairs.every((pair) => Array.isArray(pair) && pair.length === 2)) throw badArgument(FIELDS_ARE)
-  if (pairs.length === 0) throw badArgument('a hash has at least one field: name one')
-  return ['HSET', ...pairs.flatMap(([field, value]) => [field, toValue(value)])]
+  if (!pairs.every((pair) => Array.isArray(pair) && pair.length === 2)) throw badArgumentError(FIELDS_ARE)
+  if (pairs.length === 0) throw badArgumentError('a hash has at least one field: name one')
+  return ['HSET', ...pairs.flatMap(([field, value]) => [field, parseValueArgument(value)])]
 }

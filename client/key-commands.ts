@@ -2,13 +2,13 @@ import { COLLECTION_TYPES, type CollectionType } from '../protocol/collections.t
 import { type ErrorCode, StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
 import { throwIfAborted } from './abortable-calls.ts'
-import { type Bytes, badArgument, PAGE_SIZE_MAX } from './arguments.ts'
-import { runTraced } from './diagnostics.ts'
-import type { FieldSchema } from './fields.ts'
-import { CALL_FIELDS, checkOptionFields, GET_FIELDS } from './option-fields.ts'
+import { type Bytes, badArgumentError, SCAN_PAGE_SIZE_MAX } from './arguments.ts'
+import { runTracedOperation } from './diagnostics.ts'
+import type { OptionsSchema } from './fields.ts'
+import { COMMON_CALL_OPTION_FIELDS, checkOptionFields, GET_FIELDS } from './option-fields.ts'
 import type { CallOptions, GetOptions } from './options.ts'
-import { ErrorReply, parseRedisReply } from './replies.ts'
-import { asFieldValue, type FieldValue } from './value-formats.ts'
+import { parseRedisReply, RedisErrorReply } from './replies.ts'
+import { addFieldValueMethods, type FieldValue } from './value-formats.ts'
 
 /**
  * Runs Redis commands atomically.
@@ -21,12 +21,12 @@ type RunRequests = (
 ) => Promise<readonly Uint8Array[]>
 
 /** The name of a command, and the arguments that follow the key. */
-export type KeyCommand = readonly [command: string, ...args: Bytes[]]
+export type CollectionKeyCommand = readonly [command: string, ...args: Bytes[]]
 
 const ownBytes = (bytes: Buffer): Buffer => Buffer.from(bytes)
 
 /** Sends Redis commands for one key that holds a collection. */
-export class KeyCommands {
+export class CollectionCommandSender {
   readonly #key: Buffer
   readonly #run: RunRequests
 
@@ -35,8 +35,8 @@ export class KeyCommands {
     this.#run = run
   }
 
-  read(command: KeyCommand, options: GetOptions): Promise<unknown> {
-    return runTraced(command[0], this.#key, async () => {
+  read(command: CollectionKeyCommand, options: GetOptions): Promise<unknown> {
+    return runTracedOperation(command[0], this.#key, async () => {
       checkOptionFields(command[0], options, GET_FIELDS)
       const [reply] = await this.#run([this.#requestOf(command)], { writes: false, ...options })
       return this.#valueIn(reply, 'BAD_ARGUMENT')
@@ -50,20 +50,20 @@ export class KeyCommands {
    * @returns the reply to the last command.
    */
   write(
-    commands: readonly KeyCommand[],
+    commands: readonly CollectionKeyCommand[],
     options: CallOptions,
     refusal: ErrorCode = 'BAD_ARGUMENT',
   ): Promise<unknown> {
     const name = commands.at(-1)?.[0] ?? ''
-    return runTraced(name, this.#key, async () => {
-      checkOptionFields(name, options, CALL_FIELDS)
+    return runTracedOperation(name, this.#key, async () => {
+      checkOptionFields(name, options, COMMON_CALL_OPTION_FIELDS)
       const requests = commands.map((command) => this.#requestOf(command))
       const replies = await this.#run(requests, { writes: true, ...options })
       return replies.map((reply) => this.#valueIn(reply, refusal)).at(-1)
     })
   }
 
-  #requestOf([command, ...args]: KeyCommand): readonly Bytes[] {
+  #requestOf([command, ...args]: CollectionKeyCommand): readonly Bytes[] {
     return [command, this.#key, ...args]
   }
 
@@ -75,7 +75,7 @@ export class KeyCommands {
    */
   #valueIn(reply: Uint8Array | undefined, refusal: ErrorCode): unknown {
     const value = parseRedisReply(reply ?? new Uint8Array(), ownBytes)
-    if (!(value instanceof ErrorReply)) return value
+    if (!(value instanceof RedisErrorReply)) return value
     const isOther = value.text.startsWith('WRONGTYPE ')
     const why = isOther ? 'the key holds another type' : value.text.replace(/^ERR /, '')
     throw new StoreError(isOther ? 'WRONG_TYPE' : refusal, `${JSON.stringify(String(this.#key))}: ${why}`)
@@ -100,30 +100,30 @@ export interface Member {
   readonly value: FieldValue
 }
 
-const MEMBERS: FieldSchema<MembersOptions> = { ...GET_FIELDS, pageSize: ['number'] }
+const MEMBERS: OptionsSchema<MembersOptions> = { ...GET_FIELDS, pageSize: ['number'] }
 const PAGE_SIZE = 256
 const EMPTY = Buffer.alloc(0)
 
 const memberOf = (fieldBytes: Buffer, value: Buffer): Member => ({
   field: fieldBytes.toString(),
   fieldBytes,
-  value: asFieldValue(value),
+  value: addFieldValueMethods(value),
 })
 
 /** Yields the members of a collection. It reads page by page, as members are consumed. */
-export async function* scanMembers(
+export async function* scanCollectionMembers(
   commands: Reads,
   type: CollectionType,
   given: MembersOptions,
 ): AsyncGenerator<Member, void, void> {
   if (!COLLECTION_TYPES.includes(type))
-    throw badArgument(
+    throw badArgumentError(
       `members: the type is one of ${COLLECTION_TYPES.join(', ')}, not ${JSON.stringify(type)}`,
     )
   checkOptionFields('members', given, MEMBERS)
   const { pageSize = PAGE_SIZE, ...options } = given
-  if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > PAGE_SIZE_MAX)
-    throw badArgument(`pageSize ${pageSize}: use a whole number from 1 to ${PAGE_SIZE_MAX}`)
+  if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > SCAN_PAGE_SIZE_MAX)
+    throw badArgumentError(`pageSize ${pageSize}: use a whole number from 1 to ${SCAN_PAGE_SIZE_MAX}`)
   for (let cursor: string | null = '0'; cursor !== null; ) {
     const page: MembersPage = await PAGES[type](commands, { cursor, pageSize }, options)
     for (const member of page.members) {
@@ -140,7 +140,7 @@ interface MembersPage {
   readonly next: string | null
 }
 
-type Reads = Pick<KeyCommands, 'read'>
+type Reads = Pick<CollectionCommandSender, 'read'>
 
 type ReadPage = (
   commands: Reads,

@@ -1,15 +1,15 @@
 import { performance } from 'node:perf_hooks'
 import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from 'node:timers'
-import type { EventLoop, Timer, Timers } from '../protocol/timers.ts'
+import type { EventLoop, TimerHandle, Timers } from '../protocol/timers.ts'
 
 /** The real clock and timers of Node.js. Fake timers in a test replace only the globals, not these. */
 export const nodeTimers: Timers = {
   nowMs: () => performance.now(),
-  after(ms: number, run: () => void): Timer {
+  after(ms: number, run: () => void): TimerHandle {
     const timer = setTimeout(run, ms)
     return { cancel: () => clearTimeout(timer), unref: () => timer.unref() }
   },
-  every(ms: number, run: () => void): Timer {
+  every(ms: number, run: () => void): TimerHandle {
     const timer = setInterval(run, ms)
     return { cancel: () => clearInterval(timer), unref: () => timer.unref() }
   },

@@ -1,6 +1,6 @@
 import type {
-  ChangesCommand,
-  ChangesResult,
+  ChangefeedCommand,
+  ChangefeedPage,
   ProgramCall,
   ReadCommand,
   ReadResult,
@@ -15,22 +15,27 @@ import { slotOfKey } from '../protocol/slots.ts'
 import { AbortableCalls } from './abortable-calls.ts'
 import {
   type Bytes,
-  badArgument,
+  badArgumentError,
   packRedisArguments,
-  toConsistency,
-  toKey,
-  toReadPolicy,
-  toTimeout,
+  parseKeyArgument,
+  parseReadConsistencyOption,
+  parseReadPolicyOption,
+  parseTimeoutOption,
 } from './arguments.ts'
-import type { Destination, OperationResult, ReadPolicy } from './core/events.ts'
-import { runTraced } from './diagnostics.ts'
+import type { OperationResult, ReadPolicy, RequestDestination } from './core/events.ts'
+import { runTracedOperation } from './diagnostics.ts'
 import type { ClientEngine } from './engine.ts'
-import type { FieldSchema } from './fields.ts'
+import type { OptionsSchema } from './fields.ts'
 import { checkOptionFields } from './option-fields.ts'
 import type { CallOptions, GetOptions, ServerStatus } from './options.ts'
-import { errorIfCollection, errorIfRefused, toServerStatus, toStoredValues } from './results.ts'
+import {
+  errorIfCommandRefused,
+  errorIfKeyHoldsCollection,
+  toServerStatus,
+  toStoredValues,
+} from './results.ts'
 import type { StoredValue } from './stored-value.ts'
-import { checkKeyBytes, slotOfCommand } from './transaction.ts'
+import { checkTotalKeyBytes, slotOfCommand } from './transaction.ts'
 
 type Failed = (error: Error) => void
 
@@ -65,9 +70,9 @@ export class OperationSubmitter {
     failed: Failed,
   ): void {
     const [first] = keys
-    if (first === undefined) throw badArgument('get: no keys')
+    if (first === undefined) throw badArgumentError('get: no keys')
     const check = (result: OperationResult) => {
-      const other = errorIfCollection(result, keys)
+      const other = errorIfKeyHoldsCollection(result, keys)
       if (other === null) done(result)
       else failed(other)
     }
@@ -81,8 +86,8 @@ export class OperationSubmitter {
   /** Reads keys of any chains. The values come in the order of the keys. */
   readMany(keys: readonly Bytes[], options: GetOptions): Promise<(StoredValue | null)[]> {
     return new Promise((resolve, reject) => {
-      const all = keys.map(toKey)
-      checkKeyBytes('getMany', all)
+      const all = keys.map(parseKeyArgument)
+      checkTotalKeyBytes('getMany', all)
       const values: (StoredValue | null)[] = new Array(keys.length).fill(null)
       let missing = 0
       const read = (wanted: readonly KeyAt[]) => {
@@ -116,17 +121,21 @@ export class OperationSubmitter {
    * Sends a read to the chain that the caller names. Scans and watches read this way, while other reads are
    * routed by their key.
    */
-  ask(chain: ChainId, command: ChangesCommand, options: GetOptions): Promise<ChangesResult>
+  ask(chain: ChainId, command: ChangefeedCommand, options: GetOptions): Promise<ChangefeedPage>
   ask(chain: ChainId, command: ReadCommand, options: GetOptions): Promise<ReadResult>
-  ask(chain: ChainId, command: ReadCommand | ChangesCommand, options: GetOptions): Promise<OperationResult> {
+  ask(
+    chain: ChainId,
+    command: ReadCommand | ChangefeedCommand,
+    options: GetOptions,
+  ): Promise<OperationResult> {
     return new Promise((resolve, reject) =>
       this.#submitRead({ type: 'chain', chain }, command, options, resolve, reject),
     )
   }
 
   #submitRead(
-    destination: Destination,
-    command: ReadCommand | ChangesCommand,
+    destination: RequestDestination,
+    command: ReadCommand | ChangefeedCommand,
     options: GetOptions,
     done: (result: OperationResult) => void,
     failed: Failed,
@@ -137,8 +146,8 @@ export class OperationSubmitter {
         id: this.#engine.newId(),
         destination,
         command,
-        consistency: toConsistency(options.consistency),
-        policy: options.readPolicy === undefined ? this.#policy : toReadPolicy(options.readPolicy),
+        consistency: parseReadConsistencyOption(options.consistency),
+        policy: options.readPolicy === undefined ? this.#policy : parseReadPolicyOption(options.readPolicy),
         timeoutMs: this.timeoutOf(options),
         bytes: bytesOfCommand(command),
       },
@@ -149,7 +158,7 @@ export class OperationSubmitter {
 
   /** Checks the options of a call, and submits its write. If anything throws, the promise rejects. */
   write<Outcome>(
-    call: { readonly name: string; readonly key: unknown; readonly fields: FieldSchema<CallOptions> },
+    call: { readonly name: string; readonly key: unknown; readonly fields: OptionsSchema<CallOptions> },
     options: CallOptions,
     command: () => WriteCommand,
     outcome: (result: WriteResult) => Outcome,
@@ -158,7 +167,7 @@ export class OperationSubmitter {
       checkOptionFields(call.name, options, call.fields)
       return command()
     }
-    return runTraced(call.name, call.key, () => this.#submitWrite(options, checked, outcome))
+    return runTracedOperation(call.name, call.key, () => this.#submitWrite(options, checked, outcome))
   }
 
   #submitWrite<Outcome>(
@@ -169,7 +178,7 @@ export class OperationSubmitter {
     return new Promise((resolve, reject) => {
       const built = command()
       const done = (result: OperationResult) => {
-        const refusal = errorIfRefused(result)
+        const refusal = errorIfCommandRefused(result)
         if (refusal === null) resolve(outcome(result as WriteResult))
         else reject(refusal)
       }
@@ -201,7 +210,7 @@ export class OperationSubmitter {
     requests: readonly (readonly Bytes[])[],
     options: GetOptions & { readonly writes: boolean; readonly refusal: ErrorCode },
   ): Promise<readonly Uint8Array[]> {
-    checkKeyBytes('script', keys)
+    checkTotalKeyBytes('script', keys)
     if (keys.length > 0) this.checkOneChain(keys)
     const command = encodeProgram(requests.map(packRedisArguments), { keys, protocol: 3, watched: new Map() })
     const answer = await (options.writes
@@ -236,7 +245,7 @@ export class OperationSubmitter {
   }
 
   timeoutOf(options: CallOptions): number {
-    return options.timeoutMs === undefined ? this.#timeoutMs : toTimeout(options.timeoutMs)
+    return options.timeoutMs === undefined ? this.#timeoutMs : parseTimeoutOption(options.timeoutMs)
   }
 
   /** Groups keys by the chain that has them. */
@@ -254,7 +263,7 @@ export class OperationSubmitter {
   /** @throws {StoreError} `CROSS_CHAIN`: the keys of a transaction belong to different chains. */
   checkOneChain(keys: readonly Key[]): void {
     const [first] = keys
-    if (first === undefined) throw badArgument('name at least one key')
+    if (first === undefined) throw badArgumentError('name at least one key')
     const other = keys.find((key) => this.#engine.chainOf(key) !== this.#engine.chainOf(first))
     if (other === undefined) return
     const names = `${JSON.stringify(first)} and ${JSON.stringify(other)}`

@@ -1,6 +1,6 @@
 /** The options that each call of the store's client accepts. All other options are rejected. */
-import { badArgument, type ConditionOptions, type ExpiryOptions } from './arguments.ts'
-import { BYTES_KINDS, type FieldSchema, findFieldMismatch } from './fields.ts'
+import { badArgumentError, type ConditionOptions, type ExpiryOptions } from './arguments.ts'
+import { BYTES_ALLOWED_TYPES, findInvalidOptionField, type OptionsSchema } from './fields.ts'
 import type {
   CallOptions,
   DeleteOptions,
@@ -18,61 +18,74 @@ import type {
 export function checkOptionFields(
   call: string,
   given: unknown,
-  fields: FieldSchema<Record<string, unknown>>,
+  fields: OptionsSchema<Record<string, unknown>>,
 ): void {
-  const mismatch = findFieldMismatch(given, fields)
-  if (mismatch !== null) throw badArgument(`${call}: ${mismatch}`)
+  const mismatch = findInvalidOptionField(given, fields)
+  if (mismatch !== null) throw badArgumentError(`${call}: ${mismatch}`)
 }
 
-const EXPIRY: FieldSchema<ExpiryOptions> = {
+const EXPIRY: OptionsSchema<ExpiryOptions> = {
   expiresInMs: ['number'],
   expiresAt: ['date', 'number'],
   keepExpiry: ['boolean'],
 }
-const CONDITION: FieldSchema<ConditionOptions> = {
+const CONDITION: OptionsSchema<ConditionOptions> = {
   ifAbsent: ['boolean'],
   ifPresent: ['boolean'],
   ifVersion: ['number'],
 }
 
-export const CALL_FIELDS: FieldSchema<CallOptions> = { timeoutMs: ['number'], signal: ['AbortSignal'] }
-export const GET_FIELDS: FieldSchema<GetOptions> = {
-  ...CALL_FIELDS,
+export const COMMON_CALL_OPTION_FIELDS: OptionsSchema<CallOptions> = {
+  timeoutMs: ['number'],
+  signal: ['AbortSignal'],
+}
+export const GET_FIELDS: OptionsSchema<GetOptions> = {
+  ...COMMON_CALL_OPTION_FIELDS,
   consistency: ['string', 'object'],
   readPolicy: ['string'],
 }
-export const PUT_FIELDS: FieldSchema<PutOptions> = { ...CALL_FIELDS, ...EXPIRY, ...CONDITION }
-export const REPLACE_FIELDS: FieldSchema<CallOptions & ExpiryOptions> = { ...CALL_FIELDS, ...EXPIRY }
-export const DELETE_FIELDS: FieldSchema<DeleteOptions> = { ...CALL_FIELDS, ifVersion: ['number'] }
-export const SCAN_FIELDS: FieldSchema<ScanOptions> = {
+export const PUT_FIELDS: OptionsSchema<PutOptions> = { ...COMMON_CALL_OPTION_FIELDS, ...EXPIRY, ...CONDITION }
+export const REPLACE_FIELDS: OptionsSchema<CallOptions & ExpiryOptions> = {
+  ...COMMON_CALL_OPTION_FIELDS,
+  ...EXPIRY,
+}
+export const DELETE_FIELDS: OptionsSchema<DeleteOptions> = {
+  ...COMMON_CALL_OPTION_FIELDS,
+  ifVersion: ['number'],
+}
+export const SCAN_FIELDS: OptionsSchema<ScanOptions> = {
   ...GET_FIELDS,
-  prefix: BYTES_KINDS,
+  prefix: BYTES_ALLOWED_TYPES,
   pageSize: ['number'],
 }
-export const SCRIPT_FIELDS: FieldSchema<ScriptOptions> = { ...CALL_FIELDS, keys: ['array'], args: ['array'] }
-export const WATCH_FIELDS: FieldSchema<WatchOptions> = {
+export const SCRIPT_FIELDS: OptionsSchema<ScriptOptions> = {
+  ...COMMON_CALL_OPTION_FIELDS,
+  keys: ['array'],
+  args: ['array'],
+}
+export const WATCH_FIELDS: OptionsSchema<WatchOptions> = {
   fromSeq: ['number', 'object'],
   snapshot: ['boolean'],
   readPolicy: ['string'],
   signal: ['AbortSignal'],
 }
 
-export const TRANSACTION_FIELDS: FieldSchema<Transaction> = {
+export const TRANSACTION_FIELDS: OptionsSchema<Transaction> = {
   compare: ['array'],
   read: ['array'],
   write: ['array'],
 }
-export const COMPARE_FIELDS: FieldSchema<TransactionCompare> = {
-  key: BYTES_KINDS,
-  ifValue: BYTES_KINDS,
+export const TRANSACTION_COMPARE_FIELDS: OptionsSchema<TransactionCompare> = {
+  key: BYTES_ALLOWED_TYPES,
+  ifValue: BYTES_ALLOWED_TYPES,
   ...CONDITION,
 }
-export const PUT_STEP_FIELDS: FieldSchema<TransactionWrite> = {
-  key: BYTES_KINDS,
-  value: BYTES_KINDS,
+export const TRANSACTION_PUT_FIELDS: OptionsSchema<TransactionWrite> = {
+  key: BYTES_ALLOWED_TYPES,
+  value: BYTES_ALLOWED_TYPES,
   ...EXPIRY,
 }
-export const DELETE_STEP_FIELDS: FieldSchema<Pick<TransactionWrite, 'key' | 'value'>> = {
-  key: BYTES_KINDS,
+export const TRANSACTION_DELETE_FIELDS: OptionsSchema<Pick<TransactionWrite, 'key' | 'value'>> = {
+  key: BYTES_ALLOWED_TYPES,
   value: ['null'],
 }

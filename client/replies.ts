@@ -16,7 +16,7 @@ export type ScriptValue =
   | ReadonlySet<ScriptValue>
 
 /** An error reply. */
-export class ErrorReply {
+export class RedisErrorReply {
   readonly text: string
 
   constructor(text: string) {
@@ -27,7 +27,7 @@ export class ErrorReply {
 /** @throws {StoreError} `SCRIPT_FAILED`: the reply is an error. */
 export function toScriptValue(reply: Uint8Array): ScriptValue {
   const value = parseRedisReply(reply, (bytes) => bytes.toString('utf8'))
-  if (value instanceof ErrorReply) throw new StoreError('SCRIPT_FAILED', value.text)
+  if (value instanceof RedisErrorReply) throw new StoreError('SCRIPT_FAILED', value.text)
   return value as ScriptValue
 }
 
@@ -77,9 +77,9 @@ export function parseRedisReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer)
       case '%':
         return new Map(Array.from({ length: Number(head) }, () => [value(), value()] as const))
       case '-':
-        return new ErrorReply(head)
+        return new RedisErrorReply(head)
       case '!':
-        return new ErrorReply(bulk(Number(head)).toString('utf8'))
+        return new RedisErrorReply(bulk(Number(head)).toString('utf8'))
       default:
         return null
     }

@@ -47,14 +47,14 @@ export const incrementedValue = (result: WriteResult): number =>
  * Returns the error if the command was not valid for the key's current value, otherwise null. A refused
  * command changes nothing.
  */
-export const errorIfRefused = (result: OperationResult): StoreError | null =>
+export const errorIfCommandRefused = (result: OperationResult): StoreError | null =>
   result.type === 'refused' ? new StoreError(result.code, result.message) : null
 
 /**
  * Returns an error if a read of plain values has found a collection, such as a hash, under one of the keys.
  * Otherwise returns null.
  */
-export function errorIfCollection(result: OperationResult, keys: readonly Key[]): StoreError | null {
+export function errorIfKeyHoldsCollection(result: OperationResult, keys: readonly Key[]): StoreError | null {
   if (result.type !== 'values') return null
   const index = result.values.findIndex((found) => found !== null && isCollectionRoot(found.value))
   const found = result.values[index] ?? null

@@ -6,7 +6,7 @@ import type { Timers } from '../protocol/timers.ts'
 import { sleep } from './sleep.ts'
 
 /** Reads one page of one chain, starting after the key `after`. */
-export type PageReader = (chain: ChainId, after: Key | null) => Promise<ReadResult>
+export type ScanPageReader = (chain: ChainId, after: Key | null) => Promise<ReadResult>
 
 export interface ScannedItem {
   readonly chain: ChainId
@@ -32,12 +32,12 @@ export const nextPageCursor = ({ keys, skippedTo }: Page): Key | null => keys.at
  */
 class Cursor {
   readonly #chain: ChainId
-  readonly #readPage: PageReader
+  readonly #readPage: ScanPageReader
   readonly #from: Key | null
   #page: Page | null = null
   #at = 0
 
-  constructor(chain: ChainId, readPage: PageReader, from: Key | null) {
+  constructor(chain: ChainId, readPage: ScanPageReader, from: Key | null) {
     this.#chain = chain
     this.#readPage = readPage
     this.#from = from
@@ -83,7 +83,7 @@ class Cursor {
  */
 async function* mergeScans(
   chains: readonly ChainId[],
-  readPage: PageReader,
+  readPage: ScanPageReader,
   from: Key | null = null,
 ): AsyncGenerator<ScannedItem, void, void> {
   const cursors = chains.map((chain) => new Cursor(chain, readPage, from))
@@ -131,7 +131,7 @@ export async function* scanAllChains(
   for (;;) {
     const chains = map.chains.filter((chain) => map.endOf(chain) === null)
     const moves = new Map(chains.map((chain) => [chain, map.lastMoveOf(chain)]))
-    const read: PageReader = (chain, from) => readPage(chain, from, moves.get(chain) ?? 0)
+    const read: ScanPageReader = (chain, from) => readPage(chain, from, moves.get(chain) ?? 0)
     try {
       for await (const item of mergeScans(chains, read, after)) {
         after = item.key

@@ -4,10 +4,10 @@ import { DATE_MS_MAX } from '../protocol/limits.ts'
 import {
   asBuffer,
   checkNotCollection,
-  decodeOrThrow,
+  decodeValueOrThrow,
+  installJsonInspector,
   parseJsonBytes,
-  printAsJson,
-  toPrintableField,
+  toUtf8OrBase64Field,
 } from './value-formats.ts'
 
 const EMPTY = new Uint8Array()
@@ -58,7 +58,7 @@ export class StoredValue {
   json<Value = unknown>(): Value {
     const key = this instanceof ScanItem ? this.key : null
     checkNotCollection(key, this.type)
-    return decodeOrThrow(key, () => parseJsonBytes(this.value))
+    return decodeValueOrThrow(key, () => parseJsonBytes(this.value))
   }
 
   /** Returns the text of the value, or the type of a collection, as in `[hash]`. */
@@ -73,7 +73,7 @@ export class StoredValue {
   toJSON(): object {
     const { type, version, expiresAt, committed } = this
     return {
-      ...(type === 'string' ? toPrintableField(this.value) : { type }),
+      ...(type === 'string' ? toUtf8OrBase64Field(this.value) : { type }),
       version,
       ...(expiresAt !== null && { expiresAt }),
       ...(!committed && { committed }),
@@ -86,7 +86,7 @@ export class StoredValue {
   }
 }
 
-printAsJson(StoredValue.prototype)
+installJsonInspector(StoredValue.prototype)
 
 /** Converts an expiry time to a `Date`, or to null if the key never expires. */
 export const expiryDate = (atWallMs: number): Date | null =>

@@ -1,31 +1,37 @@
 import { keysOfCommand } from '../protocol/command-keys.ts'
-import type { Condition, KeyCondition, Mutation, WriteCommand } from '../protocol/commands.ts'
+import type { KeyCondition, Mutation, WriteCommand, WriteCondition } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
 import { VALUE_BYTES_MAX, whyTooManyKeys } from '../protocol/limits.ts'
 import { slotOfKey } from '../protocol/slots.ts'
-import { badArgument, toCondition, toExpiry, toKey, toValue } from './arguments.ts'
 import {
-  COMPARE_FIELDS,
+  badArgumentError,
+  parseConditionOptions,
+  parseExpiryOptions,
+  parseKeyArgument,
+  parseValueArgument,
+} from './arguments.ts'
+import {
   checkOptionFields,
-  DELETE_STEP_FIELDS,
-  PUT_STEP_FIELDS,
+  TRANSACTION_COMPARE_FIELDS,
+  TRANSACTION_DELETE_FIELDS,
   TRANSACTION_FIELDS,
+  TRANSACTION_PUT_FIELDS,
 } from './option-fields.ts'
 import type { Transaction, TransactionCompare, TransactionWrite } from './options.ts'
 
 /** Builds the command of a transaction, and lists all its keys. */
-export function toTransaction(transaction: Transaction): {
+export function buildTransactionCommand(transaction: Transaction): {
   readonly command: WriteCommand
   readonly keys: readonly Key[]
 } {
   checkOptionFields('transaction', transaction, TRANSACTION_FIELDS)
   const compares = (transaction.compare ?? []).map(toCompare)
-  const reads = (transaction.read ?? []).map(toKey)
+  const reads = (transaction.read ?? []).map(parseKeyArgument)
   const writes = (transaction.write ?? []).map(toMutation)
   const command = { type: 'transaction', compares, reads, writes } as const
   const keys = [...compares.map((compare) => compare.key), ...reads, ...writes.map((write) => write.key)]
-  checkKeyBytes('transaction', keys)
+  checkTotalKeyBytes('transaction', keys)
   let bytes = 0
   for (const write of writes) bytes += write.type === 'put' ? write.value.length : 0
   if (bytes > VALUE_BYTES_MAX) {
@@ -38,30 +44,35 @@ export function toTransaction(transaction: Transaction): {
 }
 
 /** @throws {StoreError} `TOO_LARGE` if the keys exceed the servers' limit for one command. */
-export function checkKeyBytes(call: string, keys: readonly Key[]): void {
+export function checkTotalKeyBytes(call: string, keys: readonly Key[]): void {
   const excess = whyTooManyKeys(keys)
   if (excess !== null) throw new StoreError('TOO_LARGE', `${call}: ${excess}`)
 }
 
 function toCompare(compare: TransactionCompare): KeyCondition {
-  checkOptionFields('a compare of a transaction', compare, COMPARE_FIELDS)
+  checkOptionFields('a compare of a transaction', compare, TRANSACTION_COMPARE_FIELDS)
   const { ifValue } = compare
-  const other = toCondition(compare)
-  const condition: Condition | null =
-    ifValue === undefined ? other : { type: 'value', value: toValue(ifValue) }
+  const other = parseConditionOptions(compare)
+  const condition: WriteCondition | null =
+    ifValue === undefined ? other : { type: 'value', value: parseValueArgument(ifValue) }
   if (condition === null || (ifValue !== undefined && other !== null)) {
-    throw badArgument('a compare of a transaction has one of ifValue, ifVersion, ifAbsent and ifPresent')
+    throw badArgumentError('a compare of a transaction has one of ifValue, ifVersion, ifAbsent and ifPresent')
   }
-  return { key: toKey(compare.key), condition }
+  return { key: parseKeyArgument(compare.key), condition }
 }
 
 function toMutation(write: TransactionWrite): Mutation {
   if (write?.value === null) {
-    checkOptionFields('a delete of a transaction', write, DELETE_STEP_FIELDS)
-    return { type: 'delete', key: toKey(write.key) }
+    checkOptionFields('a delete of a transaction', write, TRANSACTION_DELETE_FIELDS)
+    return { type: 'delete', key: parseKeyArgument(write.key) }
   }
-  checkOptionFields('a write of a transaction', write, PUT_STEP_FIELDS)
-  return { type: 'put', key: toKey(write.key), value: toValue(write.value), expiry: toExpiry(write) }
+  checkOptionFields('a write of a transaction', write, TRANSACTION_PUT_FIELDS)
+  return {
+    type: 'put',
+    key: parseKeyArgument(write.key),
+    value: parseValueArgument(write.value),
+    expiry: parseExpiryOptions(write),
+  }
 }
 
 /**
@@ -72,6 +83,6 @@ function toMutation(write: TransactionWrite): Mutation {
  */
 export function slotOfCommand(command: WriteCommand): number {
   const [key] = keysOfCommand(command)
-  if (key === undefined && command.type !== 'call') throw badArgument(`${command.type}: no keys`)
+  if (key === undefined && command.type !== 'call') throw badArgumentError(`${command.type}: no keys`)
   return key === undefined ? 0 : slotOfKey(key)
 }

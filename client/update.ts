@@ -1,10 +1,17 @@
 /** Implements `client.update`: the loop of a read, a function of the application, and a conditional write. */
 import { StoreError } from '../protocol/errors.ts'
 import { asMillis, asSeq, type Key } from '../protocol/ids.ts'
-import type { Timer, Timers } from '../protocol/timers.ts'
-import { unlessAborted } from './abort.ts'
+import type { TimerHandle, Timers } from '../protocol/timers.ts'
+import { awaitUnlessAborted } from './abort.ts'
 import { abortError, throwIfAborted } from './abortable-calls.ts'
-import { type Bytes, badArgument, type ExpiryOptions, toExpiry, toKey, toValue } from './arguments.ts'
+import {
+  type Bytes,
+  badArgumentError,
+  type ExpiryOptions,
+  parseExpiryOptions,
+  parseKeyArgument,
+  parseValueArgument,
+} from './arguments.ts'
 import type { CallOptions, UpdateOptions, WriteOutcome } from './options.ts'
 import { sleep } from './sleep.ts'
 import { StoredValue } from './stored-value.ts'
@@ -31,7 +38,7 @@ interface Store {
 const BACKOFF_FIRST_MS = 4
 const BACKOFF_MAX_MS = 200
 
-export class UpdateRunner {
+export class ReadModifyWriteRunner {
   readonly #store: Store
   readonly #timers: Timers
   /**
@@ -50,14 +57,14 @@ export class UpdateRunner {
     updater: Updater<StoredValue, Bytes | StoredValue>,
     { timeoutMs, signal, ...given }: UpdateOptions & { readonly timeoutMs: number },
   ): Promise<StoredValue | null> {
-    const own = toKey(key)
+    const own = parseKeyArgument(key)
     const keyBytes = Buffer.from(own, 'latin1')
     const name = `update ${JSON.stringify(keyBytes.toString())}`
     if (typeof updater !== 'function')
-      throw badArgument(`${name}: give a function that returns the next value`)
+      throw badArgumentError(`${name}: give a function that returns the next value`)
     const { keepExpiry = given.expiresInMs === undefined && given.expiresAt === undefined } = given
     const expiry = { ...given, keepExpiry }
-    toExpiry(expiry) // refuses invalid options before the updater runs
+    parseExpiryOptions(expiry) // refuses invalid options before the updater runs
     const deadline = new Deadline({ name, timers: this.#timers, timeoutMs, signal })
     const earlier = this.#queues.get(own)
     const update = async () => {
@@ -92,7 +99,7 @@ export class UpdateRunner {
       const next = await deadline.wait(Promise.resolve(updater(current)), why)
       const isSame = next === current && (current === null || before?.equals(current.value))
       if (next === undefined || isSame) return current
-      const value = next === null ? null : toValue(next instanceof StoredValue ? next.value : next)
+      const value = next === null ? null : parseValueArgument(next instanceof StoredValue ? next.value : next)
       const options = { ...deadline.rest(why), ...(value !== null && expiry) }
       const outcome = await this.#store.compareAndSet(key, current?.version ?? null, value, options)
       if (outcome.applied) return value === null ? null : written(value, outcome.version, expiry, current)
@@ -109,7 +116,7 @@ export class UpdateRunner {
 
 /** Describes the value that an update has stored. The head's reply has only its version. */
 function written(value: Uint8Array, version: number, options: ExpiryOptions, old: StoredValue | null) {
-  const expiry = toExpiry(options)
+  const expiry = parseExpiryOptions(options)
   const kept = old?.expiresAt?.getTime() ?? 0
   const atWallMs =
     expiry.type === 'keep' ? kept : expiry.type === 'set' ? expiry.atWallMs : Date.now() + expiry.ms
@@ -141,14 +148,14 @@ class Deadline {
 
   /** Waits for something that writes nothing, so a timeout or an abort is definite. */
   async wait<Result>(work: Promise<Result>, why: string): Promise<Result> {
-    let timer: Timer | undefined
+    let timer: TimerHandle | undefined
     const late = new Promise<never>((_, reject) => {
       timer = this.#timers.after(Math.max(0, this.#atMs - this.#timers.nowMs()), () =>
         reject(this.#timeout(why)),
       )
     })
     try {
-      return await unlessAborted(Promise.race([work, late]), this.signal, (signal) =>
+      return await awaitUnlessAborted(Promise.race([work, late]), this.signal, (signal) =>
         abortError(this.#name, signal),
       )
     } finally {

@@ -1,7 +1,7 @@
 /** Combines a store's URL with the options that were given beside it. */
 import { readFileSync } from 'node:fs'
 import type { TlsOptions, TlsSource } from '../transport/tls-options.ts'
-import { badArgument } from './arguments.ts'
+import { badArgumentError } from './arguments.ts'
 import { DEFAULT_URL, parseStoreUrl, type StoreUrl, type UrlTls } from './url.ts'
 
 /** The options of `connect` that a URL can express. */
@@ -34,7 +34,9 @@ export function readTlsFiles({ servername, ...paths }: UrlTls): TlsOptions {
     try {
       return [name, readFileSync(path)]
     } catch (error) {
-      throw badArgument(`the file of the URL’s option ${name} cannot be read: ${(error as Error).message}`)
+      throw badArgumentError(
+        `the file of the URL’s option ${name} cannot be read: ${(error as Error).message}`,
+      )
     }
   })
   return { ...Object.fromEntries(files), ...(servername !== undefined && { servername }) }

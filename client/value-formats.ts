@@ -29,16 +29,19 @@ export function parseJsonBytes(bytes: Uint8Array): unknown {
  * @param key - names the value in an error; null if the key is not known.
  * @throws {StoreError} `UNDECODABLE`: `decode` has thrown.
  */
-export function decodeOrThrow<Value>(key: string | null, decode: () => unknown): Value {
+export function decodeValueOrThrow<Value>(key: string | null, decode: () => unknown): Value {
   try {
     return decode() as Value
   } catch (cause) {
     const what = key === null ? 'the value' : `the value of ${JSON.stringify(key)}`
-    throw new StoreError('UNDECODABLE', `${what} cannot be decoded: ${thrownMessage(cause)}`, { cause })
+    throw new StoreError('UNDECODABLE', `${what} cannot be decoded: ${messageOfThrownValue(cause)}`, {
+      cause,
+    })
   }
 }
 
-export const thrownMessage = (thrown: unknown): string => String((thrown as Error | null)?.message ?? thrown)
+export const messageOfThrownValue = (thrown: unknown): string =>
+  String((thrown as Error | null)?.message ?? thrown)
 
 /** @throws {StoreError} `WRONG_TYPE`: the key holds a collection, which has no bytes to decode. */
 export function checkNotCollection(key: string | null, type: string | null): void {
@@ -48,7 +51,7 @@ export function checkNotCollection(key: string | null, type: string | null): voi
 }
 
 /** Returns bytes as a field for `toJSON`: `value` if they are UTF-8, and otherwise `base64`. */
-export function toPrintableField(
+export function toUtf8OrBase64Field(
   bytes: Uint8Array,
 ): { readonly value: string } | { readonly base64: string } {
   const buffer = asBuffer(bytes)
@@ -56,7 +59,7 @@ export function toPrintableField(
 }
 
 /** Makes `console.log` print the instances of a class as their `toJSON` describes them. */
-export function printAsJson(prototype: { toJSON(): object }): void {
+export function installJsonInspector(prototype: { toJSON(): object }): void {
   function print(this: typeof prototype, _depth: number, options: InspectOptions): string {
     return `${this.constructor.name} ${inspect(this.toJSON(), options)}`
   }
@@ -71,12 +74,12 @@ const FIELD_METHODS: PropertyDescriptorMap = {
   },
   json: {
     value(this: Buffer) {
-      return decodeOrThrow(null, () => parseJsonBytes(this))
+      return decodeValueOrThrow(null, () => parseJsonBytes(this))
     },
   },
   toJSON: {
     value(this: Buffer) {
-      return isUtf8(this) ? this.toString() : toPrintableField(this)
+      return isUtf8(this) ? this.toString() : toUtf8OrBase64Field(this)
     },
   },
   [inspect.custom]: {
@@ -90,5 +93,5 @@ const FIELD_METHODS: PropertyDescriptorMap = {
  * Adds the methods of a `FieldValue` to a buffer. They are hidden properties and not a subclass, so that the
  * value stays equal to a plain `Buffer` in an application's assertions.
  */
-export const asFieldValue = (bytes: Buffer): FieldValue =>
+export const addFieldValueMethods = (bytes: Buffer): FieldValue =>
   Object.defineProperties(bytes, FIELD_METHODS) as FieldValue

@@ -3,8 +3,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import { StoreError } from '../protocol/errors.ts'
 import { isBytes } from '../protocol/is-bytes.ts'
-import { badArgument } from './arguments.ts'
-import type { FieldSchema } from './fields.ts'
+import { badArgumentError } from './arguments.ts'
+import type { OptionsSchema } from './fields.ts'
 import { checkOptionFields, SCAN_FIELDS } from './option-fields.ts'
 import type {
   DeleteOptions,
@@ -20,9 +20,9 @@ import type { Updater } from './update.ts'
 import {
   asBuffer,
   checkNotCollection,
-  decodeOrThrow,
+  decodeValueOrThrow,
+  messageOfThrownValue,
   parseJsonBytes,
-  thrownMessage,
 } from './value-formats.ts'
 import type { Change, Watch } from './watch.ts'
 
@@ -81,7 +81,7 @@ type StartWatch = <Item>(
   toItem: (change: Change) => Item,
 ) => Watch<Item>
 
-const VIEW: FieldSchema<ViewOptions<unknown>> = { codec: ['string', 'object'] }
+const VIEW: OptionsSchema<ViewOptions<unknown>> = { codec: ['string', 'object'] }
 
 /**
  * The keys that begin with one prefix, with values of one type. Its methods take and return keys without the
@@ -104,7 +104,8 @@ export class View<Value> {
 
   /** Applications do not call this constructor. They call `client.view`. @internal */
   constructor(prefix: string, options: ViewOptions<Value>, ports: { store: Store; startWatch: StartWatch }) {
-    if (typeof prefix !== 'string') throw badArgument(`view: the prefix is a string, not ${typeof prefix}`)
+    if (typeof prefix !== 'string')
+      throw badArgumentError(`view: the prefix is a string, not ${typeof prefix}`)
     checkOptionFields('view', options, VIEW)
     this.prefix = prefix
     this.#store = ports.store
@@ -131,7 +132,7 @@ export class View<Value> {
 
   /** Reads several values, in the order of `keys`. An absent key gives null. */
   async getMany(keys: readonly string[], options?: GetOptions): Promise<(Value | null)[]> {
-    if (!Array.isArray(keys)) throw badArgument('getMany: the keys are an array')
+    if (!Array.isArray(keys)) throw badArgumentError('getMany: the keys are an array')
     const wholeKeys = keys.map((key) => this.#whole(key))
     const found = await this.#store.getMany(wholeKeys, options)
     return found.map((stored, i) => stored && this.#decode(wholeKeys[i] ?? '', stored.type, stored.value))
@@ -167,7 +168,7 @@ export class View<Value> {
     const whole = this.#whole(key)
     const name = `update ${JSON.stringify(whole)}`
     if (typeof updater !== 'function')
-      throw badArgument(`${name}: give a function that returns the next value`)
+      throw badArgumentError(`${name}: give a function that returns the next value`)
     const decode = (stored: StoredValue | null) =>
       stored && this.#decode(whole, stored.type, Buffer.from(stored.value))
     let result: Value | null = null
@@ -175,7 +176,7 @@ export class View<Value> {
       const current = decode(stored)
       const next = await updater(current)
       if (next === undefined && !isDeepStrictEqual(current, decode(stored)))
-        throw badArgument(`${name}: the function has modified the value, but not returned it`)
+        throw badArgumentError(`${name}: the function has modified the value, but not returned it`)
       result = next === undefined ? current : next
       return next === undefined ? undefined : next === null ? null : this.#encode(whole, next)
     }
@@ -218,7 +219,9 @@ export class View<Value> {
 
   #whole(key: string): string {
     if (typeof key === 'string') return this.prefix + key
-    throw badArgument(`view ${JSON.stringify(this.prefix)}: a key or prefix is a string, not ${typeof key}`)
+    throw badArgumentError(
+      `view ${JSON.stringify(this.prefix)}: a key or prefix is a string, not ${typeof key}`,
+    )
   }
 
   #entryOf(key: string, { type, value, version, expiresAt, committed }: StoredValue): Entry<Value> {
@@ -232,7 +235,7 @@ export class View<Value> {
 
   #decode(wholeKey: string, type: string | null, bytes: Uint8Array): Value {
     checkNotCollection(wholeKey, type)
-    return decodeOrThrow(wholeKey, () => this.#codec.decode(asBuffer(bytes)))
+    return decodeValueOrThrow(wholeKey, () => this.#codec.decode(asBuffer(bytes)))
   }
 
   /** Returns a copy of the codec's bytes, because a codec may use its buffer again before they are sent. */
@@ -244,7 +247,7 @@ export class View<Value> {
       if (typeof bytes === 'string' || isBytes(bytes)) return Buffer.from(bytes)
       throw new TypeError(`the codec has returned ${typeof bytes}, not a string or bytes`)
     } catch (cause) {
-      const message = `the value for ${JSON.stringify(wholeKey)} cannot be encoded: ${thrownMessage(cause)}`
+      const message = `the value for ${JSON.stringify(wholeKey)} cannot be encoded: ${messageOfThrownValue(cause)}`
       throw new StoreError('BAD_ARGUMENT', message, { cause })
     }
   }
@@ -254,7 +257,7 @@ function toCodec<Value>(codec: 'json' | Codec<Value>): Codec<Value> {
   if (codec === 'json')
     return { encode: (value) => JSON.stringify(value), decode: (bytes) => parseJsonBytes(bytes) as Value }
   if (typeof codec.encode === 'function' && typeof codec.decode === 'function') return codec
-  throw badArgument(
+  throw badArgumentError(
     "view: the codec is 'json', or an object with encode and decode; for MessagePack, `import * as msgpackr from 'msgpackr'` and give that",
   )
 }

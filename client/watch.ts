@@ -3,16 +3,16 @@ import { isCollectionRoot } from '../protocol/collections.ts'
 import { asMillis } from '../protocol/ids.ts'
 import { onAbort } from './abort.ts'
 import { abortError } from './abortable-calls.ts'
-import type { FeedItem, FeedSource, FeedStart } from './chain-feed.ts'
+import type { ChainFeedStartPosition, ChangeFeedItem, ChangeFeedReadFunctions } from './chain-feed.ts'
 import { ChangeFeed } from './change-feed.ts'
 import { expiryDate, type ValueType } from './stored-value.ts'
 import {
   asBuffer,
   checkNotCollection,
-  decodeOrThrow,
+  decodeValueOrThrow,
+  installJsonInspector,
   parseJsonBytes,
-  printAsJson,
-  toPrintableField,
+  toUtf8OrBase64Field,
 } from './value-formats.ts'
 
 /**
@@ -62,7 +62,7 @@ export class Change {
   readonly #expiresAtWallMs: number
 
   /** @internal */
-  constructor({ chain, change, snapshot }: FeedItem) {
+  constructor({ chain, change, snapshot }: ChangeFeedItem) {
     const { key, field, value } = change
     this.chain = chain
     this.seq = change.seq
@@ -107,7 +107,7 @@ export class Change {
     const { key, field, type, value } = this
     if (value === null) return null
     if (field === null) checkNotCollection(key, type)
-    return decodeOrThrow(key, () => parseJsonBytes(value))
+    return decodeValueOrThrow(key, () => parseJsonBytes(value))
   }
 
   /** Returns the text of the value, as `text` does. */
@@ -122,7 +122,7 @@ export class Change {
       key,
       ...(type !== null && type !== 'string' && { type }),
       ...(field !== null && { field }),
-      ...(value === null ? { deleted: true } : toPrintableField(value)),
+      ...(value === null ? { deleted: true } : toUtf8OrBase64Field(value)),
       chain,
       seq,
       epoch,
@@ -137,7 +137,7 @@ export class Change {
   }
 }
 
-printAsJson(Change.prototype)
+installJsonInspector(Change.prototype)
 
 /**
  * The result of `watch`: an async iterable without an end. Leaving a `for await` loop closes it, and so does
@@ -152,8 +152,8 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
 
   /** Applications do not call this constructor. They call `client.watch`. */
   constructor(
-    starts: readonly FeedStart[],
-    ports: Omit<FeedSource, 'waitMs'>,
+    starts: readonly ChainFeedStartPosition[],
+    ports: Omit<ChangeFeedReadFunctions, 'waitMs'>,
     options: {
       readonly toItem?: (change: Change) => Item
       readonly signal?: AbortSignal | undefined

@@ -23,7 +23,7 @@ const EXIT_MS = 5000
  * @param options - for tests: replacements for the kernel's lists of mounts and of control groups.
  * @throws if the CPU cannot be limited. The error gives the reason.
  */
-export function openCpuQuota(options: { mounts?: string; ownGroups?: string } = {}): CpuQuota {
+export function openCpuQuotaGroups(options: { mounts?: string; ownGroups?: string } = {}): CpuQuotaGroups {
   const mounts = readFileOrEmpty(options.mounts ?? '/proc/self/mounts')
   const ownGroups = readFileOrEmpty(options.ownGroups ?? '/proc/self/cgroup')
   const reasons: string[] = []
@@ -31,7 +31,7 @@ export function openCpuQuota(options: { mounts?: string; ownGroups?: string } = 
     const folder = mounted(mounts, ownGroups, version)
     if (folder === null) continue
     try {
-      return new CpuQuota(version, folder)
+      return new CpuQuotaGroups(version, folder)
     } catch (error) {
       reasons.push(`version ${version} at ${folder}: ${(error as Error).message}`)
     }
@@ -68,7 +68,7 @@ function mounted(mounts: string, ownGroups: string, version: 1 | 2): string | nu
 let opened = 0
 
 /** A set of control groups. Each limits its processes to a share of one core. */
-export class CpuQuota {
+export class CpuQuotaGroups {
   readonly version: 1 | 2
   readonly #parent: string
   readonly #folder: string

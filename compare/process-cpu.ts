@@ -45,7 +45,7 @@ export function readThreadCpuUs(pid: number): number | null {
  *
  * @returns null if there is no such process, or no /proc.
  */
-export function readMemoryBytes(pid: number): number | null {
+export function readProcessMemoryBytes(pid: number): number | null {
   const kib = /^Pss:\s+(\d+) kB$/m.exec(readFileOrEmpty(`/proc/${pid}/smaps_rollup`))?.[1]
   return kib === undefined ? null : Number(kib) * 1024
 }

@@ -1,12 +1,12 @@
 /** Writes the results of a run as JSON, and reads them again. */
 import * as v from 'valibot'
-import { count, parseJsonOrThrow, type Schema } from '../protocol/json.ts'
-import { parseDescription } from './description/description.ts'
+import { countSchema, parseJsonOrThrow, type Schema } from '../protocol/json.ts'
+import { parseExperimentDescription } from './description/description.ts'
 import { ExperimentError } from './description/experiment-error.ts'
-import { RESULTS_VERSION, type Results } from './results.ts'
+import { type ExperimentResults, RESULTS_FORMAT_VERSION } from './results.ts'
 
 /** Returns JSON with one line for each slice, and with five significant digits for each fraction. */
-export function serializeResults({ slices, ...rest }: Results): string {
+export function serializeResults({ slices, ...rest }: ExperimentResults): string {
   const shorten = (_: string, value: unknown) =>
     typeof value === 'number' && !Number.isInteger(value) ? Number(value.toPrecision(5)) : value
   const fields = Object.entries(rest).map(([name, value]) => `"${name}": ${JSON.stringify(value)}`)
@@ -15,17 +15,21 @@ export function serializeResults({ slices, ...rest }: Results): string {
 }
 
 const { array, boolean, looseObject, nullable, number, string } = v
-const latencies = nullable(looseObject({ count, p50Us: number(), p99Us: number(), maxUs: number() }))
-const requests = { errors: count, all: latencies, reads: latencies, writes: latencies }
+const latencies = nullable(
+  looseObject({ count: countSchema, p50Us: number(), p99Us: number(), maxUs: number() }),
+)
+const requests = { errors: countSchema, all: latencies, reads: latencies, writes: latencies }
 
 /** Checks the fields that a report uses. */
 const resultsSchema = looseObject({
-  version: v.literal(RESULTS_VERSION, `version ${RESULTS_VERSION} of the results`),
-  description: v.pipe(v.unknown(), v.transform(parseDescription)),
+  version: v.literal(RESULTS_FORMAT_VERSION, `version ${RESULTS_FORMAT_VERSION} of the results`),
+  description: v.pipe(v.unknown(), v.transform(parseExperimentDescription)),
   command: string(),
   began: string(),
   commit: string(),
-  machine: nullable(looseObject({ cpu: string(), cores: count, node: string(), fdatasyncUs: number() })),
+  machine: nullable(
+    looseObject({ cpu: string(), cores: countSchema, node: string(), fdatasyncUs: number() }),
+  ),
   servers: nullable(array(string())),
   systems: array(looseObject({ id: string(), version: string(), durability: string() })),
   problems: array(looseObject({ contender: string(), what: string() })),
@@ -33,9 +37,9 @@ const resultsSchema = looseObject({
     looseObject({
       contender: string(),
       isControl: boolean(),
-      point: count,
-      start: count,
-      round: count,
+      point: countSchema,
+      start: countSchema,
+      round: countSchema,
       perSecond: number(),
       ...requests,
       cpuUs: nullable(array(number())),
@@ -48,9 +52,9 @@ const resultsSchema = looseObject({
 })
 
 /** @throws {ExperimentError} the text is not what `serializeResults` writes. */
-export const parseResults = (text: string): Results =>
+export const parseResults = (text: string): ExperimentResults =>
   parseJsonOrThrow(
     resultsSchema as Schema<unknown>,
     text,
     (problem) => new ExperimentError(`these are not the results of a comparison: ${problem}`),
-  ) as Results
+  ) as ExperimentResults

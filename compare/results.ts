@@ -4,10 +4,10 @@
  */
 import type { ExperimentDescription } from './description/description.ts'
 
-export const RESULTS_VERSION = 2
+export const RESULTS_FORMAT_VERSION = 2
 
-export interface Results {
-  readonly version: typeof RESULTS_VERSION
+export interface ExperimentResults {
+  readonly version: typeof RESULTS_FORMAT_VERSION
   readonly description: ExperimentDescription
   /** The command line that repeats the run. */
   readonly command: string
@@ -22,7 +22,7 @@ export interface Results {
   readonly systems: readonly SystemDescription[]
   readonly slices: readonly TimeSliceResult[]
   /** The reasons why something was not measured. */
-  readonly problems: readonly ContenderProblem[]
+  readonly problems: readonly ComparedSystemProblem[]
 }
 
 /** Receives what a run finds out, as soon as it is known. */
@@ -30,7 +30,7 @@ export interface ResultsRecorder {
   /** Describes a contender. A later record of the same contender replaces the earlier one. */
   system(record: SystemDescription): void
   slice(slice: TimeSliceResult): void
-  problem(problem: ContenderProblem): void
+  problem(problem: ComparedSystemProblem): void
   /** @param share - how much of the run's time has probably passed, from 0 to 1. */
   progress(share: number, doing: string): void
 }
@@ -68,7 +68,7 @@ export interface TimeSliceResult {
   /** The share of all cores that was busy. Near 1, the machine was the bottleneck. Null if it is unknown. */
   readonly machineCpuShare: number | null
   /** The course of a slice with faults, in intervals of equal length. Null for other slices. */
-  readonly timeline: readonly TimelineInterval[] | null
+  readonly timeline: readonly TimelineIntervalStatistics[] | null
   /** Changes of the members, or of the leader, as sentences. Faults of the experiment are not listed. */
   readonly events: readonly { readonly atMs: number; readonly what: string }[]
 }
@@ -81,7 +81,7 @@ export interface LatencySummary {
 }
 
 /** The requests that were due, or began, in one interval of a timeline. */
-export interface TimelineInterval {
+export interface TimelineIntervalStatistics {
   /** The beginning of the interval, from the beginning of the slice. */
   readonly atMs: number
   readonly errors: number
@@ -90,7 +90,7 @@ export interface TimelineInterval {
   readonly writes: LatencySummary | null
 }
 
-export interface ContenderProblem {
+export interface ComparedSystemProblem {
   readonly contender: string
   readonly what: string
 }

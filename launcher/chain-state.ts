@@ -1,12 +1,12 @@
 /** Derives the state of the chains from what the data servers report. A silent server's status is null. */
-import { chainIds } from '../coordinator/manager/placement.ts'
+import { chainIdsForCount } from '../coordinator/manager/placement.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 
 type Statuses = readonly (DataServerStatus | null)[]
 
 /** Returns the newest configuration of each chain that any of the servers knows. */
-export function newestConfigurations(statuses: Statuses): Map<string, ChainConfig> {
+export function newestChainConfigs(statuses: Statuses): Map<string, ChainConfig> {
   const all = statuses.flatMap((status) => status?.configurations ?? [])
   return new Map(all.sort((a, b) => a.epoch - b.epoch).map((config) => [config.chain, config]))
 }
@@ -15,12 +15,12 @@ export function newestConfigurations(statuses: Statuses): Map<string, ChainConfi
  * Whether every chain has `members` serving members, and each of them itself reports the same epoch and that
  * it serves.
  */
-export function allChainsComplete(
+export function areAllChainsFullyReplicated(
   statuses: Statuses,
   { chainCount, members }: { readonly chainCount: number; readonly members: number },
 ): boolean {
-  const known = newestConfigurations(statuses)
-  for (const chain of new Set([...chainIds(chainCount), ...known.keys()])) {
+  const known = newestChainConfigs(statuses)
+  for (const chain of new Set([...chainIdsForCount(chainCount), ...known.keys()])) {
     if (known.get(chain)?.removed) continue
     const replicas = statuses.flatMap((status) => status?.replicas.filter((r) => r.chain === chain) ?? [])
     const epoch = Math.max(0, ...replicas.map((replica) => replica.epoch))
@@ -34,7 +34,7 @@ export function allChainsComplete(
 
 /** Whether every chain has a member that serves. */
 export function allChainsServing(statuses: Statuses): boolean {
-  const chains = [...newestConfigurations(statuses).values()].filter(({ removed }) => !removed)
+  const chains = [...newestChainConfigs(statuses).values()].filter(({ removed }) => !removed)
   const replicas = statuses.flatMap((status) => status?.replicas ?? [])
   return (
     chains.length > 0 && chains.every(({ chain }) => replicas.some((r) => r.chain === chain && r.serving))

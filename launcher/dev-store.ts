@@ -11,22 +11,22 @@ import type { CoordinatorClient } from '../client/coordinator/api.ts'
 import { coordinator as openSession } from '../client/coordinator/client.ts'
 import {
   changeClusterOptions,
-  createCluster,
+  createClusterZnode,
   readClusterOptions,
 } from '../coordinator/manager-process/cluster-znode.ts'
 import { startCoordinatorProcess } from '../coordinator/process/coordinator-process.ts'
 import type { ClusterOptions } from '../protocol/cluster.ts'
 import { asChainId, asServerId, type ServerId } from '../protocol/ids.ts'
-import type { ResetOrder } from '../protocol/orders.ts'
-import { protocolByName } from '../replication/hosts.ts'
-import { chainPath, resetPath, serverPath } from '../runtime/cluster-znodes.ts'
+import type { ChainResetOrder } from '../protocol/orders.ts'
+import { replicationProtocolByName } from '../replication/hosts.ts'
+import { chainConfigPath, chainResetOrderPath, serverRegistrationPath } from '../runtime/cluster-znodes.ts'
 import { packageVersion } from '../runtime/package-version.ts'
 import type { ClusterSecret } from '../runtime/security/secret.ts'
 import type { TlsFiles } from '../runtime/security/tls.ts'
-import { allChainsComplete, allChainsServing } from './chain-state.ts'
-import { LOOPBACK } from './forwarder.ts'
+import { allChainsServing, areAllChainsFullyReplicated } from './chain-state.ts'
+import { LOOPBACK_ADDRESS } from './forwarder.ts'
 import { type ServerProcess, startServerProcess } from './server-process.ts'
-import { REPLICAS_MAX } from './test-store-messages.ts'
+import { LOCAL_STORE_REPLICAS_MAX } from './test-store-messages.ts'
 
 /** The ports for clients. All but `coordinator` are those of n1. */
 export type DevPorts = Readonly<Record<'native' | 'http' | 'redis' | 'coordinator', number>>
@@ -113,18 +113,18 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
   })
   const coordinator = await startCoordinatorProcess({
     ...partOf(COORDINATOR),
-    members: [{ id: COORDINATOR, host: LOOPBACK, peerPort: 0, clientPort: ports.coordinator }],
-    httpHost: LOOPBACK,
+    members: [{ id: COORDINATOR, host: LOOPBACK_ADDRESS, peerPort: 0, clientPort: ports.coordinator }],
+    httpHost: LOOPBACK_ADDRESS,
     httpPort: 0,
     manager: null,
   })
   stops.push(coordinator.stop)
-  const address = `${LOOPBACK}:${coordinator.ports.client}`
+  const address = `${LOOPBACK_ADDRESS}:${coordinator.ports.client}`
   const { sessionTimeoutMs } = NEW_STORE
   const session = openSession({ ...coordinator.access, servers: address, sessionTimeoutMs })
   stops.push(() => session.close())
   const cluster = await settleOptions(session, options.replicas)
-  const replicas = Math.min(cluster.replicationFactor, REPLICAS_MAX)
+  const replicas = Math.min(cluster.replicationFactor, LOCAL_STORE_REPLICAS_MAX)
   // Start every server that has a directory, even if fewer are wanted now. Any of them may be the only one
   // with the newest writes. Those that the chain does not need become spares.
   const ids = Array.from({ length: Math.max(replicas, storedCount) }, (_, i) => asServerId(`n${i + 1}`))
@@ -133,7 +133,7 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
     const { native, http, redis } = i === 0 ? ports : FREE_PORTS
     return startServerProcess({
       ...partOf(id),
-      host: LOOPBACK,
+      host: LOOPBACK_ADDRESS,
       port: native,
       httpPort: http,
       redisPort: redis,
@@ -143,14 +143,14 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
       sessionTimeoutMs: null,
       coordinators: [address],
       version: packageVersion(),
-      protocolNamed: (name) => protocolByName(name, () => ({ next: Math.random })),
+      protocolNamed: (name) => replicationProtocolByName(name, () => ({ next: Math.random })),
     })
   })
   for (const start of await Promise.allSettled(starts))
     if (start.status === 'fulfilled') stops.push(start.value.stop)
   const servers = await Promise.all(starts)
   // A new manager usually changes nothing for a session timeout, so that all servers can register and say
-  // what they know (`mayTreeBeStale`). Here we know all servers, so we wait for them and not for the time.
+  // what they know (`mayZnodesBeStale`). Here we know all servers, so we wait for them and not for the time.
   while (!servers.every((server) => server.status().admitted)) await sleep(LOOK_MS)
   const unfinished = join(directory, UNFINISHED_FILE)
   if (existsSync(unfinished)) await resumeFirstStart(session, servers)
@@ -198,7 +198,7 @@ async function settleOptions(
   const found = await readClusterOptions(session, () => {})
   if (found === null) {
     const options = { ...NEW_STORE, clusterId: randomUUID(), replicationFactor: replicas ?? 1 }
-    await createCluster(session, options)
+    await createClusterZnode(session, options)
     return options
   }
   if (found.options !== null && (replicas === undefined || replicas === found.options.replicationFactor))
@@ -214,7 +214,8 @@ async function settleOptions(
  * process is dead, because we hold the lock of its coordinator's directory.
  */
 async function forgetRegistration(session: CoordinatorClient, id: ServerId): Promise<void> {
-  if ((await session.exists(serverPath(id))) !== null) await session.delete(serverPath(id))
+  if ((await session.exists(serverRegistrationPath(id))) !== null)
+    await session.delete(serverRegistrationPath(id))
 }
 
 /**
@@ -229,18 +230,18 @@ async function resumeFirstStart(
 ): Promise<void> {
   const chain = asChainId('c0')
   const isStored = servers.some((server) => server.status().replicas.some(({ heldEpoch }) => heldEpoch > 0))
-  if (isStored || (await session.exists(chainPath(chain))) === null) return
-  const order: ResetOrder = { server: asServerId('n1'), incarnation: null }
-  if ((await session.exists(resetPath(chain))) === null)
-    await session.create(resetPath(chain), JSON.stringify(order))
+  if (isStored || (await session.exists(chainConfigPath(chain))) === null) return
+  const order: ChainResetOrder = { server: asServerId('n1'), incarnation: null }
+  if ((await session.exists(chainResetOrderPath(chain))) === null)
+    await session.create(chainResetOrderPath(chain), JSON.stringify(order))
 }
 
 async function untilReady(
   servers: readonly ServerProcess[],
-  wanted: Parameters<typeof allChainsComplete>[1],
+  wanted: Parameters<typeof areAllChainsFullyReplicated>[1],
 ): Promise<void> {
   const statuses = () => servers.map((server) => server.status())
   while (!allChainsServing(statuses())) await sleep(LOOK_MS)
   const untilMs = performance.now() + JOINS_MS_MAX
-  while (!allChainsComplete(statuses(), wanted) && performance.now() < untilMs) await sleep(LOOK_MS)
+  while (!areAllChainsFullyReplicated(statuses(), wanted) && performance.now() < untilMs) await sleep(LOOK_MS)
 }

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 
-export const LOOPBACK = '127.0.0.1'
+export const LOOPBACK_ADDRESS = '127.0.0.1'
 
 export interface PortForwarder {
   readonly port: number
@@ -29,7 +29,7 @@ export async function openPortForwarder(
       .then((ports) => forward(client, ports))
       .catch(() => client.destroy())
   })
-  await once(server.listen(port, LOOPBACK), 'listening')
+  await once(server.listen(port, LOOPBACK_ADDRESS), 'listening')
   return {
     port: (server.address() as AddressInfo).port,
     close() {
@@ -55,7 +55,7 @@ async function forward(client: Socket, ports: readonly number[]): Promise<void> 
 /** Connects to a port on loopback. Resolves with null if nothing accepts the connection. */
 export function dialLoopback(port: number): Promise<Socket | null> {
   return new Promise((resolve) => {
-    const socket = connect({ host: LOOPBACK, port, noDelay: true }, () => resolve(socket))
+    const socket = connect({ host: LOOPBACK_ADDRESS, port, noDelay: true }, () => resolve(socket))
     socket.on('error', () => resolve(null))
   })
 }

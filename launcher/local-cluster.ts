@@ -8,15 +8,15 @@ import { bracketedHost, formatAddress } from '../protocol/address.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { Durability } from '../protocol/cluster.ts'
 import { parseJson, type Schema } from '../protocol/json.ts'
-import type { ReplicationName } from '../protocol/replication.ts'
+import type { ReplicationProtocolName } from '../protocol/replication.ts'
 import { type DataServerStatus, dataServerStatusSchema, type ReplicaStatus } from '../protocol/status.ts'
 import { ClusterSecret } from '../runtime/security/secret.ts'
 import { restrictToOwner } from '../runtime/storage/private-files.ts'
-import { memberAuthorization } from '../transport/basic-authorization.ts'
-import { allChainsComplete, newestConfigurations } from './chain-state.ts'
+import { buildClusterMemberAuthHeader } from '../transport/basic-authorization.ts'
+import { areAllChainsFullyReplicated, newestChainConfigs } from './chain-state.ts'
 import { findFreePorts } from './free-ports.ts'
 import { LocalProcess } from './local-process.ts'
-import { NODE_ARGS } from './node-args.ts'
+import { NODEJS_MEMORY_FLAGS } from './node-args.ts'
 
 /** The host on which a process runs, as addressed by the other processes and the parent. */
 export interface ProcessHost {
@@ -45,7 +45,7 @@ export interface LocalClusterOptions {
   readonly chains?: number
   readonly replication?: number
   /** The replication protocol. Default: craq. */
-  readonly protocol?: ReplicationName
+  readonly protocol?: ReplicationProtocolName
   readonly durability?: Durability
   /**
    * `tcp` or `nats://host:port`. It carries all messages between servers, coordinators and native clients.
@@ -160,7 +160,7 @@ export class LocalCluster {
       const response = await fetch(
         `http://${formatAddress({ host: this.host(name), port: this.httpPort(name) })}/status`,
         {
-          headers: this.secret === null ? {} : { authorization: memberAuthorization(this.secret) },
+          headers: this.secret === null ? {} : { authorization: buildClusterMemberAuthHeader(this.secret) },
           signal: AbortSignal.timeout(2000),
         },
       )
@@ -204,7 +204,7 @@ export class LocalCluster {
 
   /** Returns the chains that the cluster has now, as far as running servers know them. */
   async configurations(): Promise<ChainConfig[]> {
-    return [...newestConfigurations(await this.serverStatuses()).values()].filter(({ removed }) => !removed)
+    return [...newestChainConfigs(await this.serverStatuses()).values()].filter(({ removed }) => !removed)
   }
 
   /** Returns the status of a chain from its running member with the newest epoch. */
@@ -224,7 +224,10 @@ export class LocalCluster {
    * that it serves.
    */
   async isWhole(members = this.options.replication ?? 3): Promise<boolean> {
-    return allChainsComplete(await this.serverStatuses(), { chainCount: this.options.chains ?? 1, members })
+    return areAllChainsFullyReplicated(await this.serverStatuses(), {
+      chainCount: this.options.chains ?? 1,
+      members,
+    })
   }
 
   async untilWhole(options: { members?: number; timeoutMs?: number } = {}): Promise<void> {
@@ -302,13 +305,13 @@ export async function prepareLocalCluster(options: LocalClusterOptions): Promise
   const client = addresses.join(',')
   const env = environmentOf(options)
   const shape = shapeArguments(options, sessionTimeoutMs)
-  const make = (name: string, kind: keyof typeof NODE_ARGS, args: string[]) =>
+  const make = (name: string, kind: keyof typeof NODEJS_MEMORY_FLAGS, args: string[]) =>
     new LocalProcess({
       name,
       entry,
       launcher: site(name).launcher,
       args: [kind, ...args, '--log-level', logLevel],
-      nodeArgs: NODE_ARGS[kind],
+      nodeArgs: NODEJS_MEMORY_FLAGS[kind],
       env,
       logFile: join(logs, `${name}.log`),
     })

@@ -4,7 +4,7 @@
  * new objects. Coordinators should use little memory, so their heap may grow by only 70 % between
  * collections, not fourfold.
  */
-export const NODE_ARGS = {
+export const NODEJS_MEMORY_FLAGS = {
   server: ['--max-semi-space-size=8', '--no-allocation-site-pretenuring', '--no-parallel-scavenge'],
   coordinator: ['--max-semi-space-size=8', '--heap-growing-percent=70'],
   manager: ['--max-semi-space-size=8', '--heap-growing-percent=70'],

@@ -1,34 +1,38 @@
 /** Starts the parts of a data server in order, and stops them in reverse. */
 
 import type { Logger } from 'pino'
-import { parseServers } from '../client/coordinator/addresses.ts'
+import { parseCoordinatorAddresses } from '../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../client/coordinator/api.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
 import { crashOnBug } from '../client/crash-on-bug.ts'
 import type { ClusterOptions } from '../protocol/cluster.ts'
 import { asServerId } from '../protocol/ids.ts'
-import type { ReplicationName } from '../protocol/replication.ts'
+import type { ReplicationProtocolName } from '../protocol/replication.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 import type { TransportEvents } from '../protocol/transport.ts'
 import { checkNodeName } from '../protocol/transport.ts'
 import { createRedisAuthenticator } from '../redis/access/user-logins.ts'
 import { openRedisListener, type TcpRedisListener } from '../redis/listener/node-listener.ts'
-import { nodeRedisPorts } from '../redis/listener/node-ports.ts'
+import { nodeJsRedisListenerRuntime } from '../redis/listener/node-ports.ts'
 import { createProgramRunner } from '../redis/programs/program.ts'
 import { ProgramHost } from '../redis/programs/program-host.ts'
-import { LocalStore } from '../redis/routing/local-store.ts'
-import { ProxyStore } from '../redis/routing/proxy-store.ts'
+import { LocalReplicaRedisStore } from '../redis/routing/local-store.ts'
+import { ProxyingRedisStore } from '../redis/routing/proxy-store.ts'
 import { closedConnectionLogger } from '../runtime/closed-connection-logger.ts'
-import { clusterOptionsFromJson, notesFromJson, PATHS } from '../runtime/cluster-znodes.ts'
-import type { ControlEnvironment } from '../runtime/control-environment.ts'
+import {
+  CLUSTER_ZNODE_PATHS,
+  chainStatusNotesFromJson,
+  clusterOptionsFromJson,
+} from '../runtime/cluster-znodes.ts'
+import type { ControlPlaneEnvironment } from '../runtime/control-environment.ts'
 import type { HttpListener, RouteHandler } from '../runtime/http/listener.ts'
 import { LatencyHistogram } from '../runtime/latency.ts'
-import { nodeControlEnvironment } from '../runtime/node-control-environment.ts'
+import { nodeControlPlaneEnvironment } from '../runtime/node-control-environment.ts'
 import { type AccessControl, createAccessControl } from '../runtime/security/access-control.ts'
 import {
+  clusterMemberCredentials,
   createLinkAuthentication,
-  memberCredentials,
-  warnIfBrokerUsed,
+  warnIfNatsBypassesLinkAuth,
 } from '../runtime/security/link-authentication.ts'
 import type { ClusterSecret } from '../runtime/security/secret.ts'
 import { NodeTls, type TlsFiles } from '../runtime/security/tls.ts'
@@ -37,13 +41,13 @@ import { Compactor } from '../server/compaction/compactor.ts'
 import type { DataServer } from '../server/data-server.ts'
 import type { ReplicationProtocol } from '../server/hosting/replica-host.ts'
 import { ACCESS_DENIED_MESSAGE, INITIAL_SESSION_TIMEOUT_MS } from '../server/membership/cluster-verifier.ts'
-import { Membership } from '../server/membership/membership.ts'
+import { ClusterMembershipAgent } from '../server/membership/membership.ts'
 import type { MembershipOptions } from '../server/membership/membership-ports.ts'
 import { SavedClusterState } from '../server/membership/saved-cluster-state.ts'
 import { openDataServer } from '../server/process/open-data-server.ts'
-import { openServerHttp } from '../server/process/server-http.ts'
+import { openServerHttpListener } from '../server/process/server-http.ts'
 import { FSYNC_BY_DURABILITY } from '../server/storage/chain-log.ts'
-import { checkTransport, openClientTransport } from '../transport/open-client.ts'
+import { checkTransportName, openClientTransport } from '../transport/open-client.ts'
 
 interface ServerProcessOptions {
   readonly id: string
@@ -93,7 +97,7 @@ interface ServerProcessOptions {
   readonly version?: string
   readonly logger: Logger
   /** Returns the code of the replication protocol that the cluster's options name. */
-  readonly protocolNamed: (name: ReplicationName) => ReplicationProtocol
+  readonly protocolNamed: (name: ReplicationProtocolName) => ReplicationProtocol
 }
 
 export interface ServerProcess {
@@ -115,14 +119,14 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
   const secret = options.secret ?? null
   const tls = NodeTls.of(options.tls ?? null, logger)
   const guard = createAccessControl({ secret, tls, logger })
-  if (secret !== null) warnIfBrokerUsed(options.transport, logger)
+  if (secret !== null) warnIfNatsBypassesLinkAuth(options.transport, logger)
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
-  const ports = nodeControlEnvironment(logger, access, options.coordinatorsNow)
+  const ports = nodeControlPlaneEnvironment(logger, access, options.coordinatorsNow)
   const { cluster, memory } = await findCluster(options, ports, data)
   const { durability, replication } = cluster
   const incarnation = data.nextIncarnation()
-  let membership: Membership | null = null
-  const programs = new ProgramHost(nodeRedisPorts, faultLines(logger))
+  let membership: ClusterMembershipAgent | null = null
+  const programs = new ProgramHost(nodeJsRedisListenerRuntime, faultLines(logger))
   const syncTimes = new LatencyHistogram()
   const server = await openDataServer({
     id: asServerId(id),
@@ -155,7 +159,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     onUnknownServer: (server) => membership?.meet(server),
     onStorageFailed: () => void membership?.abandon(),
   })
-  const http: HttpListener = await openServerHttp({
+  const http: HttpListener = await openServerHttpListener({
     server,
     cluster,
     listen: { host: options.host, port: options.httpPort },
@@ -167,7 +171,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
   })
   const redis = await openRedis(options, server, cluster.chainCount, { guard, tls, programs })
   const compactor = new Compactor(server)
-  membership = new Membership({
+  membership = new ClusterMembershipAgent({
     server,
     clusterId: cluster.clusterId,
     memory,
@@ -196,8 +200,8 @@ function checkOptions(options: ServerProcessOptions): void {
   checkNodeName('node', options.id)
   checkNodeName('cluster', options.clusterName)
   if (options.site !== undefined) checkNodeName('site', options.site)
-  checkTransport(options.transport)
-  parseServers(options.coordinators)
+  checkTransportName(options.transport)
+  parseCoordinatorAddresses(options.coordinators)
 }
 
 function registrationOf(
@@ -233,15 +237,15 @@ const watchersOf =
   (guard: AccessControl, server: DataServer, compactor: Compactor) => (session: CoordinatorClient) => {
     compactor.follow(session)
     guard.users?.follow(session)
-    session.watchData(PATHS.notes, (znode) => {
-      const notes = znode === null ? [] : notesFromJson(Buffer.from(znode.data).toString('utf8'))
+    session.watchData(CLUSTER_ZNODE_PATHS.notes, (znode) => {
+      const notes = znode === null ? [] : chainStatusNotesFromJson(Buffer.from(znode.data).toString('utf8'))
       server.managerNotes = { zxid: znode?.stat.mzxid ?? 0, notes }
     })
   }
 
 interface Parts {
   readonly server: DataServer
-  readonly membership: Membership | null
+  readonly membership: ClusterMembershipAgent | null
   readonly compactor: Compactor
   readonly redis: TcpRedisListener | null
   readonly http: HttpListener
@@ -289,18 +293,18 @@ async function openRedis(
   const { redisPort = null, redisProxy = false, secret = null, host, logger } = options
   const { transport, clusterName: cluster, site } = options
   if (redisPort === null) return null
-  const local = new LocalStore(server)
+  const local = new LocalReplicaRedisStore(server)
   // Use the host name, which is in the server's certificate and which all other processes dial.
   const address = server.address === null ? null : { host, port: server.address.port }
   const security = {
-    ...(secret !== null && { credentials: memberCredentials(secret) }),
+    ...(secret !== null && { credentials: clusterMemberCredentials(secret) }),
     ...(tls !== null && { tls: tls.dial }),
   }
   const dial = (self: string, events: TransportEvents) =>
     openClientTransport({ transport, self, cluster, events, ...security })
   return openRedisListener({
     programs,
-    store: redisProxy ? new ProxyStore({ local, address, site, ports: programs.ports, dial }) : local,
+    store: redisProxy ? new ProxyingRedisStore({ local, address, site, ports: programs.ports, dial }) : local,
     host,
     port: redisPort,
     replicaPort: chainCount > 1 ? (options.redisReplicaPort ?? replicaPortFor(redisPort)) : null,
@@ -327,7 +331,11 @@ function faultLines(logger: Logger): (error: unknown) => void {
 }
 
 /** @throws if the directory belongs to another cluster and remembers nothing of this one. */
-async function findCluster(options: ServerProcessOptions, ports: ControlEnvironment, data: DataDirectory) {
+async function findCluster(
+  options: ServerProcessOptions,
+  ports: ControlPlaneEnvironment,
+  data: DataDirectory,
+) {
   const memory = new SavedClusterState(data.path)
   const cluster = await clusterOptions(options, ports, memory.options)
   data.adoptCluster(cluster.clusterId)
@@ -354,7 +362,7 @@ const PATIENCE_MS = 5000
  */
 async function clusterOptions(
   options: ServerProcessOptions,
-  { openSession }: Pick<ControlEnvironment, 'openSession'>,
+  { openSession }: Pick<ControlPlaneEnvironment, 'openSession'>,
   remembered: ClusterOptions | null,
 ): Promise<ClusterOptions> {
   const client = openSession(sessionOf(options))
@@ -373,14 +381,14 @@ async function clusterOptions(
   let shutOut = false
   try {
     for (;;) {
-      const found = await client.getData(PATHS.cluster).catch((error: unknown) => {
+      const found = await client.getData(CLUSTER_ZNODE_PATHS.cluster).catch((error: unknown) => {
         if (isCoordinatorError(error, 'NO_AUTH') && !shutOut) options.logger.error(ACCESS_DENIED_MESSAGE)
         shutOut ||= isCoordinatorError(error, 'NO_AUTH')
         return null
       })
       const cluster = found === null ? null : clusterOptionsFromJson(Buffer.from(found.data).toString('utf8'))
       // If the coordinators serve another cluster, start with the options that this server has stored for its
-      // own cluster. The class `Membership` handles the mismatch later.
+      // own cluster. The class `ClusterMembershipAgent` handles the mismatch later.
       if (cluster !== null)
         return remembered && remembered.clusterId !== cluster.clusterId ? remembered : cluster
       if (isLate && remembered !== null) {
@@ -392,7 +400,9 @@ async function clusterOptions(
       }
       if (found !== null && found.stat.version !== complainedOf) {
         complainedOf = found.stat.version
-        options.logger.error(`${PATHS.cluster} holds no cluster options: waiting until somebody corrects it`)
+        options.logger.error(
+          `${CLUSTER_ZNODE_PATHS.cluster} holds no cluster options: waiting until somebody corrects it`,
+        )
       }
       await new Promise((resolve) => setTimeout(resolve, 100))
     }

@@ -1,7 +1,7 @@
 /** The messages between a test (testing.ts) and the process that runs its store (test-store-process.ts). */
 
 /** The most data servers that `catenary dev` and `startStore` start. */
-export const REPLICAS_MAX = 7
+export const LOCAL_STORE_REPLICAS_MAX = 7
 
 /** One data server of a test store. */
 export interface TestMember {
@@ -28,7 +28,7 @@ export interface TestStoreInfo {
 }
 
 /** The calls that the store's process answers. */
-export interface StoreCalls {
+export interface TestStoreIpcMethods {
   start(replicas: number): Promise<TestStoreInfo>
   members(): Promise<TestMember[]>
   kill(member: string): Promise<string>
@@ -36,13 +36,13 @@ export interface StoreCalls {
   settled(): Promise<void>
 }
 
-export interface StoreRequest {
+export interface TestStoreIpcRequest {
   readonly id: number
-  readonly call: keyof StoreCalls
+  readonly call: keyof TestStoreIpcMethods
   readonly argument: unknown
 }
 
-export interface StoreReply {
+export interface TestStoreIpcReply {
   readonly id: number
   readonly result?: unknown
   readonly error?: string

@@ -7,11 +7,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { asError } from '../runtime/as-error.ts'
-import { ChildProcessStore } from './test-store.ts'
-import type { StoreReply, StoreRequest } from './test-store-messages.ts'
+import { TestStoreInChildProcess } from './test-store.ts'
+import type { TestStoreIpcReply, TestStoreIpcRequest } from './test-store-messages.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-store-'))
-const store = new ChildProcessStore(directory)
+const store = new TestStoreInChildProcess(directory)
 
 async function end(): Promise<void> {
   await store.stop()
@@ -19,7 +19,7 @@ async function end(): Promise<void> {
   process.exit(0)
 }
 
-async function answer({ id, call, argument }: StoreRequest): Promise<StoreReply> {
+async function answer({ id, call, argument }: TestStoreIpcRequest): Promise<TestStoreIpcReply> {
   try {
     return { id, result: await store[call](argument as never) }
   } catch (error) {
@@ -28,7 +28,7 @@ async function answer({ id, call, argument }: StoreRequest): Promise<StoreReply>
 }
 
 for (const event of ['disconnect', 'SIGINT', 'SIGTERM', 'SIGHUP']) process.on(event, end)
-process.on('message', async (request: StoreRequest) => {
+process.on('message', async (request: TestStoreIpcRequest) => {
   // The callback takes the error of a closed channel.
   process.send?.(await answer(request), () => {})
 })

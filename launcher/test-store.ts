@@ -2,12 +2,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatStoreUrl } from '../client/url.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
-import { allChainsComplete, newestConfigurations } from './chain-state.ts'
-import { LOOPBACK, openPortForwarder } from './forwarder.ts'
+import { areAllChainsFullyReplicated, newestChainConfigs } from './chain-state.ts'
+import { LOOPBACK_ADDRESS, openPortForwarder } from './forwarder.ts'
 import { type LocalCluster, prepareLocalCluster } from './local-cluster.ts'
 import type { LocalProcess } from './local-process.ts'
-import { packageFile } from './package-file.ts'
-import type { StoreCalls, TestMember, TestStoreInfo } from './test-store-messages.ts'
+import { resolvePackageFilePath } from './package-file.ts'
+import type { TestMember, TestStoreInfo, TestStoreIpcMethods } from './test-store-messages.ts'
 
 /**
  * The session timeout and the time of silence. They are long enough for a busy machine. A killed member is
@@ -18,7 +18,7 @@ const SETTLE_MS_MAX = 60_000
 const LOOK_MS = 20
 const LOG_LINES_SHOWN = 5
 
-export class ChildProcessStore implements StoreCalls {
+export class TestStoreInChildProcess implements TestStoreIpcMethods {
   readonly #directory: string
   #started: LocalCluster | null = null
   /** The processes that the test has killed. Any other process that ends has failed. */
@@ -38,7 +38,7 @@ export class ChildProcessStore implements StoreCalls {
     const directory = this.#directory
     const cluster = await prepareLocalCluster({
       directory,
-      entry: packageFile('dist/cli/main.js'),
+      entry: resolvePackageFilePath('dist/cli/main.js'),
       coordinators: 1,
       servers: replicas,
       replication: replicas,
@@ -143,10 +143,10 @@ export class ChildProcessStore implements StoreCalls {
       if (failed !== undefined) throw new Error(`${failed.name} has ended by itself. ${logOf(failed)}`)
       const statuses = await cluster.serverStatuses()
       if (statuses.length === 0) return null
-      const config = newestConfigurations(statuses).get('c0') ?? null
+      const config = newestChainConfigs(statuses).get('c0') ?? null
       if (config !== null && statuses.every((status) => status?.admitted)) {
         if (servingIn(config).every((name) => !cluster.process(name).isRunning)) return null
-        if (allChainsComplete(statuses, { chainCount: 1, members: statuses.length })) return config
+        if (areAllChainsFullyReplicated(statuses, { chainCount: 1, members: statuses.length })) return config
       }
       if (performance.now() > untilMs) {
         const logs = cluster.processes.map(logOf).join('\n')
@@ -157,7 +157,7 @@ export class ChildProcessStore implements StoreCalls {
   }
 }
 
-const redisUrlOf = (port: number): string => `redis://${LOOPBACK}:${port}`
+const redisUrlOf = (port: number): string => `redis://${LOOPBACK_ADDRESS}:${port}`
 
 /** Returns the names of the serving members, head first. */
 const servingIn = (config: ChainConfig | null): string[] =>

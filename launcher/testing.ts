@@ -5,13 +5,13 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { type Client, type ConnectOptions, connect } from '../client/index.ts'
-import { packageFile } from './package-file.ts'
+import { resolvePackageFilePath } from './package-file.ts'
 import {
-  REPLICAS_MAX,
-  type StoreCalls,
-  type StoreReply,
-  type StoreRequest,
+  LOCAL_STORE_REPLICAS_MAX,
   type TestMember,
+  type TestStoreIpcMethods,
+  type TestStoreIpcReply,
+  type TestStoreIpcRequest,
 } from './test-store-messages.ts'
 
 export type { TestMember }
@@ -119,8 +119,8 @@ function replicasOf(options: StartStoreOptions): number {
   const [unknown] = Object.keys(others)
   if (unknown !== undefined)
     throw new RangeError(`startStore: there is no option "${unknown}", only replicas`)
-  if (!Number.isInteger(replicas) || replicas < 1 || replicas > REPLICAS_MAX)
-    throw new RangeError(`startStore: replicas must be a whole number from 1 to ${REPLICAS_MAX}`)
+  if (!Number.isInteger(replicas) || replicas < 1 || replicas > LOCAL_STORE_REPLICAS_MAX)
+    throw new RangeError(`startStore: replicas must be a whole number from 1 to ${LOCAL_STORE_REPLICAS_MAX}`)
   return replicas
 }
 
@@ -137,19 +137,19 @@ const OF_THE_TEST = /^(CATENARY_.*|NODE_OPTIONS|NODE_EXTRA_CA_CERTS)$/
 class StoreProcess {
   readonly #child: ChildProcess
   readonly #ended: Promise<void>
-  readonly #waiting = new Map<number, (reply: StoreReply) => void>()
+  readonly #waiting = new Map<number, (reply: TestStoreIpcReply) => void>()
   #lastId = 0
   /** Why no call can be answered any more, or null. */
   #endReason: string | null = null
 
   constructor() {
     const inherited = Object.entries(process.env).filter(([name]) => !OF_THE_TEST.test(name))
-    this.#child = spawn(process.execPath, [packageFile('dist/bundle/test-store-process.js')], {
+    this.#child = spawn(process.execPath, [resolvePackageFilePath('dist/bundle/test-store-process.js')], {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
       // Node.js passes this variable on unless it is set.
       env: { ...Object.fromEntries(inherited), NODE_V8_COVERAGE: '' },
     })
-    this.#child.on('message', (reply: StoreReply) => this.#waiting.get(reply.id)?.(reply))
+    this.#child.on('message', (reply: TestStoreIpcReply) => this.#waiting.get(reply.id)?.(reply))
     this.#ended = new Promise((resolve) => {
       const onEnd = (cause: unknown) => {
         this.#endReason ??= `the store's process has ended (${cause})`
@@ -161,13 +161,13 @@ class StoreProcess {
     })
   }
 
-  async call<Call extends keyof StoreCalls>(
+  async call<Call extends keyof TestStoreIpcMethods>(
     call: Call,
-    ...[argument]: Parameters<StoreCalls[Call]>
-  ): Promise<Awaited<ReturnType<StoreCalls[Call]>>> {
+    ...[argument]: Parameters<TestStoreIpcMethods[Call]>
+  ): Promise<Awaited<ReturnType<TestStoreIpcMethods[Call]>>> {
     if (this.#endReason !== null) throw new Error(`${call}: ${this.#endReason}`)
-    const request: StoreRequest = { id: ++this.#lastId, call, argument }
-    const { result, error } = await new Promise<StoreReply>((resolve) => {
+    const request: TestStoreIpcRequest = { id: ++this.#lastId, call, argument }
+    const { result, error } = await new Promise<TestStoreIpcReply>((resolve) => {
       this.#waiting.set(request.id, resolve)
       this.#child.channel?.ref()
       this.#child.ref()
@@ -179,7 +179,7 @@ class StoreProcess {
       this.#child.unref()
     }
     if (error !== undefined) throw new Error(`${call}: ${error}`)
-    return result as Awaited<ReturnType<StoreCalls[Call]>>
+    return result as Awaited<ReturnType<TestStoreIpcMethods[Call]>>
   }
 
   async end(): Promise<void> {

@@ -2,7 +2,7 @@
  * Access control: a user has roles on key prefixes, and the roles decide what the user may do. Authentication
  * is in `scram.ts`.
  */
-import type { ClientMessage } from './client-messages.ts'
+import type { ClientToServerMessage } from './client-messages.ts'
 import { keysOfCommand } from './command-keys.ts'
 import type { ReadCommand, WriteCommand } from './commands.ts'
 import { asKey, type Key } from './ids.ts'
@@ -14,7 +14,7 @@ import { asKey, type Key } from './ids.ts'
 export const ROLES = ['read', 'write', 'admin'] as const
 export type Role = (typeof ROLES)[number]
 
-export interface Grant {
+export interface AccessGrant {
   readonly role: Role
   /** The role applies to all keys with this prefix. An empty prefix means all keys. */
   readonly prefix: Key
@@ -28,7 +28,7 @@ export interface Principal {
   readonly name: string
   /** Whether the peer is a server of the cluster. Chain messages are accepted only from servers. */
   readonly member: boolean
-  readonly grants: readonly Grant[]
+  readonly grants: readonly AccessGrant[]
   /**
    * Distinguishes this user from a deleted user who had the same name. It also changes when the password
    * changes.
@@ -36,7 +36,7 @@ export interface Principal {
   readonly generation?: string
 }
 
-const EVERYTHING: readonly Grant[] = [{ role: 'admin', prefix: asKey('') }]
+const EVERYTHING: readonly AccessGrant[] = [{ role: 'admin', prefix: asKey('') }]
 
 /** The identity of every peer in a cluster without authentication. It has all rights. */
 export const UNRESTRICTED_PRINCIPAL: Principal = { name: 'default', member: true, grants: EVERYTHING }
@@ -72,7 +72,7 @@ export const hasRoleOnPrefix = (principal: Principal, role: Role, prefix: Key): 
   )
 
 /** The scheme of ZooKeeper's `addauth` with which an admin shows a ticket to our coordinators. */
-export const TICKET_SCHEME = 'ticket'
+export const ADMIN_TICKET_AUTH_SCHEME = 'ticket'
 
 /** Whether `principal` may see and change the whole server. */
 export const isAdmin = (principal: Principal): boolean => hasRoleOnPrefix(principal, 'admin', asKey(''))
@@ -81,7 +81,7 @@ export const isAdmin = (principal: Principal): boolean => hasRoleOnPrefix(princi
  * Returns why this authenticated peer may not send this message, or null if it may. Every connected client
  * may request the cluster map, the status and its own ticket.
  */
-export function whyAccessDenied(principal: Principal, message: ClientMessage): string | null {
+export function whyAccessDenied(principal: Principal, message: ClientToServerMessage): string | null {
   switch (message.type) {
     case 'read':
       return missing(principal, 'read', areaOfRead(message.command))
@@ -142,7 +142,7 @@ const GRANT = /^(read|write|admin):(.*)$/s
  * @example
  * grantFromText('write:users/') // { role: 'write', prefix: 'users/' }
  */
-export function grantFromText(text: string): Grant | null {
+export function grantFromText(text: string): AccessGrant | null {
   const match = GRANT.exec(text)
   if (match?.[1] === undefined) return null
   const utf8 = new TextEncoder().encode(match[2] ?? '')
@@ -150,7 +150,7 @@ export function grantFromText(text: string): Grant | null {
 }
 
 /** Writes a grant so that `grantFromText` can read it. */
-export function grantToText({ role, prefix }: Grant): string {
+export function grantToText({ role, prefix }: AccessGrant): string {
   const bytes = Uint8Array.from(prefix, (char) => char.charCodeAt(0))
   return `${role}:${new TextDecoder().decode(bytes)}`
 }

@@ -1,19 +1,19 @@
 import * as v from 'valibot'
 import type { ChainId, Epoch, Incarnation, ServerId } from './ids.ts'
 import {
-  chainId,
-  count,
-  epoch,
-  incarnation,
-  lenientObject,
+  chainIdSchema,
+  countSchema,
+  epochSchema,
+  incarnationSchema,
+  lenientObjectSchema,
   optionalIfValid,
   parseJson,
   type Schema,
-  serverId,
-  slotRanges,
+  serverIdSchema,
+  slotRangesSchema,
 } from './json.ts'
 import type { SlotRange } from './slots.ts'
-import { FIRST_VERSION } from './versions.ts'
+import { FIRST_PROTOCOL_VERSION } from './versions.ts'
 
 /** One replica in a configuration. */
 export interface Member {
@@ -108,12 +108,12 @@ export const memberIndex = (config: ChainConfig, server: ServerId) =>
 export const findMember = (config: ChainConfig, server: ServerId): Member | null =>
   config.members.find((member) => member.server === server) ?? null
 /** Returns the number of the last finished slot move, or 0 if there was none. */
-export const lastMoveNumber = ({ moved }: ChainConfig): number => moved?.number ?? 0
+export const lastSlotMoveNumber = ({ moved }: ChainConfig): number => moved?.number ?? 0
 /**
  * Whether slots (hash ranges of keys) have ever moved to or from this chain, or are moving now. If not, the
  * code that handles moves can be skipped.
  */
-export const hasSlotMoves = ({ moving, moved }: ChainConfig): boolean =>
+export const hasPastOrCurrentSlotMove = ({ moving, moved }: ChainConfig): boolean =>
   moving !== undefined || moved !== undefined
 /**
  * Whether a chain has never owned a slot (a hash bucket of keys). Such a chain has never acknowledged a write
@@ -126,7 +126,7 @@ export const hasNeverOwnedSlots = ({ slots, moved }: ChainConfig): boolean =>
  * absent, this is the first version.
  */
 export const protocolVersionOf = (of: { readonly protocolVersion?: number }): number =>
-  of.protocolVersion ?? FIRST_VERSION
+  of.protocolVersion ?? FIRST_PROTOCOL_VERSION
 export const toServerIds = (list: readonly { readonly server: ServerId }[]): ServerId[] =>
   list.map(({ server }) => server)
 export const servingMembers = (config: ChainConfig) => config.members.filter((member) => member.serving)
@@ -150,43 +150,43 @@ export function successorOf(config: ChainConfig, server: ServerId): Member | nul
 }
 
 /** Encodes a configuration for its znode: JSON, so that any ZooKeeper shell shows it. */
-export const configToJson = (config: ChainConfig): string => JSON.stringify(config)
+export const chainConfigToJson = (config: ChainConfig): string => JSON.stringify(config)
 
-export const joinerSchema = v.object({ server: serverId, incarnation })
+export const joinerSchema = v.object({ server: serverIdSchema, incarnation: incarnationSchema })
 export const memberSchema = v.object({
   ...joinerSchema.entries,
   serving: v.boolean(),
   leaving: v.fallback(v.boolean(), false),
 })
 
-const slotMoveSchema = lenientObject({
-  number: count,
-  from: chainId,
-  to: chainId,
-  slots: slotRanges,
+const slotMoveSchema = lenientObjectSchema({
+  number: countSchema,
+  from: chainIdSchema,
+  to: chainIdSchema,
+  slots: slotRangesSchema,
   handover: optionalIfValid(v.literal(true)),
 })
 
 export const chainConfigSchema: Schema<ChainConfig> = v.pipe(
-  lenientObject({
-    chain: chainId,
-    epoch,
+  lenientObjectSchema({
+    chain: chainIdSchema,
+    epoch: epochSchema,
     members: v.array(memberSchema),
     joining: v.nullish(joinerSchema, null),
-    slots: slotRanges,
+    slots: slotRangesSchema,
     yielding: optionalIfValid(v.literal(true)),
     moving: optionalIfValid(slotMoveSchema),
-    moved: optionalIfValid(v.object({ number: count, with: chainId })),
-    givenUpTo: optionalIfValid(count),
+    moved: optionalIfValid(v.object({ number: countSchema, with: chainIdSchema })),
+    givenUpTo: optionalIfValid(countSchema),
     removed: optionalIfValid(v.literal(true)),
-    protocolVersion: optionalIfValid(count),
+    protocolVersion: optionalIfValid(countSchema),
   }),
   v.transform((config): ChainConfig => removedOnlyIfEmpty(config)),
   v.check(namesEachServerOnce, 'a configuration that names each server once'),
 )
 
 /** Parses and validates a configuration from a znode or a peer. @returns null if it is invalid. */
-export const configFromJson = (json: string): ChainConfig | null => parseJson(chainConfigSchema, json)
+export const parseChainConfigJson = (json: string): ChainConfig | null => parseJson(chainConfigSchema, json)
 
 /** Ignores the mark `removed` on a chain that still has members or slots. */
 function removedOnlyIfEmpty(config: ChainConfig): ChainConfig {
@@ -203,14 +203,14 @@ function namesEachServerOnce({ members, joining }: ChainConfig): boolean {
  * Who receives a message that is sent to another chain: its head, all its members, or one named server. A
  * sender that chooses `head` or `members` need not know which servers form that chain.
  */
-export type ChainRecipient = 'head' | 'members' | { readonly server: ServerId }
+export type CrossChainRecipient = 'head' | 'members' | { readonly server: ServerId }
 
 /**
  * Returns the servers that `to` means in the receiving chain. `config` is null if its configuration is
  * unknown.
  */
-export function resolveRecipients(
-  to: ChainRecipient,
+export function resolveCrossChainRecipients(
+  to: CrossChainRecipient,
   config: ChainConfig | null,
 ): readonly { readonly server: ServerId }[] {
   const members = config?.members ?? []

@@ -1,7 +1,7 @@
 import type { ChainConfig } from './chain-config.ts'
 import type { VersionedValue } from './commands.ts'
-import type { Entry, EntryOrigin } from './entry.ts'
-import type { ChainId, Epoch, Incarnation, Key, Millis, Position, Seq, SessionId } from './ids.ts'
+import type { Entry, EntryOriginRequest } from './entry.ts'
+import type { ChainId, Epoch, Incarnation, Key, LogPosition, Millis, Seq, SessionId } from './ids.ts'
 
 /**
  * All messages between the replicas of a chain. Each message carries its sender's epoch. If that is lower
@@ -29,8 +29,8 @@ export type ChainMessage =
        * that answers an earlier attempt.
        */
       readonly attempt: number
-      readonly last: Position
-      readonly commit: Position
+      readonly last: LogPosition
+      readonly commit: LogPosition
       /**
        * Says whether the sender is in the middle of copying a snapshot:
        * - A positive number identifies the snapshot that it is copying from the receiver of this request.
@@ -52,7 +52,7 @@ export type ChainMessage =
       readonly epoch: Epoch
       readonly incarnation: Incarnation
       readonly attempt: number
-      readonly from: Position
+      readonly from: LogPosition
       /**
        * Identifies the snapshot that the successor will receive, or is 0 if it needs none. If the
        * `link-request` had the same number, that interrupted snapshot continues, and its pages are numbered
@@ -80,7 +80,7 @@ export type ChainMessage =
       readonly type: 'append'
       readonly epoch: Epoch
       readonly attempt: number
-      readonly previous: Position
+      readonly previous: LogPosition
       readonly entries: readonly Entry[]
       readonly upstreamDurable: Seq
       /**
@@ -120,7 +120,7 @@ export type ChainMessage =
       readonly attempt: number
       readonly page: number
       readonly items: readonly ({ readonly key: Key } & VersionedValue)[]
-      readonly sessions: readonly SnapshotSession[]
+      readonly sessions: readonly SnapshotClientSession[]
       /**
        * Whether this is the snapshot's last page. The receiver's data is complete once it has also applied
        * the log entries up to `upTo`.
@@ -192,7 +192,7 @@ export type ChainMessage =
        * The position in the log of the keys' old chain up to which the sender has copied that chain's
        * changes. Null in the first request.
        */
-      readonly upTo: Position | null
+      readonly upTo: LogPosition | null
       /** The last key that was copied, or null at the start. */
       readonly after: Key | null
       /** Whether every key has been copied once, so that the sender needs only the changes since `upTo`. */
@@ -213,12 +213,12 @@ export type ChainMessage =
        */
       readonly askedIn: Epoch
       readonly request: number
-      readonly items: readonly MovedItem[]
+      readonly items: readonly SlotMoveKeyValue[]
       /**
        * This page shows the keys as they were at this position of the sender's log. Null if the sender has
        * discarded the changes since the position that was requested.
        */
-      readonly upTo: Position | null
+      readonly upTo: LogPosition | null
       readonly after: Key | null
       readonly hasAll: boolean
       /**
@@ -245,7 +245,7 @@ export type ChainMessage =
   | { readonly type: 'slots-unwritten'; readonly epoch: Epoch; readonly query: number }
 
 /** A key and its value, as they are copied when the key moves to another chain. */
-export interface MovedItem {
+export interface SlotMoveKeyValue {
   readonly key: Key
   /** Null: the key was deleted. */
   readonly value: Uint8Array | null
@@ -253,9 +253,9 @@ export interface MovedItem {
   readonly expiresAtWallMs: Millis
 }
 
-export interface SnapshotSession {
+export interface SnapshotClientSession {
   readonly session: SessionId
   readonly owner: string
   readonly lastSeq: Seq
-  readonly origins: readonly { readonly seq: Seq; readonly origin: EntryOrigin }[]
+  readonly origins: readonly { readonly seq: Seq; readonly origin: EntryOriginRequest }[]
 }

@@ -1,7 +1,7 @@
 import type { ClusterMap } from './cluster.ts'
 import type {
-  ChangesCommand,
-  ChangesResult,
+  ChangefeedCommand,
+  ChangefeedPage,
   Failure,
   ReadCommand,
   ReadOptions,
@@ -9,19 +9,19 @@ import type {
   WriteCommand,
   WriteResult,
 } from './commands.ts'
-import type { ChainId, Key, RequestNumber, SessionId } from './ids.ts'
+import type { ChainId, Key, SessionId, SessionRequestNumber } from './ids.ts'
 
 /** Identifies a write, so that it happens exactly once (docs/architecture/chain.md). */
-export interface RequestIdentity {
+export interface ExactlyOnceWriteId {
   readonly session: SessionId
-  readonly requestNumber: RequestNumber
+  readonly requestNumber: SessionRequestNumber
   /** Every request of the session below this number was answered, so its result may be forgotten. */
-  readonly answeredBelow: RequestNumber
+  readonly answeredBelow: SessionRequestNumber
   /**
    * Unanswered requests of the session that must be applied before this one. The head replies `OUT_OF_ORDER`
    * unless it has executed all of them. Absent if there are none.
    */
-  readonly after?: readonly RequestNumber[]
+  readonly after?: readonly SessionRequestNumber[]
 }
 
 /**
@@ -29,12 +29,12 @@ export interface RequestIdentity {
  * It is unique within one run of a client. Writes go to the head, and reads to any replica. Both name the
  * chain in which the client expects the keys.
  */
-export type ClientMessage =
+export type ClientToServerMessage =
   | {
       readonly type: 'write'
       readonly call: number
       readonly chain: ChainId
-      readonly identity: RequestIdentity | null
+      readonly identity: ExactlyOnceWriteId | null
       readonly command: WriteCommand
     }
   | {
@@ -62,7 +62,7 @@ export type ClientMessage =
       readonly type: 'changes'
       readonly call: number
       readonly chain: ChainId
-      readonly command: ChangesCommand
+      readonly command: ChangefeedCommand
     }
   | { readonly type: 'map-request'; readonly call: number }
   /** Asks one server for its own status. The reply has the same JSON that the server serves over http. */
@@ -77,10 +77,10 @@ export type ClientMessage =
  * Messages from a data server to a client of our own protocol. Each request gets exactly one reply. The
  * server also sends `recall` unasked, to make the client drop a key from its cache.
  */
-export type ServerMessage =
+export type ServerToClientMessage =
   | { readonly type: 'write-reply'; readonly call: number; readonly result: WriteResult }
   | { readonly type: 'read-reply'; readonly call: number; readonly result: ReadResult }
-  | { readonly type: 'changes-reply'; readonly call: number; readonly result: ChangesResult }
+  | { readonly type: 'changes-reply'; readonly call: number; readonly result: ChangefeedPage }
   /**
    * The request has failed. If the client should ask another server, `map` has the server's cluster map, so
    * that the client can retry at once.

@@ -2,29 +2,29 @@ import * as v from 'valibot'
 import type { ChainConfig } from './chain-config.ts'
 import { asChainId, type ChainId, type Epoch, type Incarnation, type ServerId } from './ids.ts'
 import {
-  count,
-  lenientArray,
-  lenientObject,
-  lenientRecord,
+  countSchema,
+  lenientArraySchema,
+  lenientObjectSchema,
+  lenientRecordSchema,
   optionalIfValid,
-  positiveCount,
+  positiveCountSchema,
   type Schema,
 } from './json.ts'
 import {
-  REPLICATION_NAMES,
-  type ReadableMembers,
-  type ReplicationName,
-  type WritableMembers,
+  type MembersAcceptingWrites,
+  type MembersServingStrongReads,
+  REPLICATION_PROTOCOL_NAMES,
+  type ReplicationProtocolName,
 } from './replication.ts'
-import { type Placement, placementSchema } from './site-placement.ts'
+import { placementSchema, type SitePlacement } from './site-placement.ts'
 import { SLOT_COUNT } from './slots.ts'
 
 /**
  * The settings for when a replica counts a log entry as durable: after it is synced to disk (`sync`), or
  * without waiting for that (`interval`, `memory`). See docs/architecture/chain.md.
  */
-export const DURABILITIES = ['sync', 'interval', 'memory'] as const
-export type Durability = (typeof DURABILITIES)[number]
+export const DURABILITY_MODES = ['sync', 'interval', 'memory'] as const
+export type Durability = (typeof DURABILITY_MODES)[number]
 
 /** The content of the znode `/catenary/cluster`. The first manager of a cluster creates it. */
 export interface ClusterOptions {
@@ -39,7 +39,7 @@ export interface ClusterOptions {
   readonly unwantedChains?: readonly ChainId[]
   /**
    * Number of members that each chain should have. It can change at any time: read it with
-   * `wantedMemberCount`.
+   * `desiredChainLength`.
    */
   readonly replicationFactor: number
   /** Overrides `replicationFactor` for single chains. */
@@ -48,9 +48,9 @@ export interface ClusterOptions {
    * How many members of each chain belong in each site. If a site has too few servers, other sites hold the
    * missing copies. Absent or empty: members may be in any site.
    */
-  readonly placement?: Placement
+  readonly placement?: SitePlacement
   readonly durability: Durability
-  readonly replication: ReplicationName
+  readonly replication: ReplicationProtocolName
   /** Whether the manager moves replicas automatically to balance the load of the servers. Default: false. */
   readonly autoBalance?: boolean
   /** Whether the manager replaces members that make their chain slow. Default: true. */
@@ -64,7 +64,7 @@ export interface ClusterOptions {
   readonly sessionTimeoutMs: number
   /**
    * A server reports another one as silent if it has heard nothing from it for this many milliseconds, plus
-   * some round trips. Read it with `silenceTimeoutMs`.
+   * some round trips. Read it with `serverSilenceTimeoutMs`.
    */
   readonly silenceMs?: number
   /**
@@ -83,34 +83,34 @@ export interface ClusterOptions {
   readonly replaced?: string
 }
 
-export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObject({
+export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema({
   clusterId: v.string(),
-  chainCount: v.pipe(positiveCount, v.maxValue(SLOT_COUNT)),
-  replicationFactor: positiveCount,
-  durability: v.picklist(DURABILITIES),
-  replication: v.optional(v.picklist(REPLICATION_NAMES), 'craq'),
-  sessionTimeoutMs: count,
-  silenceMs: optionalIfValid(positiveCount),
+  chainCount: v.pipe(positiveCountSchema, v.maxValue(SLOT_COUNT)),
+  replicationFactor: positiveCountSchema,
+  durability: v.picklist(DURABILITY_MODES),
+  replication: v.optional(v.picklist(REPLICATION_PROTOCOL_NAMES), 'craq'),
+  sessionTimeoutMs: countSchema,
+  silenceMs: optionalIfValid(positiveCountSchema),
   autoBalance: optionalIfValid(v.literal(true)),
   demoteSlow: optionalIfValid(v.literal(false)),
   autoCompact: optionalIfValid(v.literal(false)),
-  unwantedChains: optionalIfValid(lenientArray(v.pipe(v.string(), v.transform(asChainId)))),
-  chainReplicas: optionalIfValid(v.pipe(lenientRecord(positiveCount), v.minEntries(1))),
+  unwantedChains: optionalIfValid(lenientArraySchema(v.pipe(v.string(), v.transform(asChainId)))),
+  chainReplicas: optionalIfValid(v.pipe(lenientRecordSchema(positiveCountSchema), v.minEntries(1))),
   placement: optionalIfValid(placementSchema),
-  generation: optionalIfValid(positiveCount),
-  revision: optionalIfValid(positiveCount),
+  generation: optionalIfValid(positiveCountSchema),
+  revision: optionalIfValid(positiveCountSchema),
   replaced: optionalIfValid(v.string()),
 })
 
-export const SILENCE_TIMEOUT_MS = 500
+export const DEFAULT_SILENCE_TIMEOUT_MS = 500
 
 /** The cluster's time of silence, in milliseconds. */
-export const silenceTimeoutMs = ({
-  silenceMs = SILENCE_TIMEOUT_MS,
+export const serverSilenceTimeoutMs = ({
+  silenceMs = DEFAULT_SILENCE_TIMEOUT_MS,
 }: Pick<ClusterOptions, 'silenceMs'>): number => silenceMs
 
 /** Number of members that this chain should have now. */
-export const wantedMemberCount = (
+export const desiredChainLength = (
   { replicationFactor, chainReplicas }: Pick<ClusterOptions, 'replicationFactor' | 'chainReplicas'>,
   chain: ChainId,
 ): number => chainReplicas?.[chain] ?? replicationFactor
@@ -119,7 +119,7 @@ export const isChainWanted = ({ unwantedChains }: ClusterOptions, chain: ChainId
   unwantedChains?.includes(chain) !== true
 
 /** Returns the options with the highest revision, among the copies that several servers have stored. */
-export const newestOptions = (known: readonly ClusterOptions[]): ClusterOptions | null =>
+export const newestClusterOptions = (known: readonly ClusterOptions[]): ClusterOptions | null =>
   known.reduce<ClusterOptions | null>(
     (newest, one) => (newest === null || (one.revision ?? 0) > (newest.revision ?? 0) ? one : newest),
     null,
@@ -261,9 +261,9 @@ export interface ClusterMap {
    * Which members of a chain answer strong reads. Default: `any`. Eventual and bounded reads are answered by
    * all members.
    */
-  readonly readers?: ReadableMembers
+  readonly readers?: MembersServingStrongReads
   /** Which members of a chain accept writes. Default: `head`. */
-  readonly writers?: WritableMembers
+  readonly writers?: MembersAcceptingWrites
   /**
    * Whether replicas grant delegations: short leases that let a client answer reads of a key from its cache.
    * Default: false.

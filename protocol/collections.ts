@@ -29,7 +29,7 @@ const PART = `${AREA}p`
 const TOMBSTONE_PREFIX = `${AREA}g`
 export const TOMBSTONE_KEYS_START = asKey(TOMBSTONE_PREFIX)
 /** The prefix of the keys of all trim records (see `trimRecordKey`). */
-export const TRIM_KEYS_START = asKey(`${AREA}t`)
+export const TRIM_RECORD_KEYS_START = asKey(`${AREA}t`)
 const NOTE = `${AREA}n`
 /** The prefix of the notes that hide the write of a part from watchers. */
 const SILENCE = `${NOTE}-`
@@ -53,9 +53,9 @@ const [TYPE_BITS, PACKED, NUMBERS_SHIFT] = [0b11, 0b1000, 4]
 const NUMBERS_AT = MARK.length + 1
 
 /** A packed collection has at most this many members. */
-export const PACKED_MEMBERS_MAX = 128
+export const PACKED_COLLECTION_MEMBERS_MAX = 128
 /** The body of a packed collection has at most this many bytes. */
-export const PACKED_BYTES_MAX = 4096
+export const PACKED_COLLECTION_BYTES_MAX = 4096
 
 /**
  * The types of collections. The value under a collection's key stores its type as an index into this list.
@@ -147,7 +147,7 @@ export function encodeSortableNumber(number: number): string {
  * Returns the common prefix of the internal keys that store a collection's parts, such as the fields of a
  * hash. `born` is the seq that created the collection.
  */
-export const partKeyPrefix = (key: Key, born: Seq): Key => asKey(PART + payloadOf(key, born))
+export const collectionPartKeyPrefix = (key: Key, born: Seq): Key => asKey(PART + payloadOf(key, born))
 
 /**
  * Returns the key of a tombstone: the record that a collection was deleted, and that its members still have
@@ -159,50 +159,52 @@ export const tombstoneKey = (key: Key, born: Seq): Key => asKey(TOMBSTONE_PREFIX
  * Returns the key of a trim record. It exists while a living collection has parts that a large trim has made
  * unreachable, and that still have to be removed from the store.
  */
-export const trimRecordKey = (key: Key, born: Seq): Key => asKey(TRIM_KEYS_START + payloadOf(key, born))
+export const trimRecordKey = (key: Key, born: Seq): Key =>
+  asKey(TRIM_RECORD_KEYS_START + payloadOf(key, born))
 
 /** Returns the collection that the key of a trim record names. */
-export function collectionOfTrim(record: Key): { readonly key: Key; readonly born: Seq } {
+export function collectionOfTrimRecord(record: Key): { readonly key: Key; readonly born: Seq } {
   const bornAt = record.length - NUMBER_BYTES
   let born = 0
   for (let i = bornAt; i < record.length; i++) born = born * 0x100 + record.charCodeAt(i)
-  return { key: asKey(record.slice(TRIM_KEYS_START.length + 2, bornAt)), born: asSeq(born) }
+  return { key: asKey(record.slice(TRIM_RECORD_KEYS_START.length + 2, bornAt)), born: asSeq(born) }
 }
 
 /** Given the key of a tombstone or of a trim record, returns the common prefix of its collection's parts. */
-export const partPrefixOfRecord = (record: Key): Key => asKey(PART + record.slice(TOMBSTONE_PREFIX.length))
+export const partPrefixOfTombstoneOrTrim = (record: Key): Key =>
+  asKey(PART + record.slice(TOMBSTONE_PREFIX.length))
 
 /** Given the common prefix of a collection's parts, returns the key of its trim record. */
-export const trimKeyForPartPrefix = (siblings: Key): Key =>
-  asKey(TRIM_KEYS_START + siblings.slice(PART.length))
+export const trimRecordKeyForPartPrefix = (siblings: Key): Key =>
+  asKey(TRIM_RECORD_KEYS_START + siblings.slice(PART.length))
 
 /** Whether a write with this key is a note, which no store keeps. */
-export const isChangeNoteKey = (key: Key): boolean => key.charCodeAt(0) === 0 && key.startsWith(NOTE)
+export const isChangefeedHintKey = (key: Key): boolean => key.charCodeAt(0) === 0 && key.startsWith(NOTE)
 
 /**
  * Returns the key of the note that the changefeed treats as a write of this part or tombstone. If the entry
  * also writes the part itself, only the note is shown.
  */
-export const changeNoteKey = (key: Key): Key => asKey(NOTE + key.slice(AREA.length))
+export const changefeedHintKey = (key: Key): Key => asKey(NOTE + key.slice(AREA.length))
 
 /** Returns the key of the note that hides the entry's write of this part, whose member has only moved. */
-export const hideChangeNoteKey = (part: Key): Key => asKey(SILENCE + part.slice(AREA.length))
+export const hideFromChangefeedHintKey = (part: Key): Key => asKey(SILENCE + part.slice(AREA.length))
 
-export const isHideChangeNoteKey = (key: Key): boolean => key.startsWith(SILENCE)
+export const isHideFromChangefeedHintKey = (key: Key): boolean => key.startsWith(SILENCE)
 
 /** Returns the key of the part or tombstone that a note is about. */
-export const keyOfChangeNote = (note: Key): Key =>
-  asKey(AREA + note.slice((isHideChangeNoteKey(note) ? SILENCE : NOTE).length))
+export const targetKeyOfChangefeedHint = (note: Key): Key =>
+  asKey(AREA + note.slice((isHideFromChangefeedHintKey(note) ? SILENCE : NOTE).length))
 
 const payloadOf = (key: Key, born: Seq): string =>
   String.fromCharCode(key.length >>> 8, key.length & 0xff) + key + encodeSortableNumber(born)
 
 /**
  * A letter for each type of collection. Each member of a collection, such as a field of a hash, is stored
- * under its own internal key: the prefix from `partKeyPrefix`, then this letter, and then a part that
+ * under its own internal key: the prefix from `collectionPartKeyPrefix`, then this letter, and then a part that
  * identifies the member. Other letters after that prefix are for other data of the collection.
  */
-export const MEMBER_KEY_LETTERS = { hash: 'm', set: 's', zset: 'z', list: 'l' } as const satisfies Record<
+export const MEMBER_KEY_TYPE_TAGS = { hash: 'm', set: 's', zset: 'z', list: 'l' } as const satisfies Record<
   CollectionType,
   string
 >
@@ -211,7 +213,7 @@ export const MEMBER_KEY_LETTERS = { hash: 'm', set: 's', zset: 'z', list: 'l' } 
  * internal key of a member, such as a field of a hash, ends with a letter from `MEMBERS`, the position, and
  * the name. For a list, the key ends with the letter and the member's number instead.
  */
-export const MEMBER_POSITION_BYTES = 4
+export const MEMBER_NAME_HASH_BYTES = 4
 
 /**
  * The decoded internal key of a part: one separately stored item of a collection, such as a field of a hash.
@@ -234,16 +236,16 @@ export interface CollectionPartKey {
  * Decodes the internal key under which one item of a collection is stored, such as a field of a hash.
  * @returns null for any other key.
  */
-export function decodePartKey(key: Key): CollectionPartKey | null {
+export function decodeCollectionPartKey(key: Key): CollectionPartKey | null {
   if (!key.startsWith(PART)) return null
   const from = PART.length + 2
   const end = from + key.charCodeAt(from - 2) * 0x100 + key.charCodeAt(from - 1)
   const kindAt = end + NUMBER_BYTES
-  const type = COLLECTION_TYPES.find((each) => MEMBER_KEY_LETTERS[each] === key[kindAt]) ?? null
+  const type = COLLECTION_TYPES.find((each) => MEMBER_KEY_TYPE_TAGS[each] === key[kindAt]) ?? null
   return {
     key: asKey(key.slice(from, end)),
     siblings: asKey(key.slice(0, kindAt)),
     type,
-    member: type === 'list' ? '' : key.slice(kindAt + 1 + MEMBER_POSITION_BYTES),
+    member: type === 'list' ? '' : key.slice(kindAt + 1 + MEMBER_NAME_HASH_BYTES),
   }
 }

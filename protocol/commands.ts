@@ -1,5 +1,5 @@
 import type { ErrorCode } from './errors.ts'
-import { type ChainId, type Epoch, type Key, type Millis, NO_SEQ, type Position, type Seq } from './ids.ts'
+import { type ChainId, type Epoch, type Key, type LogPosition, type Millis, NO_SEQ, type Seq } from './ids.ts'
 
 /** A committed or dirty version of a key, as a read returns it. */
 export interface VersionedValue {
@@ -18,7 +18,7 @@ export const isExpired = (found: VersionedValue | null, wallMs: Millis): boolean
  * The condition of a conditional write, such as "the key is absent" or "the key has this version". No key
  * ever has version 0.
  */
-export type Condition =
+export type WriteCondition =
   | { readonly type: 'absent' }
   | { readonly type: 'present' }
   | { readonly type: 'version'; readonly version: Seq }
@@ -26,7 +26,7 @@ export type Condition =
 
 export interface KeyCondition {
   readonly key: Key
-  readonly condition: Condition
+  readonly condition: WriteCondition
 }
 
 /**
@@ -57,9 +57,9 @@ export type WriteCommand =
       readonly key: Key
       readonly value: Uint8Array
       readonly expiry: Expiry
-      readonly condition: Condition | null
+      readonly condition: WriteCondition | null
     }
-  | { readonly type: 'delete'; readonly key: Key; readonly condition: Condition | null }
+  | { readonly type: 'delete'; readonly key: Key; readonly condition: WriteCondition | null }
   | { readonly type: 'append'; readonly key: Key; readonly value: Uint8Array }
   | { readonly type: 'prepend'; readonly key: Key; readonly value: Uint8Array }
   /** Adds to a decimal integer in ASCII, as in Redis. An absent key counts as 0. Range: ±(2^53 - 1). */
@@ -161,10 +161,10 @@ export interface ReadOptions {
   readonly atLeast: Seq
 }
 
-export const STRONG_READ: ReadOptions = { consistency: { type: 'strong' }, atLeast: NO_SEQ }
+export const STRONG_READ_OPTIONS: ReadOptions = { consistency: { type: 'strong' }, atLeast: NO_SEQ }
 
 /** Asks for the changes of a chain after a position. */
-export interface ChangesCommand {
+export interface ChangefeedCommand {
   readonly type: 'changes'
   /** Only changes of keys with this prefix are returned. */
   readonly prefix: Key
@@ -172,7 +172,7 @@ export interface ChangesCommand {
    * The last entry that the client has seen. Its epoch is `NO_EPOCH` if unknown. Null requests only the
    * chain's current position.
    */
-  readonly after: Position | null
+  readonly after: LogPosition | null
   /**
    * The desired number of changes in one page. A page may have more, because the changes of one log entry are
    * never split.
@@ -207,11 +207,11 @@ export interface ChangeRecord {
 }
 
 /** A page of changes, in the order of their seqs. The changes of one entry are never split between pages. */
-export interface ChangesResult {
+export interface ChangefeedPage {
   readonly type: 'changes'
   readonly changes: readonly ChangeRecord[]
   /** The position up to which the log was read. Pass it as `after` to get the next page. */
-  readonly next: Position
+  readonly next: LogPosition
   /** Set if the log entry at position `next` moves keys between this chain and another one. */
   readonly move?: ChangefeedSlotMove
 }
@@ -258,10 +258,10 @@ export type WriteResult =
     }
 
 /** A delegation lets a client answer strong reads of one key from its cache, for a limited time. */
-export interface Delegation {
+export interface CacheDelegation {
   /**
    * How long the client may cache the key, counted from when it sent the read. The client subtracts a margin
-   * for clock drift (`DRIFT_BOUND`).
+   * for clock drift (`CLOCK_DRIFT_FRACTION_MAX`).
    */
   readonly ms: number
   /**
@@ -293,7 +293,7 @@ export type ReadResult =
        */
       readonly at: Seq
       /** Set if the client may cache this value. */
-      readonly delegation?: Delegation
+      readonly delegation?: CacheDelegation
     }
   | {
       readonly type: 'page'

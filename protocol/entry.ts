@@ -4,16 +4,16 @@ import {
   type Epoch,
   type Key,
   type Millis,
-  type RequestNumber,
   type Seq,
   type SessionId,
+  type SessionRequestNumber,
 } from './ids.ts'
 
 /**
  * One write of one key in an entry. It holds the resulting value and not the operation, so only the head
  * evaluates commands.
  */
-export interface Write {
+export interface KeyWrite {
   readonly key: Key
   /** The new value; `null`: the key was deleted. */
   readonly value: Uint8Array | null
@@ -25,14 +25,14 @@ export interface Write {
 }
 
 /** The client request that caused an entry, and its result. A retry of the request gets the same result. */
-export interface EntryOrigin {
+export interface EntryOriginRequest {
   readonly session: SessionId
-  readonly requestNumber: RequestNumber
+  readonly requestNumber: SessionRequestNumber
   /**
    * Every request of this session below this number was answered to the client, so its result may be
    * forgotten.
    */
-  readonly answeredBelow: RequestNumber
+  readonly answeredBelow: SessionRequestNumber
   readonly result: WriteResult
 }
 
@@ -57,8 +57,8 @@ export interface SessionChange {
 export interface Entry {
   readonly epoch: Epoch
   readonly seq: Seq
-  readonly origin: EntryOrigin | null
-  readonly writes: readonly Write[]
+  readonly origin: EntryOriginRequest | null
+  readonly writes: readonly KeyWrite[]
   readonly sessions: SessionChange | null
   /**
    * The keys that this entry writes get the version `seq + shift`. Absent means 0. The shift becomes positive
@@ -92,11 +92,11 @@ export const emptyEntry = (epoch: Epoch, seq: Seq): Entry => ({
 export function entryBytes(entry: Entry): number {
   let bytes = 120 + 8 * (entry.copied?.length ?? 0)
   for (const write of entry.writes) bytes += 60 + write.key.length + (write.value?.length ?? 0)
-  return entry.origin === null ? bytes : bytes + resultBytes(entry.origin.result)
+  return entry.origin === null ? bytes : bytes + writeResultBytes(entry.origin.result)
 }
 
 /** Returns the size of the values in a result, which travel with the entry. */
-export function resultBytes(result: WriteResult | Failure): number {
+export function writeResultBytes(result: WriteResult | Failure): number {
   if (result.type === 'unmatched') return result.current?.value.length ?? 0
   if (result.type !== 'read-back') return 0
   let bytes = 0

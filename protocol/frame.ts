@@ -3,7 +3,7 @@
  * direction of a connection is a hello. If both hellos ask for authentication, SCRAM frames follow
  * (scram.ts). This file knows nothing about sockets or what a payload means.
  */
-import type { VersionRange } from './versions.ts'
+import type { ProtocolVersionRange } from './versions.ts'
 
 export const FRAME_HEADER_BYTES = 4
 /**
@@ -166,7 +166,7 @@ export interface Hello {
    */
   readonly auth: 'none' | 'scram'
   /** The versions of the protocol that the sender speaks. */
-  readonly versions: VersionRange
+  readonly versions: ProtocolVersionRange
 }
 
 /**

@@ -1,6 +1,6 @@
 import * as v from 'valibot'
 import type { Incarnation, ServerId } from './ids.ts'
-import { incarnation, lenientRecord, type Schema, serverId } from './json.ts'
+import { incarnationSchema, lenientRecordSchema, type Schema, serverIdSchema } from './json.ts'
 
 /** What a server has measured on its link to one other server. */
 export interface LinkHealth {
@@ -45,17 +45,17 @@ export interface HealthReport {
 
 const duration = v.pipe(v.number(), v.finite(), v.minValue(0))
 
-export const healthSchema: Schema<HealthReport> = v.object({
-  server: serverId,
-  incarnation,
+export const healthReportSchema: Schema<HealthReport> = v.object({
+  server: serverIdSchema,
+  incarnation: incarnationSchema,
   syncMs: duration,
   isDiskHung: v.boolean(),
   lagMs: duration,
   loadMs: duration,
   isBusy: v.boolean(),
-  links: lenientRecord(
+  links: lenientRecordSchema(
     v.object({
-      incarnation,
+      incarnation: incarnationSchema,
       state: v.picklist(['answers', 'silent', 'refuses']),
       roundTripMs: duration,
       shortestMs: duration,

@@ -25,7 +25,7 @@ export type Incarnation = Brand<number, 'Incarnation'>
 /** A client session on one chain. It is the seq of the entry that opened it, so it is never used twice. */
 export type SessionId = Brand<number, 'SessionId'>
 /** Number of a write within its session: consecutive, from 1. */
-export type RequestNumber = Brand<number, 'RequestNumber'>
+export type SessionRequestNumber = Brand<number, 'SessionRequestNumber'>
 /** Milliseconds of a monotonic clock, unless the name says `wall`. */
 export type Millis = Brand<number, 'Millis'>
 /**
@@ -45,7 +45,7 @@ export const asEpoch = (n: number) => n as Epoch
 export const asSeq = (n: number) => n as Seq
 export const asIncarnation = (n: number) => n as Incarnation
 export const asSessionId = (n: number) => n as SessionId
-export const asRequestNumber = (n: number) => n as RequestNumber
+export const asSessionRequestNumber = (n: number) => n as SessionRequestNumber
 export const asMillis = (n: number) => n as Millis
 export const asKey = (bytes: string) => bytes as Key
 export const asRequestId = (n: number) => n as RequestId
@@ -56,14 +56,14 @@ export const NO_SEQ = asSeq(0)
 export const NO_EPOCH = asEpoch(0)
 
 /** Identifies a position in the log. `{epoch: 0, seq: 0}` is the position before the first entry. */
-export interface Position {
+export interface LogPosition {
   readonly epoch: Epoch
   readonly seq: Seq
 }
 
-export const samePosition = (a: Position, b: Position) => a.epoch === b.epoch && a.seq === b.seq
+export const isSameLogPosition = (a: LogPosition, b: LogPosition) => a.epoch === b.epoch && a.seq === b.seq
 
 const NODE_ID = /^[A-Za-z0-9_-]{1,64}$/
 
 /** Whether an id is safe in every transport. A dot, a blank, `*` or `>` would change a NATS subject. */
-export const isNodeId = (id: string): boolean => NODE_ID.test(id)
+export const isValidNodeId = (id: string): boolean => NODE_ID.test(id)

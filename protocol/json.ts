@@ -6,14 +6,14 @@
  * of it.
  */
 import * as v from 'valibot'
-import { asChainId, asEpoch, asIncarnation, asSeq, asServerId, isNodeId } from './ids.ts'
+import { asChainId, asEpoch, asIncarnation, asSeq, asServerId, isValidNodeId } from './ids.ts'
 import { SLOT_COUNT } from './slots.ts'
 
 /** A schema that accepts any input, and gives a value of this type. */
 export type Schema<Value> = v.GenericSchema<unknown, Value>
 
 /** The type that a schema describes, read-only at every depth. */
-export type Parsed<Of extends v.GenericSchema> = DeepReadonly<v.InferOutput<Of>>
+export type SchemaOutput<Of extends v.GenericSchema> = DeepReadonly<v.InferOutput<Of>>
 type DeepReadonly<Value> = Value extends string | number | boolean | null | undefined
   ? Value
   : { readonly [Name in keyof Value]: DeepReadonly<Value[Name]> }
@@ -49,11 +49,13 @@ export function parseJsonOrThrow<Value>(
   } catch {
     throw refuse('it is not JSON')
   }
-  return parseOrThrow(schema, data, ({ where, what }) => refuse(where === '' ? what : `${where}: ${what}`))
+  return parseWithSchemaOrThrow(schema, data, ({ where, what }) =>
+    refuse(where === '' ? what : `${where}: ${what}`),
+  )
 }
 
 /** @throws the error that `refuse` makes, if the data does not fit the schema. */
-export function parseOrThrow<Value>(
+export function parseWithSchemaOrThrow<Value>(
   schema: Schema<Value>,
   data: unknown,
   refuse: (problem: SchemaMismatch) => Error,
@@ -97,20 +99,23 @@ function shown({ input, received }: v.GenericIssue): string {
 
 // Schemas that many formats share.
 
-export const count = v.message(v.pipe(v.number(), v.safeInteger(), v.minValue(0)), 'a whole number from 0 on')
-export const positiveCount = v.pipe(count, v.minValue(1, 'a whole number from 1 on'))
-export const port = v.pipe(count, v.maxValue(0xffff, 'a port'))
-export const epoch = v.pipe(count, v.transform(asEpoch))
-export const seq = v.pipe(count, v.transform(asSeq))
-export const incarnation = v.pipe(count, v.transform(asIncarnation))
+export const countSchema = v.message(
+  v.pipe(v.number(), v.safeInteger(), v.minValue(0)),
+  'a whole number from 0 on',
+)
+export const positiveCountSchema = v.pipe(countSchema, v.minValue(1, 'a whole number from 1 on'))
+export const portSchema = v.pipe(countSchema, v.maxValue(0xffff, 'a port'))
+export const epochSchema = v.pipe(countSchema, v.transform(asEpoch))
+export const seqSchema = v.pipe(countSchema, v.transform(asSeq))
+export const incarnationSchema = v.pipe(countSchema, v.transform(asIncarnation))
 
 /** Accepts only plain names, because they are used as names of directories and peers. */
-const plainName = v.pipe(v.string(), v.check(isNodeId, 'a name of letters, digits, - and _'))
-export const serverId = v.pipe(plainName, v.transform(asServerId))
-export const chainId = v.pipe(plainName, v.transform(asChainId))
+const plainName = v.pipe(v.string(), v.check(isValidNodeId, 'a name of letters, digits, - and _'))
+export const serverIdSchema = v.pipe(plainName, v.transform(asServerId))
+export const chainIdSchema = v.pipe(plainName, v.transform(asChainId))
 
-const slot = v.pipe(count, v.ltValue(SLOT_COUNT, 'a slot'))
-export const slotRanges = v.array(
+const slot = v.pipe(countSchema, v.ltValue(SLOT_COUNT, 'a slot'))
+export const slotRangesSchema = v.array(
   v.pipe(
     v.strictTuple([slot, slot], 'a range of slots'),
     v.check(([first, last]) => first <= last, 'a range of slots'),
@@ -118,7 +123,7 @@ export const slotRanges = v.array(
 )
 
 /** valibot's `object` also accepts a list; this schema does not. */
-export const nonArrayObject = v.custom<object>(
+export const nonArrayObjectSchema = v.custom<object>(
   (data) => typeof data === 'object' && data !== null && !Array.isArray(data),
   'an object',
 )
@@ -129,7 +134,7 @@ export const nonArrayObject = v.custom<object>(
  */
 export const recordSchema = <Value>(schema: Schema<Value>): Schema<Record<string, Value>> =>
   v.pipe(
-    nonArrayObject,
+    nonArrayObjectSchema,
     v.transform((data) => new Map(Object.entries(data))),
     v.map(v.string(), schema),
     v.transform((entries) => Object.fromEntries(entries)),
@@ -138,7 +143,7 @@ export const recordSchema = <Value>(schema: Schema<Value>): Schema<Record<string
 // The following schemas skip invalid fields instead of failing. An operator may have edited a znode by hand,
 // and one bad field must not make the whole znode unreadable.
 
-/** An optional field of a `lenientObject`. A value that does not fit the schema counts as absent. */
+/** An optional field of a `lenientObjectSchema`. A value that does not fit the schema counts as absent. */
 export const optionalIfValid = <Value>(schema: Schema<Value>) =>
   v.exactOptional(v.fallback(schema, () => undefined as Value))
 
@@ -146,7 +151,7 @@ export const optionalIfValid = <Value>(schema: Schema<Value>) =>
  * The schema of an object with optional fields (`optionalIfValid`) that are dropped if their value is
  * invalid.
  */
-export const lenientObject = <Entries extends v.ObjectEntries>(
+export const lenientObjectSchema = <Entries extends v.ObjectEntries>(
   entries: Entries,
 ): Schema<v.InferOutput<v.ObjectSchema<Entries, undefined>>> =>
   v.pipe(v.object(entries), v.transform(withoutUndefined))
@@ -155,11 +160,11 @@ export const lenientObject = <Entries extends v.ObjectEntries>(
  * The schema of an object that maps names, such as server ids, to values. Values that do not fit `schema` are
  * left out.
  */
-export const lenientRecord = <Value>(schema: Schema<Value>): Schema<Record<string, Value>> =>
+export const lenientRecordSchema = <Value>(schema: Schema<Value>): Schema<Record<string, Value>> =>
   v.pipe(recordSchema(optionalIfValid(schema)), v.transform(withoutUndefined))
 
 /** A list without the items that do not fit the schema. */
-export const lenientArray = <Value>(schema: Schema<Value>): Schema<Value[]> =>
+export const lenientArraySchema = <Value>(schema: Schema<Value>): Schema<Value[]> =>
   v.pipe(
     v.array(optionalIfValid(schema)),
     v.filterItems((item) => item !== undefined),

@@ -1,13 +1,13 @@
 /** The lengths of read leases, and the content of the znodes that hold them (docs/architecture/leases.md). */
 
 /** The length of a lease if the coordinators are near and no client caches keys. */
-export const LEASE_MS = 250
+export const BASE_LEASE_MS = 250
 /** A lease grows with the round trip to the coordinators, up to this length. */
-export const FAR_LEASE_MS_MAX = 2_000
+export const HIGH_LATENCY_LEASE_MS_MAX = 2_000
 /** The highest bound that an operator may set for delegations. A lease is longer by that bound. */
-export const DELEGATION_MS_MAX = 3_000
+export const CACHE_DELEGATION_MS_MAX = 3_000
 /** No server states a longer lease. The manager assumes this length if it cannot read the stated one. */
-export const LEASE_MS_MAX = FAR_LEASE_MS_MAX + DELEGATION_MS_MAX
+export const LEASE_MS_MAX = HIGH_LATENCY_LEASE_MS_MAX + CACHE_DELEGATION_MS_MAX
 
 /**
  * The content of `/catenary/leases/<server>`, which only that server writes. The znode outlives the server's

@@ -7,7 +7,7 @@
  * Counts, positions and versions are whole numbers from 0 to this. An amount, or the result of an increment,
  * may also be negative.
  */
-export const NUMBER_MAX = Number.MAX_SAFE_INTEGER
+export const WIRE_INTEGER_MAX = Number.MAX_SAFE_INTEGER
 /**
  * The largest time, in milliseconds. Times start at 0 and may have a fraction. A later expiry of a key is
  * reduced to this time, which is in the year 287396.
@@ -16,9 +16,9 @@ export const MILLIS_MAX = Number.MAX_SAFE_INTEGER
 /** The latest time that a `Date` can hold. A later expiry is reported as this time. */
 export const DATE_MS_MAX = 8.64e15
 
-export const isCount = (n: number): boolean => n >= 0 && Number.isSafeInteger(n)
+export const isNonNegativeSafeInteger = (n: number): boolean => n >= 0 && Number.isSafeInteger(n)
 
-export const isMillis = (ms: number): boolean => ms >= 0 && ms <= MILLIS_MAX
+export const isValidMillis = (ms: number): boolean => ms >= 0 && ms <= MILLIS_MAX
 
 /** A key has 1 to this many bytes. */
 export const KEY_BYTES_MAX = 4096
@@ -28,7 +28,7 @@ export const KEY_BYTES_MAX = 4096
  */
 export const VALUE_BYTES_MAX = 8 * 1024 * 1024
 /** Most bytes of all values in one multi-get. The reply must fit into a frame. */
-export const READ_BYTES_MAX = 32 * 1024 * 1024
+export const MULTI_GET_BYTES_MAX = 32 * 1024 * 1024
 /**
  * The size limit for all keys together that one command or transaction names. The same limit applies to the
  * keys that it changes.
@@ -37,46 +37,46 @@ export const COMMAND_KEY_BYTES_MAX = 4 * 1024 * 1024
 /**
  * Each key of a command counts as at least this many bytes, because even a short key costs memory and time.
  */
-export const COUNTED_KEY_BYTES_MIN = 128
+export const KEY_COST_BYTES_MIN = 128
 
 /**
  * Returns the total size of these keys, to compare with `COMMAND_KEY_BYTES_MAX`. A short key counts as
- * `COUNTED_KEY_BYTES_MIN` bytes.
+ * `KEY_COST_BYTES_MIN` bytes.
  */
-export function countedKeyBytes(keys: readonly string[]): number {
+export function totalKeyCostBytes(keys: readonly string[]): number {
   let bytes = 0
-  for (let i = 0; i < keys.length; i++) bytes += Math.max(keys[i]?.length ?? 0, COUNTED_KEY_BYTES_MIN)
+  for (let i = 0; i < keys.length; i++) bytes += Math.max(keys[i]?.length ?? 0, KEY_COST_BYTES_MIN)
   return bytes
 }
 
 /** Returns why these keys exceed the limit of one command, or null if they do not. */
 export function whyTooManyKeys(keys: readonly string[], bytesMax = COMMAND_KEY_BYTES_MAX): string | null {
-  const bytes = countedKeyBytes(keys)
+  const bytes = totalKeyCostBytes(keys)
   if (bytes <= bytesMax) return null
-  return `${keys.length} keys count as ${bytes} bytes, each as at least ${COUNTED_KEY_BYTES_MIN}; the limit is ${bytesMax}`
+  return `${keys.length} keys count as ${bytes} bytes, each as at least ${KEY_COST_BYTES_MIN}; the limit is ${bytesMax}`
 }
 
 /** Most messages of a client in one payload, so that one client cannot delay all others for long. */
-export const CLIENT_MESSAGES_MAX = 16_384
+export const CLIENT_MESSAGES_PER_PAYLOAD_MAX = 16_384
 /** Most messages in one payload between servers. */
-export const CHAIN_MESSAGES_MAX = 100_000
+export const CHAIN_MESSAGES_PER_PAYLOAD_MAX = 100_000
 /** Most replies to a client in one payload. */
-export const SERVER_MESSAGES_MAX = 262_144
+export const SERVER_MESSAGES_PER_PAYLOAD_MAX = 262_144
 /**
  * The most list items, such as writes or keys, that one batch of messages may contain in total. Normal
  * traffic stays below this, and decoding this many cannot exhaust the memory.
  */
-export const PAYLOAD_ITEMS_MAX = 1_048_576
+export const PAYLOAD_LIST_ITEMS_MAX = 1_048_576
 /**
  * The most list items, such as writes or keys, that one batch from a client may contain in total. The limit
  * is low because the server does nothing else while it decodes a batch. The largest allowed command still
  * fits.
  */
-export const CLIENT_ITEMS_MAX = 65_536
+export const CLIENT_PAYLOAD_LIST_ITEMS_MAX = 65_536
 /**
  * A sender starts a new payload rather than exceed this size. Only a payload with a single message may be
  * longer.
  */
 export const PAYLOAD_BYTES_MAX = 8 * 1024 * 1024
 /** Longest JSON text of a chain's configuration. It limits the parsing work that a peer can cause. */
-export const CONFIG_BYTES_MAX = 512 * 1024
+export const CHAIN_CONFIG_JSON_BYTES_MAX = 512 * 1024

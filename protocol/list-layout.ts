@@ -9,10 +9,10 @@
  * Items are encoded as RESP bulk strings, so that a reply copies many of them at once. An item that is too
  * large for a chunk is a part of its own, and the chunk has only its negated length, as in `$-9000\r\n`.
  */
-import { type CollectionRoot, encodeSortableNumber, MEMBER_KEY_LETTERS } from './collections.ts'
+import { type CollectionRoot, encodeSortableNumber, MEMBER_KEY_TYPE_TAGS } from './collections.ts'
 
 /** The counters of a list's root. */
-export interface ListCounters {
+export interface ListRootCounters {
   readonly size: number
   /** The number of the first item. */
   readonly first: number
@@ -33,7 +33,7 @@ const [DOLLAR, MINUS, ZERO, CR, LF] = [36, 45, 48, 13, 10]
 const CHUNK = 'c'
 const NO_BYTES = new Uint8Array(0)
 
-export const listCounters = ({ counts }: CollectionRoot): ListCounters => ({
+export const listCountersOfRoot = ({ counts }: CollectionRoot): ListRootCounters => ({
   size: counts[0] ?? 0,
   first: counts[1] ?? 0,
   chunkItems: counts[2] ?? 0,
@@ -43,8 +43,8 @@ export const listCounters = ({ counts }: CollectionRoot): ListCounters => ({
 export const chunkKeySuffix = (start: number): string => CHUNK + encodeSortableNumber(start)
 
 /** Returns the end of the key of a large item. Notes about any item use that key, too. */
-export const itemKeySuffix = (number: number): string =>
-  MEMBER_KEY_LETTERS.list + encodeSortableNumber(number)
+export const largeItemKeySuffix = (number: number): string =>
+  MEMBER_KEY_TYPE_TAGS.list + encodeSortableNumber(number)
 
 export const itemRangeOfChunk = (bytes: Uint8Array, start: number): EncodedItemRange => ({
   bytes,
@@ -56,7 +56,7 @@ export const itemRangeOfChunk = (bytes: Uint8Array, start: number): EncodedItemR
 export const isLargeItemAt = (bytes: Uint8Array, at: number): boolean => bytes[at + 1] === MINUS
 
 /** Returns the offset that follows the item at `at`. */
-export function endOfItem(bytes: Uint8Array, at: number): number {
+export function itemEndOffset(bytes: Uint8Array, at: number): number {
   const isLarge = isLargeItemAt(bytes, at)
   let i = isLarge ? at + 2 : at + 1
   let length = 0
@@ -67,7 +67,7 @@ export function endOfItem(bytes: Uint8Array, at: number): number {
 /** Returns the offset of an item, or of the end of the run if `number` follows its last item. */
 export function itemOffset({ bytes, at, first }: EncodedItemRange, number: number): number {
   let offset = at
-  for (let left = number - first; left > 0; left--) offset = endOfItem(bytes, offset)
+  for (let left = number - first; left > 0; left--) offset = itemEndOffset(bytes, offset)
   return offset
 }
 
@@ -112,26 +112,26 @@ export function encodeListItems(
 /**
  * Yields all items of a list in order.
  *
- * @param part - returns the part whose key is `partKeyPrefix(key, born)` and then `suffix`.
+ * @param part - returns the part whose key is `collectionPartKeyPrefix(key, born)` and then `suffix`.
  * @throws if a part is missing.
  */
-export function* listItems(
+export function* iterateListItems(
   root: CollectionRoot,
   part: (suffix: string) => Uint8Array | null,
 ): Generator<Uint8Array, void> {
-  const { size, first, chunkItems } = listCounters(root)
+  const { size, first, chunkItems } = listCountersOfRoot(root)
   const end = first + size
   for (let number = first; number < end; ) {
     const start = chunkItems === 0 ? first : number - (number % chunkItems)
     const run =
       chunkItems === 0
         ? { bytes: root.body ?? NO_BYTES, at: 0, first }
-        : itemRangeOfChunk(requirePart(part(chunkKeySuffix(start))), start)
+        : itemRangeOfChunk(requireStoredListPart(part(chunkKeySuffix(start))), start)
     const stop = chunkItems === 0 ? end : Math.min(end, start + chunkItems)
     for (let at = itemOffset(run, number); number < stop; number++) {
-      const next = endOfItem(run.bytes, at)
+      const next = itemEndOffset(run.bytes, at)
       yield isLargeItemAt(run.bytes, at)
-        ? requirePart(part(itemKeySuffix(number)))
+        ? requireStoredListPart(part(largeItemKeySuffix(number)))
         : sliceItem(run.bytes, at, next)
       at = next
     }
@@ -139,7 +139,7 @@ export function* listItems(
 }
 
 /** Returns a part that the root of its list refers to. @throws if it is missing. */
-export function requirePart(part: Uint8Array | null): Uint8Array {
+export function requireStoredListPart(part: Uint8Array | null): Uint8Array {
   if (part === null) throw new Error('a part of a list is missing')
   return part
 }

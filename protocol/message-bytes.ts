@@ -3,18 +3,18 @@
  * item of a list counts as some bytes, because receivers also limit the number of items.
  */
 
-import type { ServerMessage } from './client-messages.ts'
+import type { ServerToClientMessage } from './client-messages.ts'
 import { clusterMapToJson } from './codec/cluster-map.ts'
 import type {
-  ChangesCommand,
-  ChangesResult,
+  ChangefeedCommand,
+  ChangefeedPage,
   ReadCommand,
   ReadResult,
   VersionedValue,
   WriteCommand,
   WriteResult,
 } from './commands.ts'
-import { type EntryOrigin, entryBytes, resultBytes } from './entry.ts'
+import { type EntryOriginRequest, entryBytes, writeResultBytes } from './entry.ts'
 import type { Key } from './ids.ts'
 import type { PeerMessage } from './peer-messages.ts'
 
@@ -31,7 +31,8 @@ const itemBytes = ({ key, value }: { readonly key: Key; readonly value: Uint8Arr
  * Returns the approximate size of a write's result, which the chain stores so that it can answer a retry of
  * the write.
  */
-export const originBytes = ({ result }: EntryOrigin): number => ITEM_BYTES + resultBytes(result)
+export const entryOriginBytes = ({ result }: EntryOriginRequest): number =>
+  ITEM_BYTES + writeResultBytes(result)
 
 export function chainMessageBytes(message: PeerMessage): number {
   let bytes = MESSAGE_BYTES
@@ -43,13 +44,13 @@ export function chainMessageBytes(message: PeerMessage): number {
     for (const item of message.items) bytes += itemBytes(item)
     for (const { origins } of message.sessions) {
       bytes += ITEM_BYTES
-      for (const { origin } of origins) bytes += originBytes(origin)
+      for (const { origin } of origins) bytes += entryOriginBytes(origin)
     }
   }
   return bytes
 }
 
-export function serverMessageBytes(message: ServerMessage): number {
+export function serverMessageBytes(message: ServerToClientMessage): number {
   if (message.type === 'read-reply' || message.type === 'write-reply')
     return MESSAGE_BYTES + readOrWriteBytes(message.result)
   if (message.type === 'changes-reply') return MESSAGE_BYTES + changesBytes(message.result)
@@ -59,7 +60,7 @@ export function serverMessageBytes(message: ServerMessage): number {
   return 1024 + (map === null ? 0 : clusterMapToJson(map).length)
 }
 
-function changesBytes({ changes }: ChangesResult): number {
+function changesBytes({ changes }: ChangefeedPage): number {
   let bytes = 0
   for (const change of changes) bytes += itemBytes(change)
   return bytes
@@ -67,7 +68,7 @@ function changesBytes({ changes }: ChangesResult): number {
 
 function readOrWriteBytes(result: ReadResult | WriteResult): number {
   if (result.type === 'values') return valuesBytes(result.values)
-  if (result.type !== 'page') return resultBytes(result)
+  if (result.type !== 'page') return writeResultBytes(result)
   let bytes = valuesBytes(result.values)
   for (const key of result.keys) bytes += key.length
   return bytes
@@ -80,7 +81,7 @@ function valuesBytes(values: readonly (VersionedValue | null)[]): number {
 }
 
 /** Returns the size of a command's keys and values. */
-export function bytesOfCommand(command: WriteCommand | ReadCommand | ChangesCommand): number {
+export function bytesOfCommand(command: WriteCommand | ReadCommand | ChangefeedCommand): number {
   switch (command.type) {
     case 'get':
       return bytesOfKeys(command.keys)

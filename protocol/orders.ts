@@ -3,7 +3,7 @@ import type { ChainId, Incarnation, ServerId } from './ids.ts'
 import type { SlotRange } from './slots.ts'
 
 /** An operator's order in the chain's `reset` znode: restart the chain from whatever data this server has. */
-export interface ResetOrder {
+export interface ChainResetOrder {
   readonly server: ServerId
   /**
    * The incarnation (one run of the server's process) that the operator inspected. The reset is refused if
@@ -18,7 +18,7 @@ export interface ResetOrder {
  * - `once-replaced`: when the chain has enough members without it.
  * - `at-once`: as soon as any other member is serving.
  */
-export type DrainOrder = 'once-replaced' | 'at-once'
+export type ServerDrainMode = 'once-replaced' | 'at-once'
 
 /** An operator's order to move `slots` to the chain `to`. */
 export interface SlotMoveOrder {

@@ -6,13 +6,13 @@
  * Each name, and in a hash each value, is stored as a bulk string of the Redis protocol (`$3\r\nabc\r\n`). So
  * a reply that lists all members is one copy of these bytes.
  */
-import { MEMBER_POSITION_BYTES } from './collections.ts'
+import { MEMBER_NAME_HASH_BYTES } from './collections.ts'
 
-const INDEX_BYTES = MEMBER_POSITION_BYTES + 2
+const INDEX_BYTES = MEMBER_NAME_HASH_BYTES + 2
 const [CR, LF, DOLLAR, ZERO] = [13, 10, 36, 48]
 const NO_VALUE = new Uint8Array(0)
 
-export interface PackedMember {
+export interface PackedCollectionMember {
   readonly name: string
   /** The value of a field. It is empty for a member of a set. */
   readonly value: Uint8Array
@@ -21,7 +21,7 @@ export interface PackedMember {
 }
 
 /** The members in a body. The body is never modified: a change returns a new one. */
-export class PackedMembers {
+export class PackedCollectionMembers {
   readonly body: Uint8Array
   readonly size: number
   readonly #hasValues: boolean
@@ -54,7 +54,7 @@ export class PackedMembers {
     return ~index
   }
 
-  at(index: number): PackedMember {
+  at(index: number): PackedCollectionMember {
     const { body } = this
     const start = this.startOf(index)
     let name = ''
@@ -72,7 +72,7 @@ export class PackedMembers {
   startOf(index: number): number {
     const { body, size } = this
     if (index === size) return body.length
-    const at = index * INDEX_BYTES + MEMBER_POSITION_BYTES
+    const at = index * INDEX_BYTES + MEMBER_NAME_HASH_BYTES
     return size * INDEX_BYTES + (((body[at] ?? 0) << 8) | (body[at + 1] ?? 0))
   }
 
@@ -86,22 +86,22 @@ export class PackedMembers {
   }
 
   /** Returns the length that the body has after `with`. */
-  bytesWith(found: number, { name, value }: PackedMember): number {
+  bytesWith(found: number, { name, value }: PackedCollectionMember): number {
     const replaced = found < 0 ? -INDEX_BYTES : this.startOf(found + 1) - this.startOf(found)
     return this.body.length - replaced + this.#bytesOf(name, value)
   }
 
   /** Returns these members with one more, or with a new value. `found` is what `find` has returned for it. */
-  with(found: number, member: PackedMember): PackedMembers {
+  with(found: number, member: PackedCollectionMember): PackedCollectionMembers {
     return found < 0 ? this.#spliced(~found, ~found, member) : this.#spliced(found, found + 1, member)
   }
 
-  without(index: number): PackedMembers {
+  without(index: number): PackedCollectionMembers {
     return this.#spliced(index, index + 1, null)
   }
 
   /** Replaces the members from index `from` to before `to` by `member`, or by none. */
-  #spliced(from: number, to: number, member: PackedMember | null): PackedMembers {
+  #spliced(from: number, to: number, member: PackedCollectionMember | null): PackedCollectionMembers {
     const old = this.body
     const [first, start, end] = [this.size * INDEX_BYTES, this.startOf(from), this.startOf(to)]
     const next = member === null ? from : from + 1
@@ -119,7 +119,7 @@ export class PackedMembers {
       if (this.#hasValues) at = writeBulk(body, at, member.value)
     }
     body.set(old.subarray(end), at)
-    return new PackedMembers(this.#hasValues ? 'hash' : 'set', body, size)
+    return new PackedCollectionMembers(this.#hasValues ? 'hash' : 'set', body, size)
   }
 
   #bytesOf(name: string, value: Uint8Array): number {
@@ -157,9 +157,9 @@ const bulkBytes = (length: number): number => String(length).length + length + 5
 
 function writeIndex(body: Uint8Array, index: number, position: number, start: number): void {
   const at = index * INDEX_BYTES
-  for (let i = 0; i < MEMBER_POSITION_BYTES; i++) body[at + i] = position >>> (24 - 8 * i)
-  body[at + MEMBER_POSITION_BYTES] = start >>> 8
-  body[at + MEMBER_POSITION_BYTES + 1] = start
+  for (let i = 0; i < MEMBER_NAME_HASH_BYTES; i++) body[at + i] = position >>> (24 - 8 * i)
+  body[at + MEMBER_NAME_HASH_BYTES] = start >>> 8
+  body[at + MEMBER_NAME_HASH_BYTES + 1] = start
 }
 
 /** @returns the end of what it has written. */

@@ -2,13 +2,13 @@
 import type { ChainMessage } from './chain-messages.ts'
 import { asChainId, type Incarnation, type Millis } from './ids.ts'
 
-export type PeerMessage = ReplicaMessage | PubSubMessage | Probe | ProbeReply
+export type PeerMessage = ReplicaMessage | PubSubMessage | HealthProbe | HealthProbeReply
 
 /**
  * A message between two replicas of the same shard. The server delivers it to the replica without
  * interpreting it.
  */
-export type ReplicaMessage = ChainMessage | EncodedMessage
+export type ReplicaMessage = ChainMessage | OpaqueReplicationMessage
 
 /**
  * A message of a replication protocol other than the chain's, such as Raft. The protocol encodes the bytes
@@ -16,7 +16,7 @@ export type ReplicaMessage = ChainMessage | EncodedMessage
  * because all servers of a cluster run the same one. The chain's messages are not wrapped like this, because
  * that would copy every value once more.
  */
-export interface EncodedMessage {
+export interface OpaqueReplicationMessage {
   readonly type: 'encoded'
   readonly payload: Uint8Array
 }
@@ -34,7 +34,7 @@ export interface PubSubMessage {
  * Asks another server for a sign of life, and measures the round trip (docs/architecture/health.md). It
  * belongs to no chain.
  */
-export interface Probe {
+export interface HealthProbe {
   readonly type: 'probe'
   /** The time on the clock of the server that sends the probe. The receiver only repeats it. */
   readonly sentAt: Millis
@@ -44,7 +44,7 @@ export interface Probe {
   readonly isUnheard: boolean
 }
 
-export interface ProbeReply {
+export interface HealthProbeReply {
   readonly type: 'probe-reply'
   /** The probe's own `sentAt`. */
   readonly sentAt: Millis
@@ -58,7 +58,7 @@ export interface ProbeReply {
 export const NO_CHAIN = asChainId('')
 
 export const isChainMessage = (message: PeerMessage): message is ChainMessage =>
-  message.type !== 'encoded' && message.type !== 'pubsub' && !isProbe(message)
+  message.type !== 'encoded' && message.type !== 'pubsub' && !isHealthProbeOrReply(message)
 
-export const isProbe = (message: PeerMessage): message is Probe | ProbeReply =>
+export const isHealthProbeOrReply = (message: PeerMessage): message is HealthProbe | HealthProbeReply =>
   message.type === 'probe' || message.type === 'probe-reply'

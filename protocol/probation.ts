@@ -1,13 +1,13 @@
 import * as v from 'valibot'
 import type { ChainId, ServerId } from './ids.ts'
-import { chainId, count, type Schema, serverId } from './json.ts'
+import { chainIdSchema, countSchema, type Schema, serverIdSchema } from './json.ts'
 
 /** The reasons for which the manager takes a running server out of a chain. */
 export const DEMOTION_CAUSES = ['slow', 'hung', 'unreachable'] as const
 export type DemotionCause = (typeof DEMOTION_CAUSES)[number]
 
 /** A server's last demotion from one chain. The manager stores these in the znode `/catenary/probations`. */
-export interface Probation {
+export interface ServerDemotionRecord {
   readonly chain: ChainId
   readonly server: ServerId
   readonly cause: DemotionCause
@@ -19,11 +19,11 @@ export interface Probation {
   readonly isOver: boolean
 }
 
-export const probationSchema: Schema<Probation> = v.object({
-  chain: chainId,
-  server: serverId,
+export const serverDemotionRecordSchema: Schema<ServerDemotionRecord> = v.object({
+  chain: chainIdSchema,
+  server: serverIdSchema,
   cause: v.picklist(DEMOTION_CAUSES),
   why: v.string(),
-  lengthMs: count,
+  lengthMs: countSchema,
   isOver: v.boolean(),
 })

@@ -2,14 +2,14 @@
  * Encodes programs: batches of Redis commands that a chain runs atomically. A program contains the requests
  * as a Redis client sent them, and its answer contains the replies as that client will receive them.
  */
-import { type Grant, ROLES } from './access.ts'
+import { type AccessGrant, ROLES } from './access.ts'
 import { FieldWriter } from './codec/field-writer.ts'
 import { CodecError, FieldReader } from './codec/fields.ts'
 import type { ProgramCall, ReadResult, WriteResult } from './commands.ts'
 import type { Key, Seq } from './ids.ts'
 
 /** The arguments of a request, the name of the command included, as parts of one array of bytes. */
-export interface RedisArguments {
+export interface RedisCommandArguments {
   readonly buffer: Uint8Array
   /** Where each argument begins, and where it ends. */
   readonly starts: readonly number[]
@@ -23,7 +23,7 @@ export interface RedisArguments {
 }
 
 /** The version that each key had when a Redis client sent WATCH for it, or null if the key was absent. */
-export type WatchedVersions = ReadonlyMap<Key, Seq | null>
+export type WatchedKeyVersions = ReadonlyMap<Key, Seq | null>
 
 /**
  * A second writer, for programs (batches of Redis commands). The shared writer cannot be used, because it is
@@ -35,7 +35,7 @@ const writer = new FieldWriter()
  * The options of a program (a batch of Redis commands). They are encoded in one byte: the version of the
  * Redis protocol, and one bit for each flag.
  */
-export interface ProgramMode {
+export interface ProgramFlags {
   readonly protocol: 2 | 3
   /** Whether the answer names the keys that were read and changed. */
   readonly reportsKeys?: boolean
@@ -62,11 +62,11 @@ const [PROTOCOL, REPORTS_KEYS, OF_PROXY, MAY_END_EARLY] = [0b11, 0b100, 0b1000, 
  * program cannot publish messages.
  */
 export function encodeProgram(
-  requests: readonly RedisArguments[],
-  options: ProgramMode & {
+  requests: readonly RedisCommandArguments[],
+  options: ProgramFlags & {
     readonly keys: readonly Key[]
-    readonly watched: WatchedVersions
-    readonly grants?: readonly Grant[] | undefined
+    readonly watched: WatchedKeyVersions
+    readonly grants?: readonly AccessGrant[] | undefined
   },
 ): ProgramCall {
   const { keys, protocol, watched, reportsKeys, isOfProxy, mayEndEarly, grants } = options
@@ -87,7 +87,7 @@ export function encodeProgram(
   return { type: 'call', keys, payload: writer.end() }
 }
 
-function writeArguments(to: FieldWriter, { area, buffer, starts, ends, count }: RedisArguments): void {
+function writeArguments(to: FieldWriter, { area, buffer, starts, ends, count }: RedisCommandArguments): void {
   const first = starts[0] ?? 0
   to.name(area)
   to.count(count)
@@ -100,7 +100,7 @@ function writeArguments(to: FieldWriter, { area, buffer, starts, ends, count }: 
 }
 
 /** Decodes the first byte of a program (a batch of Redis commands), which holds its options. */
-export function readProgramMode(reader: FieldReader): ProgramMode {
+export function readProgramFlags(reader: FieldReader): ProgramFlags {
   const byte = reader.byte()
   return {
     protocol: (byte & PROTOCOL) === 3 ? 3 : 2,
@@ -114,7 +114,7 @@ export function readProgramMode(reader: FieldReader): ProgramMode {
  * Decodes the user's access rights, which are at the end of an encoded batch of Redis commands. @returns null
  * if there are none.
  */
-export function readGrants(reader: FieldReader): readonly Grant[] | null {
+export function readProgramAccessGrants(reader: FieldReader): readonly AccessGrant[] | null {
   if (reader.done) return null
   return reader.list((from) => {
     const role = ROLES[from.byte()]
@@ -149,7 +149,7 @@ interface JoinedReplies {
  * The effects of a batch of Redis commands that concern other clients than its sender, such as published
  * messages.
  */
-export interface ProgramEffects {
+export interface ProgramSideEffects {
   /** Messages for subscribers. */
   readonly messages: readonly Uint8Array[]
   /**
@@ -160,9 +160,9 @@ export interface ProgramEffects {
   readonly changed: readonly Key[]
 }
 
-export const WATCHED_KEY_CHANGED = Uint8Array.of(KIND.changed)
+export const WATCHED_KEY_CHANGED_ANSWER = Uint8Array.of(KIND.changed)
 
-export const encodeRefusal = (reason: Uint8Array): Uint8Array => withKind(KIND.refused, reason)
+export const encodeProgramRefusal = (reason: Uint8Array): Uint8Array => withKind(KIND.refused, reason)
 
 function withKind(kind: number, bytes: Uint8Array): Uint8Array {
   const answer = new Uint8Array(bytes.length + 1)
@@ -172,7 +172,7 @@ function withKind(kind: number, bytes: Uint8Array): Uint8Array {
 }
 
 /** @param ends - where the reply to each request ends in `replies`. */
-export function encodeReplies(replies: Uint8Array, ends: readonly number[]): Uint8Array {
+export function encodeProgramReplies(replies: Uint8Array, ends: readonly number[]): Uint8Array {
   if (ends.length === 1) return withKind(KIND.reply, replies)
   writer.begin()
   writer.byte(KIND.replies)
@@ -213,7 +213,7 @@ const NONE = [] as const
  * Splits the answer to a batch of Redis commands into its optional prefixes (published messages, and keys
  * read and changed) and the rest, which holds the replies.
  */
-function divided(answer: Uint8Array): ProgramEffects & { readonly rest: Uint8Array } {
+function divided(answer: Uint8Array): ProgramSideEffects & { readonly rest: Uint8Array } {
   const kind = answer[0]
   if (kind !== KIND.messages && kind !== KIND.keys)
     return { messages: NONE, read: NONE, changed: NONE, rest: answer }
@@ -227,14 +227,14 @@ function divided(answer: Uint8Array): ProgramEffects & { readonly rest: Uint8Arr
   return { messages, read, changed, rest }
 }
 
-export const decodeProgramEffects = (answer: Uint8Array): ProgramEffects => divided(answer)
+export const decodeProgramSideEffects = (answer: Uint8Array): ProgramSideEffects => divided(answer)
 
 /**
  * Decodes the answer to a program (a batch of Redis commands) from the result of the read or write that ran
  * it. The result must not be a refusal.
  */
 export const programAnswerFromResult = (result: WriteResult | ReadResult): ProgramAnswer =>
-  decodeProgramAnswer(encodedProgramAnswer(result))
+  decodeProgramAnswer(programAnswerBytesFromResult(result))
 
 const NOTHING = new Uint8Array()
 
@@ -242,13 +242,13 @@ const NOTHING = new Uint8Array()
  * Returns the still encoded answer to a program (a batch of Redis commands), from the result of the read or
  * write that ran it.
  */
-export function encodedProgramAnswer(result: WriteResult | ReadResult): Uint8Array {
+export function programAnswerBytesFromResult(result: WriteResult | ReadResult): Uint8Array {
   const values = result.type === 'read-back' ? result.reads : result.type === 'values' ? result.values : []
   return values[0]?.value ?? NOTHING
 }
 
 export function decodeProgramAnswer(made: Uint8Array): ProgramAnswer {
-  const answer = decodeAnswerUnsplit(made)
+  const answer = decodeAnswerWithJoinedReplies(made)
   if (answer.type !== 'replies') return answer
   const { joined, bounds } = answer
   return { type: 'replies', replies: bounds.slice(1).map((end, i) => joined.subarray(bounds[i], end)) }
@@ -257,7 +257,7 @@ export function decodeProgramAnswer(made: Uint8Array): ProgramAnswer {
 /**
  * Decodes an answer, but leaves its replies in one array, because a view of each costs more than its copy.
  */
-export function decodeAnswerUnsplit(
+export function decodeAnswerWithJoinedReplies(
   made: Uint8Array,
 ): Exclude<ProgramAnswer, { type: 'replies' }> | JoinedReplies {
   const answer = divided(made).rest

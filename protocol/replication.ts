@@ -3,7 +3,7 @@
  * simulator look up traits here, and never compare a protocol's name. The list is data only, because every
  * process imports it. The code of the protocols is in replication/.
  */
-import type { ChangesCommand, Expiry, ReadCommand, WriteCommand } from './commands.ts'
+import type { ChangefeedCommand, Expiry, ReadCommand, WriteCommand } from './commands.ts'
 
 export interface ProtocolTraits {
   /** A description of the protocol in a few words. */
@@ -13,8 +13,8 @@ export interface ProtocolTraits {
    * leader. The replicas report that member as the first one. `any` means that the protocol has no leader,
    * and so no common log: clients spread their writes, open no session, and never repeat a write.
    */
-  readonly writers: WritableMembers
-  readonly readers: ReadableMembers
+  readonly writers: MembersAcceptingWrites
+  readonly readers: MembersServingStrongReads
   /**
    * Whether the set of replicas can change.
    * - `managed`: the chain manager replaces dead members, and adds or removes members on request.
@@ -29,17 +29,17 @@ export interface ProtocolTraits {
   readonly tickMs: number
 }
 
-export type WritableMembers = 'head' | 'any'
+export type MembersAcceptingWrites = 'head' | 'any'
 
 /** Which members answer strong reads. */
-export type ReadableMembers = 'any' | 'head' | 'tail'
+export type MembersServingStrongReads = 'any' | 'head' | 'tail'
 
 /**
  * Something that a replication protocol may or may not support: a client's command, or a feature such as
  * client-side caching.
  */
 export type ProtocolFeature =
-  | (ReadCommand | WriteCommand | ChangesCommand)['type']
+  | (ReadCommand | WriteCommand | ChangefeedCommand)['type']
   /** A put or delete that has a condition, such as compare-and-set. */
   | 'conditions'
   /** A write that gives its key a time to live. */
@@ -75,7 +75,7 @@ const ORDERED_OPERATIONS: readonly ProtocolFeature[] = [
   'settle',
 ]
 
-export const ALL_FEATURES: readonly ProtocolFeature[] = [
+export const ALL_PROTOCOL_FEATURES: readonly ProtocolFeature[] = [
   ...ORDERED_OPERATIONS,
   'changes',
   'delegations',
@@ -102,13 +102,13 @@ const ABD = {
  * `craq` is the store's own protocol. The others exist for comparison, and use the same listeners, logs and
  * disks.
  */
-export const PROTOCOLS = {
+export const REPLICATION_PROTOCOLS = {
   craq: {
     summary: 'chain replication with apportioned queries',
     writers: 'head',
     readers: 'any',
     members: 'managed',
-    operations: ALL_FEATURES,
+    operations: ALL_PROTOCOL_FEATURES,
     tickMs: CHAIN_TICK_MS,
   },
   chain: {
@@ -116,7 +116,7 @@ export const PROTOCOLS = {
     writers: 'head',
     readers: 'tail',
     members: 'managed',
-    operations: ALL_FEATURES,
+    operations: ALL_PROTOCOL_FEATURES,
     tickMs: CHAIN_TICK_MS,
   },
   raft: {
@@ -168,27 +168,29 @@ export const PROTOCOLS = {
 } as const satisfies Record<string, ProtocolTraits>
 
 /** The name of a protocol, as in `--replication`. */
-export type ReplicationName = keyof typeof PROTOCOLS
-export const REPLICATION_NAMES = Object.keys(PROTOCOLS) as readonly ReplicationName[]
+export type ReplicationProtocolName = keyof typeof REPLICATION_PROTOCOLS
+export const REPLICATION_PROTOCOL_NAMES = Object.keys(
+  REPLICATION_PROTOCOLS,
+) as readonly ReplicationProtocolName[]
 
-export const hasFixedMembers = (replication: ReplicationName): boolean =>
-  PROTOCOLS[replication].members === 'fixed'
+export const hasFixedMembers = (replication: ReplicationProtocolName): boolean =>
+  REPLICATION_PROTOCOLS[replication].members === 'fixed'
 
-export const isLinearizable = (replication: ReplicationName): boolean =>
-  (PROTOCOLS[replication] as ProtocolTraits).isLinearizable ?? true
+export const isLinearizable = (replication: ReplicationProtocolName): boolean =>
+  (REPLICATION_PROTOCOLS[replication] as ProtocolTraits).isLinearizable ?? true
 
-export const isLeaderless = (replication: ReplicationName): boolean =>
-  (PROTOCOLS[replication] as ProtocolTraits).writers === 'any'
+export const isLeaderless = (replication: ReplicationProtocolName): boolean =>
+  (REPLICATION_PROTOCOLS[replication] as ProtocolTraits).writers === 'any'
 
 export const supportsFeature = ({ operations }: ProtocolTraits, operation: ProtocolFeature): boolean =>
-  operations === ALL_FEATURES || operations.includes(operation)
+  operations === ALL_PROTOCOL_FEATURES || operations.includes(operation)
 
 /** Returns the operation that a command needs and the protocol lacks; null if it lacks none. */
-export function missingFeature(
+export function findUnsupportedFeature(
   protocol: ProtocolTraits,
-  command: ReadCommand | WriteCommand | ChangesCommand,
+  command: ReadCommand | WriteCommand | ChangefeedCommand,
 ): ProtocolFeature | null {
-  if (protocol.operations === ALL_FEATURES) return null
+  if (protocol.operations === ALL_PROTOCOL_FEATURES) return null
   if (!supportsFeature(protocol, command.type)) return command.type
   if (command.type === 'get')
     return command.keys.length > 1 && !supportsFeature(protocol, 'multi-get') ? 'multi-get' : null
@@ -210,7 +212,7 @@ const KNOWN_AS: Partial<Record<ProtocolFeature, string>> = {
 }
 
 /** Returns the message with which an unsupported operation is refused. */
-export function unsupportedMessage(operation: ProtocolFeature): string {
+export function unsupportedFeatureMessage(operation: ProtocolFeature): string {
   const words = KNOWN_AS[operation]
   const explained = words === undefined ? '' : ` (${words})`
   return `the replication protocol of this cluster does not support "${operation}"${explained}`

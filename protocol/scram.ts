@@ -25,7 +25,7 @@ export interface ScramCrypto {
  * What a server stores about a password (RFC 5802 §3). It is enough to verify the password, but not to log
  * in.
  */
-export interface ScramRecord {
+export interface ScramPasswordRecord {
   readonly salt: Uint8Array
   /** Iterations of PBKDF2. */
   readonly iterations: number
@@ -38,7 +38,7 @@ export interface UserDirectory {
    * Looks up a user's password record and identity (`principal`). Returns null if there is no such user.
    * `principal` is the same object in every call, until the user is removed or gets a new password.
    */
-  find(name: string): (ScramRecord & { readonly principal: Principal }) | null
+  find(name: string): (ScramPasswordRecord & { readonly principal: Principal }) | null
   /**
    * Whether the list of users has been loaded completely. If not, a login that is refused now may succeed
    * later. Default: true.
@@ -55,15 +55,15 @@ export interface UserDirectory {
  * The fewest iterations that RFC 7677 §4 allows. They are enough for a secret of 256 random bits, which
  * cannot be guessed.
  */
-export const ITERATIONS_MIN = 4096
+export const PBKDF2_ITERATIONS_MIN = 4096
 /** Most iterations that a client accepts, so that a fake server cannot keep the client busy. */
-export const ITERATIONS_MAX = 2_000_000
+export const PBKDF2_ITERATIONS_MAX = 2_000_000
 /**
  * The number of PBKDF2 iterations for passwords that people choose. A server also announces this number for
  * unknown user names. A client refuses a server that asks for fewer iterations. Otherwise a fake server could
  * ask for very few, and then cheaply guess the password from the client's proof.
  */
-export const DEFAULT_ITERATIONS = 100_000
+export const DEFAULT_PBKDF2_ITERATIONS = 100_000
 
 /** The peer has violated SCRAM, or has failed to authenticate. */
 export class ScramError extends Error {
@@ -111,10 +111,14 @@ interface Sides {
 }
 
 /** Creates the record of a password from its derived key. */
-export function createScramRecord(
+export function createScramPasswordRecord(
   primitives: ScramCrypto,
-  { salted, salt, iterations }: Pick<ScramRecord, 'salt' | 'iterations'> & { readonly salted: Uint8Array },
-): ScramRecord {
+  {
+    salted,
+    salt,
+    iterations,
+  }: Pick<ScramPasswordRecord, 'salt' | 'iterations'> & { readonly salted: Uint8Array },
+): ScramPasswordRecord {
   const storedKey = primitives.sha256(primitives.hmac(salted, utf8('Client Key')))
   return { salt, iterations, storedKey, serverKey: primitives.hmac(salted, utf8('Server Key')) }
 }
@@ -138,9 +142,9 @@ export class ScramClient {
   #wholeNonce = ''
   #expected: Uint8Array | null = null
 
-  /** @param options.iterationsMin - a server that asks for fewer gets no proof. Default: `ITERATIONS_MIN`. */
+  /** @param options.iterationsMin - a server that asks for fewer gets no proof. Default: `PBKDF2_ITERATIONS_MIN`. */
   constructor(options: Sides & { readonly user: string; readonly iterationsMin?: number }) {
-    const { primitives, binding, nonce, user, iterationsMin = ITERATIONS_MIN } = options
+    const { primitives, binding, nonce, user, iterationsMin = PBKDF2_ITERATIONS_MIN } = options
     this.#iterationsMin = iterationsMin
     this.#primitives = primitives
     this.#binding = bindingText(binding)
@@ -152,7 +156,7 @@ export class ScramClient {
    * @throws {ScramError} the text is not a challenge to our first message, or its iteration count is out of
    * range.
    */
-  onChallenge(text: string): Pick<ScramRecord, 'salt' | 'iterations'> {
+  onChallenge(text: string): Pick<ScramPasswordRecord, 'salt' | 'iterations'> {
     throwRefusal(text)
     const [, nonce = '', saltText = '', count] =
       /^r=([\x21-\x2b\x2d-\x7e]+),s=([^,]+),i=([1-9]\d{0,9})$/.exec(text) ?? []
@@ -161,9 +165,9 @@ export class ScramClient {
     if (!nonce.startsWith(this.#nonce) || nonce.length === this.#nonce.length)
       throw malformed('it answers another challenge')
     const iterations = Number(count)
-    if (iterations < this.#iterationsMin || iterations > ITERATIONS_MAX)
+    if (iterations < this.#iterationsMin || iterations > PBKDF2_ITERATIONS_MAX)
       throw malformed(
-        `it asks for a proof at ${iterations} iterations, and ${this.#iterationsMin} to ${ITERATIONS_MAX} are allowed: ` +
+        `it asks for a proof at ${iterations} iterations, and ${this.#iterationsMin} to ${PBKDF2_ITERATIONS_MAX} are allowed: ` +
           'it is no server of the cluster, or the password was stored by another program and has to be set again',
       )
     this.#challenge = text
@@ -208,7 +212,7 @@ export type ScramVerdict =
 export class ScramServer {
   readonly #options: Sides & { readonly users: UserDirectory; readonly unknownUsersKey: Uint8Array }
   #user = ''
-  #found: ScramRecord | null = null
+  #found: ScramPasswordRecord | null = null
   #principal: Principal | null = null
   #firstBare = ''
   #challenge = ''
@@ -274,11 +278,16 @@ export class ScramServer {
    * Creates a fake record for an unknown name. It is the same each time, so that the name looks like a known
    * one. No password matches it.
    */
-  #unknownUsersRecord(user: string): ScramRecord {
+  #unknownUsersRecord(user: string): ScramPasswordRecord {
     const { primitives, unknownUsersKey } = this.#options
     const drawn = (label: string) => primitives.hmac(unknownUsersKey, utf8(`${label} ${user}`))
     const salt = drawn('salt').slice(0, SALT_BYTES)
-    return { salt, iterations: DEFAULT_ITERATIONS, storedKey: drawn('stored'), serverKey: drawn('server') }
+    return {
+      salt,
+      iterations: DEFAULT_PBKDF2_ITERATIONS,
+      storedKey: drawn('stored'),
+      serverKey: drawn('server'),
+    }
   }
 }
 

@@ -36,7 +36,7 @@ export function slotOfKey(key: Key): number {
 }
 
 /** Cuts all slots into `count` ranges of nearly equal size. */
-export function evenSlotRanges(count: number): SlotRange[] {
+export function splitSlotsEvenly(count: number): SlotRange[] {
   return Array.from({ length: count }, (_, i) => [
     Math.floor((i * SLOT_COUNT) / count),
     Math.floor(((i + 1) * SLOT_COUNT) / count) - 1,
@@ -79,7 +79,7 @@ export function mergeRanges(ranges: readonly SlotRange[]): SlotRange[] {
 }
 
 /** Whether every slot of `wanted` is in `ranges`. */
-export const rangesContainAll = (ranges: readonly SlotRange[], wanted: readonly SlotRange[]): boolean =>
+export const rangesContainAllSlots = (ranges: readonly SlotRange[], wanted: readonly SlotRange[]): boolean =>
   subtractRanges(wanted, ranges).length === 0
 
 export const countSlots = (ranges: readonly SlotRange[]): number =>
@@ -89,7 +89,7 @@ export const countSlots = (ranges: readonly SlotRange[]): number =>
 export const formatSlotRanges = (ranges: readonly SlotRange[]): string =>
   ranges.map(([first, last]) => (first === last ? `${first}` : `${first}-${last}`)).join(' ')
 
-export const rangesContain = (ranges: readonly SlotRange[], slot: number) =>
+export const rangesContainSlot = (ranges: readonly SlotRange[], slot: number) =>
   ranges.some(([first, last]) => slot >= first && slot <= last)
 
 /** Adds up `numbers[slot]` for every slot in `ranges`. */

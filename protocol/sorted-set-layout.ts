@@ -15,16 +15,16 @@ export interface ScoredMember {
 }
 
 export const SCORE_BYTES = 8
-export const NAME_AT = SCORE_BYTES + 2
-export const ID_BYTES = 6
-export const SIZE_BYTES = 4
+export const MEMBER_NAME_OFFSET = SCORE_BYTES + 2
+export const TREE_NODE_ID_BYTES = 6
+export const SUBTREE_SIZE_BYTES = 4
 /** The letter in the keys of nodes. */
 const NODE = 'n'
 
-export const nodeSuffix = (id: number): string => NODE + encodeNodeId(id)
+export const treeNodeKeySuffix = (id: number): string => NODE + encodeTreeNodeId(id)
 
 /** Encodes an id with one character for each byte. */
-export function encodeNodeId(id: number): string {
+export function encodeTreeNodeId(id: number): string {
   const high = Math.floor(id / 2 ** 32)
   return String.fromCharCode(
     high >>> 8,
@@ -39,9 +39,9 @@ export function encodeNodeId(id: number): string {
 /**
  * Yields the members of a stored sorted set, the least first.
  *
- * @param part - reads the part whose key is that of `partKeyPrefix` followed by `suffix`.
+ * @param part - reads the part whose key is that of `collectionPartKeyPrefix` followed by `suffix`.
  */
-export function storedMembers(
+export function iterateSortedSetMembers(
   root: CollectionRoot,
   part: (suffix: string) => Uint8Array | null,
 ): Generator<ScoredMember, void> {
@@ -50,15 +50,16 @@ export function storedMembers(
     const text: string = Reflect.apply(String.fromCharCode, null, node)
     const isLeaf = node[0] === 0
     for (let at = 1; at < node.length; ) {
-      const nameEnd = at + NAME_AT + view.getUint16(at + SCORE_BYTES)
-      if (isLeaf) yield { name: text.slice(at + NAME_AT, nameEnd), score: view.getFloat64(at) }
-      else yield* below(part(NODE + text.slice(nameEnd, nameEnd + ID_BYTES)) ?? lostNode())
-      at = isLeaf ? nameEnd : nameEnd + ID_BYTES + SIZE_BYTES
+      const nameEnd = at + MEMBER_NAME_OFFSET + view.getUint16(at + SCORE_BYTES)
+      if (isLeaf) yield { name: text.slice(at + MEMBER_NAME_OFFSET, nameEnd), score: view.getFloat64(at) }
+      else
+        yield* below(part(NODE + text.slice(nameEnd, nameEnd + TREE_NODE_ID_BYTES)) ?? throwMissingTreeNode())
+      at = isLeaf ? nameEnd : nameEnd + TREE_NODE_ID_BYTES + SUBTREE_SIZE_BYTES
     }
   }
-  return below(root.body ?? lostNode())
+  return below(root.body ?? throwMissingTreeNode())
 }
 
-export function lostNode(): never {
+export function throwMissingTreeNode(): never {
   throw new Error('a node of a sorted set is missing')
 }

@@ -7,9 +7,9 @@
 
 import * as v from 'valibot'
 import { chainConfigSchema, joinerSchema, memberSchema } from './chain-config.ts'
-import { clusterOptionsSchema, DURABILITIES } from './cluster.ts'
-import { healthSchema } from './health.ts'
-import { chainId, incarnation, type Parsed, port, serverId } from './json.ts'
+import { clusterOptionsSchema, DURABILITY_MODES } from './cluster.ts'
+import { healthReportSchema } from './health.ts'
+import { chainIdSchema, incarnationSchema, portSchema, type SchemaOutput, serverIdSchema } from './json.ts'
 
 const number = v.number()
 const flag = v.boolean()
@@ -17,24 +17,24 @@ const text = v.string()
 const optional = v.exactOptional
 
 /** The upper bounds of the buckets of every latency histogram, from 50 µs to 10 s. */
-export const LATENCY_BOUNDS_MS = [
+export const LATENCY_BUCKET_BOUNDS_MS = [
   0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000,
 ]
 
 /**
  * A histogram of latencies since the process started. `atMost[i]` counts the latencies of at most
- * `LATENCY_BOUNDS_MS[i]`.
+ * `LATENCY_BUCKET_BOUNDS_MS[i]`.
  */
-export type Latencies = Parsed<typeof latenciesSchema>
+export type CumulativeLatencyHistogram = SchemaOutput<typeof latenciesSchema>
 const latenciesSchema = v.object({ count: number, sumMs: number, atMost: v.array(number) })
 
 /**
  * The status of one replica. Some fields apply only to some replication protocols, and are omitted by the
  * others.
  */
-export type ReplicaStatus = Parsed<typeof replicaStatusSchema>
+export type ReplicaStatus = SchemaOutput<typeof replicaStatusSchema>
 const replicaStatusSchema = v.object({
-  chain: chainId,
+  chain: chainIdSchema,
   /**
    * The protocol's name for the role, such as `head` or `follower`. It is `none` if this server is not a
    * member.
@@ -81,10 +81,10 @@ const replicaStatusSchema = v.object({
   leaving: optional(flag),
   upstreamDurable: optional(number),
   /** The replica's successor. `lag` is the number of entries that it is not yet known to have. */
-  successor: optional(v.nullable(v.object({ server: serverId, lag: number, hopMs: number }))),
-  predecessor: optional(v.nullable(v.object({ server: serverId, linked: flag }))),
+  successor: optional(v.nullable(v.object({ server: serverIdSchema, lag: number, hopMs: number }))),
+  predecessor: optional(v.nullable(v.object({ server: serverIdSchema, linked: flag }))),
   /** The predecessor or successor with which replication has stalled, or null. */
-  suspects: optional(v.nullable(serverId)),
+  suspects: optional(v.nullable(serverIdSchema)),
   /** An entry that the replica cannot decode, with a text that names the sender and the reason. */
   unreadable: optional(v.nullable(v.object({ seq: number, text }))),
   /**
@@ -101,7 +101,7 @@ const replicaStatusSchema = v.object({
 })
 
 /** The file of a replica's store. Deletions free pages in it, and a compaction returns them to the disk. */
-export type StoreFileStatus = Parsed<typeof storeFileSchema>
+export type StoreFileStatus = SchemaOutput<typeof storeFileSchema>
 const storeFileSchema = v.object({
   bytes: number,
   freeBytes: number,
@@ -116,7 +116,7 @@ const storeFileSchema = v.object({
 })
 
 /** The status of a replica, with what the server knows about its storage. */
-export type HostedReplicaStatus = Parsed<typeof hostedReplicaSchema>
+export type HostedReplicaStatus = SchemaOutput<typeof hostedReplicaSchema>
 const hostedReplicaSchema = v.object({
   ...replicaStatusSchema.entries,
   holdsData: flag,
@@ -134,23 +134,27 @@ const hostedReplicaSchema = v.object({
 })
 
 /** Free disk space. A server with less than `reserveBytes` free accepts no further chain. */
-export const diskSchema = v.object({ freeBytes: number, reserveBytes: number })
+export const diskSpaceSchema = v.object({ freeBytes: number, reserveBytes: number })
 
 /**
  * A note for operators, in which the chain manager explains what it is waiting for before it can change this
  * chain. A note with `isProgress` describes work that goes well, and is not a problem.
  */
-export const chainNoteSchema = v.object({ chain: chainId, reason: text, isProgress: optional(flag) })
+export const chainStatusNoteSchema = v.object({
+  chain: chainIdSchema,
+  reason: text,
+  isProgress: optional(flag),
+})
 
-export type DataServerStatus = Parsed<typeof dataServerStatusSchema>
+export type DataServerStatus = SchemaOutput<typeof dataServerStatusSchema>
 export const dataServerStatusSchema = v.object({
-  server: serverId,
-  incarnation,
+  server: serverIdSchema,
+  incarnation: incarnationSchema,
   /** The release of Catenary that the server runs. A simulated server has none. */
   version: optional(text),
   /** The address for native clients. */
-  address: v.nullable(v.object({ host: text, port })),
-  httpPort: port,
+  address: v.nullable(v.object({ host: text, port: portSchema })),
+  httpPort: portSchema,
   uptimeMs: number,
   residentBytes: number,
 
@@ -164,7 +168,7 @@ export const dataServerStatusSchema = v.object({
   cluster: v.nullable(clusterOptionsSchema),
   /** The newest configuration of every chain, including chains without a replica on this server. */
   configurations: v.array(chainConfigSchema),
-  managerNotes: v.nullable(v.object({ zxid: number, notes: v.array(chainNoteSchema) })),
+  managerNotes: v.nullable(v.object({ zxid: number, notes: v.array(chainStatusNoteSchema) })),
 
   // The server's session with the coordinators.
   /** The client addresses of the coordinators, as this server dials them. Commands find them this way. */
@@ -187,14 +191,14 @@ export const dataServerStatusSchema = v.object({
   // The server's disk.
   /** `ok`, or the storage error that made the server leave all its chains. */
   storage: text,
-  durability: v.picklist(DURABILITIES),
+  durability: v.picklist(DURABILITY_MODES),
   /** Number of records of the log that a power cut would lose. */
   unsyncedRecords: number,
-  disk: v.nullable(diskSchema),
+  disk: v.nullable(diskSpaceSchema),
   isFull: flag,
 
   /** What the server has measured about its disk, its event loop and its links. */
-  health: optional(healthSchema),
+  health: optional(healthReportSchema),
 
   // The server's load.
   pendingRequests: number,

@@ -18,7 +18,7 @@ interface Clocks {
  * The most time that suspensions can add up to before they are noticed. Every lease ends this much earlier,
  * because the drift of the clocks may use up the rest of its margin.
  */
-export const UNDETECTED_SUSPEND_MS = 3
+export const UNDETECTED_SUSPEND_MS_MAX = 3
 /** The wall clock counts whole milliseconds, so a measured gain may be wrong by this much. */
 const ROUNDING_MS = 1
 
@@ -70,6 +70,6 @@ export class SuspendDetector {
   }
 
   #hasGained(nowMs: number): boolean {
-    return this.#wallMs - nowMs - this.#leastLeadMs > UNDETECTED_SUSPEND_MS - ROUNDING_MS
+    return this.#wallMs - nowMs - this.#leastLeadMs > UNDETECTED_SUSPEND_MS_MAX - ROUNDING_MS
   }
 }

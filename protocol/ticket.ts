@@ -1,9 +1,9 @@
 /** The login that a data server gives a user for the other listeners (docs/SECURITY.md, "Tickets"). */
 import * as v from 'valibot'
-import type { Parsed } from './json.ts'
+import type { SchemaOutput } from './json.ts'
 
-export type AdminTicket = Parsed<typeof ticketSchema>
-export const ticketSchema = v.object({
+export type AdminTicket = SchemaOutput<typeof adminTicketSchema>
+export const adminTicketSchema = v.object({
   user: v.string(),
   /** The text that replaces the user's password at the coordinators and the http listeners. */
   password: v.string(),

@@ -2,10 +2,10 @@
  * The assumed bound on clock drift: the speeds of two machines' clocks differ by less than this fraction.
  * Leases are shortened by it (docs/architecture/leases.md).
  */
-export const DRIFT_BOUND = 0.1
+export const CLOCK_DRIFT_FRACTION_MAX = 0.1
 
 /** Cancels a timer. It may be called more than once. */
-export interface Timer {
+export interface TimerHandle {
   cancel(): void
   /**
    * Lets the process exit although this timer is set. Absent on platforms where timers do not keep a process
@@ -21,8 +21,8 @@ export interface Timer {
 export interface Timers {
   /** Milliseconds of this process's monotonic clock. */
   nowMs(): number
-  after(ms: number, run: () => void): Timer
-  every(ms: number, run: () => void): Timer
+  after(ms: number, run: () => void): TimerHandle
+  every(ms: number, run: () => void): TimerHandle
 }
 
 /** The clocks and the event loop of a process, for code that also runs in the simulator. */

@@ -2,7 +2,7 @@
 
 import type { Principal } from './access.ts'
 import { StoreError } from './errors.ts'
-import { isNodeId } from './ids.ts'
+import { isValidNodeId } from './ids.ts'
 
 const MEBIBYTE = 1024 * 1024
 
@@ -125,7 +125,7 @@ export interface TransportEvents {
 
 /** @throws {StoreError} `BAD_ARGUMENT` if the name is not valid in every transport. */
 export function checkNodeName(what: 'cluster' | 'node' | 'site', name: string): void {
-  if (isNodeId(name)) return
+  if (isValidNodeId(name)) return
   throw new StoreError(
     'BAD_ARGUMENT',
     `${what} name ${JSON.stringify(name)}: use 1 to 64 letters, digits, "_" or "-"`,

@@ -5,7 +5,7 @@
  */
 
 /** The versions of the protocol that a build speaks. */
-export interface VersionRange {
+export interface ProtocolVersionRange {
   /**
    * The oldest version that this build supports. The build uses the features of this version without asking,
    * so every peer must support it.
@@ -20,27 +20,34 @@ export interface VersionRange {
 /**
  * The first protocol version from which a cluster can roll to the next. Every chain runs at least this one.
  */
-export const FIRST_VERSION = 7
+export const FIRST_PROTOCOL_VERSION = 7
 
 /**
  * The protocol versions of this build. `oldest` must not exceed the `newest` of the previous release, or the
  * two releases could not work together during a rolling upgrade.
  */
-export const PROTOCOL_VERSIONS: VersionRange = { oldest: 7, newest: 7 }
+export const SUPPORTED_PROTOCOL_VERSIONS: ProtocolVersionRange = { oldest: 7, newest: 7 }
 
 /** Returns the newest version that both sides speak; null if they have none in common. */
-export function commonVersion(ours: VersionRange, theirs: VersionRange): number | null {
+export function newestCommonProtocolVersion(
+  ours: ProtocolVersionRange,
+  theirs: ProtocolVersionRange,
+): number | null {
   const version = Math.min(ours.newest, theirs.newest)
   return version >= Math.max(ours.oldest, theirs.oldest) ? version : null
 }
 
 /** Tells an operator what to do about a peer that has no version in common with us. */
-export function describeVersionMismatch(ours: VersionRange, peer: string, theirs: VersionRange): string {
+export function describeVersionMismatch(
+  ours: ProtocolVersionRange,
+  peer: string,
+  theirs: ProtocolVersionRange,
+): string {
   const name = JSON.stringify(peer)
   const older = theirs.newest < ours.oldest ? name : 'this process'
   const ranges = `${name} speaks ${rangeText(theirs)}, and this process speaks ${rangeText(ours)}`
   return `no common protocol version: ${ranges}. Upgrade ${older}, as "Upgrading" in docs/OPERATIONS.md says`
 }
 
-const rangeText = ({ oldest, newest }: VersionRange): string =>
+const rangeText = ({ oldest, newest }: ProtocolVersionRange): string =>
   oldest === newest ? `version ${newest}` : `versions ${oldest} to ${newest}`

@@ -7,7 +7,7 @@ import type { ProgramKeyspace } from './programs/program-keyspace.ts'
 import type { ScriptEngine } from './programs/script-cache.ts'
 import { ReplyError, wrongArityMessage } from './resp/reply-error.ts'
 import type { ReplyWriter } from './resp/reply-writer.ts'
-import type { Args } from './resp/request-reader.ts'
+import type { RespRequestArguments } from './resp/request-reader.ts'
 
 type Flag =
   | 'write'
@@ -27,7 +27,7 @@ type Flag =
  * The implementation of a command. It reads and changes the keys in `space`, and writes the reply. It throws
  * `ReplyError` to answer with an error.
  */
-export type CommandHandler = (space: ProgramKeyspace, args: Args, reply: ReplyWriter) => void
+export type CommandHandler = (space: ProgramKeyspace, args: RespRequestArguments, reply: ReplyWriter) => void
 
 /**
  * A command that reads a whole collection (such as a hash) in steps, between which a long read can pause. It
@@ -35,12 +35,12 @@ export type CommandHandler = (space: ProgramKeyspace, args: Args, reply: ReplyWr
  */
 export type PausableCommandHandler = (
   space: ProgramKeyspace,
-  args: Args,
+  args: RespRequestArguments,
   reply: ReplyWriter,
 ) => IterableIterator<void>
 
 /** What a read in steps returns if it has finished at once. */
-export const NO_STEPS: IterableIterator<void> = [].values()
+export const FINISHED_COMMAND_ITERATOR: IterableIterator<void> = [].values()
 
 /** Describes a Redis command: its name, its arguments and keys, and how a replica executes it. */
 export interface RedisCommand {
@@ -54,7 +54,7 @@ export interface RedisCommand {
    * Finds the keys among the arguments, for a command whose keys are not at the regular positions that `keys`
    * can describe. EVAL is an example.
    */
-  readonly keysOf?: (args: Args) => Key[]
+  readonly keysOf?: (args: RespRequestArguments) => Key[]
   readonly group: string
   readonly summary: string
   readonly subcommands?: readonly string[]
@@ -68,25 +68,27 @@ export interface RedisCommand {
    * Caches the request's script at the server that the client is connected to, even if another server runs
    * it.
    */
-  readonly remember?: (args: Args, scripts: ScriptEngine) => void
+  readonly remember?: (args: RespRequestArguments, scripts: ScriptEngine) => void
   /**
    * Converts a request that depends on this server's state, such as EVALSHA, to one that any server can run.
    * Returns null if that is impossible.
    */
-  readonly complete?: (args: Args, scripts: ScriptEngine) => Args | null
+  readonly complete?: (args: RespRequestArguments, scripts: ScriptEngine) => RespRequestArguments | null
 }
 
 /** A command with its arguments. */
 export interface RedisRequest<Known extends RedisCommand = RedisCommand> {
   readonly command: Known
-  readonly args: Args
+  readonly args: RespRequestArguments
 }
 
 /**
  * Builds both forms of a command from one function: `steps`, which can pause, and `run`, which runs to the
  * end.
  */
-export const pausableCommand = (steps: PausableCommandHandler): Pick<RedisCommand, 'run' | 'steps'> => ({
+export const definePausableCommand = (
+  steps: PausableCommandHandler,
+): Pick<RedisCommand, 'run' | 'steps'> => ({
   steps,
   run: (space, args, reply) => {
     for (const _ of steps(space, args, reply));
@@ -95,18 +97,22 @@ export const pausableCommand = (steps: PausableCommandHandler): Pick<RedisComman
 
 export const isWriteCommand = ({ flags }: Pick<RedisCommand, 'flags'>): boolean => flags.includes('write')
 
-export const hasValidArity = ({ arity }: Pick<RedisCommand, 'arity'>, args: Args): boolean =>
+export const hasValidArity = ({ arity }: Pick<RedisCommand, 'arity'>, args: RespRequestArguments): boolean =>
   arity > 0 ? args.count === arity : args.count >= -arity
 
 /** @throws {ReplyError} the request has the wrong number of arguments. */
-export function checkArity(command: Pick<RedisCommand, 'arity'>, args: Args, name: string): void {
+export function checkArity(
+  command: Pick<RedisCommand, 'arity'>,
+  args: RespRequestArguments,
+  name: string,
+): void {
   if (!hasValidArity(command, args)) throw new ReplyError(wrongArityMessage(name))
 }
 
 /**
  * Finds the keys of a request whose number of arguments is valid. @throws {ReplyError} see `checkKeySizes`.
  */
-export function extractCommandKeys(command: RedisCommand, args: Args): Key[] {
+export function extractCommandKeys(command: RedisCommand, args: RespRequestArguments): Key[] {
   const keys = keysNamed(command, args)
   checkKeySizes(keys)
   return keys
@@ -124,37 +130,44 @@ export function checkKeySizes(keys: readonly Key[]): void {
   if (excess !== null) throw new ReplyError(`ERR ${excess}`)
 }
 
-function keysNamed(command: RedisCommand, args: Args): Key[] {
+function keysNamed(command: RedisCommand, args: RespRequestArguments): Key[] {
   if (command.keysOf !== undefined) return command.keysOf(args)
   if (command.keys === undefined) return []
   const { first, step } = command.keys
   const last = command.keys.last < 0 ? args.count + command.keys.last : command.keys.last
-  if (first === last && first < args.count) return [keyArgument(args, first)] // `push` would reserve room for 17
+  if (first === last && first < args.count) return [readKeyArgument(args, first)] // `push` would reserve room for 17
   const keys: Key[] = []
-  for (let i = first; i <= last && i < args.count; i += step) keys.push(keyArgument(args, i))
+  for (let i = first; i <= last && i < args.count; i += step) keys.push(readKeyArgument(args, i))
   return keys
 }
 
 /** Returns the name of the command with its subcommand, as used in error messages. */
-export function fullCommandName({ name, subcommands = [] }: RedisCommand, args: Args): string {
+export function fullCommandName(
+  { name, subcommands = [] }: RedisCommand,
+  args: RespRequestArguments,
+): string {
   return args.count > 1 && subcommands.includes(args.lower(1)) ? `${name}|${args.lower(1)}` : name
 }
 
-export const keyArgument = (args: Args, index: number): Key =>
+export const readKeyArgument = (args: RespRequestArguments, index: number): Key =>
   args.leadingKeys[index - 1] ?? asKey(args.area === '' ? args.text(index) : args.area + args.text(index))
 
 /** Whether the keys of a command are its arguments from 1 on, without a gap. */
-export const hasLeadingKeys = ({ keys, keysOf }: RedisCommand): boolean =>
+export const keysAreLeadingArguments = ({ keys, keysOf }: RedisCommand): boolean =>
   keysOf === undefined && keys?.first === 1 && keys.step === 1
 
 /** Reads `count` keys, starting at argument `first`. Default: all remaining arguments. */
-export function keyArguments(args: Args, first: number, count = args.count - first): Key[] {
+export function readKeyArguments(
+  args: RespRequestArguments,
+  first: number,
+  count = args.count - first,
+): Key[] {
   const keys: Key[] = []
-  for (let i = first; i < first + count; i++) keys.push(keyArgument(args, i))
+  for (let i = first; i < first + count; i++) keys.push(readKeyArgument(args, i))
   return keys
 }
 
-export const KEY_SPEC_ONE = { first: 1, last: 1, step: 1 }
-export const KEY_SPEC_TWO = { first: 1, last: 2, step: 1 }
-export const KEY_SPEC_ALL = { first: 1, last: -1, step: 1 }
-export const KEY_SPEC_PAIRS = { first: 1, last: -1, step: 2 }
+export const KEY_SPEC_FIRST_ARGUMENT = { first: 1, last: 1, step: 1 }
+export const KEY_SPEC_FIRST_TWO_ARGUMENTS = { first: 1, last: 2, step: 1 }
+export const KEY_SPEC_ALL_ARGUMENTS = { first: 1, last: -1, step: 1 }
+export const KEY_SPEC_KEY_VALUE_PAIRS = { first: 1, last: -1, step: 2 }

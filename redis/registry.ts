@@ -18,7 +18,7 @@ import { LCS_COMMANDS } from './commands/lcs.ts'
 import { LIST_COMMANDS } from './commands/lists.ts'
 import { PUB_SUB_COMMANDS } from './commands/pub-sub.ts'
 import { SCAN_COMMANDS } from './commands/scanning.ts'
-import { scriptCommands } from './commands/scripts.ts'
+import { createLuaScriptCommands } from './commands/scripts.ts'
 import { SERVER_COMMANDS } from './commands/server.ts'
 import { SET_ALGEBRA_COMMANDS } from './commands/set-algebra.ts'
 import { SET_COMMANDS } from './commands/sets.ts'
@@ -29,9 +29,9 @@ import { TRANSACTION_COMMANDS } from './commands/transactions.ts'
 import type { SessionCommand } from './connection/session.ts'
 import { REDIS_LISTENER_LIMITS } from './listener/settings.ts'
 import { ReplyError } from './resp/reply-error.ts'
-import type { Args } from './resp/request-reader.ts'
+import type { RespRequestArguments } from './resp/request-reader.ts'
 
-export const COMMANDS: ReadonlyMap<string, SessionCommand> = new Map(
+export const REDIS_COMMANDS_BY_NAME: ReadonlyMap<string, SessionCommand> = new Map(
   [
     ...STRING_COMMANDS,
     ...COUNTER_COMMANDS,
@@ -48,7 +48,7 @@ export const COMMANDS: ReadonlyMap<string, SessionCommand> = new Map(
     ...LCS_COMMANDS,
     ...SCAN_COMMANDS,
     ...TRANSACTION_COMMANDS,
-    ...scriptCommands(findCommand),
+    ...createLuaScriptCommands(findCommand),
     ...CONNECTION_COMMANDS,
     ...PUB_SUB_COMMANDS,
     ...SERVER_COMMANDS,
@@ -98,7 +98,7 @@ function hashOf(buffer: Buffer, start: number, length: number): number {
   return hash
 }
 
-for (const command of COMMANDS.values()) {
+for (const command of REDIS_COMMANDS_BY_NAME.values()) {
   const hash = hashOf(Buffer.from(command.name), 0, command.name.length)
   if (byHash.has(hash)) throw new Error(`${command.name} and ${byHash.get(hash)?.name} have one hash`)
   byHash.set(hash, command)
@@ -112,7 +112,7 @@ const NAME_SHOWN = 128
  *
  * @throws {ReplyError} the command is unknown, too large, or has the wrong number of arguments.
  */
-export function lookUpCommand(args: Args): SessionCommand {
+export function lookUpCommand(args: RespRequestArguments): SessionCommand {
   const command = findCommand(args)
   if (command === null) throw new ReplyError(unknown(args))
   checkArity(command, args, command.name)
@@ -124,7 +124,7 @@ export function lookUpCommand(args: Args): SessionCommand {
 }
 
 /** Finds the command that a request names, whatever arguments follow. */
-function findCommand(args: Args): SessionCommand | null {
+function findCommand(args: RespRequestArguments): SessionCommand | null {
   const { buffer } = args
   const start = args.starts[0] ?? 0
   const length = args.length(0)
@@ -145,7 +145,7 @@ function isNamed(name: string, buffer: Buffer, start: number): boolean {
 const shownText = (text: string, most: number) => text.slice(0, most).replace(/\0.*$/s, '')
 
 /** Redis's message for an unknown command, with the beginning of its arguments. */
-function unknown(args: Args): string {
+function unknown(args: RespRequestArguments): string {
   let shown = ''
   for (let i = 1; i < args.count && shown.length < NAME_SHOWN; i++)
     shown += `'${shownText(args.text(i), NAME_SHOWN - shown.length)}' `

@@ -1,24 +1,24 @@
-import type { LogRecord } from '../chain/events.ts'
+import type { WriteAheadLogRecord } from '../chain/events.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import { CodecError } from '../protocol/codec/fields.ts'
-import type { ChangesResult, Failure, ReadResult, WriteResult } from '../protocol/commands.ts'
+import type { ChangefeedPage, Failure, ReadResult, WriteResult } from '../protocol/commands.ts'
 import { entryBytes } from '../protocol/entry.ts'
 import {
   asEpoch,
   asSeq,
   type ChainId,
   type Epoch,
+  type LogPosition,
   type Millis,
   NO_EPOCH,
-  type Position,
   type RequestId,
   type ServerId,
 } from '../protocol/ids.ts'
 import type { ReplicaMessage } from '../protocol/peer-messages.ts'
 import type { ReplicaStatus } from '../protocol/status.ts'
 import type { ServerContext } from '../server/context.ts'
-import type { HostEvent, HostOptions, ReplicaHost } from '../server/hosting/replica-host.ts'
-import type { DeferredStore } from '../server/storage/deferred-store.ts'
+import type { ReplicaHost, ReplicaHostEvent, ReplicaHostOptions } from '../server/hosting/replica-host.ts'
+import type { DeferredApplyStore } from '../server/storage/deferred-store.ts'
 
 /** Converts a protocol's messages to and from the messages that servers exchange. */
 export interface MessageCodec<Message> {
@@ -44,7 +44,7 @@ export const createMessageCodec = <Message>(
 
 /** All events that a replica handles, given the message type of its protocol. */
 export type ProtocolEvent<Message> =
-  | HostEvent
+  | ReplicaHostEvent
   | { readonly type: 'clock'; readonly nowMs: Millis; readonly wallMs: Millis }
   | { readonly type: 'message'; readonly from: ServerId; readonly message: Message }
   /** The store has flushed everything that it held when `flushStore` was called. */
@@ -56,7 +56,7 @@ export type ProtocolEvent<Message> =
  * Wraps a protocol's own bytes in a record of the write-ahead log. Each replica numbers its own records 1, 2,
  * 3 and so on. A `durable` event reports that number as `position.seq`.
  */
-export const toLogRecord = (number: number, payload: Uint8Array): LogRecord => ({
+export const toLogRecord = (number: number, payload: Uint8Array): WriteAheadLogRecord => ({
   type: 'encoded',
   to: { epoch: RECORD_EPOCH, seq: asSeq(number) },
   payload,
@@ -84,14 +84,14 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   implements ReplicaHost
 {
   readonly chain: ChainId
-  readonly store: DeferredStore
+  readonly store: DeferredApplyStore
   protected readonly server: ServerContext
   readonly #messages: MessageCodec<Message>
   #isTouched = false
   /** Whether background work was postponed to the next iteration. */
   #isPostponed = false
 
-  constructor(options: HostOptions, messages: MessageCodec<Message>) {
+  constructor(options: ReplicaHostOptions, messages: MessageCodec<Message>) {
     this.chain = options.chain
     this.store = options.store
     this.server = options.server
@@ -101,7 +101,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   abstract readonly config: ChainConfig | null
   abstract readonly held: ReplicaHost['held']
   abstract readonly status: ReplicaStatus
-  abstract restore(records: readonly LogRecord[]): void
+  abstract restore(records: readonly WriteAheadLogRecord[]): void
   /** Passes one event to the protocol. */
   protected abstract run(event: ProtocolEvent<Message> | OwnEvent): void
 
@@ -138,7 +138,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     this.#isPostponed = false
   }
 
-  onStoreFlushed(applied: Position, memberEpoch: Epoch): void {
+  onStoreFlushed(applied: LogPosition, memberEpoch: Epoch): void {
     // A flush that began before the store was set back says nothing about the entries that came afterwards.
     if (this.store.isBefore(applied)) return
     this.server.log.onStoreFlushed(this.chain, applied.seq, memberEpoch)
@@ -158,7 +158,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   }
 
   /** Appends to the write-ahead log. A `durable` event follows. */
-  persist(record: LogRecord): void {
+  persist(record: WriteAheadLogRecord): void {
     if (record.type === 'entry') this.server.scheduler.spendBytes(ENTRY_COPIES * entryBytes(record.entry))
     this.server.log.append(this.chain, record)
   }
@@ -179,7 +179,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
       .catch(this.server.ports.onBug)
   }
 
-  reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void {
+  reply(request: RequestId, result: WriteResult | ReadResult | ChangefeedPage | Failure): void {
     this.#listenerOf(request).reply(request, result)
   }
 

@@ -1,8 +1,8 @@
 /** Maps each protocol listed in protocol/replication.ts to its implementation. */
 
 import type { Rng } from '../coordinator/raft/events.ts'
-import { PROTOCOLS, type ReplicationName } from '../protocol/replication.ts'
-import type { HostOptions, ReplicaHost, ReplicationProtocol } from '../server/hosting/replica-host.ts'
+import { REPLICATION_PROTOCOLS, type ReplicationProtocolName } from '../protocol/replication.ts'
+import type { ReplicaHost, ReplicaHostOptions, ReplicationProtocol } from '../server/hosting/replica-host.ts'
 import { AbdHost } from './abd/host.ts'
 import { ChainHost } from './chain/host.ts'
 import { HermesHost } from './hermes/host.ts'
@@ -12,10 +12,10 @@ import { QuorumHost } from './quorum/quorum-host.ts'
 /** Returns random numbers for one purpose. The simulator derives them from its seed and the label. */
 type RngFor = (label: string) => Rng
 
-const quorumHost = (lease: boolean) => (options: HostOptions, rngFor: RngFor) =>
+const quorumHost = (lease: boolean) => (options: ReplicaHostOptions, rngFor: RngFor) =>
   new QuorumHost({ ...options, lease, rng: rngFor(`quorum ${options.chain}`) })
 
-const HOSTS: Record<ReplicationName, (options: HostOptions, rngFor: RngFor) => ReplicaHost> = {
+const HOSTS: Record<ReplicationProtocolName, (options: ReplicaHostOptions, rngFor: RngFor) => ReplicaHost> = {
   craq: (options) => new ChainHost(options),
   chain: (options) => new ChainHost({ ...options, tailReadsOnly: true }),
   raft: quorumHost(false),
@@ -27,7 +27,10 @@ const HOSTS: Record<ReplicationName, (options: HostOptions, rngFor: RngFor) => R
   hermes: (options) => new HermesHost(options),
 }
 
-export const protocolByName = (name: ReplicationName, rngFor: RngFor): ReplicationProtocol => ({
-  ...PROTOCOLS[name],
+export const replicationProtocolByName = (
+  name: ReplicationProtocolName,
+  rngFor: RngFor,
+): ReplicationProtocol => ({
+  ...REPLICATION_PROTOCOLS[name],
   makeHost: (options) => HOSTS[name](options, rngFor),
 })

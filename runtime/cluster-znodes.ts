@@ -11,45 +11,45 @@
  */
 
 import * as v from 'valibot'
-import { type ChainConfig, configFromJson, servingMembers } from '../protocol/chain-config.ts'
+import { type ChainConfig, parseChainConfigJson, servingMembers } from '../protocol/chain-config.ts'
 import {
   type ClusterOptions,
   clusterOptionsSchema,
-  DURABILITIES,
+  DURABILITY_MODES,
   type ReplicaReport,
   type ServerRegistration,
 } from '../protocol/cluster.ts'
-import { type HealthReport, healthSchema } from '../protocol/health.ts'
-import { asChainId, asServerId, type ChainId, isNodeId, type ServerId } from '../protocol/ids.ts'
+import { type HealthReport, healthReportSchema } from '../protocol/health.ts'
+import { asChainId, asServerId, type ChainId, isValidNodeId, type ServerId } from '../protocol/ids.ts'
 import {
-  chainId,
-  count,
-  epoch,
-  incarnation,
-  lenientArray,
-  lenientObject,
-  lenientRecord,
+  chainIdSchema,
+  countSchema,
+  epochSchema,
+  incarnationSchema,
+  lenientArraySchema,
+  lenientObjectSchema,
+  lenientRecordSchema,
   optionalIfValid,
   parseJson,
-  port,
+  portSchema,
   type Schema,
-  serverId,
-  slotRanges,
+  serverIdSchema,
+  slotRangesSchema,
 } from '../protocol/json.ts'
 import { LEASE_MS_MAX, type LeaseFence } from '../protocol/leases.ts'
 import type {
+  ChainResetOrder,
   ChainStatusNote,
-  DrainOrder,
   OperatorOrders,
-  ResetOrder,
+  ServerDrainMode,
   SlotMoveOrder,
 } from '../protocol/orders.ts'
-import { type Probation, probationSchema } from '../protocol/probation.ts'
+import { type ServerDemotionRecord, serverDemotionRecordSchema } from '../protocol/probation.ts'
 import { mergeRanges } from '../protocol/slots.ts'
 
 export const CLUSTER_ROOT_PATH = '/catenary'
 
-export const PATHS = {
+export const CLUSTER_ZNODE_PATHS = {
   cluster: '/catenary/cluster',
   servers: '/catenary/servers',
   incarnations: '/catenary/lives',
@@ -69,37 +69,38 @@ export const PATHS = {
   compactionLocks: '/catenary/compacting',
 } as const
 
-export const serverPath = (server: string) => `${PATHS.servers}/${server}`
+export const serverRegistrationPath = (server: string) => `${CLUSTER_ZNODE_PATHS.servers}/${server}`
 export const incarnationPath = (server: string, incarnation: number) =>
-  `${PATHS.incarnations}/${server}-${incarnation}`
-export const healthPath = (server: string) => `${PATHS.health}/${server}`
-export const leasePath = (server: string) => `${PATHS.leases}/${server}`
-export const fencePath = (server: string) => `${PATHS.fences}/${server}`
-export const chainPath = (chain: string) => `${PATHS.chains}/${chain}`
-export const reportsParentPath = (chain: string) => `${chainPath(chain)}/synced`
-export const reportPath = (chain: string, server: string) => `${reportsParentPath(chain)}/${server}`
-export const userPath = (user: string) => `${PATHS.users}/${user}`
-export const drainPath = (server: string) => `${PATHS.drain}/${server}`
-export const slotOrderPath = (name: string) => `${PATHS.slotOrders}/${name}`
-export const headOrderPath = (chain: string) => `${PATHS.orders}/${HEAD_ORDER}${chain}`
-export const resetPath = (chain: string) => `${chainPath(chain)}/reset`
+  `${CLUSTER_ZNODE_PATHS.incarnations}/${server}-${incarnation}`
+export const healthReportPath = (server: string) => `${CLUSTER_ZNODE_PATHS.health}/${server}`
+export const leasePath = (server: string) => `${CLUSTER_ZNODE_PATHS.leases}/${server}`
+export const leaseFencePath = (server: string) => `${CLUSTER_ZNODE_PATHS.fences}/${server}`
+export const chainConfigPath = (chain: string) => `${CLUSTER_ZNODE_PATHS.chains}/${chain}`
+export const replicaReportsParentPath = (chain: string) => `${chainConfigPath(chain)}/synced`
+export const replicaReportPath = (chain: string, server: string) =>
+  `${replicaReportsParentPath(chain)}/${server}`
+export const userPath = (user: string) => `${CLUSTER_ZNODE_PATHS.users}/${user}`
+export const drainOrderPath = (server: string) => `${CLUSTER_ZNODE_PATHS.drain}/${server}`
+export const slotMoveOrderPath = (name: string) => `${CLUSTER_ZNODE_PATHS.slotOrders}/${name}`
+export const headChangeOrderPath = (chain: string) => `${CLUSTER_ZNODE_PATHS.orders}/${HEAD_ORDER}${chain}`
+export const chainResetOrderPath = (chain: string) => `${chainConfigPath(chain)}/reset`
 
 /** An operator's order to change a chain's head is a znode. Its name is this prefix plus the chain's id. */
 const HEAD_ORDER = 'head-'
 const BALANCE_ORDER = 'balance'
-export const BALANCE_ORDER_PATH = `${PATHS.orders}/${BALANCE_ORDER}`
+export const BALANCE_ORDER_PATH = `${CLUSTER_ZNODE_PATHS.orders}/${BALANCE_ORDER}`
 
 /** Parses the znodes below `/catenary/orders`, given by name. Invalid orders are skipped. */
-export function ordersFromData(znodes: ReadonlyMap<string, string>): OperatorOrders {
+export function parseOperatorOrders(znodes: ReadonlyMap<string, string>): OperatorOrders {
   const heads = new Map<ChainId, ServerId>()
   for (const [name, data] of znodes)
-    if (name.startsWith(HEAD_ORDER) && isNodeId(data))
+    if (name.startsWith(HEAD_ORDER) && isValidNodeId(data))
       heads.set(asChainId(name.slice(HEAD_ORDER.length)), asServerId(data))
   return { heads, balance: znodes.has(BALANCE_ORDER) }
 }
 
 /** Whether a znode belongs to the cluster, and not to an application that uses the same coordinators. */
-export const isClusterPath = (path: string): boolean =>
+export const isClusterOwnedZnodePath = (path: string): boolean =>
   path === CLUSTER_ROOT_PATH || path.startsWith(`${CLUSTER_ROOT_PATH}/`)
 
 /**
@@ -117,13 +118,13 @@ const anyChain = v.pipe(v.string(), v.transform(asChainId))
  * without a serving member also gives null, unless the chain is marked as removed. The manager never writes
  * one, and obeying it would stop the chain permanently (docs/architecture/failover.md).
  */
-export function chainFromJson(chain: ChainId, json: string): ChainConfig | null {
-  const config = configFromJson(json)
+export function chainConfigFromJson(chain: ChainId, json: string): ChainConfig | null {
+  const config = parseChainConfigJson(json)
   return config?.chain === chain && (config.removed || servingMembers(config).length > 0) ? config : null
 }
 
 /** The fields that the manager writes beside a configuration. */
-const annotationsSchema = lenientObject({
+const annotationsSchema = lenientObjectSchema({
   clusterId: optionalIfValid(v.string()),
   reason: optionalIfValid(v.string()),
 })
@@ -135,47 +136,52 @@ export const clusterIdFromConfigJson = (json: string): string | null =>
   parseJson(annotationsSchema, json)?.clusterId ?? null
 
 /** Returns the reason that the manager stored with a configuration, or null if there is none. */
-export const reasonFromConfigJson = (json: string): string | null =>
+export const changeReasonFromConfigJson = (json: string): string | null =>
   parseJson(annotationsSchema, json)?.reason?.slice(0, REASON_SHOWN) ?? null
 
-const openPort = v.pipe(port, v.minValue(1))
+const openPort = v.pipe(portSchema, v.minValue(1))
 /**
  * Validates a server's list of the chains that it has on disk. An incomplete entry is dropped instead of
  * guessed, because the manager uses these entries to decide which server may restore a chain.
  */
-const holdsSchema = lenientRecord(
-  v.object({ epoch, last: count, commit: count, unreadable: v.exactOptional(v.fallback(count, 0)) }),
+const holdsSchema = lenientRecordSchema(
+  v.object({
+    epoch: epochSchema,
+    last: countSchema,
+    commit: countSchema,
+    unreadable: v.exactOptional(v.fallback(countSchema, 0)),
+  }),
 )
 
-const registrationSchema: Schema<ServerRegistration> = lenientObject({
-  server: serverId,
+const registrationSchema: Schema<ServerRegistration> = lenientObjectSchema({
+  server: serverIdSchema,
   clusterId: optionalIfValid(v.string()),
-  incarnation,
+  incarnation: incarnationSchema,
   // Other processes connect to this address, so reject a host or port that a socket would not accept.
   host: v.pipe(v.string(), v.nonEmpty()),
-  port,
-  httpPort: v.fallback(count, 0),
+  port: portSchema,
+  httpPort: v.fallback(countSchema, 0),
   redisPort: optionalIfValid(openPort),
   redisReplicaPort: optionalIfValid(openPort),
   zone: v.fallback(v.string(), ''),
-  site: optionalIfValid(v.pipe(v.string(), v.check(isNodeId))),
+  site: optionalIfValid(v.pipe(v.string(), v.check(isValidNodeId))),
   dataId: v.fallback(v.string(), ''),
   holds: v.fallback(holdsSchema, () => ({})),
-  seen: v.fallback(lenientRecord(epoch), () => ({})),
-  bytes: optionalIfValid(lenientRecord(count)),
-  durability: optionalIfValid(v.picklist(DURABILITIES)),
-  sessionTimeoutMs: optionalIfValid(count),
-  followedTimeoutMs: optionalIfValid(count),
+  seen: v.fallback(lenientRecordSchema(epochSchema), () => ({})),
+  bytes: optionalIfValid(lenientRecordSchema(countSchema)),
+  durability: optionalIfValid(v.picklist(DURABILITY_MODES)),
+  sessionTimeoutMs: optionalIfValid(countSchema),
+  followedTimeoutMs: optionalIfValid(countSchema),
   draining: v.fallback(v.boolean(), false),
   full: optionalIfValid(v.literal(true)),
-  protocolVersion: optionalIfValid(count),
+  protocolVersion: optionalIfValid(countSchema),
 })
 
 /** Parses `/catenary/servers/<id>`. Returns null if it is not a valid registration. */
 export const registrationFromJson = (json: string): ServerRegistration | null =>
   parseJson(registrationSchema, json)
 
-const leaseSchema = v.object({ ms: v.pipe(count, v.maxValue(LEASE_MS_MAX)) })
+const leaseSchema = v.object({ ms: v.pipe(countSchema, v.maxValue(LEASE_MS_MAX)) })
 
 /** Parses `/catenary/leases/<server>`. If it states no valid length, the result is the longest one. */
 export const leaseMsFromJson = (json: string): number => parseJson(leaseSchema, json)?.ms ?? LEASE_MS_MAX
@@ -183,54 +189,62 @@ export const leaseMsFromJson = (json: string): number => parseJson(leaseSchema, 
 const fenceSchema = v.object({ isRaised: v.boolean() })
 
 /** Parses `/catenary/fences/<server>`. An invalid fence is not raised, so no drop rests on it. */
-export const fenceFromJson = (json: string): LeaseFence => parseJson(fenceSchema, json) ?? { isRaised: false }
+export const leaseFenceFromJson = (json: string): LeaseFence =>
+  parseJson(fenceSchema, json) ?? { isRaised: false }
 
 /** Parses `/catenary/cluster`. Returns null if it holds no valid options. */
 export const clusterOptionsFromJson = (json: string): ClusterOptions | null =>
   parseJson(clusterOptionsSchema, json)
 
-const reportSchema: Schema<ReplicaReport> = lenientObject({
+const reportSchema: Schema<ReplicaReport> = lenientObjectSchema({
   server: anyServer,
-  incarnation,
-  epoch,
+  incarnation: incarnationSchema,
+  epoch: epochSchema,
   state: v.picklist(['member', 'synced', 'serving', 'left', 'yielded', 'failed']),
   suspects: v.fallback(v.nullable(anyServer), null),
-  took: optionalIfValid(lenientObject({ move: count, epoch, version: optionalIfValid(count) })),
-  copied: optionalIfValid(v.object({ move: count, steps: count, bytes: count })),
-  caughtUp: optionalIfValid(count),
+  took: optionalIfValid(
+    lenientObjectSchema({ move: countSchema, epoch: epochSchema, version: optionalIfValid(countSchema) }),
+  ),
+  copied: optionalIfValid(v.object({ move: countSchema, steps: countSchema, bytes: countSchema })),
+  caughtUp: optionalIfValid(countSchema),
 })
 
 /** Parses `/catenary/chains/<id>/synced/<server>`. Returns null if it is not a valid report. */
-export const reportFromJson = (json: string): ReplicaReport | null => parseJson(reportSchema, json)
+export const replicaReportFromJson = (json: string): ReplicaReport | null => parseJson(reportSchema, json)
 
 /** Parses `/catenary/health/<server>`. Returns null if it is not a valid report. */
-export const healthFromJson = (json: string): HealthReport | null => parseJson(healthSchema, json)
+export const healthReportFromJson = (json: string): HealthReport | null => parseJson(healthReportSchema, json)
 
 const FORCE = 'force'
-export const drainToData = (order: DrainOrder): string | null => (order === 'at-once' ? FORCE : null)
+export const drainOrderToZnodeData = (order: ServerDrainMode): string | null =>
+  order === 'at-once' ? FORCE : null
 
 /**
  * Parses `/catenary/drain/<server>`, an operator's order that a server leave all its chains. With the content
  * `force` it leaves at once. With any other content it waits for replacements.
  */
-export const drainFromData = (data: string): DrainOrder => (data === FORCE ? 'at-once' : 'once-replaced')
+export const drainOrderFromZnodeData = (data: string): ServerDrainMode =>
+  data === FORCE ? 'at-once' : 'once-replaced'
 
-const resetSchema = v.object({ server: anyServer, incarnation: v.fallback(v.nullable(incarnation), null) })
+const resetSchema = v.object({
+  server: anyServer,
+  incarnation: v.fallback(v.nullable(incarnationSchema), null),
+})
 
 /** Parses `/catenary/chains/<id>/reset`. Returns null if it is not a valid order. */
-export const resetFromJson = (json: string): ResetOrder | null => parseJson(resetSchema, json)
+export const chainResetOrderFromJson = (json: string): ChainResetOrder | null => parseJson(resetSchema, json)
 
 /**
  * Encodes an order to move hash slots, for a znode below `/catenary/slots`. These znodes have sequence
  * numbers in their names, which show which order is older.
  */
-export const slotOrderToJson = ({ to, slots }: Omit<SlotMoveOrder, 'name'>): string =>
+export const slotMoveOrderToJson = ({ to, slots }: Omit<SlotMoveOrder, 'name'>): string =>
   JSON.stringify({ to, slots })
 
-const slotOrderSchema = v.object({ to: chainId, slots: slotRanges })
+const slotOrderSchema = v.object({ to: chainIdSchema, slots: slotRangesSchema })
 
 /** Parses `/catenary/slots/<name>`. Returns null if it is not a valid order. */
-export function slotOrderFromJson(name: string, json: string): SlotMoveOrder | null {
+export function slotMoveOrderFromJson(name: string, json: string): SlotMoveOrder | null {
   const order = parseJson(slotOrderSchema, json)
   return order === null ? null : { name, to: order.to, slots: mergeRanges(order.slots) }
 }
@@ -241,23 +255,25 @@ export function slotOrderFromJson(name: string, json: string): SlotMoveOrder | n
  */
 const NOTES_MAX = 1000
 
-export const notesToJson = (notes: readonly ChainStatusNote[]): string =>
+export const chainStatusNotesToJson = (notes: readonly ChainStatusNote[]): string =>
   JSON.stringify(
     notes.slice(0, NOTES_MAX).map(({ chain, reason, isProgress }) => ({ chain, reason, isProgress })),
   )
 
-const notesSchema = lenientArray(
-  lenientObject({ chain: anyChain, reason: v.string(), isProgress: optionalIfValid(v.boolean()) }),
+const notesSchema = lenientArraySchema(
+  lenientObjectSchema({ chain: anyChain, reason: v.string(), isProgress: optionalIfValid(v.boolean()) }),
 )
 
 /** Parses `/catenary/notes`, the leading manager's notes about chains. Invalid notes are skipped. */
-export const notesFromJson = (json: string): ChainStatusNote[] => parseJson(notesSchema, json) ?? []
+export const chainStatusNotesFromJson = (json: string): ChainStatusNote[] =>
+  parseJson(notesSchema, json) ?? []
 
 /** Encodes `/catenary/probations`. Like the notes, they must fit into one znode. */
-export const probationsToJson = (probations: readonly Probation[]): string =>
+export const serverProbationsToJson = (probations: readonly ServerDemotionRecord[]): string =>
   JSON.stringify(probations.slice(-NOTES_MAX))
 
-const probationsSchema = lenientArray(probationSchema)
+const probationsSchema = lenientArraySchema(serverDemotionRecordSchema)
 
 /** Parses `/catenary/probations`. Invalid records are skipped. */
-export const probationsFromJson = (json: string): Probation[] => parseJson(probationsSchema, json) ?? []
+export const serverProbationsFromJson = (json: string): ServerDemotionRecord[] =>
+  parseJson(probationsSchema, json) ?? []

@@ -7,14 +7,19 @@
  */
 import * as v from 'valibot'
 import { asChainId, type ChainId } from '../protocol/ids.ts'
-import { count, type Parsed, parseJson } from '../protocol/json.ts'
-import { PATHS } from './cluster-znodes.ts'
+import { countSchema, parseJson, type SchemaOutput } from '../protocol/json.ts'
+import { CLUSTER_ZNODE_PATHS } from './cluster-znodes.ts'
 
-export type CompactionReport = Parsed<typeof reportSchema>
+export type CompactionReport = SchemaOutput<typeof reportSchema>
 const reportSchema = v.variant('state', [
   v.object({ state: v.literal('waiting'), reason: v.string() }),
-  v.object({ state: v.literal('copying'), percent: count }),
-  v.object({ state: v.literal('done'), beforeBytes: count, afterBytes: count, tookMs: count }),
+  v.object({ state: v.literal('copying'), percent: countSchema }),
+  v.object({
+    state: v.literal('done'),
+    beforeBytes: countSchema,
+    afterBytes: countSchema,
+    tookMs: countSchema,
+  }),
   v.object({ state: v.literal('failed'), reason: v.string() }),
 ])
 
@@ -22,14 +27,14 @@ const reportSchema = v.variant('state', [
 export const compactionReportFromJson = (json: string): CompactionReport | null =>
   parseJson(reportSchema, json)
 
-export const compactionLockPath = (chain: string) => `${PATHS.compactionLocks}/${chain}`
+export const compactionLockPath = (chain: string) => `${CLUSTER_ZNODE_PATHS.compactionLocks}/${chain}`
 
 /** Returns the path of an order without its sequence number. */
-export const compactionOrderPrefix = (store: { readonly server: string; readonly chain: string }) =>
-  `${PATHS.compactionOrders}/${store.server}:${store.chain}:`
+export const compactionOrderPathPrefix = (store: { readonly server: string; readonly chain: string }) =>
+  `${CLUSTER_ZNODE_PATHS.compactionOrders}/${store.server}:${store.chain}:`
 
 /** Returns the chain that the order with this name is about, or null if it is not for this server. */
-export function chainOfOrder(name: string, server: string): ChainId | null {
+export function chainOfCompactionOrder(name: string, server: string): ChainId | null {
   const [to, chain] = name.split(':')
   return to === server && chain !== undefined ? asChainId(chain) : null
 }

@@ -1,4 +1,4 @@
-import { LATENCY_BOUNDS_MS, type Latencies } from '../protocol/status.ts'
+import { type CumulativeLatencyHistogram, LATENCY_BUCKET_BOUNDS_MS } from '../protocol/status.ts'
 
 /**
  * The histogram divides the range between two powers of two into 2^SUB_BITS = 16 buckets. So a percentile is
@@ -81,8 +81,8 @@ export class LatencyHistogram extends LatencyStats {
   }
 
   /** A summary of the histogram, in the form that `/status` and `/metrics` use. */
-  get summary(): Latencies {
-    return { count: this.count, sumMs: this.sumMs, atMost: this.countsAtMost(LATENCY_BOUNDS_MS) }
+  get summary(): CumulativeLatencyHistogram {
+    return { count: this.count, sumMs: this.sumMs, atMost: this.countsAtMost(LATENCY_BUCKET_BOUNDS_MS) }
   }
 
   override reset(): void {

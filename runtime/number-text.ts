@@ -1,29 +1,29 @@
 /** Formats numbers for people. Three digits are enough, because measurements are not more precise. */
 
-export function rateText(perSecond: number): string {
+export function formatRatePerSecond(perSecond: number): string {
   if (perSecond >= 1e6) return `${digits(perSecond / 1e6)}M/s`
   if (perSecond >= 1e4) return `${digits(perSecond / 1e3)}k/s`
   return `${Math.round(perSecond).toLocaleString('en')}/s`
 }
 
-export function latencyText(us: number): string {
+export function formatLatency(us: number): string {
   if (us >= 1e6) return `${digits(us / 1e6)} s`
   if (us >= 1e4) return `${digits(us / 1e3)} ms`
   if (us >= 1e3) return `${(us / 1e3).toFixed(2)} ms`
   return `${Math.round(us)} µs`
 }
 
-export function microsText(us: number): string {
+export function formatMicroseconds(us: number): string {
   return us >= 1e4 ? `${digits(us / 1e3)} ms` : us >= 100 ? `${Math.round(us)} µs` : `${us.toFixed(1)} µs`
 }
 
 /** Formats a ratio, such as `3.40×`. */
-export function factorText(ratio: number): string {
+export function formatFactor(ratio: number): string {
   return `${digits(ratio)}×`
 }
 
 /** Formats a size. Returns an empty string for null, which means not measured. */
-export function bytesText(bytes: number | null): string {
+export function formatDecimalBytes(bytes: number | null): string {
   if (bytes === null) return ''
   if (bytes >= 1e6) return `${digits(bytes / 1e6)} MB`
   if (bytes >= 1e3) return `${digits(bytes / 1e3)} kB`
@@ -34,7 +34,7 @@ const digits = (value: number) =>
   value >= 100 ? String(Math.round(value)) : value >= 10 ? value.toFixed(1) : value.toFixed(2)
 
 /** Formats a size: `48 KiB`, `595.2 MiB`, `1.5 GiB`. */
-export function sizeText(bytes: number): string {
+export function formatBinaryBytes(bytes: number): string {
   if (bytes < 1024 ** 2) return `${Math.round(bytes / 1024)} KiB`
   return bytes < 1024 ** 3 ? `${(bytes / 1024 ** 2).toFixed(1)} MiB` : `${(bytes / 1024 ** 3).toFixed(1)} GiB`
 }

@@ -1,16 +1,16 @@
 /** The configurations and addresses that this server knows, for its replicas, its links and its clients. */
-import { type ChainConfig, lastMoveNumber } from '../protocol/chain-config.ts'
+import { type ChainConfig, lastSlotMoveNumber } from '../protocol/chain-config.ts'
 import type { ClusterMap, ServerAddress, ServerRegistration } from '../protocol/cluster.ts'
 import { keysOfCommand } from '../protocol/command-keys.ts'
-import type { ChangesCommand, Failure, ReadCommand, WriteCommand } from '../protocol/commands.ts'
+import type { ChangefeedCommand, Failure, ReadCommand, WriteCommand } from '../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
 import {
-  missingFeature,
+  findUnsupportedFeature,
   type ProtocolTraits,
   supportsFeature,
-  unsupportedMessage,
+  unsupportedFeatureMessage,
 } from '../protocol/replication.ts'
-import { rangesContain, SLOT_COUNT, slotOfKey } from '../protocol/slots.ts'
+import { rangesContainSlot, SLOT_COUNT, slotOfKey } from '../protocol/slots.ts'
 import type { Address } from '../protocol/transport.ts'
 import type { DataServerEnvironment } from './environment.ts'
 
@@ -65,7 +65,7 @@ export class ClusterView {
 
   #isHalf({ moved }: ChainConfig): boolean {
     const other = moved === undefined ? undefined : this.#chains.get(moved.with)
-    return moved !== undefined && other !== undefined && lastMoveNumber(other) < moved.number
+    return moved !== undefined && other !== undefined && lastSlotMoveNumber(other) < moved.number
   }
 
   /**
@@ -158,10 +158,10 @@ export class ClusterView {
   }
 
   /** Returns why a command must not be passed to the replica of this chain, or null if it may. */
-  refusalOf(chain: ChainId, command: ReadCommand | WriteCommand | ChangesCommand): Failure | null {
-    const missing = missingFeature(this.protocol, command)
+  refusalOf(chain: ChainId, command: ReadCommand | WriteCommand | ChangefeedCommand): Failure | null {
+    const missing = findUnsupportedFeature(this.protocol, command)
     if (missing !== null)
-      return { type: 'failure', code: 'BAD_ARGUMENT', message: unsupportedMessage(missing) }
+      return { type: 'failure', code: 'BAD_ARGUMENT', message: unsupportedFeatureMessage(missing) }
     if (this.#owns(chain, command.type === 'changes' ? [] : keysOfCommand(command))) return null
     return { type: 'failure', code: 'WRONG_CHAIN', message: `not all keys belong to ${chain}` }
   }
@@ -178,7 +178,7 @@ export class ClusterView {
     const ranges = moving?.to === chain ? [...config.slots, ...moving.slots] : config.slots
     const [only] = ranges
     if (ranges.length === 1 && only?.[0] === 0 && only[1] === SLOT_COUNT - 1) return true
-    return keys.every((key) => rangesContain(ranges, slotOfKey(key)))
+    return keys.every((key) => rangesContainSlot(ranges, slotOfKey(key)))
   }
 }
 

@@ -7,22 +7,22 @@ import type { ChainId, Incarnation, ServerId } from '../protocol/ids.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 import type { AdminTicket } from '../protocol/ticket.ts'
 import type { FsyncPolicy } from '../runtime/storage/wal/wal.ts'
-import type { DelegationRelay } from './clients/delegations.ts'
-import type { LocalCalls } from './clients/local-calls.ts'
-import type { NativeListener } from './clients/native-listener.ts'
+import type { CacheDelegationRelay } from './clients/delegations.ts'
+import type { InProcessRequests } from './clients/local-calls.ts'
+import type { NativeProtocolListener } from './clients/native-listener.ts'
 import type { ClusterView } from './cluster-view.ts'
 import type { DataServerEnvironment } from './environment.ts'
 import type { HealthMonitor } from './health/health-monitor.ts'
 import type { ChainSendQuotas } from './hosting/chain-send-quotas.ts'
-import type { ConfigReceiver } from './hosting/config-receiver.ts'
+import type { ChainConfigReceiver } from './hosting/config-receiver.ts'
 import type { HostedReplicas } from './hosting/hosted-replicas.ts'
 import type { ReplicationProtocol } from './hosting/replica-host.ts'
-import type { EventLoopIteration } from './iteration.ts'
-import type { IncomingMessages } from './network/incoming.ts'
-import type { OutgoingMessages } from './network/outgoing.ts'
+import type { ServerIterationDriver } from './iteration.ts'
+import type { IncomingMessageDispatcher } from './network/incoming.ts'
+import type { OutgoingMessageBatcher } from './network/outgoing.ts'
 import type { PeerRouter } from './network/peers.ts'
-import type { Scheduler } from './scheduler.ts'
-import type { ChainLog, LogDurability } from './storage/chain-log.ts'
+import type { ClientWorkScheduler } from './scheduler.ts'
+import type { ChainWalManager, WalDurabilitySetting } from './storage/chain-log.ts'
 
 /**
  * The parts of one data server. Every part that needs other parts, and every replica's host, is given this
@@ -40,38 +40,38 @@ export interface ServerContext {
    * Sends the messages and writes the log at the end of each event loop iteration. It also runs the replicas'
    * timer.
    */
-  readonly iteration: EventLoopIteration
+  readonly iteration: ServerIterationDriver
   /** Shares the event loop between all clients. */
-  readonly scheduler: Scheduler
+  readonly scheduler: ClientWorkScheduler
   /** The replicas here, by chain. */
   readonly replicas: HostedReplicas
   /** Stores each configuration before a replica obeys it. */
-  readonly configs: ConfigReceiver
+  readonly configs: ChainConfigReceiver
   /** Measures the disk, the event loop and the links to other servers, for the manager. */
   readonly health: HealthMonitor
   /** Limits the bytes that all chains together have in flight to another server. */
   readonly shares: ChainSendQuotas
   /** Decodes what servers and native clients send. */
-  readonly incoming: IncomingMessages
+  readonly incoming: IncomingMessageDispatcher
   /** Collects the messages of one event loop iteration, and sends them as one batch to each receiver. */
-  readonly outgoing: OutgoingMessages
+  readonly outgoing: OutgoingMessageBatcher
   /** Routes the messages between servers. */
   readonly peers: PeerRouter
   /**
    * Handles the requests of clients that use Catenary's own (native) protocol. Their request ids are
    * positive.
    */
-  readonly native: NativeListener
+  readonly native: NativeProtocolListener
   /**
    * Handles requests from inside this process, such as those of the Redis listener. Their request ids are
    * negative.
    */
-  readonly local: LocalCalls
+  readonly local: InProcessRequests
   /** Decides which clients may answer reads from their caches. */
-  readonly delegations: DelegationRelay
+  readonly delegations: CacheDelegationRelay
   /** The write-ahead log that all replicas share. */
-  readonly log: ChainLog
-  readonly durability: LogDurability
+  readonly log: ChainWalManager
+  readonly durability: WalDurabilitySetting
   /** Null while the disk works. */
   readonly storageError: Error | null
   /**

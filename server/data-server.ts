@@ -11,25 +11,25 @@ import { asMillis, asServerId, type ChainId, type Incarnation, type ServerId } f
 import type { ChainStatusNote } from '../protocol/orders.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 import type { Address } from '../protocol/transport.ts'
-import { DelegationRelay } from './clients/delegations.ts'
+import { CacheDelegationRelay } from './clients/delegations.ts'
 import { requestStatistics } from './clients/listener-times.ts'
-import { LocalCalls } from './clients/local-calls.ts'
-import { NativeListener } from './clients/native-listener.ts'
+import { InProcessRequests } from './clients/local-calls.ts'
+import { NativeProtocolListener } from './clients/native-listener.ts'
 import { ClusterView } from './cluster-view.ts'
 import type { DataServerOptions, ServerContext } from './context.ts'
 import type { DataServerEnvironment, MessageSender, ServerWal } from './environment.ts'
 import { HealthMonitor } from './health/health-monitor.ts'
 import { ChainSendQuotas } from './hosting/chain-send-quotas.ts'
-import { ConfigReceiver } from './hosting/config-receiver.ts'
+import { ChainConfigReceiver } from './hosting/config-receiver.ts'
 import { HostedReplicas } from './hosting/hosted-replicas.ts'
 import type { ReplicaHost } from './hosting/replica-host.ts'
-import { EventLoopIteration } from './iteration.ts'
+import { ServerIterationDriver } from './iteration.ts'
 import type { RegistrationState } from './membership/membership-ports.ts'
-import { IncomingMessages } from './network/incoming.ts'
-import { OutgoingMessages } from './network/outgoing.ts'
+import { IncomingMessageDispatcher } from './network/incoming.ts'
+import { OutgoingMessageBatcher } from './network/outgoing.ts'
 import { PeerRouter } from './network/peers.ts'
-import { Scheduler } from './scheduler.ts'
-import { ChainLog, LogDurability } from './storage/chain-log.ts'
+import { ClientWorkScheduler } from './scheduler.ts'
+import { ChainWalManager, WalDurabilitySetting } from './storage/chain-log.ts'
 
 const DONE = Promise.resolve()
 
@@ -38,20 +38,20 @@ export class DataServer implements ServerContext {
   readonly options: DataServerOptions
   readonly ports: DataServerEnvironment
   readonly view: ClusterView
-  readonly iteration: EventLoopIteration
-  readonly scheduler: Scheduler
+  readonly iteration: ServerIterationDriver
+  readonly scheduler: ClientWorkScheduler
   readonly replicas: HostedReplicas
-  readonly configs: ConfigReceiver
+  readonly configs: ChainConfigReceiver
   readonly health: HealthMonitor
   readonly shares: ChainSendQuotas
-  readonly incoming: IncomingMessages
-  readonly outgoing: OutgoingMessages
+  readonly incoming: IncomingMessageDispatcher
+  readonly outgoing: OutgoingMessageBatcher
   readonly peers: PeerRouter
-  readonly native: NativeListener
-  readonly local: LocalCalls
-  readonly delegations: DelegationRelay
-  readonly log: ChainLog
-  readonly durability: LogDurability
+  readonly native: NativeProtocolListener
+  readonly local: InProcessRequests
+  readonly delegations: CacheDelegationRelay
+  readonly log: ChainWalManager
+  readonly durability: WalDurabilitySetting
   /** The manager's notes on the chains, and the zxid of their last change. Null until they have been read. */
   managerNotes: { readonly zxid: number; readonly notes: readonly ChainStatusNote[] } | null = null
   /** Port of this server's http listener, which status pages show. 0: it has none. */
@@ -73,33 +73,33 @@ export class DataServer implements ServerContext {
     this.options = options
     this.ports = ports
     this.view = new ClusterView(options.protocol, options.clusterId, ports.memory)
-    this.iteration = new EventLoopIteration(this)
-    this.scheduler = new Scheduler({
+    this.iteration = new ServerIterationDriver(this)
+    this.scheduler = new ClientWorkScheduler({
       nowMs: ports.stopwatchMs ?? (() => ports.clock.nowMs()),
       needsEnd: () => this.iteration.schedule(),
       beforeWork: () => this.tellTime(),
     })
     this.replicas = new HostedReplicas(this)
-    this.configs = new ConfigReceiver(this)
+    this.configs = new ChainConfigReceiver(this)
     this.health = new HealthMonitor(this)
     this.shares = new ChainSendQuotas(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)
-    this.incoming = new IncomingMessages(this)
-    this.outgoing = new OutgoingMessages((bytes) => this.scheduler.spendBytes(bytes))
+    this.incoming = new IncomingMessageDispatcher(this)
+    this.outgoing = new OutgoingMessageBatcher((bytes) => this.scheduler.spendBytes(bytes))
     this.peers = new PeerRouter(this)
-    this.native = new NativeListener(this)
-    this.local = new LocalCalls(this)
-    this.delegations = new DelegationRelay(this)
+    this.native = new NativeProtocolListener(this)
+    this.local = new InProcessRequests(this)
+    this.delegations = new CacheDelegationRelay(this)
     const { wal, writer, records } = ports.openWal({
       onDurable: () => this.replicas.confirmDurable(),
       beginSync: () => this.health.beginSync(),
       onFailure: (error) => this.failStorage(error),
     })
     this.#wal = wal
-    this.log = new ChainLog(wal, writer, {
+    this.log = new ChainWalManager(wal, writer, {
       askFlush: (chain) => this.replicas.get(chain)?.store.setMeta({}),
       lagBytes: options.logLagBytes,
     })
-    this.durability = new LogDurability(wal, options.fsync)
+    this.durability = new WalDurabilitySetting(wal, options.fsync)
     this.replicas.restore(records)
   }
 
@@ -154,7 +154,7 @@ export class DataServer implements ServerContext {
     this.options.onStorageFailed(error)
   }
 
-  // The methods below pass on what the server learns from the coordinators. The interface `MembershipServer`
+  // The methods below pass on what the server learns from the coordinators. The interface `DataServerForMembership`
   // documents them.
 
   learnConfig(config: ChainConfig, reason: string | null = null): Promise<void> {

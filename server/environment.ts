@@ -2,12 +2,12 @@
  * The interfaces through which a data server uses clock, disk and network. `openDataServer` provides real
  * ones, and the simulator virtual ones.
  */
-import type { LogRecord } from '../chain/events.ts'
+import type { WriteAheadLogRecord } from '../chain/events.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
-import type { ServerMessage } from '../protocol/client-messages.ts'
+import type { ServerToClientMessage } from '../protocol/client-messages.ts'
 import type { ClusterOptions } from '../protocol/cluster.ts'
-import type { MessageWithChain } from '../protocol/codec/chain-codec.ts'
-import type { ChainId, Epoch, Position, ServerId } from '../protocol/ids.ts'
+import type { MessageWithChainId } from '../protocol/codec/chain-codec.ts'
+import type { ChainId, Epoch, LogPosition, ServerId } from '../protocol/ids.ts'
 import type { SuspendDetector } from '../protocol/suspend-detector.ts'
 import type { Timers } from '../protocol/timers.ts'
 import type { Address } from '../protocol/transport.ts'
@@ -30,14 +30,14 @@ export interface DataServerEnvironment {
   /**
    * Opens the write-ahead log. `records` is its content, and must be read to the end before the first append.
    */
-  openWal(events: WalEvents): {
+  openWal(events: WalCallbacks): {
     readonly wal: ServerWal
-    readonly writer: RecordWriter
-    readonly records: Iterable<StoredRecord>
+    readonly writer: ChainRecordWriter
+    readonly records: Iterable<ChainWalRecord>
   }
   /** Names the chains that have a store here. */
   storedChains(): Iterable<ChainId>
-  openStore(chain: ChainId, events: StoreEvents): DurableStore
+  openStore(chain: ChainId, events: DurableStoreCallbacks): DurableStore
   /** Deletes a store that is not open, if it exists. @throws if the disk fails. */
   deleteStore(chain: ChainId): void
   /** Describes the disk that holds all data. Absent: there is always room. */
@@ -63,12 +63,12 @@ export interface DataServerEnvironment {
     readonly version?: string
     readonly residentBytes: number
     readonly uptimeMs: number
-    readonly traffic?: TrafficCounters
+    readonly traffic?: TrafficAndSyncCounters
   }
 }
 
 /** Counts what a server has sent to other servers, and the syncs of its log, since it started. */
-export interface TrafficCounters {
+export interface TrafficAndSyncCounters {
   /**
    * The number of messages of the replication protocol. Several messages may be sent together in one payload.
    */
@@ -78,7 +78,7 @@ export interface TrafficCounters {
   readonly syncs: number
 }
 
-export interface WalEvents {
+export interface WalCallbacks {
   onDurable(): void
   /** Called when a sync begins. @returns the function to call when it has ended. */
   beginSync(): () => void
@@ -86,28 +86,28 @@ export interface WalEvents {
   onFailure(error: Error): void
 }
 
-export interface StoreEvents {
+export interface DurableStoreCallbacks {
   /**
    * Called when the store is on the disk up to the position `applied`, so that the write-ahead log before it
    * is no longer needed. `memberEpoch` is the stored last epoch in which the replica was a member.
    */
-  onFlushed(applied: Position, memberEpoch: Epoch): void
+  onFlushed(applied: LogPosition, memberEpoch: Epoch): void
   onFailure(error: Error): void
 }
 
 /**
- * A mark around the copy of a chain's records (see `ChainLog.copyForward`). `end` cancels the chain's records
+ * A mark around the copy of a chain's records (see `ChainWalManager.copyForward`). `end` cancels the chain's records
  * before the copy, and `abort` cancels the copy. Replicas never see these marks.
  */
-export interface LogCopyMarker {
+export interface WalCopyForwardMarker {
   readonly type: 'copy'
   readonly step: 'begin' | 'end' | 'abort'
 }
 
 /** A record of the log, and the chain whose replica wrote it. */
-export interface StoredRecord {
+export interface ChainWalRecord {
   readonly chain: ChainId
-  readonly record: LogRecord | LogCopyMarker
+  readonly record: WriteAheadLogRecord | WalCopyForwardMarker
   readonly walPosition: number
 }
 
@@ -132,22 +132,22 @@ export interface ServerWal {
 }
 
 /** Appends the records of chains to the server's log. */
-export interface RecordWriter {
+export interface ChainRecordWriter {
   /**
    * Appends entries that follow one another in a chain, or one record of another type.
    *
    * @returns the position of the last one.
    */
-  append(chain: ChainId, records: readonly LogRecord[]): number
+  append(chain: ChainId, records: readonly WriteAheadLogRecord[]): number
   /** Appends a record that may be lost, so it causes no write and no fdatasync of its own. */
-  appendHint(chain: ChainId, record: LogRecord | LogCopyMarker): void
+  appendHint(chain: ChainId, record: WriteAheadLogRecord | WalCopyForwardMarker): void
 }
 
 /** Sends the messages of an iteration. It may keep the arrays that it is given. */
 export interface MessageSender {
-  toServer(to: ServerId, items: readonly MessageWithChain[]): void
+  toServer(to: ServerId, items: readonly MessageWithChainId[]): void
   /** @returns false if this client has disconnected, or is too slow and is being disconnected. */
-  toClient(to: string, messages: readonly ServerMessage[]): boolean
+  toClient(to: string, messages: readonly ServerToClientMessage[]): boolean
   /** Returns how many bytes wait for this server or client. Absent: nothing ever waits. */
   waitingBytes?(to: string): number
   /** Returns how many bytes have arrived from this server. Absent: payloads always arrive in one piece. */

@@ -3,7 +3,7 @@
  * the replicas first. Then `end` performs the effects, in an order on which durability depends. So each peer
  * gets one payload, and the log gets one write (group commit).
  */
-import type { Timer } from '../protocol/timers.ts'
+import type { TimerHandle } from '../protocol/timers.ts'
 import type { ServerContext } from './context.ts'
 import type { ReplicaHost } from './hosting/replica-host.ts'
 
@@ -17,14 +17,14 @@ const IDLE_TICKS = 8
  */
 const RESTING_FACTOR = 4
 
-export class EventLoopIteration {
+export class ServerIterationDriver {
   readonly #server: ServerContext
   /** The replicas that had events in this iteration. */
   #touched: ReplicaHost[] = []
   #isScheduled = false
   #isOver = false
   #flushingSinceMs = 0
-  #ticker: Timer | null = null
+  #ticker: TimerHandle | null = null
   #tickMs = 0
   #idleTicks = 0
 

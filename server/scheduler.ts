@@ -74,7 +74,7 @@ export interface WorkQueue {
   pause(): Promise<void>
 }
 
-export class Scheduler {
+export class ClientWorkScheduler {
   readonly #ports: SchedulerEnvironment
   /**
    * The queues that have work to do. `#sparse` has those with priority, which were idle and whose last run

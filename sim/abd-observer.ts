@@ -1,13 +1,13 @@
 import type { ChainId } from '../protocol/ids.ts'
 import type { AbdOperation } from '../replication/abd/core/state.ts'
 import { AbdHost } from '../replication/abd/host.ts'
-import type { Register } from '../replication/leaderless/register.ts'
+import type { TaggedRegister } from '../replication/leaderless/register.ts'
 import { isHigherTag, sameTag } from '../replication/leaderless/tag.ts'
-import { GenericGroupObserver } from './generic-group-observer.ts'
+import { AnyProtocolReplicaObserver } from './generic-group-observer.ts'
 import { assertInvariant } from './rules/violation.ts'
 
 /** Observes ABD groups. Whenever an operation succeeds, it looks at the key's register at every member. */
-export class AbdObserver extends GenericGroupObserver {
+export class AbdInvariantObserver extends AnyProtocolReplicaObserver {
   /** Begins to watch the replicas that a server has opened. */
   override look(name: string): void {
     const server = this.servers.find((one) => one.name === name)
@@ -42,8 +42,13 @@ export class AbdObserver extends GenericGroupObserver {
   }
 }
 
-function checkOneValue(name: string, ours: Register, seen: readonly Register[], what: () => string): void {
-  const differs = ({ tag, value }: Register) => sameTag(tag, ours.tag) && !isSame(value, ours.value)
+function checkOneValue(
+  name: string,
+  ours: TaggedRegister,
+  seen: readonly TaggedRegister[],
+  what: () => string,
+): void {
+  const differs = ({ tag, value }: TaggedRegister) => sameTag(tag, ours.tag) && !isSame(value, ours.value)
   assertInvariant(
     'OneValuePerTag',
     !seen.some(differs),

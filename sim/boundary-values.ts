@@ -3,11 +3,11 @@
  */
 import {
   COMMAND_KEY_BYTES_MAX,
-  COUNTED_KEY_BYTES_MIN,
   KEY_BYTES_MAX,
+  KEY_COST_BYTES_MIN,
   MILLIS_MAX,
-  NUMBER_MAX,
   VALUE_BYTES_MAX,
+  WIRE_INTEGER_MAX,
 } from '../protocol/limits.ts'
 
 export interface BoundaryValues {
@@ -19,14 +19,14 @@ export interface BoundaryValues {
 
 const upTo = (greatest: number, least = 0): BoundaryValues => ({ least, greatest, beyond: greatest + 1 })
 
-export const FIELD_BOUNDARIES = {
+export const BOUNDARY_VALUES_BY_FIELD = {
   keyBytes: upTo(KEY_BYTES_MAX, 1),
   valueBytes: upTo(VALUE_BYTES_MAX),
   /** How many short keys fit into one command. */
-  keysPerCommand: upTo(COMMAND_KEY_BYTES_MAX / COUNTED_KEY_BYTES_MIN, 1),
+  keysPerCommand: upTo(COMMAND_KEY_BYTES_MAX / KEY_COST_BYTES_MIN, 1),
   /** The expiry time of a key. A time above `greatest` is not an error, but is lowered to `greatest`. */
   expiresAtMs: { ...upTo(MILLIS_MAX, 1), beyond: 2 ** 60 },
   durationMs: upTo(MILLIS_MAX, 1),
-  amount: upTo(NUMBER_MAX, -NUMBER_MAX),
-  version: upTo(NUMBER_MAX),
+  amount: upTo(WIRE_INTEGER_MAX, -WIRE_INTEGER_MAX),
+  version: upTo(WIRE_INTEGER_MAX),
 } as const satisfies Record<string, BoundaryValues>

@@ -1,7 +1,7 @@
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import { SLOT_COUNT, slotOfKey } from '../protocol/slots.ts'
 import type { SimCluster } from './cluster.ts'
-import { ForeignCluster } from './foreign-cluster.ts'
+import { UnrelatedSimCluster } from './foreign-cluster.ts'
 import type { MessageFaultRates } from './kernel/transport.ts'
 
 export type ClusterFaultControls = ReturnType<typeof createClusterFaultControls>
@@ -13,7 +13,7 @@ export type ClusterFaultControls = ReturnType<typeof createClusterFaultControls>
 export function createClusterFaultControls(cluster: SimCluster) {
   const server = (name: string) => cluster.servers.find((one) => one.name === name)
   const coordinator = (name: string) => cluster.coordinators.find((one) => one.name === name)
-  let other: ForeignCluster | null = null
+  let other: UnrelatedSimCluster | null = null
   return {
     scheduler: cluster.scheduler,
     network: cluster.network,
@@ -70,7 +70,7 @@ export function createClusterFaultControls(cluster: SimCluster) {
      */
     giveAddressesAway: (away: boolean): void => {
       if (!away) return other?.giveAddressesBack()
-      other ??= new ForeignCluster(cluster)
+      other ??= new UnrelatedSimCluster(cluster)
       other.takeAddresses()
     },
     /** Makes a client send a burst of requests at once. */
@@ -109,7 +109,7 @@ function ordersOf(cluster: SimCluster) {
       const middle = used[Math.floor(from * used.length)] ?? 0
       const first = Math.max(0, Math.floor(middle - (share * SLOT_COUNT) / 2))
       const last = Math.min(SLOT_COUNT - 1, Math.ceil(middle + (share * SLOT_COUNT) / 2))
-      return cluster.operator.moveSlots(resolveChainForFault(cluster, to), [[first, last]])
+      return cluster.operator.moveSlots(resolveFaultTargetChain(cluster, to), [[first, last]])
     },
     /** Sets the number of chains. Each chain gets an equal share of the slots. */
     scaleChains: (count: number) => cluster.operator.scaleChains(count),
@@ -172,7 +172,7 @@ function override(cluster: SimCluster, chain: string): boolean {
  * Returns the chain that a fault should hit. A fault plan names only the chains that existed at the start. If
  * the named chain has been removed, the newest chain is used instead.
  */
-export const resolveChainForFault = (
+export const resolveFaultTargetChain = (
   cluster: { readonly chains: readonly string[]; config(chain: string): ChainConfig | null },
   chain: string,
 ): string => (cluster.config(chain)?.removed ? (cluster.chains.at(-1) ?? chain) : chain)

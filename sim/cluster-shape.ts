@@ -1,13 +1,13 @@
 import { CHAIN_LIMITS } from '../chain/limits.ts'
 import type { Durability } from '../protocol/cluster.ts'
-import type { ReplicationName } from '../protocol/replication.ts'
+import type { ReplicationProtocolName } from '../protocol/replication.ts'
 import type { SimEnvironment } from './faults/plan.ts'
-import { SSD_DISK_MODEL } from './kernel/disk.ts'
-import { LAN_NETWORK_MODEL } from './kernel/network-model.ts'
-import type { SiteLayout } from './sites.ts'
+import { SSD_LATENCY_MODEL } from './kernel/disk.ts'
+import { LAN_TIMING_MODEL } from './kernel/network-model.ts'
+import type { DatacenterLayout } from './sites.ts'
 
 /** The parts of a simulated cluster, and the behaviour of its clients. */
-export interface ClusterShape {
+export interface SimClusterSpec {
   readonly coordinators: number
   readonly servers: number
   /** An operator may add servers up to this number. */
@@ -15,10 +15,10 @@ export interface ClusterShape {
   readonly chains: number
   readonly replicationFactor: number
   /** Absent: no server has a site, and all processes are near each other. */
-  readonly sites?: SiteLayout
+  readonly sites?: DatacenterLayout
   readonly clients: number
   readonly durability: Durability
-  readonly replication: ReplicationName
+  readonly replication: ReplicationProtocolName
   readonly sessionTimeoutMs: number
   /** If set, servers keep a lease of this length also without readers. Absent: as in production. */
   readonly steadyLeaseMs?: number
@@ -88,7 +88,7 @@ export interface ClusterShape {
 }
 
 /** One chain of three servers with a few busy clients. */
-export const SMALL_CLUSTER: ClusterShape = {
+export const SMALL_CLUSTER_SPEC: SimClusterSpec = {
   coordinators: 1,
   servers: 3,
   serversMax: 5,
@@ -121,10 +121,10 @@ export const SMALL_CLUSTER: ClusterShape = {
 
 /** Fast links and disks, and clocks that agree. */
 export const FAULT_FREE_ENVIRONMENT: SimEnvironment = {
-  latencyUs: LAN_NETWORK_MODEL.latencyUs,
-  slowMessageShare: LAN_NETWORK_MODEL.slowShare,
-  breakAfterUs: LAN_NETWORK_MODEL.breakAfterUs,
-  fsyncUs: SSD_DISK_MODEL.fsyncUs,
-  slowSyncShare: SSD_DISK_MODEL.slowShare,
+  latencyUs: LAN_TIMING_MODEL.latencyUs,
+  slowMessageShare: LAN_TIMING_MODEL.slowShare,
+  breakAfterUs: LAN_TIMING_MODEL.breakAfterUs,
+  fsyncUs: SSD_LATENCY_MODEL.fsyncUs,
+  slowSyncShare: SSD_LATENCY_MODEL.slowShare,
   clockRates: {},
 }

@@ -1,52 +1,52 @@
 import { CHAIN_LIMITS } from '../chain/limits.ts'
 import type { Replica } from '../chain/state.ts'
 import { CLIENT_TICK_MS } from '../client/core/limits.ts'
-import { chainIds } from '../coordinator/manager/placement.ts'
+import { chainIdsForCount } from '../coordinator/manager/placement.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { type ClusterOptions, isChainWanted } from '../protocol/cluster.ts'
 import type { Entry } from '../protocol/entry.ts'
 import { asChainId, type ChainId } from '../protocol/ids.ts'
 import { InvariantViolation } from '../protocol/invariants.ts'
-import { isLeaderless, PROTOCOLS, type ReplicationName } from '../protocol/replication.ts'
-import { PATHS } from '../runtime/cluster-znodes.ts'
-import { AbdObserver } from './abd-observer.ts'
+import { isLeaderless, REPLICATION_PROTOCOLS, type ReplicationProtocolName } from '../protocol/replication.ts'
+import { CLUSTER_ZNODE_PATHS } from '../runtime/cluster-znodes.ts'
+import { AbdInvariantObserver } from './abd-observer.ts'
 import { SIM_VALUE_BYTES_MAX } from './client/boundary-values.ts'
-import type { ExtraClient } from './client/extra-client.ts'
+import type { PluggableSimClient } from './client/extra-client.ts'
 import { HistoryRecorder } from './client/history.ts'
-import { KeyGroups } from './client/key-groups.ts'
+import { WorkloadKeyGroups } from './client/key-groups.ts'
 import { PipelinedWriteWorkload } from './client/pipelines.ts'
 import { SimClient } from './client/sim-client.ts'
-import { CommittedHistory, WeakReadViolation } from './client/weak-reads.ts'
-import { Workload } from './client/workload.ts'
-import { type ClusterShape, FAULT_FREE_ENVIRONMENT, SMALL_CLUSTER } from './cluster-shape.ts'
+import { CommittedWritesByKey, WeakReadViolation } from './client/weak-reads.ts'
+import { KvClientWorkload } from './client/workload.ts'
+import { FAULT_FREE_ENVIRONMENT, type SimClusterSpec, SMALL_CLUSTER_SPEC } from './cluster-shape.ts'
 import type { SimProcessContext } from './control/session-platform.ts'
-import { SimManager } from './control/sim-manager.ts'
+import { SimChainManager } from './control/sim-manager.ts'
 import { SimCoordinator } from './coordinator/sim-coordinator.ts'
 import type { SimEnvironment } from './faults/plan.ts'
-import { GenericGroupObserver } from './generic-group-observer.ts'
-import { HermesObserver } from './hermes-observer.ts'
-import type { DiskModel } from './kernel/disk.ts'
+import { AnyProtocolReplicaObserver } from './generic-group-observer.ts'
+import { HermesInvariantObserver } from './hermes-observer.ts'
+import type { DiskLatencyModel } from './kernel/disk.ts'
 import type { SimProcess } from './kernel/process.ts'
 import type { Rng } from './kernel/rng.ts'
-import type { Trace } from './kernel/trace.ts'
-import { AdjustableMessageFaults } from './kernel/transport.ts'
+import type { HashedEventTrace } from './kernel/trace.ts'
+import { AdjustableMessageFaultRates } from './kernel/transport.ts'
 import { SimWorld } from './kernel/world.ts'
-import { InvariantObserver } from './observer/observer.ts'
-import type { ClusterView } from './observer/view.ts'
-import { SimOperator } from './operator.ts'
-import { PrimaryBackupObserver } from './primary-backup-observer.ts'
-import { QuorumObserver } from './quorum-observer.ts'
+import { ClusterInvariantObserver } from './observer/observer.ts'
+import type { ObservedCluster } from './observer/view.ts'
+import { SimClusterAdmin } from './operator.ts'
+import { PrimaryBackupInvariantObserver } from './primary-backup-observer.ts'
+import { RaftGroupInvariantObserver } from './quorum-observer.ts'
 import {
-  isGroupFullyFormed,
+  isReplicaGroupFullyFormed,
   type ReplicaGroupObserver,
-  type SimHostFactory,
+  type SimReplicaHostFactory,
 } from './replica-group-observer.ts'
 import type { SimulationFailure } from './result.ts'
 import { RuleViolation } from './rules/violation.ts'
-import type { ServerExtension } from './server/extension.ts'
+import type { SimServerExtension } from './server/extension.ts'
 import { CLUSTER_ID, SimDataServer } from './server/sim-data-server.ts'
-import { createSiteDelayFunction, isChainOrderedBySite, siteOfProcess } from './sites.ts'
+import { createDatacenterDelayFunction, datacenterOfProcess, isChainOrderedByDatacenter } from './sites.ts'
 import { SharedZnodeWorkloadState, ZnodeWorkload } from './znode-client/znode-workload.ts'
 
 const TICK_MS = 50
@@ -80,11 +80,11 @@ const SESSION_RESULTS_FEW = 16
 
 interface SimClusterOptions {
   readonly rng: Rng
-  /** Missing fields default to those of `SMALL_CLUSTER`. */
-  readonly shape?: Partial<ClusterShape>
+  /** Missing fields default to those of `SMALL_CLUSTER_SPEC`. */
+  readonly shape?: Partial<SimClusterSpec>
   /** Default: `CALM`. */
   readonly environment?: SimEnvironment
-  readonly trace?: Trace
+  readonly trace?: HashedEventTrace
   /**
    * If false, clocks may drift by more than leases allow, so lease guarantees do not apply. Default: true.
    */
@@ -95,12 +95,12 @@ interface SimClusterOptions {
    */
   readonly slotsStay?: boolean
   /** Replaces the implementation of the replication protocol, so that tests can run mutants of it. */
-  readonly makeHost?: SimHostFactory
+  readonly makeHost?: SimReplicaHostFactory
   /**
    * Creates an extension, such as the Redis listener, for each data server. The servers then run the
    * extension's programs instead of `runSimProgram`.
    */
-  readonly extend?: (site: SimProcessContext) => ServerExtension
+  readonly extend?: (site: SimProcessContext) => SimServerExtension
   /**
    * If given, receives each violation that the observer finds, and the run continues. For runs that are meant
    * to demonstrate a violation.
@@ -118,11 +118,11 @@ interface SimClusterOptions {
 }
 
 /**
- * The invariant checker of each replication protocol. Null means that `ChainObserver` does the checks. A
- * protocol that is not listed gets `GenericGroupObserver`.
+ * The invariant checker of each replication protocol. Null means that `ChainInvariantObserver` does the checks. A
+ * protocol that is not listed gets `AnyProtocolReplicaObserver`.
  */
 const GROUPS: {
-  readonly [Name in ReplicationName]?:
+  readonly [Name in ReplicationProtocolName]?:
     | (new (
         ...args: ConstructorParameters<typeof ReplicaGroupObserver>
       ) => ReplicaGroupObserver)
@@ -130,13 +130,13 @@ const GROUPS: {
 } = {
   craq: null,
   chain: null,
-  raft: QuorumObserver,
-  'raft-lease': QuorumObserver,
-  abd: AbdObserver,
-  'abd-no-write-back': AbdObserver,
-  'primary-backup': PrimaryBackupObserver,
-  hermes: HermesObserver,
-  'primary-backup-local': PrimaryBackupObserver,
+  raft: RaftGroupInvariantObserver,
+  'raft-lease': RaftGroupInvariantObserver,
+  abd: AbdInvariantObserver,
+  'abd-no-write-back': AbdInvariantObserver,
+  'primary-backup': PrimaryBackupInvariantObserver,
+  hermes: HermesInvariantObserver,
+  'primary-backup-local': PrimaryBackupInvariantObserver,
 }
 
 /**
@@ -152,36 +152,36 @@ const GROUPS: {
  * await cluster.seconds(5)
  */
 export class SimCluster extends SimWorld {
-  readonly shape: ClusterShape
-  readonly observer: InvariantObserver
+  readonly shape: SimClusterSpec
+  readonly observer: ClusterInvariantObserver
   /**
    * Checks the invariants if the cluster runs the quorum or the primary/backup protocol. Null for chain
    * replication.
    */
   readonly copies: ReplicaGroupObserver | null
   readonly coordinators: readonly SimCoordinator[]
-  readonly managers = new Map<string, SimManager>()
+  readonly managers = new Map<string, SimChainManager>()
   readonly servers: SimDataServer[] = []
-  readonly workloads: readonly Workload[]
+  readonly workloads: readonly KvClientWorkload[]
   readonly clients: readonly SimClient[]
   /** The clients that also send pipelined writes: the last `shape.pipeliningClients` of `clients`. */
   readonly pipelines = new Map<SimClient, PipelinedWriteWorkload>()
   readonly znodes: SharedZnodeWorkloadState
   readonly znodeClients: readonly ZnodeWorkload[]
-  readonly furtherClients: ExtraClient[] = []
-  readonly operator: SimOperator
+  readonly furtherClients: PluggableSimClient[] = []
+  readonly operator: SimClusterAdmin
   readonly history: HistoryRecorder
-  readonly groups: KeyGroups
-  readonly harsh = new AdjustableMessageFaults()
-  readonly view: ClusterView
-  readonly diskModel: DiskModel
+  readonly groups: WorkloadKeyGroups
+  readonly harsh = new AdjustableMessageFaultRates()
+  readonly view: ObservedCluster
+  readonly diskModel: DiskLatencyModel
   /** The first failure that was detected. */
   failure: SimulationFailure | null = null
   /** The id that a manager uses when it has to create the cluster. */
   clusterId = CLUSTER_ID
   readonly #options: SimClusterOptions
   /** The committed history, against which weak reads are checked. */
-  readonly #committed = new CommittedHistory((chain, seq) =>
+  readonly #committed = new CommittedWritesByKey((chain, seq) =>
     (this.copies ?? this.observer.chains).committed(chain).at(seq),
   )
   /**
@@ -191,7 +191,7 @@ export class SimCluster extends SimWorld {
   readonly #dirtyMs: readonly [number, number]
 
   constructor(options: SimClusterOptions) {
-    const shape = { ...SMALL_CLUSTER, ...options.shape }
+    const shape = { ...SMALL_CLUSTER_SPEC, ...options.shape }
     const { latencyUs, slowMessageShare, breakAfterUs, fsyncUs, slowSyncShare } =
       options.environment ?? FAULT_FREE_ENVIRONMENT
     super({
@@ -202,7 +202,7 @@ export class SimCluster extends SimWorld {
         slowShare: slowMessageShare,
         breakAfterUs,
         dialTimeoutUs: 1_000_000,
-        ...(shape.sites && { distanceUs: createSiteDelayFunction(shape.sites) }),
+        ...(shape.sites && { distanceUs: createDatacenterDelayFunction(shape.sites) }),
       },
     })
     this.shape = shape
@@ -212,18 +212,21 @@ export class SimCluster extends SimWorld {
     this.coordinators = this.coordinatorNames.map((name) => this.#makeCoordinator(name))
     this.view = { coordinators: this.coordinators, servers: this.servers }
     const { durability, clients, znodeClients } = shape
-    this.observer = new InvariantObserver(this.view, { durability, leasesHold: options.leasesHold ?? true })
+    this.observer = new ClusterInvariantObserver(this.view, {
+      durability,
+      leasesHold: options.leasesHold ?? true,
+    })
     this.copies = this.#makeCopies()
     for (let i = 0; i < shape.servers; i++) this.addServer()
     this.history = new HistoryRecorder(this.scheduler)
-    this.groups = new KeyGroups(this.chains, shape)
+    this.groups = new WorkloadKeyGroups(this.chains, shape)
     this.clients = Array.from({ length: clients }, (_, i) => this.#makeClient(i))
     this.workloads = this.clients.map((client, i) => this.#makeWorkload(client, this.#caches(i)))
     for (const client of this.clients.filter((_, i) => this.#pipelines(i)))
       this.pipelines.set(client, new PipelinedWriteWorkload(client))
     this.znodes = new SharedZnodeWorkloadState(new HistoryRecorder(this.scheduler), this.rng.fork('znodes'))
     this.znodeClients = Array.from({ length: znodeClients }, (_, i) => this.#makeZnodeClient(i))
-    this.operator = new SimOperator(this.addProcess('operator'), this.network, this.coordinatorNames)
+    this.operator = new SimClusterAdmin(this.addProcess('operator'), this.network, this.coordinatorNames)
   }
 
   // Chains and processes.
@@ -231,7 +234,7 @@ export class SimCluster extends SimWorld {
   /** All current chains: the initial and the added ones, without the removed ones. */
   get chains(): ChainId[] {
     const { tree } = this.observer
-    const all = new Set([...chainIds(this.shape.chains), ...tree.chains])
+    const all = new Set([...chainIdsForCount(this.shape.chains), ...tree.chains])
     return [...all].filter((chain) => !tree.config(chain)?.removed)
   }
 
@@ -266,7 +269,7 @@ export class SimCluster extends SimWorld {
   }
 
   #makeCopies(): ReplicaGroupObserver | null {
-    const { [this.shape.replication]: Groups = GenericGroupObserver } = GROUPS
+    const { [this.shape.replication]: Groups = AnyProtocolReplicaObserver } = GROUPS
     return Groups === null ? null : new Groups(this.servers, this.chains)
   }
 
@@ -298,7 +301,7 @@ export class SimCluster extends SimWorld {
       steadyLeaseMs: this.shape.steadyLeaseMs,
       durability,
       codec,
-      ...(this.shape.sites && { site: siteOfProcess(this.shape.sites, process.name) }),
+      ...(this.shape.sites && { site: datacenterOfProcess(this.shape.sites, process.name) }),
       extend: this.#options.extend,
       trustsClients: this.shape.cachingClients > 0 && this.shape.trustedCaches,
       ...(this.copies === null ? {} : { batchDelayMs: QUORUM_BATCH_MS }),
@@ -369,10 +372,10 @@ export class SimCluster extends SimWorld {
     })
   }
 
-  #makeWorkload(client: SimClient, caches: boolean): Workload {
+  #makeWorkload(client: SimClient, caches: boolean): KvClientWorkload {
     const { thinkMs, echoShare, edgeShare, replication } = this.shape
     const hasOneLog = this.#options.slotsStay !== false && !isLeaderless(replication)
-    return new Workload({
+    return new KvClientWorkload({
       client,
       rng: client.process.rng.fork('workload'),
       history: this.history,
@@ -380,7 +383,7 @@ export class SimCluster extends SimWorld {
       thinkMs,
       echoes: { share: echoShare, afterMs: this.#dirtyMs },
       edgeShare,
-      protocol: PROTOCOLS[replication],
+      protocol: REPLICATION_PROTOCOLS[replication],
       committed: hasOneLog ? this.#committed : null,
       programs: this.#options.extend === undefined,
       caches,
@@ -449,7 +452,7 @@ export class SimCluster extends SimWorld {
 
   /** The manager runs in the coordinator's process, as in production. */
   #startManager(process: SimProcess): void {
-    const manager = new SimManager(
+    const manager = new SimChainManager(
       { process, network: this.network },
       {
         coordinators: this.coordinatorNames,
@@ -484,7 +487,11 @@ export class SimCluster extends SimWorld {
     return this.chains.every((chain) => {
       const config = this.observer.tree.config(chain)
       if (this.copies !== null) return this.copies.isWhole(chain, config, wanted)
-      return isGroupFullyFormed(config, wanted, (name) => this.server(name).replicas?.get(chain) ?? null)
+      return isReplicaGroupFullyFormed(
+        config,
+        wanted,
+        (name) => this.server(name).replicas?.get(chain) ?? null,
+      )
     })
   }
 
@@ -492,7 +499,8 @@ export class SimCluster extends SimWorld {
   get hasSitesInOrder(): boolean {
     const { sites } = this.shape
     return (
-      sites === undefined || this.chains.every((chain) => isChainOrderedBySite(sites, this.config(chain)))
+      sites === undefined ||
+      this.chains.every((chain) => isChainOrderedByDatacenter(sites, this.config(chain)))
     )
   }
 
@@ -500,7 +508,7 @@ export class SimCluster extends SimWorld {
   get slotsRest(): boolean {
     const { tree } = this.observer
     const { options } = tree
-    const orders = tree.tree.nodes.get(PATHS.slotOrders)?.children.size ?? 0
+    const orders = tree.tree.nodes.get(CLUSTER_ZNODE_PATHS.slotOrders)?.children.size ?? 0
     // After the coordinators' lost data was rebuilt, the cluster's options may name only chains that no
     // longer exist. No existing chain is then wanted, but the manager keeps them all. So `wanted === 0` also
     // counts as done.

@@ -1,12 +1,12 @@
 /** Tests key expiry during a run, while faults skew the servers' clocks. */
 
 import { asMillis } from '../protocol/ids.ts'
-import { hasFixedMembers, PROTOCOLS, supportsFeature } from '../protocol/replication.ts'
+import { hasFixedMembers, REPLICATION_PROTOCOLS, supportsFeature } from '../protocol/replication.ts'
 import { ExpiryWorkload } from './client/expiring-keys.ts'
 import { SimClient } from './client/sim-client.ts'
 import type { SimCluster } from './cluster.ts'
-import { type FaultPlan, guaranteesUnderPlan } from './faults/plan.ts'
-import { advanceUntilOrFail } from './finish.ts'
+import { type FaultPlan, guaranteesUnderFaultPlan } from './faults/plan.ts'
+import { advanceTimeUntilOrFail } from './finish.ts'
 
 /** Share of the runs in which keys expire. The other runs leave this out, so that chains can become idle. */
 const SHARE_OF_RUNS = 0.5
@@ -15,8 +15,8 @@ const DELETED_WITHIN_S = 30
 
 /** Starts the client with expiring keys. No fault targets it. Returns null in a run without expiry. */
 export function startExpiryWorkload(cluster: SimCluster, plan: FaultPlan): ExpiryWorkload | null {
-  if (!supportsFeature(PROTOCOLS[cluster.shape.replication], 'expiry')) return null
-  const { leasesHold, writesStay } = guaranteesUnderPlan(plan)
+  if (!supportsFeature(REPLICATION_PROTOCOLS[cluster.shape.replication], 'expiry')) return null
+  const { leasesHold, writesStay } = guaranteesUnderFaultPlan(plan)
   const rng = cluster.clients[0]?.process.rng.fork('expiring keys')
   if (rng === undefined || !leasesHold || !writesStay || !rng.chance(SHARE_OF_RUNS)) return null
   const { cachingClients, codec, lostRecalls } = cluster.shape
@@ -45,7 +45,7 @@ export async function checkExpiredKeysDeleted(cluster: SimCluster): Promise<void
   const wallMs = asMillis(Math.min(...cluster.servers.map(({ process }) => process.wallMs())))
   const copies = () =>
     cluster.servers.flatMap((server) => cluster.chains.flatMap((chain) => server.hosted(chain) ?? []))
-  await advanceUntilOrFail(cluster, 'expired keys are deleted', DELETED_WITHIN_S, () =>
+  await advanceTimeUntilOrFail(cluster, 'expired keys are deleted', DELETED_WITHIN_S, () =>
     copies().every(({ status, store }) => !status.serving || store.expired(wallMs, 1).length === 0),
   )
 }

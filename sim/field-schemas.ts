@@ -1,9 +1,14 @@
 /** Schemas for the files that people write by hand or with their own tools: fault plans and histories. */
 import * as v from 'valibot'
-import { nonArrayObject, parseOrThrow, type Schema, type SchemaMismatch } from '../protocol/json.ts'
+import {
+  nonArrayObjectSchema,
+  parseWithSchemaOrThrow,
+  type Schema,
+  type SchemaMismatch,
+} from '../protocol/json.ts'
 
 /** A value that does not fit its schema. */
-export class FieldError extends RangeError {
+export class FieldValidationError extends RangeError {
   /** The path of the value, such as `actions.0.atMs`. Empty for the top level. */
   readonly where: string
   readonly what: string
@@ -20,13 +25,13 @@ export class FieldError extends RangeError {
  *
  * @param name - the path of the value, for the error.
  * @returns the value itself, including fields that the schema does not know.
- * @throws {FieldError} for example `input.key: 1 is not a string`.
+ * @throws {FieldValidationError} for example `input.key: 1 is not a string`.
  */
 export function validateFields<Value>(schema: Schema<Value>, value: unknown, name = ''): Value {
   const refuse = ({ where, what }: SchemaMismatch) =>
-    new FieldError([name, where].filter(Boolean).join('.'), what)
-  parseOrThrow(nonArrayObject, value, refuse)
-  parseOrThrow(schema, value, refuse)
+    new FieldValidationError([name, where].filter(Boolean).join('.'), what)
+  parseWithSchemaOrThrow(nonArrayObjectSchema, value, refuse)
+  parseWithSchemaOrThrow(schema, value, refuse)
   return value as Value
 }
 

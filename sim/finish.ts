@@ -1,7 +1,7 @@
 import { checkLinearizability } from './checker/check.ts'
 import { keyValueModel } from './checker/models/key-value.ts'
-import type { Operation } from './checker/operations.ts'
-import { combineVerdicts, type Verdict } from './checker/verdict.ts'
+import type { HistoryOperation } from './checker/operations.ts'
+import { combineVerdicts, type LinearizabilityVerdict } from './checker/verdict.ts'
 import { eventsToOperations } from './client/history.ts'
 import type { SimCluster } from './cluster.ts'
 import { checkNoLeakedCollectionParts } from './rules/collection-parts.ts'
@@ -16,7 +16,7 @@ const READ_WITHIN_S = 60
 const CONFIGURATIONS_MAX = 300_000
 
 /** Advances virtual time until a condition holds. If that takes too long, the run fails with `stuck`. */
-export async function advanceUntilOrFail(
+export async function advanceTimeUntilOrFail(
   cluster: SimCluster,
   what: string | (() => string),
   seconds: number,
@@ -34,7 +34,7 @@ export async function advanceUntilOrFail(
 export async function finishSimulation(cluster: SimCluster): Promise<void> {
   const all = [...cluster.workloads, ...cluster.pipelines.values(), ...cluster.znodeClients]
   for (const workload of all) workload.finish()
-  await advanceUntilOrFail(cluster, 'every client has its answer', ANSWERED_WITHIN_S, () =>
+  await advanceTimeUntilOrFail(cluster, 'every client has its answer', ANSWERED_WITHIN_S, () =>
     all.every(({ open }) => open === 0),
   )
   await finishZnodes(cluster)
@@ -46,7 +46,12 @@ export async function finishSimulation(cluster: SimCluster): Promise<void> {
       read++
     })
   })
-  await advanceUntilOrFail(cluster, 'every key can be read', READ_WITHIN_S, () => read === workloads.length)
+  await advanceTimeUntilOrFail(
+    cluster,
+    'every key can be read',
+    READ_WITHIN_S,
+    () => read === workloads.length,
+  )
   if (cluster.failure !== null) return
   try {
     cluster.observer.check()
@@ -70,13 +75,13 @@ async function finishZnodes(cluster: SimCluster): Promise<void> {
     client.readAtLast(() => {
       working++
     })
-  await advanceUntilOrFail(
+  await advanceTimeUntilOrFail(
     cluster,
     'every session works or is renewed',
     READ_WITHIN_S,
     () => working === znodeClients.length,
   )
-  await advanceUntilOrFail(cluster, 'ephemerals of sessions that are over are gone', READ_WITHIN_S, () =>
+  await advanceTimeUntilOrFail(cluster, 'ephemerals of sessions that are over are gone', READ_WITHIN_S, () =>
     sessionsOwningEphemerals(observer.tree.tree).every((owner) =>
       znodeClients.some(({ sessionId }) => sessionId === owner),
     ),
@@ -94,13 +99,13 @@ function describeChains(cluster: SimCluster): string {
 }
 
 /** Checks the history of the store's clients. Returns null if the run has already failed. */
-export function checkStoreClients(cluster: SimCluster): Verdict | null {
+export function checkKvClientHistory(cluster: SimCluster): LinearizabilityVerdict | null {
   if (cluster.failure !== null) return null
   return failWhereWrong(cluster, 'keys', checkGroups(eventsToOperations(cluster.history.events)))
 }
 
 /** Checks the history of the coordinators' clients. Returns null if the run has already failed. */
-export function checkZnodeClients(cluster: SimCluster): Verdict | null {
+export function checkZnodeClientHistory(cluster: SimCluster): LinearizabilityVerdict | null {
   if (cluster.failure !== null) return null
   const limits = { configurationsMax: CONFIGURATIONS_MAX }
   const operations = eventsToOperations(cluster.znodes.history.events)
@@ -108,7 +113,7 @@ export function checkZnodeClients(cluster: SimCluster): Verdict | null {
 }
 
 /** Checks each key group with its own search limit, so that a hard group does not starve the others. */
-function checkGroups(operations: readonly Operation[]): Verdict {
+function checkGroups(operations: readonly HistoryOperation[]): LinearizabilityVerdict {
   const limits = { configurationsMax: CONFIGURATIONS_MAX }
   const groups = keyValueModel.partition(operations)
   return combineVerdicts(
@@ -117,7 +122,11 @@ function checkGroups(operations: readonly Operation[]): Verdict {
   )
 }
 
-function failWhereWrong(cluster: SimCluster, what: 'keys' | 'znodes', verdict: Verdict): Verdict {
+function failWhereWrong(
+  cluster: SimCluster,
+  what: 'keys' | 'znodes',
+  verdict: LinearizabilityVerdict,
+): LinearizabilityVerdict {
   const wrong = verdict.parts.find(({ conclusion }) => conclusion === 'not-linearizable')
   if (wrong !== undefined)
     cluster.failure = {

@@ -1,6 +1,6 @@
-import { PATHS } from '../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS } from '../runtime/cluster-znodes.ts'
 import type { SimCluster } from './cluster.ts'
-import { SimManager } from './control/sim-manager.ts'
+import { SimChainManager } from './control/sim-manager.ts'
 import { SimCoordinator } from './coordinator/sim-coordinator.ts'
 import type { SimProcess } from './kernel/process.ts'
 import { assertInvariant } from './rules/violation.ts'
@@ -16,7 +16,7 @@ const CLUSTER_ID = 'another'
  * such fault the cluster is new, so it resembles our own after a loss of the coordinators' disks, with one
  * new server registered. At later faults it has a history of its own.
  */
-export class ForeignCluster {
+export class UnrelatedSimCluster {
   readonly #ours: SimCluster
   readonly #process: SimProcess
   readonly #coordinator: SimCoordinator
@@ -45,7 +45,7 @@ export class ForeignCluster {
    * coordinator.
    */
   #look(): void {
-    const servers = this.#coordinator.member?.tree.nodes.get(PATHS.servers)?.children ?? []
+    const servers = this.#coordinator.member?.tree.nodes.get(CLUSTER_ZNODE_PATHS.servers)?.children ?? []
     for (const name of servers)
       assertInvariant(
         'OneCluster',
@@ -68,7 +68,7 @@ export class ForeignCluster {
   }
 
   #startManager(): void {
-    void new SimManager(
+    void new SimChainManager(
       { network: this.#ours.network, process: this.#process },
       {
         coordinators: [COORDINATOR],

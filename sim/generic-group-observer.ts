@@ -1,13 +1,13 @@
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ChainId } from '../protocol/ids.ts'
-import { isGroupFullyFormed, ReplicaGroupObserver } from './replica-group-observer.ts'
+import { isReplicaGroupFullyFormed, ReplicaGroupObserver } from './replica-group-observer.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
 /**
  * Observes the groups of any protocol, through the status of their replicas. It knows no invariant of the
  * protocol, so a run relies on the checker of the clients' history. A subclass may add invariants.
  */
-export class GenericGroupObserver extends ReplicaGroupObserver {
+export class AnyProtocolReplicaObserver extends ReplicaGroupObserver {
   protected readonly sameness = 'CleanMeansCommitted'
 
   check(): void {}
@@ -16,7 +16,7 @@ export class GenericGroupObserver extends ReplicaGroupObserver {
    * Whether all members serve. A fixed member stays a member when it restarts, so incarnations are ignored.
    */
   isWhole(chain: ChainId, formed: ChainConfig | null, wanted: number): boolean {
-    return isGroupFullyFormed(formed, wanted, (name) => {
+    return isReplicaGroupFullyFormed(formed, wanted, (name) => {
       const status = this.servers.find(({ id }) => id === name)?.hosted(chain)?.status
       const member = formed?.members.find(({ server }) => server === name)
       if (status === undefined || member === undefined) return null

@@ -2,15 +2,15 @@ import { conditionHolds } from '../chain/commands/evaluate.ts'
 import type { ChainId, Key } from '../protocol/ids.ts'
 import type { HermesState } from '../replication/hermes/core/state.ts'
 import { HermesHost } from '../replication/hermes/host.ts'
-import { type Register, registerToVersioned } from '../replication/leaderless/register.ts'
+import { registerToVersionedValue, type TaggedRegister } from '../replication/leaderless/register.ts'
 import { isHigherTag, sameTag } from '../replication/leaderless/tag.ts'
-import { GenericGroupObserver } from './generic-group-observer.ts'
+import { AnyProtocolReplicaObserver } from './generic-group-observer.ts'
 import { assertInvariant } from './rules/violation.ts'
 
 /** Observes Hermes groups. It checks a key whenever a member has made it invalid, or valid again. */
-export class HermesObserver extends GenericGroupObserver {
+export class HermesInvariantObserver extends AnyProtocolReplicaObserver {
   /** The keys that were invalid at a member after its last event, with their registers. */
-  readonly #invalid = new WeakMap<HermesState, ReadonlyMap<Key, Register>>()
+  readonly #invalid = new WeakMap<HermesState, ReadonlyMap<Key, TaggedRegister>>()
 
   override look(name: string): void {
     const server = this.servers.find((one) => one.name === name)
@@ -23,7 +23,7 @@ export class HermesObserver extends GenericGroupObserver {
   #lookAt(state: HermesState): void {
     const before = this.#invalid.get(state)
     if (state.keys.size === 0 && before === undefined) return
-    const invalid = new Map<Key, Register>()
+    const invalid = new Map<Key, TaggedRegister>()
     for (const { key, register, isValid } of state.keys.values()) if (!isValid) invalid.set(key, register)
     if (invalid.size === 0) this.#invalid.delete(state)
     else this.#invalid.set(state, invalid)
@@ -61,7 +61,7 @@ export class HermesObserver extends GenericGroupObserver {
         !sameTag(tag, theirs.tag) ||
           conditionHolds(
             value === null ? { type: 'absent' } : { type: 'value', value },
-            registerToVersioned(theirs),
+            registerToVersionedValue(theirs),
           ),
         state.self,
         () => `and ${other.self} have different values of ${key} with the tag ${JSON.stringify(tag)}`,

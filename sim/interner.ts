@@ -2,7 +2,7 @@
  * Gives each distinct text a small number. A search can then store and compare a serialized state as one
  * number.
  */
-export class Interner<Value> {
+export class StringInterner<Value> {
   readonly #ids = new Map<string, number>()
   readonly #values: Value[] = []
   /** Approximate size of the texts and their values. */
@@ -35,7 +35,7 @@ export class Interner<Value> {
 }
 
 /** Memoizes a pure function of a number and an object. Objects are compared by identity. */
-export class Memo<Key extends object, Result> {
+export class MemoByIdAndObject<Key extends object, Result> {
   readonly #known = new WeakMap<Key, Map<number, Result>>()
 
   get(id: number, key: Key, compute: () => Result): Result {

@@ -9,14 +9,14 @@ import { asKey, asMillis, type ChainId, type Key } from '../protocol/ids.ts'
 import {
   intersectRanges,
   mergeRanges,
-  rangesContain,
+  rangesContainSlot,
   type SlotRange,
   slotOfKey,
   subtractRanges,
 } from '../protocol/slots.ts'
 import { SimClient } from './client/sim-client.ts'
 import { type SimCluster, slotMoveTimeouts } from './cluster.ts'
-import { advanceUntilOrFail } from './finish.ts'
+import { advanceTimeUntilOrFail } from './finish.ts'
 
 /** The bound of the check on a quick network, in virtual seconds. It allows for the timeouts of any seed. */
 const PROGRESS_WITHIN_S = 30
@@ -78,7 +78,7 @@ async function demand(cluster: SimCluster, demanded: Demand): Promise<void> {
     const carriers = configs.map((config) => `${carrierOf(cluster, config)} could carry ${config.chain}`)
     return `a write is acknowledged while the faults last: ${carriers.join(', ')}`
   }
-  await advanceUntilOrFail(cluster, what, demanded.withinS, isDone)
+  await advanceTimeUntilOrFail(cluster, what, demanded.withinS, isDone)
   writer.process.crash('stop')
 }
 
@@ -155,7 +155,7 @@ function startWriter(cluster: SimCluster, owing: Set<ChainId>, demanded: Demand)
 function keyIn(slots: readonly SlotRange[]): Key | null {
   for (let number = 0; slots.length > 0 && number < KEYS_TRIED; number++) {
     const key = asKey(`progress ${number}`)
-    if (rangesContain(slots, slotOfKey(key))) return key
+    if (rangesContainSlot(slots, slotOfKey(key))) return key
   }
   return null
 }

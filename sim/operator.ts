@@ -1,22 +1,22 @@
 import type { CoordinatorClient } from '../client/coordinator/api.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
-import { cancelSlotOrders, orderChainCount } from '../coordinator/manager-process/chain-orders.ts'
+import { cancelSlotMoveOrders, submitChainCountOrder } from '../coordinator/manager-process/chain-orders.ts'
 import { changeClusterOptions } from '../coordinator/manager-process/cluster-znode.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import { asChainId } from '../protocol/ids.ts'
-import type { DrainOrder } from '../protocol/orders.ts'
+import type { ServerDrainMode } from '../protocol/orders.ts'
 import type { SlotRange } from '../protocol/slots.ts'
 import {
   BALANCE_ORDER_PATH,
-  drainPath,
-  drainToData,
-  headOrderPath,
-  resetPath,
-  slotOrderPath,
-  slotOrderToJson,
+  chainResetOrderPath,
+  drainOrderPath,
+  drainOrderToZnodeData,
+  headChangeOrderPath,
+  slotMoveOrderPath,
+  slotMoveOrderToJson,
 } from '../runtime/cluster-znodes.ts'
-import { recoverTree } from './control/recover-tree.ts'
-import { simSession } from './control/sim-session.ts'
+import { rebuildZnodeTreeFromServers } from './control/recover-tree.ts'
+import { openSimCoordinatorSession } from './control/sim-session.ts'
 import type { Network } from './kernel/network.ts'
 import type { SimProcess } from './kernel/process.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
@@ -32,7 +32,7 @@ const NOTICED_MS = [2_000, 30_000] as const
  * example, to remove a server from its chains or to reset a dead chain. Each order is retried until it
  * succeeds.
  */
-export class SimOperator {
+export class SimClusterAdmin {
   readonly process: SimProcess
   readonly #network: Network
   readonly #coordinators: readonly string[]
@@ -52,23 +52,23 @@ export class SimOperator {
 
   start(): void {
     this.process.start(() => {
-      this.#session = simSession(
+      this.#session = openSimCoordinatorSession(
         { process: this.process, network: this.#network },
         { servers: this.#coordinators, sessionTimeoutMs: SESSION_TIMEOUT_MS, renewExpired: true },
       )
     })
   }
 
-  drain(server: string, order: DrainOrder = 'at-once'): void {
-    this.#order(drainPath(server), 'create', drainToData(order))
+  drain(server: string, order: ServerDrainMode = 'at-once'): void {
+    this.#order(drainOrderPath(server), 'create', drainOrderToZnodeData(order))
   }
 
   undrain(server: string): void {
-    this.#order(drainPath(server), 'delete')
+    this.#order(drainOrderPath(server), 'delete')
   }
 
   moveHead(chain: string, server: string): void {
-    this.#order(headOrderPath(chain), 'create', server)
+    this.#order(headChangeOrderPath(chain), 'create', server)
   }
 
   balance(): void {
@@ -97,15 +97,15 @@ export class SimOperator {
   scaleChains(count: number): void {
     if (this.#session === null || this.#isRecovering) return
     this.process.kernel.scheduler.promised()
-    orderChainCount(this.#session, count).catch((error) => {
+    submitChainCountOrder(this.#session, count).catch((error) => {
       if (!isCoordinatorError(error)) throw error
     })
   }
 
   /** Orders a slot move, as `catenary slots move` does. @returns a function that cancels the order. */
   moveSlots(to: string, slots: readonly SlotRange[]): () => void {
-    const path = slotOrderPath(`order-${String(++this.#slotOrders).padStart(10, '0')}-by-hand`)
-    this.#order(path, 'create', slotOrderToJson({ to: asChainId(to), slots }))
+    const path = slotMoveOrderPath(`order-${String(++this.#slotOrders).padStart(10, '0')}-by-hand`)
+    this.#order(path, 'create', slotMoveOrderToJson({ to: asChainId(to), slots }))
     return () => this.#order(path, 'delete')
   }
 
@@ -113,14 +113,14 @@ export class SimOperator {
   cancelSlots(): void {
     if (this.#session === null || this.#isRecovering) return
     this.process.kernel.scheduler.promised()
-    cancelSlotOrders(this.#session).catch((error) => {
+    cancelSlotMoveOrders(this.#session).catch((error) => {
       if (!isCoordinatorError(error)) throw error
     })
   }
 
   /** Orders a reset of the chain, which restarts it from whatever data this server holds. */
   reset(config: ChainConfig, server: string): void {
-    const path = resetPath(config.chain)
+    const path = chainResetOrderPath(config.chain)
     const order = JSON.stringify({ server, incarnation: null })
     this.process.kernel.scheduler.promised()
     void this.#session?.create(path, order).catch(() => null)
@@ -139,7 +139,7 @@ export class SimOperator {
 
   async #recover(servers: readonly SimDataServer[]): Promise<void> {
     try {
-      if (this.#session !== null && (await recoverTree(this.#session, servers))) {
+      if (this.#session !== null && (await rebuildZnodeTreeFromServers(this.#session, servers))) {
         this.#isRecovering = false
         // Repeat the last order to change the replication factor. If no data server had seen that order, it
         // was lost with the coordinators' data, and the recovery could not restore it.

@@ -2,8 +2,8 @@ import { type ChainConfig, findMember } from '../protocol/chain-config.ts'
 import type { Entry } from '../protocol/entry.ts'
 import type { ChainId } from '../protocol/ids.ts'
 import { PrimaryBackupHost } from '../replication/primary-backup/host.ts'
-import { isPrimary, type PrimaryBackup } from '../replication/primary-backup/state.ts'
-import { isGroupFullyFormed, ReplicaGroupObserver } from './replica-group-observer.ts'
+import { isPrimary, type PrimaryBackupState } from '../replication/primary-backup/state.ts'
+import { isReplicaGroupFullyFormed, ReplicaGroupObserver } from './replica-group-observer.ts'
 import { checkEntrySurvivesPowerCut } from './rules/committed-entries.ts'
 import { assertInvariant } from './rules/violation.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
@@ -12,12 +12,12 @@ import type { SimDataServer } from './server/sim-data-server.ts'
  * Observes primary/backup groups, which the manager forms and changes like chains. Checks that no entry is
  * committed while a member could still lose it, and that backups with local reads never commit first.
  */
-export class PrimaryBackupObserver extends ReplicaGroupObserver {
+export class PrimaryBackupInvariantObserver extends ReplicaGroupObserver {
   protected readonly sameness = 'CleanMeansCommitted'
   /** The highest commit point that any member of a group has had. */
   readonly #commits = new Map<ChainId, number>()
   /** The members that were primaries after their last event. One event may both commit and end that role. */
-  readonly #primaries = new WeakSet<PrimaryBackup>()
+  readonly #primaries = new WeakSet<PrimaryBackupState>()
 
   override look(name: string): void {
     const server = this.servers.find((one) => one.name === name)
@@ -64,7 +64,7 @@ export class PrimaryBackupObserver extends ReplicaGroupObserver {
   }
 
   isWhole(chain: ChainId, formed: ChainConfig | null, wanted: number): boolean {
-    return isGroupFullyFormed(formed, wanted, (name) => {
+    return isReplicaGroupFullyFormed(formed, wanted, (name) => {
       const server = this.servers.find(({ id }) => id === name)
       return server === undefined ? null : (stateAt(server, chain)?.replica ?? null)
     })
@@ -79,7 +79,7 @@ export class PrimaryBackupObserver extends ReplicaGroupObserver {
   }
 }
 
-function stateAt(server: SimDataServer, chain: ChainId): PrimaryBackup | null {
+function stateAt(server: SimDataServer, chain: ChainId): PrimaryBackupState | null {
   const hosted = server.hosted(chain)
   return hosted instanceof PrimaryBackupHost ? hosted.state : null
 }

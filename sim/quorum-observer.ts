@@ -1,17 +1,20 @@
-import type { Raft } from '../coordinator/raft/state.ts'
+import type { RaftNodeState } from '../coordinator/raft/state.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ChainId } from '../protocol/ids.ts'
 import { QuorumHost } from '../replication/quorum/quorum-host.ts'
 import { decodeQuorumMessage } from '../replication/quorum/wire.ts'
-import { RaftObserver } from './observer/raft-observer.ts'
+import { RaftInvariantObserver } from './observer/raft-observer.ts'
 import { ReplicaGroupObserver } from './replica-group-observer.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
 /** Observes groups that replicate with Raft, and checks Raft's five properties in each group. */
-export class QuorumObserver extends ReplicaGroupObserver {
+export class RaftGroupInvariantObserver extends ReplicaGroupObserver {
   protected readonly sameness = 'StateMachineSafety'
   readonly #rafts = new Map(
-    Array.from(this.logs.keys(), (chain) => [chain, new RaftObserver(membersOf(this.servers, chain))]),
+    Array.from(this.logs.keys(), (chain) => [
+      chain,
+      new RaftInvariantObserver(membersOf(this.servers, chain)),
+    ]),
   )
 
   override look(name: string): void {
@@ -58,13 +61,13 @@ export class QuorumObserver extends ReplicaGroupObserver {
 }
 
 /** Counts the log entries in a message between two members of a quorum. */
-export function raftEntryCount(payload: Uint8Array): number {
+export function countRaftEntriesInMessage(payload: Uint8Array): number {
   const { message } = decodeQuorumMessage(payload)
   return message.type === 'append-entries' ? message.entries.length : 0
 }
 
 /** The server's Raft core for a group, or null if the process is down or is not in the group. */
-function raftAt(server: SimDataServer, chain: ChainId): Raft | null {
+function raftAt(server: SimDataServer, chain: ChainId): RaftNodeState | null {
   const hosted = server.hosted(chain)
   return hosted instanceof QuorumHost ? hosted.raft : null
 }
@@ -75,7 +78,7 @@ const memberAt = (server: SimDataServer, chain: ChainId) => ({
   tree: null,
 })
 
-/** Presents the servers of one Raft group in the form that `RaftObserver` expects. */
+/** Presents the servers of one Raft group in the form that `RaftInvariantObserver` expects. */
 const membersOf = (servers: readonly SimDataServer[], chain: ChainId) => ({
   servers: [],
   get coordinators() {

@@ -7,22 +7,34 @@
 import type { LogEntry, SnapshotMeta } from '../coordinator/raft/entry.ts'
 import type {
   HardState,
-  PersistRecord,
+  ProposalRejectReason,
+  RaftDiskWrite,
   RaftEvent,
   RaftOutbox,
-  RejectReason,
+  RaftRoleName,
   Rng,
-  RoleName,
-  SnapshotPart,
+  SnapshotChunkFromDisk,
 } from '../coordinator/raft/events.ts'
-import type { LogIndex, MemberId, ProposalId, ReadId, Term, WriteId } from '../coordinator/raft/ids.ts'
+import type {
+  DiskWriteId,
+  LogIndex,
+  MemberId,
+  ProposalId,
+  ReadIndexRequestId,
+  Term,
+} from '../coordinator/raft/ids.ts'
 import { asLogIndex } from '../coordinator/raft/ids.ts'
 import type { RaftLimits } from '../coordinator/raft/limits.ts'
 import type { Membership } from '../coordinator/raft/membership.ts'
 import type { RaftMessage } from '../coordinator/raft/messages.ts'
-import { createRaft, EMPTY_HARD_STATE, EMPTY_SNAPSHOT, type Raft } from '../coordinator/raft/state.ts'
+import {
+  createRaft,
+  EMPTY_HARD_STATE,
+  EMPTY_SNAPSHOT,
+  type RaftNodeState,
+} from '../coordinator/raft/state.ts'
 import { step } from '../coordinator/raft/step.ts'
-import type { BrokenRaft } from './broken/rule.ts'
+import type { BrokenRaftBehaviour } from './broken/rule.ts'
 import { deepFreeze } from './deep-freeze.ts'
 import { isSameEntry } from './rules/raft.ts'
 
@@ -32,40 +44,50 @@ export interface StoredSnapshot {
 }
 
 /** The content of a member's disk, as the member reads it at startup. */
-export interface RaftDisk {
+export interface RaftDiskContent {
   readonly hardState: HardState
   readonly entries: readonly LogEntry[]
   readonly snapshot: StoredSnapshot
 }
 
-export const EMPTY_DISK: RaftDisk = {
+export const EMPTY_RAFT_DISK_CONTENT: RaftDiskContent = {
   hardState: EMPTY_HARD_STATE,
   entries: [],
   snapshot: { meta: EMPTY_SNAPSHOT, bytes: new Uint8Array() },
 }
 
 /** One write that the core has asked to make durable. */
-type RaftWrite = { readonly write: WriteId } & (
-  | { readonly type: 'record'; readonly record: PersistRecord }
+type RaftWrite = { readonly write: DiskWriteId } & (
+  | { readonly type: 'record'; readonly record: RaftDiskWrite }
   | { readonly type: 'install'; readonly snapshot: StoredSnapshot }
 )
 
 export type RaftEffect =
-  | { readonly type: 'persist'; readonly record: PersistRecord }
-  | { readonly type: 'send'; readonly to: MemberId; readonly message: RaftMessage; readonly after: WriteId }
+  | { readonly type: 'persist'; readonly record: RaftDiskWrite }
+  | {
+      readonly type: 'send'
+      readonly to: MemberId
+      readonly message: RaftMessage
+      readonly after: DiskWriteId
+    }
   | { readonly type: 'commit'; readonly entries: readonly LogEntry[] }
   | { readonly type: 'proposed'; readonly id: ProposalId; readonly index: LogIndex; readonly term: Term }
   | {
       readonly type: 'rejected'
       readonly id: ProposalId
       readonly leader: MemberId | null
-      readonly reason: RejectReason
+      readonly reason: ProposalRejectReason
     }
-  | { readonly type: 'read-ready'; readonly id: ReadId; readonly index: LogIndex }
-  | { readonly type: 'read-refused'; readonly id: ReadId }
+  | { readonly type: 'read-ready'; readonly id: ReadIndexRequestId; readonly index: LogIndex }
+  | { readonly type: 'read-refused'; readonly id: ReadIndexRequestId }
   | ({ readonly type: 'read-snapshot'; readonly to: MemberId } & WantedPart)
-  | { readonly type: 'install'; readonly part: SnapshotPart; readonly write: WriteId }
-  | { readonly type: 'role'; readonly role: RoleName; readonly term: Term; readonly leader: MemberId | null }
+  | { readonly type: 'install'; readonly part: SnapshotChunkFromDisk; readonly write: DiskWriteId }
+  | {
+      readonly type: 'role'
+      readonly role: RaftRoleName
+      readonly term: Term
+      readonly leader: MemberId | null
+    }
 
 type WantedPart = Parameters<RaftOutbox['readSnapshot']>[1]
 type EffectOf<Type extends RaftEffect['type']> = Extract<RaftEffect, { type: Type }>
@@ -74,7 +96,7 @@ type EffectOf<Type extends RaftEffect['type']> = Extract<RaftEffect, { type: Typ
  * The effects that Raft requested while it handled one event, in order: messages to send, disk writes and so
  * on.
  */
-export class RaftEffects {
+export class RaftEffectRecorder {
   readonly all: readonly RaftEffect[]
 
   constructor(all: readonly RaftEffect[]) {
@@ -94,28 +116,28 @@ export interface RaftNodeOptions {
   readonly limits: RaftLimits
   readonly rng: Rng
   /** The initial content of the disk. Default: empty. */
-  readonly disk?: RaftDisk
+  readonly disk?: RaftDiskContent
   /** Called to send a message, once the writes that it depends on are durable. */
   readonly send?: (to: MemberId, message: RaftMessage) => void
   /** A Raft rule that is disabled in this member. */
-  readonly broken?: BrokenRaft
+  readonly broken?: BrokenRaftBehaviour
 }
 
 interface HeldMessage {
   readonly to: MemberId
   readonly message: RaftMessage
-  readonly after: WriteId
+  readonly after: DiskWriteId
 }
 
 export class RaftNode {
   readonly id: MemberId
   /** The member's Raft state. While the member is down, this is its state from before the crash. */
-  raft: Raft
+  raft: RaftNodeState
   up = true
   /** The disk as a power cut would leave it. */
-  disk: RaftDisk
+  disk: RaftDiskContent
   /** What the disk will hold once all writes have reached it. */
-  written: RaftDisk
+  written: RaftDiskContent
   /** Writes that have not reached the disk yet, oldest first. */
   pending: readonly RaftWrite[] = []
   /** Outgoing messages that are held back until the disk write that they depend on is durable. */
@@ -131,12 +153,12 @@ export class RaftNode {
   constructor(options: RaftNodeOptions) {
     this.#options = options
     this.id = options.id
-    this.disk = options.disk ?? EMPTY_DISK
+    this.disk = options.disk ?? EMPTY_RAFT_DISK_CONTENT
     this.written = this.disk
     this.raft = this.#newCore()
   }
 
-  #newCore(): Raft {
+  #newCore(): RaftNodeState {
     const { id: self, voters, membershipIn, rng, limits } = this.#options
     const { hardState, entries, snapshot } = this.disk
     const membership = membershipIn?.(snapshot) ?? null
@@ -169,8 +191,8 @@ export class RaftNode {
   // Events.
 
   /** Hands an event to the core. While the member is down, nothing happens. */
-  step(event: RaftEvent): RaftEffects {
-    if (!this.up) return new RaftEffects([])
+  step(event: RaftEvent): RaftEffectRecorder {
+    if (!this.up) return new RaftEffectRecorder([])
     const { broken } = this.#options
     const recorder = new Recorder()
     const before = this.pending.length
@@ -183,8 +205,8 @@ export class RaftNode {
     if (broken === undefined) this.checkPersisted()
     const last = this.pending.at(-1)
     if (broken?.diskLies !== true || last === undefined || this.pending.length === before)
-      return new RaftEffects(recorder.effects)
-    return new RaftEffects([...recorder.effects, ...this.#reported(last.write).all])
+      return new RaftEffectRecorder(recorder.effects)
+    return new RaftEffectRecorder([...recorder.effects, ...this.#reported(last.write).all])
   }
 
   #perform(effect: RaftEffect): void {
@@ -219,13 +241,13 @@ export class RaftNode {
   // The disk.
 
   /** Makes the oldest `count` writes durable, and releases the messages that waited for them. */
-  sync(count = this.pending.length): RaftEffects {
+  sync(count = this.pending.length): RaftEffectRecorder {
     const done = this.pending.slice(0, count)
     const last = done.at(-1)
-    if (last === undefined) return new RaftEffects([])
+    if (last === undefined) return new RaftEffectRecorder([])
     this.pending = this.pending.slice(count)
     for (const write of done) this.#store(write)
-    return last.write > this.lastDurable ? this.#reported(last.write) : new RaftEffects([])
+    return last.write > this.lastDurable ? this.#reported(last.write) : new RaftEffectRecorder([])
   }
 
   #store(write: RaftWrite): void {
@@ -234,7 +256,7 @@ export class RaftNode {
     this.disk = { ...rest, hardState: forgets ? { ...hardState, votedFor: null } : hardState }
   }
 
-  #reported(write: WriteId): RaftEffects {
+  #reported(write: DiskWriteId): RaftEffectRecorder {
     this.lastDurable = write
     const free = this.held.filter(({ after }) => after <= write)
     this.held = this.held.filter(({ after }) => after > write)
@@ -247,14 +269,17 @@ export class RaftNode {
    *
    * @param options.keepsLog - if true, the log on the disk keeps the entries that the snapshot covers.
    */
-  compact(snapshot: StoredSnapshot, { keepsLog = false }: { readonly keepsLog?: boolean } = {}): RaftEffects {
-    this.disk = diskWithSnapshot(this.disk, snapshot, keepsLog)
-    this.written = diskWithSnapshot(this.written, snapshot, false)
+  compact(
+    snapshot: StoredSnapshot,
+    { keepsLog = false }: { readonly keepsLog?: boolean } = {},
+  ): RaftEffectRecorder {
+    this.disk = diskContentWithSnapshot(this.disk, snapshot, keepsLog)
+    this.written = diskContentWithSnapshot(this.written, snapshot, false)
     return this.step({ type: 'compacted', meta: snapshot.meta })
   }
 
   /** Reads the part of the snapshot that the core wants to send, or the first part of a newer snapshot. */
-  readSnapshot({ to, meta: wanted, offset: from, bytesMax }: EffectOf<'read-snapshot'>): RaftEffects {
+  readSnapshot({ to, meta: wanted, offset: from, bytesMax }: EffectOf<'read-snapshot'>): RaftEffectRecorder {
     const { meta, bytes } = this.written.snapshot
     const offset = wanted?.lastIndex === meta.lastIndex ? from : 0
     const end = offset + bytesMax
@@ -282,12 +307,16 @@ export class RaftNode {
   }
 }
 
-function heard(hears: NonNullable<BrokenRaft['hears']>, raft: Raft, event: RaftEvent): RaftEvent {
+function heard(
+  hears: NonNullable<BrokenRaftBehaviour['hears']>,
+  raft: RaftNodeState,
+  event: RaftEvent,
+): RaftEvent {
   return event.type === 'message' ? { ...event, message: hears(raft, event.message) } : event
 }
 
-function afterWrite(disk: RaftDisk, write: RaftWrite): RaftDisk {
-  if (write.type === 'install') return { ...diskWithSnapshot(disk, write.snapshot, true), entries: [] }
+function afterWrite(disk: RaftDiskContent, write: RaftWrite): RaftDiskContent {
+  if (write.type === 'install') return { ...diskContentWithSnapshot(disk, write.snapshot, true), entries: [] }
   const { hardState = disk.hardState, truncateFrom, entries = [] } = write.record
   const kept =
     truncateFrom === undefined ? disk.entries : disk.entries.filter(({ index }) => index < truncateFrom)
@@ -298,7 +327,11 @@ function afterWrite(disk: RaftDisk, write: RaftWrite): RaftDisk {
  * Returns the content of the disk after this snapshot is stored. A newer snapshot on the disk is not
  * replaced.
  */
-export function diskWithSnapshot(disk: RaftDisk, snapshot: StoredSnapshot, keepsLog: boolean): RaftDisk {
+export function diskContentWithSnapshot(
+  disk: RaftDiskContent,
+  snapshot: StoredSnapshot,
+  keepsLog: boolean,
+): RaftDiskContent {
   const { lastIndex } = snapshot.meta
   if (lastIndex <= disk.snapshot.meta.lastIndex) return disk
   const entries = keepsLog ? disk.entries : disk.entries.filter(({ index }) => index > lastIndex)
@@ -315,10 +348,10 @@ class Recorder implements RaftOutbox {
   #add(effect: RaftEffect): void {
     this.effects.push(deepFreeze(effect))
   }
-  persist(record: PersistRecord): void {
+  persist(record: RaftDiskWrite): void {
     this.#add({ type: 'persist', record })
   }
-  send(to: MemberId, message: RaftMessage, after: WriteId): void {
+  send(to: MemberId, message: RaftMessage, after: DiskWriteId): void {
     this.#add({ type: 'send', to, message, after })
   }
   commit(entries: readonly LogEntry[]): void {
@@ -327,22 +360,22 @@ class Recorder implements RaftOutbox {
   proposed(id: ProposalId, at: { readonly index: LogIndex; readonly term: Term }): void {
     this.#add({ type: 'proposed', id, ...at })
   }
-  rejectProposal(id: ProposalId, leader: MemberId | null, reason: RejectReason): void {
+  rejectProposal(id: ProposalId, leader: MemberId | null, reason: ProposalRejectReason): void {
     this.#add({ type: 'rejected', id, leader, reason })
   }
-  readReady(id: ReadId, index: LogIndex): void {
+  readReady(id: ReadIndexRequestId, index: LogIndex): void {
     this.#add({ type: 'read-ready', id, index })
   }
-  readRefused(id: ReadId): void {
+  readRefused(id: ReadIndexRequestId): void {
     this.#add({ type: 'read-refused', id })
   }
   readSnapshot(to: MemberId, part: WantedPart): void {
     this.#add({ type: 'read-snapshot', to, ...part })
   }
-  installSnapshot(part: SnapshotPart, write: WriteId): void {
+  installSnapshot(part: SnapshotChunkFromDisk, write: DiskWriteId): void {
     this.#add({ type: 'install', part, write })
   }
-  roleChanged(role: RoleName, term: Term, leader: MemberId | null): void {
+  roleChanged(role: RaftRoleName, term: Term, leader: MemberId | null): void {
     this.#add({ type: 'role', role, term, leader })
   }
 }

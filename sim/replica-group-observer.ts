@@ -2,14 +2,14 @@ import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { Entry } from '../protocol/entry.ts'
 import type { ChainId } from '../protocol/ids.ts'
 import type { InvariantName } from '../protocol/invariants.ts'
-import type { HostFactory } from '../server/hosting/replica-host.ts'
+import type { ReplicaHostFactory } from '../server/hosting/replica-host.ts'
 import type { SimProcess } from './kernel/process.ts'
 import { CommittedLog } from './observer/committed-log.ts'
 import { assertInvariant } from './rules/violation.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
 /** Called at each start of a simulated server. Returns the factory for the objects that run its replicas. */
-export type SimHostFactory = (process: SimProcess) => HostFactory
+export type SimReplicaHostFactory = (process: SimProcess) => ReplicaHostFactory
 
 /**
  * Observes the replica groups of a cluster that runs a protocol other than chain replication. It reports
@@ -89,7 +89,7 @@ export abstract class ReplicaGroupObserver {
 /**
  * Whether a configuration has the wanted number of members, all of them serve, and no change is in progress.
  */
-export function isGroupFullyFormed(
+export function isReplicaGroupFullyFormed(
   config: ChainConfig | null,
   wanted: number,
   replicaAt: (server: string) => { readonly serving: boolean; readonly incarnation: number } | null,

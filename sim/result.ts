@@ -1,7 +1,7 @@
 import type { HistoryEvent } from './checker/operations.ts'
-import type { Verdict } from './checker/verdict.ts'
+import type { LinearizabilityVerdict } from './checker/verdict.ts'
 import type { FaultPlan } from './faults/plan.ts'
-import type { ConfigReadCounts } from './znode-client/ready-znode.ts'
+import type { ConfigReadOutcomeCounts } from './znode-client/ready-znode.ts'
 
 /**
  * The reason why a run failed. The kinds:
@@ -23,7 +23,7 @@ export interface SimulationFailure {
    */
   readonly atSeconds: number | null
   /** The linearizability checker's verdict, if the kind of the failure is `history`. */
-  readonly verdict: Verdict | null
+  readonly verdict: LinearizabilityVerdict | null
 }
 
 export interface OperationCounts {
@@ -55,7 +55,7 @@ export interface SimulationResult {
   /** The results of the Redis clients, or null if the run had none. */
   readonly redis: RedisWorkloadResult | null
   /** Outcomes of the reads in ZooKeeper's "ready znode" recipe (see znode-client/ready-file.ts). */
-  readonly readings: ConfigReadCounts
+  readonly readings: ConfigReadOutcomeCounts
   readonly plan: FaultPlan
   /** Number of the plan's faults that were injected before the run ended. */
   readonly faultsDone: number

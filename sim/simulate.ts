@@ -1,16 +1,16 @@
 import {
   hasFixedMembers,
   isLeaderless,
-  PROTOCOLS,
-  type ReplicationName,
+  REPLICATION_PROTOCOLS,
+  type ReplicationProtocolName,
   supportsFeature,
 } from '../protocol/replication.ts'
-import type { Verdict } from './checker/verdict.ts'
+import type { LinearizabilityVerdict } from './checker/verdict.ts'
 import { SimCluster } from './cluster.ts'
 import { createClusterFaultControls } from './cluster-faults.ts'
-import { type ClusterShape, SMALL_CLUSTER } from './cluster-shape.ts'
+import { type SimClusterSpec, SMALL_CLUSTER_SPEC } from './cluster-shape.ts'
 import { checkExpiredKeysDeleted, startExpiryWorkload } from './expiry.ts'
-import { generateElectionStorm } from './faults/election-storm.ts'
+import { generateElectionStormPlan } from './faults/election-storm.ts'
 import { generateFaultPlan } from './faults/generate-plan.ts'
 import {
   DEFAULT_FAULT_KINDS,
@@ -18,21 +18,26 @@ import {
   MEMBERSHIP_FAULT_KINDS,
   SLOT_MOVE_FAULT_KINDS,
 } from './faults/kinds.ts'
-import { Nemesis } from './faults/nemesis.ts'
-import { type FaultPlan, guaranteesUnderPlan } from './faults/plan.ts'
-import { advanceUntilOrFail, checkStoreClients, checkZnodeClients, finishSimulation } from './finish.ts'
+import { NemesisFaultInjector } from './faults/nemesis.ts'
+import { type FaultPlan, guaranteesUnderFaultPlan } from './faults/plan.ts'
+import {
+  advanceTimeUntilOrFail,
+  checkKvClientHistory,
+  checkZnodeClientHistory,
+  finishSimulation,
+} from './finish.ts'
 import { Rng } from './kernel/rng.ts'
-import { Trace, type TraceReader } from './kernel/trace.ts'
+import { HashedEventTrace, type TraceLineCallback } from './kernel/trace.ts'
 import { checkLiveness } from './liveness.ts'
 import {
-  chooseRandomProxies,
+  chooseServersInProxyMode,
+  createRedisExtensionFactory,
   REDIS_CLIENT_COUNT,
   RedisWorkload,
-  redisExtensionFactory,
 } from './redis/redis-workload.ts'
-import type { SimHostFactory } from './replica-group-observer.ts'
+import type { SimReplicaHostFactory } from './replica-group-observer.ts'
 import type { RedisWorkloadResult, SimulationFailure, SimulationResult } from './result.ts'
-import { generateSiteLayout } from './sites.ts'
+import { generateDatacenterLayout } from './sites.ts'
 
 export interface SimulationOptions {
   readonly seed: number
@@ -48,15 +53,15 @@ export interface SimulationOptions {
   readonly faults?: readonly FaultKind[]
   /** The faults of this run. Default: drawn from the seed. */
   readonly plan?: FaultPlan
-  readonly shape?: Partial<ClusterShape>
+  readonly shape?: Partial<SimClusterSpec>
   /** The protocol that replicates the chains. Default: craq. */
-  readonly replication?: ReplicationName
+  readonly replication?: ReplicationProtocolName
   /** Whether Redis listeners and their clients take part. Default: see `hasRedis`. */
   readonly redis?: boolean
   /** Replaces the implementation of the replication protocol, so that tests can run mutants of it. */
-  readonly makeHost?: SimHostFactory
+  readonly makeHost?: SimReplicaHostFactory
   /** Receives every event of the run. */
-  readonly trace?: TraceReader
+  readonly trace?: TraceLineCallback
 }
 
 /**
@@ -86,29 +91,32 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const draw = usesRedis ? drawRedisShape : isStorm(rng, options) ? drawStormShape : drawShape
   const shape = withSites(rng.fork('sites'), draw(rng.fork('shape'), options), options)
   const plan = options.plan ?? drawPlan(rng, shape, options, usesRedis ? REDIS_CLIENT_COUNT : 0)
-  const isProxy = chooseRandomProxies(rng.fork('proxies'))
+  const isProxy = chooseServersInProxyMode(rng.fork('proxies'))
   const cluster = new SimCluster({
     shape: {
       ...shape,
       clients: plan.clients,
       // Pipelining clients check the order of their writes by comparing versions, which works only if no
       // write is lost. So a run in which faults may lose writes has no pipelining clients.
-      pipeliningClients: guaranteesUnderPlan(plan).writesStay ? shape.pipeliningClients : 0,
-      znodeClients: guaranteesUnderPlan(plan).treeStays ? shape.znodeClients : 0,
+      pipeliningClients: guaranteesUnderFaultPlan(plan).writesStay ? shape.pipeliningClients : 0,
+      znodeClients: guaranteesUnderFaultPlan(plan).treeStays ? shape.znodeClients : 0,
     },
     environment: plan.environment,
     rng: rng.fork('cluster'),
-    trace: new Trace(options.trace),
-    leasesHold: guaranteesUnderPlan(plan).leasesHold,
+    trace: new HashedEventTrace(options.trace),
+    leasesHold: guaranteesUnderFaultPlan(plan).leasesHold,
     slotsStay: !plan.kinds.some((kind) => SLOT_MOVE_FAULT_KINDS.includes(kind)),
     ...(options.makeHost === undefined ? {} : { makeHost: options.makeHost }),
-    ...(usesRedis && { extend: redisExtensionFactory(isProxy) }),
+    ...(usesRedis && { extend: createRedisExtensionFactory(isProxy) }),
   })
   const redis = usesRedis ? new RedisWorkload(cluster, rng.fork('redis clients'), isProxy) : null
   const faults = await live(cluster, plan, redis)
-  const { leasesHold, writesStay } = guaranteesUnderPlan(plan)
+  const { leasesHold, writesStay } = guaranteesUnderFaultPlan(plan)
   // The coordinators' history is always checked, even if the store's guarantees do not apply in this run.
-  const verdicts = [leasesHold && writesStay ? checkStoreClients(cluster) : null, checkZnodeClients(cluster)]
+  const verdicts = [
+    leasesHold && writesStay ? checkKvClientHistory(cluster) : null,
+    checkZnodeClientHistory(cluster),
+  ]
   return resultOf(cluster, plan, faults, verdicts, redis?.check(plan) ?? null)
 }
 
@@ -121,11 +129,11 @@ const REST_MS = [10, 300] as const
 const HASTE = [1, 20] as const
 const HASTE_IS_SHORT = 4
 
-function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
+function drawShape(rng: Rng, options: SimulationOptions): SimClusterSpec {
   const servers = options.servers ?? rng.pick([3, 3, 4, 4, 5])
   const edges = rng.fork('edges')
   return {
-    ...SMALL_CLUSTER,
+    ...SMALL_CLUSTER_SPEC,
     coordinators: rng.chance(0.1) ? 5 : 3,
     servers,
     serversMax: servers + 2,
@@ -148,7 +156,7 @@ function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
     codec: rng.chance(0.05) || edges.chance(0.15),
     snapshotEntries: rng.pick([50, 300, 10_000]),
     retainedBytesMax: rng.pick([2_000, 20_000, 64 * 1024 * 1024]),
-    busyReadsPerSecond: rng.fork('group commit').pick([1, SMALL_CLUSTER.busyReadsPerSecond]),
+    busyReadsPerSecond: rng.fork('group commit').pick([1, SMALL_CLUSTER_SPEC.busyReadsPerSecond]),
     ...drawZnodeClients(rng.fork('znode clients')),
     iterationUs: rng.pick([0, 0, 0, 20, 200]),
     pace: rng.pick([1, 2, 2]),
@@ -164,9 +172,9 @@ function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
  */
 const SITES_SHARE = 0.15
 
-function withSites(rng: Rng, shape: ClusterShape, options: SimulationOptions): ClusterShape {
+function withSites(rng: Rng, shape: SimClusterSpec, options: SimulationOptions): SimClusterSpec {
   if (isDescribed(options) || shape.servers === 0 || !rng.chance(SITES_SHARE)) return shape
-  return { ...shape, sites: generateSiteLayout(rng, shape.replicationFactor) }
+  return { ...shape, sites: generateDatacenterLayout(rng, shape.replicationFactor) }
 }
 
 /**
@@ -177,7 +185,7 @@ function drawReplication(
   rng: Rng,
   servers: number,
   { replication }: SimulationOptions,
-): Partial<ClusterShape> {
+): Partial<SimClusterSpec> {
   if (replication === undefined) return {}
   if (!hasFixedMembers(replication)) return { replication }
   const quorumRng = rng.fork('quorum')
@@ -190,7 +198,7 @@ function drawReplication(
 }
 
 /** Without a leader, clients have no caches, hashes or ordered writes. They race for keys instead. */
-const drawLeaderless = (rng: Rng): Partial<ClusterShape> => ({
+const drawLeaderless = (rng: Rng): Partial<SimClusterSpec> => ({
   pipeliningClients: 0,
   cachingClients: 0,
   hashes: false,
@@ -229,7 +237,7 @@ const REDIS_SHARE = 0.4
  */
 function hasRedis(rng: Rng, options: SimulationOptions): boolean {
   const { redis, replication = 'craq', plan, faults = [] } = options
-  const { leasesHold, writesStay } = guaranteesUnderPlan(plan ?? { kinds: faults })
+  const { leasesHold, writesStay } = guaranteesUnderFaultPlan(plan ?? { kinds: faults })
   const isPossible = replication === 'craq' && leasesHold && writesStay
   if (redis === true && !isPossible)
     throw new RangeError('Redis clients need the replication craq, and no fault beyond the promises')
@@ -243,7 +251,7 @@ function hasRedis(rng: Rng, options: SimulationOptions): boolean {
  * Draws a cluster for a run with Redis clients, which do most of the work. Chains are short, so that some
  * servers hold few chains or none, and must forward most Redis requests.
  */
-function drawRedisShape(rng: Rng, options: SimulationOptions): ClusterShape {
+function drawRedisShape(rng: Rng, options: SimulationOptions): SimClusterSpec {
   return {
     ...drawShape(rng, options),
     replicationFactor: rng.pick([2, 2, 3]),
@@ -255,7 +263,7 @@ function drawRedisShape(rng: Rng, options: SimulationOptions): ClusterShape {
   }
 }
 
-function drawStormShape(rng: Rng, options: SimulationOptions): ClusterShape {
+function drawStormShape(rng: Rng, options: SimulationOptions): SimClusterSpec {
   return {
     ...drawShape(rng, options),
     coordinators: rng.pick([3, 3, 5]),
@@ -286,7 +294,7 @@ const drawZnodeClients = (rng: Rng) => ({
 
 function drawPlan(
   rng: Rng,
-  shape: ClusterShape,
+  shape: SimClusterSpec,
   options: SimulationOptions,
   furtherClients: number,
 ): FaultPlan {
@@ -306,13 +314,16 @@ function drawPlan(
     clientsCache: shape.cachingClients > 0,
     ...drawKinds(options),
   }
-  const plan = (shape.servers === 0 ? generateElectionStorm : generateFaultPlan)(rng.fork('faults'), drawn)
+  const plan = (shape.servers === 0 ? generateElectionStormPlan : generateFaultPlan)(
+    rng.fork('faults'),
+    drawn,
+  )
   return { ...plan, clients: shape.clients }
 }
 
 function drawKinds({ faults, replication = 'craq' }: SimulationOptions): { kinds?: readonly FaultKind[] } {
   const lacking = [
-    ...(supportsFeature(PROTOCOLS[replication], 'slot-moves') ? [] : SLOT_MOVE_FAULT_KINDS),
+    ...(supportsFeature(REPLICATION_PROTOCOLS[replication], 'slot-moves') ? [] : SLOT_MOVE_FAULT_KINDS),
     ...(hasFixedMembers(replication) ? MEMBERSHIP_FAULT_KINDS : []),
   ]
   if (lacking.length === 0) return faults === undefined ? {} : { kinds: faults }
@@ -327,8 +338,8 @@ type FaultsDone = Pick<SimulationResult, 'faultsDone' | 'faultsFromSeconds'>
  */
 async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisWorkload | null): Promise<FaultsDone> {
   cluster.boot()
-  await advanceUntilOrFail(cluster, 'the chains begin', BEGIN_WITHIN_S, () => cluster.isWhole)
-  const nemesis = new Nemesis(createClusterFaultControls(cluster), plan)
+  await advanceTimeUntilOrFail(cluster, 'the chains begin', BEGIN_WITHIN_S, () => cluster.isWhole)
+  const nemesis = new NemesisFaultInjector(createClusterFaultControls(cluster), plan)
   cluster.startClients()
   // Start the client that tests key expiry, unless the run has Redis clients, which test expiry themselves.
   // The expiry client needs `runSimProgram`, and servers with a Redis listener do not run that.
@@ -341,7 +352,7 @@ async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisWorkload |
   const faultsDone = plan.actions.filter(({ atMs }) => atMs <= lastedMs).length
   for (const workload of cluster.workloads) workload.rest(REST_MS)
   // Only a manager can take a faulty member out, and it needs the tree. The members of a quorum are fixed.
-  const { treeStays, writesStay } = guaranteesUnderPlan(plan)
+  const { treeStays, writesStay } = guaranteesUnderFaultPlan(plan)
   if (treeStays && writesStay && !hasFixedMembers(cluster.shape.replication)) {
     nemesis.keepFaults()
     await checkLiveness(cluster)
@@ -354,7 +365,7 @@ async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisWorkload |
   const orders = plan.actions.filter(
     ({ fault }) => fault.type === 'move-slots' || fault.type === 'scale-chains',
   )
-  await advanceUntilOrFail(
+  await advanceTimeUntilOrFail(
     cluster,
     'the chains are whole again',
     WHOLE_WITHIN_S + orders.length * MOVE_WITHIN_S,
@@ -372,7 +383,7 @@ function resultOf(
   cluster: SimCluster,
   plan: FaultPlan,
   faults: FaultsDone,
-  verdicts: readonly (Verdict | null)[],
+  verdicts: readonly (LinearizabilityVerdict | null)[],
   redis: RedisWorkloadResult | null,
 ): SimulationResult {
   const { scheduler, trace, history } = cluster

@@ -1,18 +1,18 @@
 /** The sites of a simulated cluster, and the distance between them. */
 import type { ChainConfig } from '../protocol/chain-config.ts'
-import type { Placement } from '../protocol/site-placement.ts'
+import type { SitePlacement } from '../protocol/site-placement.ts'
 import type { Rng } from './kernel/rng.ts'
 
-export interface SiteLayout {
+export interface DatacenterLayout {
   /** The sites of n1, n2 and so on, and likewise of the coordinators. The list repeats. */
   readonly homes: readonly string[]
-  readonly placement: Placement
+  readonly placement: SitePlacement
   /** The time that a message to another site takes longer, one way. */
   readonly distanceUs: number
 }
 
 /** Draws two or three sites. The placement may ask for more servers than a site has. */
-export function generateSiteLayout(rng: Rng, replicationFactor: number): SiteLayout {
+export function generateDatacenterLayout(rng: Rng, replicationFactor: number): DatacenterLayout {
   const homes = [...rng.pick(['aab', 'ab', 'abc'])]
   const members = Array.from({ length: replicationFactor }, (_, i) => homes[i % homes.length] ?? '')
   const placement = [...new Set(members)].map((site) => ({
@@ -27,17 +27,17 @@ export function generateSiteLayout(rng: Rng, replicationFactor: number): SiteLay
 }
 
 /** Returns the site of a process. Clients and the operator are in the first site. */
-export function siteOfProcess({ homes }: SiteLayout, process: string): string {
+export function datacenterOfProcess({ homes }: DatacenterLayout, process: string): string {
   const number = Number(/^(?:n|coordinator-)(\d+)$/.exec(process)?.[1] ?? 1)
   return homes[(number - 1) % homes.length] ?? ''
 }
 
-export const createSiteDelayFunction = (sites: SiteLayout) => (a: string, b: string) =>
-  siteOfProcess(sites, a) === siteOfProcess(sites, b) ? 0 : sites.distanceUs
+export const createDatacenterDelayFunction = (sites: DatacenterLayout) => (a: string, b: string) =>
+  datacenterOfProcess(sites, a) === datacenterOfProcess(sites, b) ? 0 : sites.distanceUs
 
 /** Whether each site is one piece of the chain, and the head is in the placement's first site that it has. */
-export function isChainOrderedBySite(sites: SiteLayout, config: ChainConfig | null): boolean {
-  const homes = config?.members.map(({ server }) => siteOfProcess(sites, server)) ?? []
+export function isChainOrderedByDatacenter(sites: DatacenterLayout, config: ChainConfig | null): boolean {
+  const homes = config?.members.map(({ server }) => datacenterOfProcess(sites, server)) ?? []
   const first = sites.placement.find(({ site }) => homes.includes(site))?.site ?? homes[0]
   return homes[0] === first && homes.every((site, i) => homes.indexOf(site) === i || homes[i - 1] === site)
 }

@@ -35,7 +35,7 @@ export class ConnectionsPerAddress {
    * reached.
    */
   take(address: string): boolean {
-    const network = addressCountKey(address)
+    const network = connectionLimitKeyOfAddress(address)
     const count = (this.#counts.get(network) ?? 0) + 1
     if (count > this.#max || this.#all >= this.#allMax) return false
     this.#counts.set(network, count)
@@ -44,7 +44,7 @@ export class ConnectionsPerAddress {
   }
 
   leave(address: string): void {
-    const network = addressCountKey(address)
+    const network = connectionLimitKeyOfAddress(address)
     const count = (this.#counts.get(network) ?? 0) - 1
     if (count > 0) this.#counts.set(network, count)
     else this.#counts.delete(network)
@@ -56,7 +56,7 @@ export class ConnectionsPerAddress {
  * Returns the key under which connections from this address are counted: the address itself for IPv4, and its
  * /64 network for IPv6.
  */
-export function addressCountKey(address: string): string {
+export function connectionLimitKeyOfAddress(address: string): string {
   if (address.startsWith('::ffff:')) return address.slice('::ffff:'.length)
   if (!address.includes(':')) return address
   const [front = '', back = ''] = address.split('::')

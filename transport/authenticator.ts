@@ -8,12 +8,12 @@
 import { CLUSTER_PRINCIPAL, type Principal } from '../protocol/access.ts'
 import { FrameError } from '../protocol/frame.ts'
 import { loginRefusalMessage, ScramError, ScramServer, type UserDirectory } from '../protocol/scram.ts'
-import { addressCountKey } from './address-counts.ts'
-import { channelBinding, type HelloPair } from './dialler-login.ts'
+import { connectionLimitKeyOfAddress } from './address-counts.ts'
+import { computeScramChannelBinding, type HandshakeHelloFrames } from './dialler-login.ts'
 import { NODE_SCRAM_CRYPTO } from './node-scram.ts'
 import type { TcpConnection } from './tcp-connection.ts'
 
-export interface AuthenticatorOptions {
+export interface ScramAuthenticatorOptions {
   readonly users: UserDirectory
   /**
    * The key from which fake salts for unknown user names are derived. All servers of a cluster have the same
@@ -36,27 +36,27 @@ const NAME_SHOWN = 64
 
 interface GateCall {
   readonly connection: TcpConnection
-  readonly hellos: HelloPair
+  readonly hellos: HandshakeHelloFrames
   /** The address without a port. */
   readonly address: string
   /** Called with the reason as soon as authentication has failed. The connection is closed only later. */
   readonly onWrong: (reason: string) => void
 }
 
-export class Authenticator {
-  readonly #options: AuthenticatorOptions
+export class ScramAuthenticator {
+  readonly #options: ScramAuthenticatorOptions
   /**
    * For each client address or IPv6 network, the number of failed logins whose reply is still being delayed.
    */
   readonly #wrong = new Map<string, number>()
 
-  constructor(options: AuthenticatorOptions) {
+  constructor(options: ScramAuthenticatorOptions) {
     this.#options = options
   }
 
   /** Starts to authenticate a peer that has sent its first frame, the hello. */
-  ask(call: GateCall): ConnectionLogin {
-    return new ConnectionLogin(this, call)
+  ask(call: GateCall): InboundConnectionLogin {
+    return new InboundConnectionLogin(this, call)
   }
 
   server({ hellos }: GateCall): ScramServer {
@@ -65,7 +65,7 @@ export class Authenticator {
       primitives: NODE_SCRAM_CRYPTO,
       users,
       unknownUsersKey,
-      binding: channelBinding(hellos),
+      binding: computeScramChannelBinding(hellos),
     })
   }
 
@@ -97,8 +97,8 @@ export class Authenticator {
 }
 
 /** The authentication of one connection. */
-export class ConnectionLogin {
-  readonly #gate: Authenticator
+export class InboundConnectionLogin {
+  readonly #gate: ScramAuthenticator
   readonly #call: GateCall
   readonly #network: string
   readonly #scram: ScramServer
@@ -109,10 +109,10 @@ export class ConnectionLogin {
    */
   #wasComplete = false
 
-  constructor(gate: Authenticator, call: GateCall) {
+  constructor(gate: ScramAuthenticator, call: GateCall) {
     this.#gate = gate
     this.#call = call
-    this.#network = addressCountKey(call.address)
+    this.#network = connectionLimitKeyOfAddress(call.address)
     this.#scram = gate.server(call)
   }
 
@@ -129,7 +129,7 @@ export class ConnectionLogin {
     }
   }
 
-  #onText(text: string): ReturnType<ConnectionLogin['onFrame']> {
+  #onText(text: string): ReturnType<InboundConnectionLogin['onFrame']> {
     const { connection } = this.#call
     if (this.#waitsFor === 'nothing') return null // the login has failed, and the refusal is being delayed
     if (this.#waitsFor === 'first') {

@@ -3,9 +3,9 @@
 import { CLUSTER_PRINCIPAL } from '../protocol/access.ts'
 import type { Credentials } from './node-scram.ts'
 
-export const basicAuthorization = ({ user, password }: Credentials): string =>
+export const buildBasicAuthHeader = ({ user, password }: Credentials): string =>
   `Basic ${Buffer.from(`${user}:${password}`, 'utf8').toString('base64')}`
 
 /** Returns the header that the cluster's processes and the operator's tools send. */
-export const memberAuthorization = ({ httpPassword }: { readonly httpPassword: string }): string =>
-  basicAuthorization({ user: CLUSTER_PRINCIPAL.name, password: httpPassword })
+export const buildClusterMemberAuthHeader = ({ httpPassword }: { readonly httpPassword: string }): string =>
+  buildBasicAuthHeader({ user: CLUSTER_PRINCIPAL.name, password: httpPassword })

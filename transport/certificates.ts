@@ -39,7 +39,7 @@ export function isClusterMemberSocket(socket: Socket): boolean {
 export const isClusterMemberCertificate = (pem: string | Uint8Array): boolean =>
   isMembers((new X509Certificate(pem).toLegacyObject() as PeerCertificate).subject)
 
-export class Certificates {
+export class CertificateAuthenticator {
   /** The users of the cluster. If null, only the cluster's own processes may connect. */
   readonly users: UserDirectory | null
 

@@ -76,4 +76,4 @@ export const organizationalUnits = ({
  * Returns the name of the event that a socket emits once it is connected and, with TLS, has verified the
  * server.
  */
-export const connectEventName = (tls: TlsSource | null) => (tls === null ? 'connect' : 'secureConnect')
+export const socketConnectEventName = (tls: TlsSource | null) => (tls === null ? 'connect' : 'secureConnect')

@@ -4,7 +4,7 @@ import { NODE_SCRAM_CRYPTO, type ScramCredentials } from './node-scram.ts'
 import type { TcpConnection } from './tcp-connection.ts'
 
 /** The two hellos: the first frame that each side of a connection sends, before authentication. */
-export interface HelloPair {
+export interface HandshakeHelloFrames {
   readonly dialler: Hello
   readonly listener: Hello
 }
@@ -13,7 +13,7 @@ export interface HelloPair {
  * Returns the hash of both hellos (the first frame of each side). The SCRAM login covers this hash, so it
  * fails if an attacker has changed a hello in transit.
  */
-export function channelBinding({ dialler, listener }: HelloPair): Uint8Array {
+export function computeScramChannelBinding({ dialler, listener }: HandshakeHelloFrames): Uint8Array {
   return NODE_SCRAM_CRYPTO.sha256(Buffer.concat([encodeHello(dialler), encodeHello(listener)]))
 }
 
@@ -24,7 +24,7 @@ interface DiallerProofEvents {
 }
 
 /** Runs SCRAM authentication for the side that opened the connection. This side sends the first message. */
-export class DiallerLogin {
+export class OutboundConnectionLogin {
   readonly #prover: ScramCredentials
   readonly #connection: TcpConnection
   readonly #events: DiallerProofEvents
@@ -34,14 +34,14 @@ export class DiallerLogin {
   constructor(options: {
     readonly prover: ScramCredentials
     readonly connection: TcpConnection
-    readonly hellos: HelloPair
+    readonly hellos: HandshakeHelloFrames
     readonly events: DiallerProofEvents
   }) {
     this.#prover = options.prover
     this.#connection = options.connection
     this.#events = options.events
     const { user, iterationsMin } = options.prover
-    const binding = channelBinding(options.hellos)
+    const binding = computeScramChannelBinding(options.hellos)
     this.#scram = new ScramClient({ primitives: NODE_SCRAM_CRYPTO, user, iterationsMin, binding })
     this.#connection.sendProof(this.#scram.first)
   }

@@ -1,13 +1,17 @@
 import type { Socket } from 'node:net'
 import { type Principal, UNRESTRICTED_PRINCIPAL } from '../protocol/access.ts'
 import type { Hello } from '../protocol/frame.ts'
-import { isNodeId } from '../protocol/ids.ts'
+import { isValidNodeId } from '../protocol/ids.ts'
 import type { TransportEvents, TransportLimits } from '../protocol/transport.ts'
-import { commonVersion, describeVersionMismatch, type VersionRange } from '../protocol/versions.ts'
-import type { Authenticator, ConnectionLogin } from './authenticator.ts'
+import {
+  describeVersionMismatch,
+  newestCommonProtocolVersion,
+  type ProtocolVersionRange,
+} from '../protocol/versions.ts'
+import type { InboundConnectionLogin, ScramAuthenticator } from './authenticator.ts'
 import type { BufferMemoryLimit } from './buffer-memory-limit.ts'
-import type { Certificates } from './certificates.ts'
-import type { IterationFlusher } from './iteration-flusher.ts'
+import type { CertificateAuthenticator } from './certificates.ts'
+import type { PerIterationOutputFlusher } from './iteration-flusher.ts'
 import { TcpConnection } from './tcp-connection.ts'
 
 /** Events that the listener handles. */
@@ -33,19 +37,19 @@ interface InboundOptions {
   /** The name of the listening node. */
   readonly self: string
   readonly cluster: string
-  readonly versions: VersionRange
+  readonly versions: ProtocolVersionRange
   readonly limits: TransportLimits
-  readonly flusher: IterationFlusher
+  readonly flusher: PerIterationOutputFlusher
   readonly helloTimeoutMs: number
   readonly frameTimeoutMs?: number
   readonly held: BufferMemoryLimit
   /** Checks the passwords of incoming connections. Null if no password is required. */
-  readonly gate: Authenticator | null
+  readonly gate: ScramAuthenticator | null
   /**
    * Authenticates clients by their TLS certificates, if no password is required (`gate` is null). If both are
    * null, every client is accepted.
    */
-  readonly certificates: Certificates | null
+  readonly certificates: CertificateAuthenticator | null
   readonly events: InboundEvents
   readonly receiver: Pick<TransportEvents, 'onPayload'>
 }
@@ -58,7 +62,7 @@ export class InboundConnection {
   readonly connection: TcpConnection
   readonly #options: InboundOptions
   #principal = UNRESTRICTED_PRINCIPAL
-  #visit: ConnectionLogin | null = null
+  #visit: InboundConnectionLogin | null = null
 
   constructor(options: InboundOptions) {
     const { socket, limits, flusher, helloTimeoutMs, frameTimeoutMs, held, events, receiver } = options
@@ -102,7 +106,7 @@ export class InboundConnection {
 
   #onHello(hello: Hello): void {
     const { self, cluster, versions, gate, socket, events } = this.#options
-    const to = isNodeId(hello.from) ? hello.from : ''
+    const to = isValidNodeId(hello.from) ? hello.from : ''
     const auth = gate === null ? 'none' : 'scram'
     const own: Hello = { from: self, to, cluster, listens: true, versions, auth }
     // Send our hello (the first frame, with this node's name and protocol versions) even if we then refuse
@@ -144,7 +148,7 @@ export class InboundConnection {
 }
 
 function mismatchOf(theirs: Hello, own: Hello): string | null {
-  if (commonVersion(own.versions, theirs.versions) === null)
+  if (newestCommonProtocolVersion(own.versions, theirs.versions) === null)
     return describeVersionMismatch(own.versions, theirs.from, theirs.versions)
   if (theirs.auth === own.auth) return null
   return own.auth === 'scram'

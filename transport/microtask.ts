@@ -4,6 +4,6 @@
  * An application's test may replace that function and the global timers by fake ones, which would stop the
  * client. So the client's code uses this function, and imports its timers from `node:timers`.
  */
-export function inMicrotask(run: () => void): void {
+export function runInMicrotask(run: () => void): void {
   void Promise.resolve().then(run)
 }

@@ -8,7 +8,7 @@
  */
 
 import { FrameError } from '../protocol/frame.ts'
-import type { VersionRange } from '../protocol/versions.ts'
+import type { ProtocolVersionRange } from '../protocol/versions.ts'
 
 export interface Envelope {
   readonly from: string
@@ -16,7 +16,7 @@ export interface Envelope {
    * The protocol versions that the sender supports. Every message carries them, because nats has no handshake
    * in which they could be sent once.
    */
-  readonly versions: VersionRange
+  readonly versions: ProtocolVersionRange
   /**
    * A random number that identifies the sender's stream to this peer. It changes when the stream restarts
    * after a loss.
@@ -54,7 +54,7 @@ export function splitIntoEnvelopes(head: Head, payload: Uint8Array, payloadBytes
   return envelopes
 }
 
-export const encodeBye = (head: Head) =>
+export const encodeGoodbyeEnvelope = (head: Head) =>
   encodeEnvelope({ ...head, index: 0, count: 1, bye: true, fragment: NO_BYTES })
 
 function encodeEnvelope(envelope: Envelope): Uint8Array {

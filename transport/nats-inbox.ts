@@ -1,6 +1,6 @@
 import { FrameError } from '../protocol/frame.ts'
-import { isNodeId } from '../protocol/ids.ts'
-import { commonVersion, type VersionRange } from '../protocol/versions.ts'
+import { isValidNodeId } from '../protocol/ids.ts'
+import { newestCommonProtocolVersion, type ProtocolVersionRange } from '../protocol/versions.ts'
 import { decodeEnvelope, type Envelope } from './nats-envelope.ts'
 
 /**
@@ -54,11 +54,11 @@ interface Sender {
 export class NatsInbox {
   readonly #senders = new Map<string, Sender>()
   readonly #frameBytesMax: number
-  readonly #versions: VersionRange
+  readonly #versions: ProtocolVersionRange
   readonly #events: InboxEvents
   #partialBytes = 0
 
-  constructor(frameBytesMax: number, versions: VersionRange, events: InboxEvents) {
+  constructor(frameBytesMax: number, versions: ProtocolVersionRange, events: InboxEvents) {
     this.#versions = versions
     this.#frameBytesMax = frameBytesMax
     this.#events = events
@@ -67,7 +67,7 @@ export class NatsInbox {
   accept(bytes: Uint8Array, nowMs: number): void {
     try {
       const envelope = decodeEnvelope(bytes)
-      const version = commonVersion(this.#versions, envelope.versions)
+      const version = newestCommonProtocolVersion(this.#versions, envelope.versions)
       if (version === null) return this.#onIncompatible(envelope)
       const sender = this.#senders.get(envelope.from) ?? this.#meet(envelope, version)
       sender.heardMs = nowMs
@@ -233,7 +233,7 @@ export class NatsInbox {
 }
 
 function checkSender(from: string): void {
-  if (!isNodeId(from)) throw new FrameError(`bad sender ${JSON.stringify(from)}`)
+  if (!isValidNodeId(from)) throw new FrameError(`bad sender ${JSON.stringify(from)}`)
 }
 
 function join(partial: Partial): Uint8Array {

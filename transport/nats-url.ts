@@ -32,7 +32,7 @@ export function parseNatsUrl(url: string): NatsServers {
   if (match === null || servers.includes(null)) {
     throw new StoreError(
       'BAD_ARGUMENT',
-      `transport ${JSON.stringify(withoutSecrets(url))}: use nats://host:port[,host:port...]`,
+      `transport ${JSON.stringify(redactUrlCredentials(url))}: use nats://host:port[,host:port...]`,
     )
   }
   const [user, password] = (match[1] ?? '').split(':').map(decodeURIComponent)
@@ -76,5 +76,5 @@ function parseQuery(query: string): Pick<NatsServers, 'user' | 'tls' | 'files'> 
 const bad = (message: string) => new StoreError('BAD_ARGUMENT', message)
 
 /** Hides the credentials before the `@` of a URL, so that the URL can appear in messages and logs. */
-export const withoutSecrets = (transport: string): string =>
+export const redactUrlCredentials = (transport: string): string =>
   transport.replace(/^(nats:\/\/)[^@/?]*@/, '$1***@')

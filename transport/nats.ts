@@ -3,16 +3,20 @@ import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } fr
 import type { Msg, NatsConnection } from 'nats'
 import { UNRESTRICTED_PRINCIPAL } from '../protocol/access.ts'
 import { StoreError } from '../protocol/errors.ts'
-import { isNodeId } from '../protocol/ids.ts'
+import { isValidNodeId } from '../protocol/ids.ts'
 import type { Transport, TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import { checkNodeName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
-import { describeVersionMismatch, PROTOCOL_VERSIONS, type VersionRange } from '../protocol/versions.ts'
-import { IterationFlusher } from './iteration-flusher.ts'
-import { inMicrotask } from './microtask.ts'
+import {
+  describeVersionMismatch,
+  type ProtocolVersionRange,
+  SUPPORTED_PROTOCOL_VERSIONS,
+} from '../protocol/versions.ts'
+import { PerIterationOutputFlusher } from './iteration-flusher.ts'
+import { runInMicrotask } from './microtask.ts'
 import { connectNats } from './nats-connect.ts'
-import { type Envelope, encodeBye, splitIntoEnvelopes } from './nats-envelope.ts'
+import { type Envelope, encodeGoodbyeEnvelope, splitIntoEnvelopes } from './nats-envelope.ts'
 import { NatsInbox } from './nats-inbox.ts'
-import { withoutSecrets } from './nats-url.ts'
+import { redactUrlCredentials } from './nats-url.ts'
 
 interface NatsOptions {
   /**
@@ -31,7 +35,7 @@ interface NatsOptions {
   /** Timeout of each round trip that opens a connection. Default: 2000 ms. */
   readonly connectTimeoutMs?: number
   /** The protocol versions that this node supports. Default: `VERSIONS`, those of this build. */
-  readonly versions?: VersionRange
+  readonly versions?: ProtocolVersionRange
 }
 
 const CLOSE_GRACE_MS = 500
@@ -79,10 +83,10 @@ class NatsTransport implements Transport {
   readonly self: string
   readonly #options: NatsOptions
   readonly #limits: TransportLimits
-  readonly #versions: VersionRange
+  readonly #versions: ProtocolVersionRange
   readonly #connection: NatsConnection
   readonly #inbox: NatsInbox
-  readonly #flusher = new IterationFlusher()
+  readonly #flusher = new PerIterationOutputFlusher()
   readonly #sweeper: NodeJS.Timeout
   readonly #streams = new Map<string, Stream>()
   readonly #streamsByIncarnation = new Map<number, Stream>()
@@ -104,7 +108,7 @@ class NatsTransport implements Transport {
     this.#options = options
     this.#connection = connection
     this.#limits = { ...TRANSPORT_LIMITS, ...options.limits }
-    this.#versions = options.versions ?? PROTOCOL_VERSIONS
+    this.#versions = options.versions ?? SUPPORTED_PROTOCOL_VERSIONS
     const { events } = options
     this.#inbox = new NatsInbox(this.#limits.frameBytesMax, this.#versions, {
       onPayload: (from, payload) => events.onPayload(from, payload, UNRESTRICTED_PRINCIPAL),
@@ -171,7 +175,7 @@ class NatsTransport implements Transport {
     this.#onProtocolError(reason)
     if (!bye) {
       const head = { from: this.self, versions: this.#versions, incarnation: 0, id: 0 }
-      return this.#connection.publish(this.#subjectOf(from), encodeBye(head))
+      return this.#connection.publish(this.#subjectOf(from), encodeGoodbyeEnvelope(head))
     }
     this.#endStream(from)
     this.#options.events.onRefused?.(from, reason, 'INCOMPATIBLE_VERSION')
@@ -211,7 +215,7 @@ class NatsTransport implements Transport {
   }
 
   #startStream(peer: string): Stream | null {
-    if (!isNodeId(peer)) return null
+    if (!isValidNodeId(peer)) return null
     const subject = this.#subjectOf(peer)
     const stream: Stream = {
       peer,
@@ -323,7 +327,7 @@ class NatsTransport implements Transport {
   }
 
   #reportDown(peer: string, reason: string): void {
-    inMicrotask(() => {
+    runInMicrotask(() => {
       if (!this.#closed) this.#options.events.onDown(peer, reason)
     })
   }
@@ -332,7 +336,7 @@ class NatsTransport implements Transport {
     const nowMs = performance.now()
     if (nowMs - this.#errorReportedMs < ERROR_REPORT_MS) return
     this.#errorReportedMs = nowMs
-    this.#options.events.onProtocolError?.(withoutSecrets(this.#options.url), reason)
+    this.#options.events.onProtocolError?.(redactUrlCredentials(this.#options.url), reason)
   }
 
   #sweep(): void {
@@ -361,7 +365,7 @@ class NatsTransport implements Transport {
   async #sayBye(): Promise<void> {
     for (const { subject, incarnation, nextId } of this.#streams.values()) {
       const head = { from: this.self, versions: this.#versions, incarnation, id: nextId }
-      this.#connection.publish(subject, encodeBye(head))
+      this.#connection.publish(subject, encodeGoodbyeEnvelope(head))
     }
     let timer: NodeJS.Timeout | undefined
     const grace = new Promise<void>((resolve) => {
@@ -381,9 +385,9 @@ class NatsTransport implements Transport {
  * broker answers there.
  *
  * @example
- * const transport = await openNats({ url: 'nats://127.0.0.1:4222', self: 'n1', cluster: 'main', events })
+ * const transport = await openNatsTransport({ url: 'nats://127.0.0.1:4222', self: 'n1', cluster: 'main', events })
  */
-export async function openNats(options: NatsOptions): Promise<Transport> {
+export async function openNatsTransport(options: NatsOptions): Promise<Transport> {
   checkNodeName('cluster', options.cluster)
   checkNodeName('node', options.self)
   const connection = await connectNats({
@@ -398,7 +402,7 @@ export async function openNats(options: NatsOptions): Promise<Transport> {
     await transport.close()
     throw new StoreError(
       'CONNECTION_LOST',
-      `transport ${withoutSecrets(options.url)}: the broker was lost at once`,
+      `transport ${redactUrlCredentials(options.url)}: the broker was lost at once`,
       {
         cause,
       },

@@ -5,7 +5,12 @@
 import { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto'
 import { inspect, promisify } from 'node:util'
 import { CLUSTER_PRINCIPAL } from '../protocol/access.ts'
-import { DEFAULT_ITERATIONS, ITERATIONS_MIN, type ScramCrypto, type ScramRecord } from '../protocol/scram.ts'
+import {
+  DEFAULT_PBKDF2_ITERATIONS,
+  PBKDF2_ITERATIONS_MIN,
+  type ScramCrypto,
+  type ScramPasswordRecord,
+} from '../protocol/scram.ts'
 
 export const NODE_SCRAM_CRYPTO: ScramCrypto = {
   hmac: (key, data) => createHmac('sha256', key).update(data).digest(),
@@ -40,11 +45,11 @@ export class ScramCredentials {
 
   constructor({ user, password }: Credentials) {
     this.user = user
-    this.iterationsMin = user === CLUSTER_PRINCIPAL.name ? ITERATIONS_MIN : DEFAULT_ITERATIONS
+    this.iterationsMin = user === CLUSTER_PRINCIPAL.name ? PBKDF2_ITERATIONS_MIN : DEFAULT_PBKDF2_ITERATIONS
     this.#password = password
   }
 
-  salted({ salt, iterations }: Pick<ScramRecord, 'salt' | 'iterations'>): Promise<Uint8Array> {
+  salted({ salt, iterations }: Pick<ScramPasswordRecord, 'salt' | 'iterations'>): Promise<Uint8Array> {
     const challenge = `${iterations} ${Buffer.from(salt).toString('base64')}`
     if (this.#known?.challenge !== challenge)
       this.#known = { challenge, salted: derive(this.#password, salt, iterations, KEY_BYTES, 'sha256') }

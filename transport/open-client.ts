@@ -1,9 +1,9 @@
 import { StoreError } from '../protocol/errors.ts'
 import type { Transport, TransportEvents, TransportLimits } from '../protocol/transport.ts'
-import type { VersionRange } from '../protocol/versions.ts'
-import { withoutSecrets } from './nats-url.ts'
+import type { ProtocolVersionRange } from '../protocol/versions.ts'
+import { redactUrlCredentials } from './nats-url.ts'
 import type { Credentials } from './node-scram.ts'
-import { openTcpDial } from './tcp-dial.ts'
+import { openTcpClientTransport } from './tcp-dial.ts'
 import type { TlsSource } from './tls-options.ts'
 
 export interface OpenTransportOptions {
@@ -22,21 +22,21 @@ export interface OpenTransportOptions {
   /** True: the process may exit while tcp connections are open. Default: false. */
   readonly unref?: boolean
   /** The protocol versions that this node supports. Default: `VERSIONS`, those of this build. */
-  readonly versions?: VersionRange
+  readonly versions?: ProtocolVersionRange
 }
 
 /**
  * Opens the transport of a native client.
  *
- * @throws {StoreError} `BAD_ARGUMENT`: no such transport. It also throws the errors of `openTcpDial` and
- * `openNats`.
+ * @throws {StoreError} `BAD_ARGUMENT`: no such transport. It also throws the errors of `openTcpClientTransport` and
+ * `openNatsTransport`.
  */
 export async function openClientTransport(options: OpenTransportOptions): Promise<Transport> {
   const { transport } = options
-  if (transport === 'tcp') return openTcpDial(options)
+  if (transport === 'tcp') return openTcpClientTransport(options)
   // Import nats only when it is used, so that a tcp client does not load it.
   if (transport.startsWith('nats:'))
-    return (await import('./nats.ts')).openNats({ ...options, url: transport })
+    return (await import('./nats.ts')).openNatsTransport({ ...options, url: transport })
   throw unknownTransportError(transport)
 }
 
@@ -44,12 +44,12 @@ export async function openClientTransport(options: OpenTransportOptions): Promis
  * Checks the name of a transport that will be opened later. @throws {StoreError} `BAD_ARGUMENT`: there is no
  * such transport.
  */
-export function checkTransport(transport: string): void {
+export function checkTransportName(transport: string): void {
   if (transport !== 'tcp' && !transport.startsWith('nats:')) throw unknownTransportError(transport)
 }
 
 export const unknownTransportError = (transport: string) =>
   new StoreError(
     'BAD_ARGUMENT',
-    `transport ${JSON.stringify(withoutSecrets(transport))}: use "tcp" or "nats://host:port"`,
+    `transport ${JSON.stringify(redactUrlCredentials(transport))}: use "tcp" or "nats://host:port"`,
   )

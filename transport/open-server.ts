@@ -1,15 +1,15 @@
 import type { Address, Transport } from '../protocol/transport.ts'
-import type { AuthenticatorOptions } from './authenticator.ts'
-import type { Certificates } from './certificates.ts'
+import type { ScramAuthenticatorOptions } from './authenticator.ts'
+import type { CertificateAuthenticator } from './certificates.ts'
 import { type OpenTransportOptions, unknownTransportError } from './open-client.ts'
-import { openTcp } from './tcp.ts'
+import { openTcpServerTransport } from './tcp.ts'
 import type { ListenerTls } from './tls-options.ts'
 
 interface OpenServerTransportOptions extends OpenTransportOptions {
   /** The address on which tcp listens. Port 0 selects a free port. nats does not listen. */
   readonly listen: Address
   /** Requires SCRAM authentication over tcp. Default: every peer is accepted. */
-  readonly gate?: AuthenticatorOptions
+  readonly gate?: ScramAuthenticatorOptions
   /**
    * TLS for incoming and outgoing tcp connections. Over nats, the broker's URL configures TLS. Default: none.
    */
@@ -18,7 +18,7 @@ interface OpenServerTransportOptions extends OpenTransportOptions {
    * Authenticates tcp clients by their TLS certificates, if password authentication (`gate`) is off. Default:
    * null, every client is accepted.
    */
-  readonly certificates?: Certificates | null
+  readonly certificates?: CertificateAuthenticator | null
 }
 
 interface ServerTransport {
@@ -30,18 +30,18 @@ interface ServerTransport {
 /**
  * Opens the transport of a server.
  *
- * @throws {StoreError} `BAD_ARGUMENT`: no such transport. It also throws the errors of `openTcp` and
- * `openNats`.
+ * @throws {StoreError} `BAD_ARGUMENT`: no such transport. It also throws the errors of `openTcpServerTransport` and
+ * `openNatsTransport`.
  */
 export async function openServerTransport(options: OpenServerTransportOptions): Promise<ServerTransport> {
   const { transport: kind, listen } = options
   if (kind === 'tcp') {
-    const transport = await openTcp({ ...options, host: listen.host, port: listen.port })
+    const transport = await openTcpServerTransport({ ...options, host: listen.host, port: listen.port })
     return { transport, address: transport.address }
   }
   if (kind.startsWith('nats:')) {
-    const { openNats } = await import('./nats.ts')
-    return { transport: await openNats({ ...options, url: kind }), address: null }
+    const { openNatsTransport } = await import('./nats.ts')
+    return { transport: await openNatsTransport({ ...options, url: kind }), address: null }
   }
   throw unknownTransportError(kind)
 }

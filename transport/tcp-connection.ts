@@ -15,8 +15,8 @@ import {
 } from '../protocol/frame.ts'
 import type { TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import type { BufferMemoryLimit } from './buffer-memory-limit.ts'
-import type { IterationFlusher } from './iteration-flusher.ts'
-import { inMicrotask } from './microtask.ts'
+import type { PerIterationOutputFlusher } from './iteration-flusher.ts'
+import { runInMicrotask } from './microtask.ts'
 import { detectUnexpectedTls, tlsFailureText } from './tls-mistakes.ts'
 
 /**
@@ -71,7 +71,7 @@ function keepStaging(bytes: number): void {
   stagingKept += bytes
 }
 
-export interface ConnectionEvents {
+export interface TcpConnectionEvents {
   /**
    * The peer's first frame, the hello, has arrived. Until `accept` is called, later frames count as login
    * messages and go to `onProof`.
@@ -94,9 +94,9 @@ export interface ConnectionEvents {
 export class TcpConnection {
   readonly #socket: Socket
   readonly #limits: TransportLimits
-  readonly #events: ConnectionEvents
+  readonly #events: TcpConnectionEvents
   readonly #receiver: Pick<TransportEvents, 'onPayload'>
-  readonly #flusher: IterationFlusher
+  readonly #flusher: PerIterationOutputFlusher
   readonly #splitter = new FrameSplitter(HELLO_BYTES_MAX)
   readonly #helloTimer: NodeJS.Timeout
   readonly #frameTimeoutMs: number
@@ -136,8 +136,8 @@ export class TcpConnection {
       helloTimeoutMs: number
       frameTimeoutMs?: number
       held?: BufferMemoryLimit
-      flusher: IterationFlusher
-      events: ConnectionEvents
+      flusher: PerIterationOutputFlusher
+      events: TcpConnectionEvents
       receiver: Pick<TransportEvents, 'onPayload'>
     },
   ) {
@@ -233,7 +233,7 @@ export class TcpConnection {
   giveUp(reason: string): void {
     if (this.#over || this.#failure !== '') return
     this.#failLater(reason)
-    inMicrotask(() => {
+    runInMicrotask(() => {
       if (!this.#over) this.#events.onProtocolError(reason)
     })
   }

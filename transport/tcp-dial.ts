@@ -17,19 +17,19 @@ import type {
 } from '../protocol/transport.ts'
 import { checkNodeName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
 import {
-  commonVersion,
   describeVersionMismatch,
-  PROTOCOL_VERSIONS,
-  type VersionRange,
+  newestCommonProtocolVersion,
+  type ProtocolVersionRange,
+  SUPPORTED_PROTOCOL_VERSIONS,
 } from '../protocol/versions.ts'
 import { backoffMs } from './backoff.ts'
 import { dialSocket } from './dial-socket.ts'
-import { DiallerLogin } from './dialler-login.ts'
-import { IterationFlusher } from './iteration-flusher.ts'
-import { inMicrotask } from './microtask.ts'
+import { OutboundConnectionLogin } from './dialler-login.ts'
+import { PerIterationOutputFlusher } from './iteration-flusher.ts'
+import { runInMicrotask } from './microtask.ts'
 import { type Credentials, ScramCredentials } from './node-scram.ts'
 import { TcpConnection } from './tcp-connection.ts'
-import { detectUnexpectedTls, isTlsRefusal, tlsFailureText } from './tls-mistakes.ts'
+import { detectUnexpectedTls, isPermanentTlsError, tlsFailureText } from './tls-mistakes.ts'
 import type { TlsSource } from './tls-options.ts'
 
 /** Options of both tcp transports. Times are in milliseconds. */
@@ -51,7 +51,7 @@ export interface TcpOptions {
   /** True: the process may exit while connections that this node has dialled are open. Default: false. */
   readonly unref?: boolean
   /** The protocol versions that this node supports. Default: `VERSIONS`, those of this build. */
-  readonly versions?: VersionRange
+  readonly versions?: ProtocolVersionRange
 }
 
 /** The options and helpers that all links of one node share. */
@@ -59,8 +59,8 @@ interface Dialler extends TcpOptions {
   /** Whether this node also accepts incoming connections, as a server does. */
   readonly listens: boolean
   readonly limits: TransportLimits
-  readonly versions: VersionRange
-  readonly flusher: IterationFlusher
+  readonly versions: ProtocolVersionRange
+  readonly flusher: PerIterationOutputFlusher
   /** Holds the name and password with which this node logs in at its peers. Null if it does not log in. */
   readonly prover: ScramCredentials | null
 }
@@ -88,8 +88,8 @@ export class TcpDialTransport implements Transport {
     this.dialler = {
       ...options,
       limits: { ...TRANSPORT_LIMITS, ...options.limits },
-      versions: options.versions ?? PROTOCOL_VERSIONS,
-      flusher: new IterationFlusher(),
+      versions: options.versions ?? SUPPORTED_PROTOCOL_VERSIONS,
+      flusher: new PerIterationOutputFlusher(),
       prover: options.credentials === undefined ? null : new ScramCredentials(options.credentials),
     }
   }
@@ -110,9 +110,9 @@ export class TcpDialTransport implements Transport {
   /**
    * Returns the protocol version to use with a peer. @param theirs - null until the peer's hello has arrived.
    */
-  protected agreedWith(theirs: VersionRange | null): number {
+  protected agreedWith(theirs: ProtocolVersionRange | null): number {
     const ours = this.dialler.versions
-    return (theirs === null ? null : commonVersion(ours, theirs)) ?? ours.oldest
+    return (theirs === null ? null : newestCommonProtocolVersion(ours, theirs)) ?? ours.oldest
   }
 
   flush(): void {
@@ -136,7 +136,7 @@ export class TcpDialTransport implements Transport {
    * Calls `onDown` in a microtask, because events must not be emitted from inside a method of the transport.
    */
   #reportDown(peer: string, reason: string): void {
-    inMicrotask(() => {
+    runInMicrotask(() => {
       if (!this.closed) this.dialler.events.onDown(peer, reason)
     })
   }
@@ -161,11 +161,11 @@ const sameAddress = (a: Address, b: Address) => a.host === b.host && a.port === 
  * @throws {StoreError} `BAD_ARGUMENT`: a name that some transport could not carry.
  *
  * @example
- * const transport = openTcpDial({ self: 'client-7f3a', cluster: 'main', events })
+ * const transport = openTcpClientTransport({ self: 'client-7f3a', cluster: 'main', events })
  * transport.setAddress('n1', { host: '127.0.0.1', port: 7001 })
  * transport.send('n1', payload)
  */
-export function openTcpDial(options: TcpOptions): Transport {
+export function openTcpClientTransport(options: TcpOptions): Transport {
   return new TcpDialTransport({ ...options, listens: false })
 }
 
@@ -185,7 +185,7 @@ class TcpLink {
   readonly #peer: string
   readonly #dialler: Dialler
   #connection: TcpConnection | null = null
-  #proof: DiallerLogin | null = null
+  #proof: OutboundConnectionLogin | null = null
   /** Whether the peer's hello has arrived and, if required, authentication has succeeded. */
   #up = false
   #upSinceMs = 0
@@ -213,7 +213,7 @@ class TcpLink {
   }
 
   /** The versions that the peer speaks; null while the link is down. */
-  get versions(): VersionRange | null {
+  get versions(): ProtocolVersionRange | null {
     return this.#up ? (this.#connection?.hello?.versions ?? null) : null
   }
 
@@ -262,7 +262,7 @@ class TcpLink {
     let isRefused = false
     socket.once('error', (error) => {
       isRefused = 'code' in error && error.code === 'ECONNREFUSED'
-      if (isTlsRefusal(error))
+      if (isPermanentTlsError(error))
         events.onRefused?.(peer, `${remote}: ${tlsFailureText(error)}`, 'UNAUTHENTICATED')
     })
     socket.once('data', (chunk: Uint8Array) => {
@@ -291,13 +291,13 @@ class TcpLink {
       return connection.refuse(`belongs to cluster "${hello.cluster}", not "${own.cluster}"`)
     if (own.to !== '' && hello.from !== own.to)
       return connection.refuse(`is "${hello.from}", not "${own.to}"`)
-    if (commonVersion(own.versions, hello.versions) === null) {
+    if (newestCommonProtocolVersion(own.versions, hello.versions) === null) {
       const reason = describeVersionMismatch(own.versions, hello.from, hello.versions)
       return this.#refuse(connection, reason, 'INCOMPATIBLE_VERSION')
     }
     if (hello.auth !== own.auth) return this.#refuse(connection, authMismatch(hello), 'UNAUTHENTICATED')
     if (prover === null) return this.#accept(connection)
-    this.#proof = new DiallerLogin({
+    this.#proof = new OutboundConnectionLogin({
       prover,
       connection,
       hellos: { dialler: own, listener: hello },
@@ -337,7 +337,7 @@ class TcpLink {
     this.#dialNotBeforeMs =
       performance.now() + backoffMs(this.#up ? this.#failures - 1 : this.#failures, Math.random())
     this.#reset()
-    inMicrotask(() => {
+    runInMicrotask(() => {
       if (!this.#closed) this.#dialler.events.onDown(this.#peer, reason, isRefused)
     })
   }

@@ -2,12 +2,12 @@ import type { Server, Socket } from 'node:net'
 import { type Principal, sessionOwnerName } from '../protocol/access.ts'
 import { formatRemoteAddress } from '../protocol/address.ts'
 import type { Hello } from '../protocol/frame.ts'
-import { isNodeId } from '../protocol/ids.ts'
+import { isValidNodeId } from '../protocol/ids.ts'
 import type { Address, Transport } from '../protocol/transport.ts'
 import { ConnectionsPerAddress } from './address-counts.ts'
-import { Authenticator, type AuthenticatorOptions } from './authenticator.ts'
+import { ScramAuthenticator, type ScramAuthenticatorOptions } from './authenticator.ts'
 import { BufferMemoryLimit } from './buffer-memory-limit.ts'
-import type { Certificates } from './certificates.ts'
+import type { CertificateAuthenticator } from './certificates.ts'
 import { InboundConnection } from './inbound.ts'
 import { listen } from './listen.ts'
 import { createSocketServer } from './socket-server.ts'
@@ -42,14 +42,14 @@ export interface TcpListenOptions extends TcpOptions {
    */
   readonly heldBytesMax?: number
   /** Requires SCRAM authentication. Default: every peer is accepted. */
-  readonly gate?: AuthenticatorOptions
+  readonly gate?: ScramAuthenticatorOptions
   /** TLS for incoming connections, and also for outgoing ones unless `tls` is set. Default: none. */
   readonly secure?: ListenerTls | null
   /**
    * Authenticates clients by their TLS certificates, if password authentication (`gate`) is off. Default:
    * null, every client is accepted.
    */
-  readonly certificates?: Certificates | null
+  readonly certificates?: CertificateAuthenticator | null
 }
 
 /** A transport that also accepts incoming connections, as a server's does. */
@@ -72,7 +72,7 @@ const TOO_MANY = 'its address has too many connections'
 class TcpTransport extends TcpDialTransport implements ListeningTransport {
   readonly #options: TcpListenOptions
   readonly #server: Server
-  readonly #gate: Authenticator | null
+  readonly #gate: ScramAuthenticator | null
   readonly #forgetChanges: () => void
   /** The newest accepted connection of each peer. */
   readonly #inbound = new Map<string, InboundConnection>()
@@ -100,7 +100,7 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     this.#addresses = new ConnectionsPerAddress(connectionsPerAddressMax, connectionsMax)
     this.#users = new UserQuotas(connectionsMax)
     this.#held = new BufferMemoryLimit(options.heldBytesMax ?? HELD_BYTES_MAX)
-    this.#gate = gate === undefined ? null : new Authenticator(gate)
+    this.#gate = gate === undefined ? null : new ScramAuthenticator(gate)
     this.#forgetChanges =
       (gate?.users ?? certificates?.users)?.onChange?.((principal, change) => {
         if (change === 'gone') this.#sendAway(principal)
@@ -193,7 +193,7 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     const { self, cluster } = this.#options
     if (hello.cluster !== cluster) return `belongs to cluster "${hello.cluster}", not "${cluster}"`
     if (hello.to !== '' && hello.to !== self) return `wants "${hello.to}"; this is "${self}"`
-    if (!isNodeId(hello.from)) return 'has no usable id'
+    if (!isValidNodeId(hello.from)) return 'has no usable id'
     if (hello.from === self) return 'takes the name of whom it speaks to'
     return null
   }
@@ -267,9 +267,9 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
  * (`EADDRINUSE`, `EACCES`).
  *
  * @example
- * const transport = await openTcp({ self: 'n1', cluster: 'main', host: '127.0.0.1', port: 0, events })
+ * const transport = await openTcpServerTransport({ self: 'n1', cluster: 'main', host: '127.0.0.1', port: 0, events })
  */
-export async function openTcp(options: TcpListenOptions): Promise<ListeningTransport> {
+export async function openTcpServerTransport(options: TcpListenOptions): Promise<ListeningTransport> {
   const transport = new TcpTransport(options)
   await transport.listen()
   return transport

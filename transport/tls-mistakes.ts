@@ -30,7 +30,7 @@ interface SocketError {
 export const tlsFailureText = (error: SocketError): string => withAdvice(error, DIALLED)
 
 /** Whether a retry would fail too, because the cause is the TLS configuration and not the network. */
-export const isTlsRefusal = (error: SocketError): boolean =>
+export const isPermanentTlsError = (error: SocketError): boolean =>
   DIALLED.some(([pattern, , lasts]) => lasts && pattern.test(wordsOf(error)))
 
 /**

@@ -1,7 +1,7 @@
 import type { Seq } from '../../protocol/ids.ts'
 
 /** Limits how fast the head runs one kind of background work, such as the deletion of expired keys. */
-export interface WorkThrottle {
+export interface BackgroundWorkThrottle {
   /** How many more steps this kind of background work may run before the next timer tick. */
   stepsLeft: number
   /** Whether the last step of this kind of background work stopped before all work was done. */
@@ -11,15 +11,17 @@ export interface WorkThrottle {
 }
 
 /** The throttles of a head's background work in one epoch (see `background.ts`). */
-export type BackgroundThrottles = Readonly<Record<'expiry' | 'parts' | 'trims' | 'sessions', WorkThrottle>>
+export type BackgroundThrottles = Readonly<
+  Record<'expiry' | 'parts' | 'trims' | 'sessions', BackgroundWorkThrottle>
+>
 
 declare module '../state.ts' {
-  interface Extensions {
+  interface ReplicaExtensionState {
     background: BackgroundThrottles
   }
 }
 
-const newPace = (): WorkThrottle => ({ stepsLeft: 0, isBehind: false, uncommitted: [] })
+const newPace = (): BackgroundWorkThrottle => ({ stepsLeft: 0, isBehind: false, uncommitted: [] })
 
 export const newBackgroundThrottles = (): BackgroundThrottles => ({
   expiry: newPace(),

@@ -2,14 +2,14 @@
  * The head's background work: it deletes expired keys, the parts of deleted or trimmed collections, and
  * idle client sessions (docs/architecture/chain.md).
  *
- * Each kind of work runs in steps, and each step has a `StepBudget`. A kind runs at most one step in an
+ * Each kind of work runs in steps, and each step has a `BackgroundStepBudget`. A kind runs at most one step in an
  * iteration of the event loop, and has its own throttle, so it never waits for the backlog of another kind.
  * Each step continues where the last one ended. So it does not scan again the keys that are being deleted, or
  * that belong to another chain.
  */
-import { deleteTombstonedParts } from '../collections/collections.ts'
-import { deleteTrimmedParts } from '../collections/trims.ts'
-import type { Outbox } from '../events.ts'
+import { purgeDeletedCollections } from '../collections/collections.ts'
+import { deleteTrimmedCollectionParts } from '../collections/trims.ts'
+import type { ReplicaOutbox } from '../events.ts'
 import { expireKeys } from '../expiry/expiry.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
 import { expireIdleSessions } from '../sessions/idle-sessions.ts'
@@ -18,12 +18,12 @@ import { EXPIRY_INDEX_START } from '../store/memory-store.ts'
 import { type BackgroundThrottles, newBackgroundThrottles } from './background-state.ts'
 
 /** Runs one step of background work. @returns whether work is left. */
-type Step = (replica: Replica, out: Outbox) => boolean
+type Step = (replica: Replica, out: ReplicaOutbox) => boolean
 
 const STEPS = [
   ['expiry', expireKeys],
-  ['parts', deleteTombstonedParts],
-  ['trims', deleteTrimmedParts],
+  ['parts', purgeDeletedCollections],
+  ['trims', deleteTrimmedCollectionParts],
   ['sessions', expireIdleSessions],
 ] as const satisfies readonly (readonly [keyof BackgroundThrottles, Step])[]
 
@@ -35,7 +35,7 @@ const STEPS_PER_TICK = 16
 const UNCOMMITTED_STEPS_MAX = 4
 
 /** Resets the number of steps that each kind of work may run. Called at each tick. */
-export function resetBackgroundAllowance({ background }: Replica): void {
+export function resetBackgroundStepLimits({ background }: Replica): void {
   for (const [kind] of STEPS) background[kind].stepsLeft = STEPS_PER_TICK
 }
 
@@ -46,7 +46,7 @@ export const hasBackgroundWork = ({ background }: Replica): boolean =>
  * At the head, runs one step of each kind of background work that is due. It is called at the end of each
  * event loop iteration, so the next step can start as soon as an earlier one has committed.
  */
-export function runBackgroundWork(replica: Replica, out: Outbox): void {
+export function runBackgroundWork(replica: Replica, out: ReplicaOutbox): void {
   if (!isHead(replica) || !replica.serving || isDrainingWrites(replica)) return
   const { log, background } = replica
   let hasBegun = false

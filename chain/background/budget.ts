@@ -10,7 +10,7 @@ const SKIP_ITEMS = 1 / 4
  * The work that one background step may still do, in items and in bytes. Clients wait while a step runs, so
  * the step ends as soon as either amount is used up.
  */
-export class StepBudget {
+export class BackgroundStepBudget {
   #items: number
   #bytes: number
 

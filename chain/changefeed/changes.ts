@@ -4,30 +4,37 @@
  * behind only delivers them late. The client keeps its own position. So a replica stores only the waiting
  * request, and a slow client costs it nothing.
  */
-import { decodePartKey } from '../../protocol/collections.ts'
+import { decodeCollectionPartKey } from '../../protocol/collections.ts'
 import {
+  type ChangefeedCommand,
+  type ChangefeedPage,
   type ChangefeedSlotMove,
   type ChangeRecord,
-  type ChangesCommand,
-  type ChangesResult,
   type Failure,
-  STRONG_READ,
+  STRONG_READ_OPTIONS,
 } from '../../protocol/commands.ts'
 import { entryVersion } from '../../protocol/entry.ts'
-import { type Millis, NO_EPOCH, NO_SEQ, type Position, type RequestId, type Seq } from '../../protocol/ids.ts'
-import { failure } from '../commands/validation.ts'
-import type { Outbox } from '../events.ts'
-import { refuseOrParkIfNotOwner } from '../slots/slot-owner.ts'
+import {
+  type LogPosition,
+  type Millis,
+  NO_EPOCH,
+  NO_SEQ,
+  type RequestId,
+  type Seq,
+} from '../../protocol/ids.ts'
+import { newFailure } from '../commands/validation.ts'
+import type { ReplicaOutbox } from '../events.ts'
+import { refuseOrParkIfNotSlotOwner } from '../slots/slot-owner.ts'
 import { slotMoveInEntry } from '../slots/slot-records.ts'
 import { toClientPosition, toLogPosition } from '../slots/version-clock.ts'
-import { isLeaseValid, type Replica, selfMember } from '../state.ts'
+import { isLeaseValid, ownMemberRecord, type Replica } from '../state.ts'
 import { writesForChangefeed } from './visible-writes.ts'
 
 /** A changefeed request that waits for changes after the position `after`. */
 export interface WaitingChangesRequest {
   readonly request: RequestId
-  readonly command: ChangesCommand
-  after: Position
+  readonly command: ChangefeedCommand
+  after: LogPosition
   readonly since: Millis
 }
 
@@ -42,12 +49,12 @@ interface Changefeed {
 }
 
 declare module '../state.ts' {
-  interface Extensions {
+  interface ReplicaExtensionState {
     readonly changefeed: Changefeed
   }
 }
 
-export const newChangefeed = (): Changefeed => ({ waiting: [], shownUpTo: NO_SEQ, lookedAt: 0 })
+export const newChangefeedState = (): Changefeed => ({ waiting: [], shownUpTo: NO_SEQ, lookedAt: 0 })
 
 /**
  * Most log entries that one changefeed request scans for one reply. If several requests wait, they share this
@@ -70,8 +77,8 @@ const WRITES_PER_ENTRY = 8
 
 export function onChangesRequest(
   replica: Replica,
-  { request, command }: { readonly request: RequestId; readonly command: ChangesCommand },
-  out: Outbox,
+  { request, command }: { readonly request: RequestId; readonly command: ChangefeedCommand },
+  out: ReplicaOutbox,
 ): void {
   const refusal = refuse(replica, command)
   if (refusal !== null) return out.reply(request, refusal)
@@ -86,14 +93,14 @@ export function onChangesRequest(
 function begin(
   replica: Replica,
   request: RequestId,
-  { prefix, lastMove }: ChangesCommand,
-  out: Outbox,
+  { prefix, lastMove }: ChangefeedCommand,
+  out: ReplicaOutbox,
 ): void {
   // Check that the client knows this chain's latest slot move, with the same check as for a scan. A client
   // with an outdated map may not watch all chains that own keys, and would miss changes.
   const start = { type: 'scan', prefix, after: null, limit: 1 } as const
   const command = lastMove === undefined ? start : { ...start, lastMove }
-  if (refuseOrParkIfNotOwner(replica, { request, command, options: STRONG_READ }, out)) return
+  if (refuseOrParkIfNotSlotOwner(replica, { request, command, options: STRONG_READ_OPTIONS }, out)) return
   reply(replica, request, { type: 'changes', changes: [], next: replica.log.commit }, out)
 }
 
@@ -102,22 +109,22 @@ function begin(
  * position is converted from a seq to a version, because clients see only versions. Seqs and versions can
  * differ after keys have moved here from another chain.
  */
-const reply = (replica: Replica, request: RequestId, result: ChangesResult, out: Outbox): void =>
+const reply = (replica: Replica, request: RequestId, result: ChangefeedPage, out: ReplicaOutbox): void =>
   out.reply(request, { ...result, next: toClientPosition(replica, result.next) })
 
-function refuse(replica: Replica, command: ChangesCommand): Failure | null {
+function refuse(replica: Replica, command: ChangefeedCommand): Failure | null {
   const { limits, self, chain } = replica
   const waitingChanges = replica.changefeed.waiting
-  const member = selfMember(replica)
+  const member = ownMemberRecord(replica)
   if (!replica.serving || member === null || member.leaving)
-    return failure('NOT_SERVING', `${self} does not serve reads of ${chain}; ask another replica`)
+    return newFailure('NOT_SERVING', `${self} does not serve reads of ${chain}; ask another replica`)
   if (waitingChanges.length >= limits.waitingReadsMax)
-    return failure(
+    return newFailure(
       'OVERLOADED',
       `${self}: ${waitingChanges.length} watches of ${chain} wait; try again later`,
     )
   if (command.limit < 1 || command.limit > limits.scanLimitMax)
-    return failure(
+    return newFailure(
       'BAD_ARGUMENT',
       `watch: limit ${command.limit} is not between 1 and ${limits.scanLimitMax}`,
     )
@@ -125,7 +132,7 @@ function refuse(replica: Replica, command: ChangesCommand): Failure | null {
 }
 
 /** Answers a request if possible. @returns false if there are no changes for it yet. */
-function answer(replica: Replica, waiting: WaitingChangesRequest, out: Outbox): boolean {
+function answer(replica: Replica, waiting: WaitingChangesRequest, out: ReplicaOutbox): boolean {
   const { log } = replica
   if (waiting.after.seq < log.base.seq || isOfOtherLog(replica, waiting.after)) {
     out.reply(waiting.request, lost(replica, waiting.after))
@@ -148,18 +155,18 @@ function answer(replica: Replica, waiting: WaitingChangesRequest, out: Outbox): 
  *   without one may have been removed from the chain and may just be behind.
  * - The committed entry at that seq has another epoch.
  */
-const isOfOtherLog = (replica: Replica, after: Position): boolean => {
+const isOfOtherLog = (replica: Replica, after: LogPosition): boolean => {
   const { log } = replica
   if (after.seq > log.last) return isLeaseValid(replica)
   return after.epoch !== NO_EPOCH && after.seq <= log.commit.seq && !log.has(after)
 }
 
-const lost = ({ self, chain, log }: Replica, { seq }: Position): Failure => {
+const lost = ({ self, chain, log }: Replica, { seq }: LogPosition): Failure => {
   const why =
     seq < log.base.seq
       ? `${self} keeps the changes of ${chain} from seq ${log.base.seq + 1} on, and no longer from ${seq + 1} on`
       : `the log of ${chain} was set back since seq ${seq}, by a restore or a reset, and ends with ${log.last} now`
-  return failure(
+  return newFailure(
     'POSITION_LOST',
     `watch: ${why}; start again with what there is now (watch with snapshot: true), and forget what you had`,
   )
@@ -169,7 +176,7 @@ const lost = ({ self, chain, log }: Replica, { seq }: Position): Failure => {
  * Builds the next page of changes for a watching client. A page holds whole entries, so a transaction is
  * never split. It ends early at an entry that moves slots to or from another chain.
  */
-function pageAfter(replica: Replica, { after, command }: WaitingChangesRequest): ChangesResult {
+function pageAfter(replica: Replica, { after, command }: WaitingChangesRequest): ChangefeedPage {
   const { log, limits, changefeed } = replica
   const changes: ChangeRecord[] = []
   let bytes = 0
@@ -189,7 +196,7 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangesRequest):
     if (entry.copied !== undefined) continue
     const seq = entryVersion(entry)
     for (const { key, value, expiresAtWallMs } of writesForChangefeed(entry.writes)) {
-      const named = decodePartKey(key)?.key ?? key
+      const named = decodeCollectionPartKey(key)?.key ?? key
       if (!named.startsWith(command.prefix)) continue
       changes.push({ key, seq, epoch, value, expiresAtWallMs })
       bytes += key.length + (value?.length ?? 0)
@@ -204,7 +211,7 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangesRequest):
  * each event loop iteration. If the limit on scanned entries is reached, the next iteration starts with the
  * remaining requests.
  */
-export function answerChangesRequests(replica: Replica, out: Outbox): void {
+export function answerChangesRequests(replica: Replica, out: ReplicaOutbox): void {
   const { log } = replica
   const waitingChanges = replica.changefeed.waiting
   if (log.commit.seq !== replica.changefeed.shownUpTo) {
@@ -228,7 +235,7 @@ export function answerChangesRequests(replica: Replica, out: Outbox): void {
  * Ends the changefeed requests that have timed out: each gets an empty page and a newer position. Also drops
  * the requests of disconnected clients.
  */
-export function timeOutChangesRequests(replica: Replica, out: Outbox): void {
+export function timeOutChangesRequests(replica: Replica, out: ReplicaOutbox): void {
   const { nowMs, limits } = replica
   const waitingChanges = replica.changefeed.waiting
   if (waitingChanges.length === 0) return
@@ -246,17 +253,21 @@ export function timeOutChangesRequests(replica: Replica, out: Outbox): void {
  * has no lease and has seen no new entry, because it may have been removed from the chain. In that case it
  * sends the client to another replica, with a newer cluster map.
  */
-function endWait(replica: Replica, { request, command, after }: WaitingChangesRequest, out: Outbox): void {
+function endWait(
+  replica: Replica,
+  { request, command, after }: WaitingChangesRequest,
+  out: ReplicaOutbox,
+): void {
   const hasAdvanced = command.after !== null && after.seq > toLogPosition(replica, command.after).seq
   if (hasAdvanced || isLeaseValid(replica))
     return reply(replica, request, { type: 'changes', changes: [], next: after }, out)
   const message = `${replica.self} has no lease, so it may be cut off from ${replica.chain}; ask another replica`
-  out.reply(request, failure('NOT_SERVING', message))
+  out.reply(request, newFailure('NOT_SERVING', message))
 }
 
-export function failChangesRequests(replica: Replica, reason: string, out: Outbox): void {
+export function failChangesRequests(replica: Replica, reason: string, out: ReplicaOutbox): void {
   const waitingChanges = replica.changefeed.waiting
   replica.changefeed.waiting = []
   const message = `${replica.self} ${reason}; ask another replica`
-  for (const { request } of waitingChanges) out.reply(request, failure('NOT_SERVING', message))
+  for (const { request } of waitingChanges) out.reply(request, newFailure('NOT_SERVING', message))
 }

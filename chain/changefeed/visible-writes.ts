@@ -1,16 +1,16 @@
 import {
+  collectionPartKeyPrefix,
+  decodeCollectionPartKey,
   decodeCollectionRoot,
-  decodePartKey,
-  isChangeNoteKey,
-  isHideChangeNoteKey,
+  isChangefeedHintKey,
+  isHideFromChangefeedHintKey,
   isReservedKey,
-  keyOfChangeNote,
-  partKeyPrefix,
-  partPrefixOfRecord,
+  partPrefixOfTombstoneOrTrim,
   TOMBSTONE_KEYS_START,
-  TRIM_KEYS_START,
+  TRIM_RECORD_KEYS_START,
+  targetKeyOfChangefeedHint,
 } from '../../protocol/collections.ts'
-import type { Write } from '../../protocol/entry.ts'
+import type { KeyWrite } from '../../protocol/entry.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
 
 /**
@@ -25,15 +25,15 @@ import { asMillis, type Key } from '../../protocol/ids.ts'
  * - The members that a large trim has removed appear when the head deletes them.
  * - Tombstones, and the later deletions of their parts, are omitted.
  */
-export function writesForChangefeed(writes: readonly Write[]): readonly Write[] {
+export function writesForChangefeed(writes: readonly KeyWrite[]): readonly KeyWrite[] {
   if (!writes.some(({ key }) => isReservedKey(key))) return writes
   if (isTrimStep(writes))
-    return withNotesApplied(writes).filter(({ key }) => decodePartKey(key)?.type != null)
+    return withNotesApplied(writes).filter(({ key }) => decodeCollectionPartKey(key)?.type != null)
   /**
    * The writes to parts of collections, such as fields of a hash. They are grouped by the key prefix that all
    * parts of one collection share.
    */
-  const parts = new Map<Key, Write[]>()
+  const parts = new Map<Key, KeyWrite[]>()
   /**
    * Maps the key of each deleted collection to the prefix under which its parts, such as hash fields, are
    * stored.
@@ -41,14 +41,14 @@ export function writesForChangefeed(writes: readonly Write[]): readonly Write[] 
   const dead = new Map<Key, Key>()
   for (const write of withNotesApplied(writes)) {
     const isTombstone = write.key.startsWith(TOMBSTONE_KEYS_START)
-    const part = decodePartKey(isTombstone ? partPrefixOfRecord(write.key) : write.key)
+    const part = decodeCollectionPartKey(isTombstone ? partPrefixOfTombstoneOrTrim(write.key) : write.key)
     if (part === null || (part.type === null && !isTombstone)) continue
     const siblings = parts.get(part.siblings)
     if (isTombstone) dead.set(part.key, part.siblings)
     else if (siblings === undefined) parts.set(part.siblings, [write])
     else siblings.push(write)
   }
-  const shown: Write[] = []
+  const shown: KeyWrite[] = []
   for (const write of writes) {
     const { key, value, expiresAtWallMs } = write
     if (isReservedKey(key)) continue
@@ -56,22 +56,25 @@ export function writesForChangefeed(writes: readonly Write[]): readonly Write[] 
     if (old !== undefined) shown.push(...(parts.get(old) ?? []))
     const root = value === null ? null : decodeCollectionRoot(value)
     if (root !== null && old !== undefined) shown.push({ key, value: null, expiresAtWallMs: asMillis(0) })
-    const changed = root === null ? [] : (parts.get(partKeyPrefix(key, root.born)) ?? [])
+    const changed = root === null ? [] : (parts.get(collectionPartKeyPrefix(key, root.born)) ?? [])
     if (changed.length === 0) shown.push(write)
     for (const part of changed) shown.push({ ...part, expiresAtWallMs })
   }
   return shown
 }
 
-function withNotesApplied(writes: readonly Write[]): readonly Write[] {
+function withNotesApplied(writes: readonly KeyWrite[]): readonly KeyWrite[] {
   const noted = new Set<Key>()
-  for (const { key } of writes) if (isChangeNoteKey(key)) noted.add(keyOfChangeNote(key))
+  for (const { key } of writes) if (isChangefeedHintKey(key)) noted.add(targetKeyOfChangefeedHint(key))
   if (noted.size === 0) return writes
   return writes
-    .filter(({ key }) => !noted.has(key) && !isHideChangeNoteKey(key))
-    .map((write) => (isChangeNoteKey(write.key) ? { ...write, key: keyOfChangeNote(write.key) } : write))
+    .filter(({ key }) => !noted.has(key) && !isHideFromChangefeedHintKey(key))
+    .map((write) =>
+      isChangefeedHintKey(write.key) ? { ...write, key: targetKeyOfChangefeedHint(write.key) } : write,
+    )
 }
 
 /** Whether these are the writes of a background step after a trim: a trim record, and no root. */
-const isTrimStep = (writes: readonly Write[]): boolean =>
-  writes.every(({ key }) => isReservedKey(key)) && writes.some(({ key }) => key.startsWith(TRIM_KEYS_START))
+const isTrimStep = (writes: readonly KeyWrite[]): boolean =>
+  writes.every(({ key }) => isReservedKey(key)) &&
+  writes.some(({ key }) => key.startsWith(TRIM_RECORD_KEYS_START))

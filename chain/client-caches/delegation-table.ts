@@ -3,7 +3,7 @@
  * that writes the key must wait until the delegation has ended. `delegations.ts` has the protocol.
  */
 import { asMillis, asSeq, type Key, type Millis, NO_SEQ, type Seq } from '../../protocol/ids.ts'
-import type { DelegationHolder } from '../events.ts'
+import type { CacheDelegationHolder } from '../events.ts'
 
 interface Held {
   readonly key: Key
@@ -42,7 +42,7 @@ interface Client {
  * The delegations (rights of clients to cache a key) that one replica has granted. An expired delegation
  * stays in the table until `expire` is called.
  */
-export class DelegationTable {
+export class CacheDelegationTable {
   readonly #clients = new Map<string, Client>()
   /** All delegations by key, and then by client. */
   readonly #byKey = new Map<Key, Map<string, Held>>()
@@ -67,7 +67,7 @@ export class DelegationTable {
    * Counts one recall (a request to stop caching a key) for every delegation. @returns all delegations, so
    * that the caller can send the recalls.
    */
-  askAll(): readonly (DelegationHolder & { readonly key: Key })[] {
+  askAll(): readonly (CacheDelegationHolder & { readonly key: Key })[] {
     const all = [...this.#byKey.values()].flatMap((holders) => [...holders.values()])
     for (const { client } of all) this.#countRecall(client)
     return all
@@ -93,7 +93,7 @@ export class DelegationTable {
    */
   add(
     key: Key,
-    { client, call }: DelegationHolder,
+    { client, call }: CacheDelegationHolder,
     nowMs: Millis,
     untilMs: Millis,
     keyUntilMs = asMillis(Infinity),
@@ -119,7 +119,7 @@ export class DelegationTable {
    * Makes the new entry at `seq` wait until no client caches `key` any more. @returns the clients that must
    * be asked to stop caching it.
    */
-  waitFor(key: Key, seq: Seq, nowMs: Millis): readonly DelegationHolder[] {
+  waitFor(key: Key, seq: Seq, nowMs: Millis): readonly CacheDelegationHolder[] {
     if (seq < this.#newestWaiting) this.#replaceFrom(seq)
     for (const held of this.#byKey.get(key)?.values() ?? [])
       if (held.keyEndsAt <= nowMs) this.#remove(held, nowMs)
@@ -156,7 +156,7 @@ export class DelegationTable {
    * Removes a delegation (the right to cache `key`) that a client has given back. Does nothing if the client
    * has received a newer delegation of that key since.
    */
-  giveBack(key: Key, { client, call }: DelegationHolder, nowMs: Millis): void {
+  giveBack(key: Key, { client, call }: CacheDelegationHolder, nowMs: Millis): void {
     const found = this.#byKey.get(key)?.get(client)
     if (found?.call === call) this.#remove(found, nowMs)
   }

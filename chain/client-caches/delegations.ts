@@ -8,19 +8,19 @@
  * no write commits while a client still answers with the old value, and the members of the chain need no
  * extra message for that.
  */
-import type { Delegation, ReadCommand, VersionedValue } from '../../protocol/commands.ts'
+import type { CacheDelegation, ReadCommand, VersionedValue } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
-import type { DelegationHolder, Outbox } from '../events.ts'
-import { advanceReplica } from '../link-upstream.ts'
+import type { CacheDelegationHolder, ReplicaOutbox } from '../events.ts'
+import { advanceCommitAndRecovery } from '../link-upstream.ts'
 import { usesHandedOverSlots } from '../slots/slot-owner.ts'
-import { HANDOVER_KEY } from '../slots/slot-records.ts'
+import { SLOT_HANDOVER_KEY } from '../slots/slot-records.ts'
 import type { Replica } from '../state.ts'
-import type { DelegationTable } from './delegation-table.ts'
+import type { CacheDelegationTable } from './delegation-table.ts'
 
 declare module '../state.ts' {
-  interface Extensions {
-    readonly delegations: DelegationTable
+  interface ReplicaExtensionState {
+    readonly delegations: CacheDelegationTable
   }
 }
 
@@ -40,12 +40,12 @@ const SHORTEST_MS = 50
  * @param found - the version that the read returns.
  * @returns null if no delegation is granted.
  */
-export function grantDelegation(
+export function grantCacheDelegation(
   replica: Replica,
   command: ReadCommand,
-  holder: DelegationHolder,
+  holder: CacheDelegationHolder,
   found: VersionedValue | null,
-): Delegation | null {
+): CacheDelegation | null {
   const [key] = command.type === 'get' && command.keys.length === 1 ? command.keys : []
   if (key === undefined) return null
   const { delegations, limits, log, nowMs, leaseUntil } = replica
@@ -53,7 +53,7 @@ export function grantDelegation(
   // tail, which answers reads of dirty keys by itself.
   // Mutant: dirty-key-delegated
   if (log.isDirty(key)) return null
-  if (log.isDirty(HANDOVER_KEY) || delegations.count >= limits.delegationsMax) return null
+  if (log.isDirty(SLOT_HANDOVER_KEY) || delegations.count >= limits.delegationsMax) return null
   if (usesHandedOverSlots(replica, command)) return null // the key is moving to another chain
   const ms = Math.floor(Math.min(limits.delegationMs, leaseUntil - nowMs))
   const expires = found !== null && found.expiresAtWallMs !== 0
@@ -67,12 +67,16 @@ export function grantDelegation(
  * Asks every client that caches a key of this new entry to stop caching it. The entry commits only after
  * that.
  */
-export function recallDelegationsForEntry(replica: Replica, { seq, writes }: Entry, out: Outbox): void {
+export function recallDelegationsForEntry(
+  replica: Replica,
+  { seq, writes }: Entry,
+  out: ReplicaOutbox,
+): void {
   const { delegations, nowMs } = replica
   if (delegations.count === 0) return
   // If this entry hands slots over to another chain, recall every cached key. The other chain does not know
   // which clients cache the keys, so its writes would not wait for them.
-  const givesUpSlots = writes.some(({ key }) => key === HANDOVER_KEY)
+  const givesUpSlots = writes.some(({ key }) => key === SLOT_HANDOVER_KEY)
   for (const key of givesUpSlots ? delegations.keys : writes.map((write) => write.key))
     for (const holder of delegations.waitFor(key, seq, nowMs)) out.recall?.(holder, key)
 }
@@ -81,7 +85,7 @@ export function recallDelegationsForEntry(replica: Replica, { seq, writes }: Ent
  * Asks all clients to stop caching the keys that they got from this replica, because it stops answering
  * reads.
  */
-export function recallAllDelegations({ delegations }: Replica, out: Outbox): void {
+export function recallAllCacheDelegations({ delegations }: Replica, out: ReplicaOutbox): void {
   for (const delegation of delegations.askAll()) out.recall?.(delegation, delegation.key)
 }
 
@@ -89,18 +93,18 @@ export function recallAllDelegations({ delegations }: Replica, out: Outbox): voi
  * Removes the expired delegations (rights of clients to cache a key). Writes that waited for them to end can
  * then commit.
  */
-export function expireDelegations(replica: Replica, out: Outbox): void {
+export function expireCacheDelegations(replica: Replica, out: ReplicaOutbox): void {
   if (replica.delegations.count === 0) return
   replica.delegations.expire(replica.nowMs)
-  advanceReplica(replica, out)
+  advanceCommitAndRecovery(replica, out)
 }
 
-export function onDelegationReturned(
+export function onCacheDelegationReturned(
   replica: Replica,
   key: Key,
-  holder: DelegationHolder,
-  out: Outbox,
+  holder: CacheDelegationHolder,
+  out: ReplicaOutbox,
 ): void {
   replica.delegations.giveBack(key, holder, replica.nowMs)
-  advanceReplica(replica, out)
+  advanceCommitAndRecovery(replica, out)
 }

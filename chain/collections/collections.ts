@@ -4,16 +4,20 @@
  * in the background.
  */
 
-import { isChangeNoteKey, isReservedKey } from '../../protocol/collections.ts'
-import type { Entry, Write } from '../../protocol/entry.ts'
+import { isChangefeedHintKey, isReservedKey } from '../../protocol/collections.ts'
+import type { Entry, KeyWrite } from '../../protocol/entry.ts'
 import { asMillis } from '../../protocol/ids.ts'
-import { StepBudget } from '../background/budget.ts'
-import type { Outbox } from '../events.ts'
+import { BackgroundStepBudget } from '../background/budget.ts'
+import type { ReplicaOutbox } from '../events.ts'
 import type { ProposedEntry } from '../hooks.ts'
 import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
 import { appendAtHead, newestVersionOfKey } from '../write-path.ts'
-import { findTombstonedKeys, type TombstoneCursor, tombstonesFor } from './tombstones.ts'
+import {
+  findTombstonedKeys,
+  type TombstoneCleanupCursor,
+  tombstonesForDeletedCollections,
+} from './tombstones.ts'
 
 interface Collections {
   /**
@@ -25,22 +29,22 @@ interface Collections {
    * Where the background deletion of the parts of deleted collections continues. Null means that it starts at
    * the first tombstone (the record of a deleted collection).
    */
-  partsFrom: TombstoneCursor | null
+  partsFrom: TombstoneCleanupCursor | null
 }
 
 declare module '../state.ts' {
-  interface Extensions {
+  interface ReplicaExtensionState {
     readonly collections: Collections
   }
 }
 
 export const newCollectionsState = (): Collections => ({ hasLoggedParts: false, partsFrom: null })
 
-export function detectPartsInEntry({ collections }: Replica, { writes }: Entry): void {
-  for (const { key } of writes) collections.hasLoggedParts ||= isReservedKey(key) && !isChangeNoteKey(key)
+export function noteCollectionPartsInEntry({ collections }: Replica, { writes }: Entry): void {
+  for (const { key } of writes) collections.hasLoggedParts ||= isReservedKey(key) && !isChangefeedHintKey(key)
 }
 
-export function detectDirtyParts({ collections, log }: Replica): void {
+export function noteDirtyCollectionParts({ collections, log }: Replica): void {
   for (const key of log.dirtyKeys()) collections.hasLoggedParts ||= isReservedKey(key)
 }
 
@@ -48,7 +52,10 @@ export function detectDirtyParts({ collections, log }: Replica): void {
  * Returns the writes of a change, plus a tombstone for each collection (such as a hash) that they delete or
  * replace. A tombstone is a record that tells the head to delete the collection's parts later.
  */
-export function withTombstones(replica: Replica, { writes, copied }: ProposedEntry): readonly Write[] {
+export function withCollectionTombstones(
+  replica: Replica,
+  { writes, copied }: ProposedEntry,
+): readonly KeyWrite[] {
   // An entry that copies keys from another chain needs no new tombstones (records of deleted collections).
   // The other chain's tombstones are copied like any other key.
   // Mutant: hashes-without-tombstones
@@ -56,14 +63,14 @@ export function withTombstones(replica: Replica, { writes, copied }: ProposedEnt
     copied === undefined &&
     (replica.store.hasParts || replica.collections.hasLoggedParts || writes.some(isInternal))
   if (!mayEndCollections) return writes
-  const tombstones = tombstonesFor(writes, (key) => newestVersionOfKey(replica, key))
+  const tombstones = tombstonesForDeletedCollections(writes, (key) => newestVersionOfKey(replica, key))
   return tombstones.length === 0 ? writes : [...writes, ...tombstones]
 }
 
-const isInternal = ({ key }: Write): boolean => isReservedKey(key)
+const isInternal = ({ key }: KeyWrite): boolean => isReservedKey(key)
 
 /** Runs one step of background work. @returns whether parts of deleted collections are left. */
-export function deleteTombstonedParts(replica: Replica, out: Outbox): boolean {
+export function purgeDeletedCollections(replica: Replica, out: ReplicaOutbox): boolean {
   const { background, collections, store, log, limits } = replica
   if (!store.hasParts) return false
   const from = collections.partsFrom
@@ -71,7 +78,7 @@ export function deleteTombstonedParts(replica: Replica, out: Outbox): boolean {
   // deletions of the last pass are uncommitted. The store does not show those deletions yet, so the new pass
   // would find the same keys.
   if (from === null && background.parts.uncommitted.length > 0) return false
-  const { keys, next } = findTombstonedKeys(store, new StepBudget(limits), {
+  const { keys, next } = findTombstonedKeys(store, new BackgroundStepBudget(limits), {
     from,
     isOwn: ownedKeyFilter(replica),
   })

@@ -5,18 +5,18 @@
  * deletes the parts later, a few at a time.
  */
 import {
-  changeNoteKey,
+  changefeedHintKey,
+  decodeCollectionPartKey,
   decodeCollectionRoot,
-  decodePartKey,
   isReservedKey,
-  partPrefixOfRecord,
+  partPrefixOfTombstoneOrTrim,
   TOMBSTONE_KEYS_START,
   tombstoneKey,
 } from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
-import type { Write } from '../../protocol/entry.ts'
+import type { KeyWrite } from '../../protocol/entry.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
-import type { StepBudget } from '../background/budget.ts'
+import type { BackgroundStepBudget } from '../background/budget.ts'
 import type { CleanStore } from '../store/clean-store.ts'
 
 const NEVER = asMillis(0)
@@ -29,11 +29,11 @@ const EMPTY = new Uint8Array(0)
  * A packed collection has no parts, and gets only the note of a tombstone. The changefeed needs that note to
  * show the end of the collection among the changes of members.
  */
-export function tombstonesFor(
-  writes: readonly Write[],
+export function tombstonesForDeletedCollections(
+  writes: readonly KeyWrite[],
   newest: (key: Key) => VersionedValue | null,
-): Write[] {
-  const tombstones: Write[] = []
+): KeyWrite[] {
+  const tombstones: KeyWrite[] = []
   /** The prefixes of the parts that these writes change, with null for any other internal key. */
   let written: Set<Key | null> | undefined
   for (const { key, value } of writes) {
@@ -43,15 +43,17 @@ export function tombstonesFor(
     if (root === null || (value !== null && decodeCollectionRoot(value)?.born === root.born)) continue
     const tombstone = tombstoneKey(key, root.born)
     written ??= new Set(
-      writes.flatMap(({ key }) => (isReservedKey(key) ? [decodePartKey(key)?.siblings ?? null] : [])),
+      writes.flatMap(({ key }) =>
+        isReservedKey(key) ? [decodeCollectionPartKey(key)?.siblings ?? null] : [],
+      ),
     )
     // The same entry may have unpacked the collection before it deleted it.
     // Mutant: unpacked-without-tombstone
-    const isUnpacked = written.has(partPrefixOfRecord(tombstone))
+    const isUnpacked = written.has(partPrefixOfTombstoneOrTrim(tombstone))
     const hasParts = !root.isPacked || isUnpacked
     if (hasParts || written.size > 0)
       tombstones.push({
-        key: hasParts ? tombstone : changeNoteKey(tombstone),
+        key: hasParts ? tombstone : changefeedHintKey(tombstone),
         value: EMPTY,
         expiresAtWallMs: NEVER,
       })
@@ -63,7 +65,7 @@ export function tombstonesFor(
  * How far the cleanup of deleted collections has come. Each deleted collection has a tombstone record, and
  * its parts (such as hash fields) are deleted in key order.
  */
-export interface TombstoneCursor {
+export interface TombstoneCleanupCursor {
   readonly tombstone: Key
   /** The key of the last part that was chosen for deletion, or null if this collection has no parts left. */
   readonly part: Key | null
@@ -80,9 +82,12 @@ export interface TombstoneCursor {
  */
 export function findTombstonedKeys(
   store: CleanStore,
-  budget: StepBudget,
-  { from, isOwn }: { readonly from: TombstoneCursor | null; readonly isOwn: ((key: Key) => boolean) | null },
-): { readonly keys: Key[]; readonly next: TombstoneCursor | null } {
+  budget: BackgroundStepBudget,
+  {
+    from,
+    isOwn,
+  }: { readonly from: TombstoneCleanupCursor | null; readonly isOwn: ((key: Key) => boolean) | null },
+): { readonly keys: Key[]; readonly next: TombstoneCleanupCursor | null } {
   const keys: Key[] = []
   let next = from
   while (!budget.isSpent) {
@@ -92,7 +97,7 @@ export function findTombstonedKeys(
     next = { tombstone, part: null }
     if (isOwn?.(tombstone) !== false) {
       const parts = store.scan({
-        prefix: partPrefixOfRecord(tombstone),
+        prefix: partPrefixOfTombstoneOrTrim(tombstone),
         after,
         keysOnly: true,
         ...budget.scanBounds,

@@ -6,18 +6,18 @@
  * A step changes nothing that a reader can see, so it does not write the root. Every step writes the record.
  */
 import {
-  collectionOfTrim,
+  collectionOfTrimRecord,
   decodeCollectionRoot,
   isReservedKey,
-  TRIM_KEYS_START,
+  TRIM_RECORD_KEYS_START,
 } from '../../protocol/collections.ts'
-import type { Write } from '../../protocol/entry.ts'
+import type { KeyWrite } from '../../protocol/entry.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
 import { invariant } from '../../protocol/invariants.ts'
-import { StepBudget } from '../background/budget.ts'
-import type { Outbox } from '../events.ts'
-import type { ProgramRunner, ProgramState } from '../programs/programs.ts'
-import { scanPageWithDirty } from '../scans/newest-page.ts'
+import { BackgroundStepBudget } from '../background/budget.ts'
+import type { ReplicaOutbox } from '../events.ts'
+import type { ProgramRunner, ProgramStoreView } from '../programs/programs.ts'
+import { scanPageWithDirtyVersions } from '../scans/newest-page.ts'
 import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
 import { appendAtHead, newestVersionOfKey } from '../write-path.ts'
@@ -26,7 +26,7 @@ import { appendAtHead, newestVersionOfKey } from '../write-path.ts'
  * The newest versions, as a step sees them. They must include expired keys: until its deletion is in the log,
  * a collection may still be alive for a later head whose clock is behind.
  */
-export type TrimKeyReader = Pick<ProgramState, 'newest' | 'newestFrom' | 'seq'>
+export type TrimCleanupStoreView = Pick<ProgramStoreView, 'newest' | 'newestFrom' | 'seq'>
 
 const NEVER = asMillis(0)
 const NO_PAYLOAD = new Uint8Array(0)
@@ -34,13 +34,13 @@ const NO_PAYLOAD = new Uint8Array(0)
 const RECORDS_LOOKED_AT = 64
 
 /** Returns the writes of the next step for one trim record. */
-export function nextTrimWrites(
+export function nextTrimCleanupWrites(
   record: Key,
-  keys: TrimKeyReader,
+  keys: TrimCleanupStoreView,
   programRunner: ProgramRunner,
-  budget: StepBudget,
-): Write[] {
-  const { key, born } = collectionOfTrim(record)
+  budget: BackgroundStepBudget,
+): KeyWrite[] {
+  const { key, born } = collectionOfTrimRecord(record)
   const found = keys.newest(key)
   // If the collection has ended, its tombstone covers all its parts.
   if (found === null || decodeCollectionRoot(found.value)?.born !== born)
@@ -60,12 +60,12 @@ export function nextTrimWrites(
 }
 
 /** Runs one step of background work. @returns whether trimmed parts may be left. */
-export function deleteTrimmedParts(replica: Replica, out: Outbox): boolean {
+export function deleteTrimmedCollectionParts(replica: Replica, out: ReplicaOutbox): boolean {
   const { store, log, limits } = replica
   if (!store.hasParts) return false
   const isOwn = ownedKeyFilter(replica)
   const record = store
-    .scan({ prefix: TRIM_KEYS_START, after: null, limit: RECORDS_LOOKED_AT })
+    .scan({ prefix: TRIM_RECORD_KEYS_START, after: null, limit: RECORDS_LOOKED_AT })
     .find(({ key }) => isOwn?.(key) !== false && newestVersionOfKey(replica, key) !== null)
   if (record === undefined) return false
   // A step must see the uncommitted writes, too:
@@ -73,12 +73,18 @@ export function deleteTrimmedParts(replica: Replica, out: Outbox): boolean {
   // 2. A push writes one of the trimmed parts again, and has not committed yet.
   // 3. By the committed root, the part is unreachable. Its deletion would follow the push, and lose the item.
   // Mutant: trims-see-the-clean-store
-  const keys: TrimKeyReader = {
+  const keys: TrimCleanupStoreView = {
     newest: (key) => newestVersionOfKey(replica, key),
-    newestFrom: (options) => scanPageWithDirty(replica, options, (key) => log.newestDirtyVersion(key)).items,
+    newestFrom: (options) =>
+      scanPageWithDirtyVersions(replica, options, (key) => log.newestDirtyVersion(key)).items,
     seq: log.last,
   }
-  const writes = nextTrimWrites(record.key, keys, replica.programRunner, new StepBudget(limits))
+  const writes = nextTrimCleanupWrites(
+    record.key,
+    keys,
+    replica.programRunner,
+    new BackgroundStepBudget(limits),
+  )
   if (writes.length > 0) appendAtHead(replica, { origin: null, writes, sessions: null }, out)
   return writes.length > 0
 }

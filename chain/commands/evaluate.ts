@@ -1,23 +1,23 @@
 import { decodeCollectionRoot, isCollectionRoot } from '../../protocol/collections.ts'
 import type {
-  Condition,
   Expiry,
   Mutation,
   ProgramCall,
   VersionedValue,
   WriteCommand,
+  WriteCondition,
   WriteResult,
 } from '../../protocol/commands.ts'
-import type { Write } from '../../protocol/entry.ts'
+import type { KeyWrite } from '../../protocol/entry.ts'
 import { asMillis, type Key, type Millis, NO_SEQ, type Seq } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
 import type { ChainLimits } from '../limits.ts'
-import { validateMutations } from './validation.ts'
+import { validateMutationLimits } from './validation.ts'
 
 /** The result of evaluating a command: the entry's writes, and its answer once the entry has committed. */
 export interface CommandOutcome {
-  readonly writes: readonly Write[]
+  readonly writes: readonly KeyWrite[]
   readonly result: WriteResult
 }
 
@@ -47,7 +47,7 @@ const NEVER = asMillis(0)
  * Runs one command at the head against the newest versions (CRAQ §4.1). Departs: a condition may see a dirty
  * version.
  */
-export function evaluate(command: WriteCommand, context: EvaluationContext): CommandOutcome {
+export function evaluateWriteCommand(command: WriteCommand, context: EvaluationContext): CommandOutcome {
   switch (command.type) {
     case 'open-session':
       return { writes: [], result: written(context.session ?? context.seq) }
@@ -113,7 +113,7 @@ const written = (version: Seq, number: number | null = null): WriteResult => ({
 
 function conditional(
   command: Mutation,
-  condition: Condition | null,
+  condition: WriteCondition | null,
   context: EvaluationContext,
 ): CommandOutcome {
   if (condition !== null) {
@@ -127,7 +127,7 @@ function conditional(
   return { writes: [writeOf(command, context)], result: written(context.seq) }
 }
 
-function writeOf(mutation: Mutation, context: EvaluationContext): Write {
+function writeOf(mutation: Mutation, context: EvaluationContext): KeyWrite {
   if (mutation.type === 'delete') return { key: mutation.key, value: null, expiresAtWallMs: NEVER }
   const old = mutation.expiry.type === 'keep' ? context.newest(mutation.key) : null
   return storing(mutation, mutation.expiry, old, context)
@@ -138,11 +138,11 @@ function writeOf(mutation: Mutation, context: EvaluationContext): Write {
  * that no replica returns it.
  */
 function storing(
-  { key, value }: Pick<Write, 'key' | 'value'>,
+  { key, value }: Pick<KeyWrite, 'key' | 'value'>,
   expiry: Expiry,
   old: VersionedValue | null,
   { wallMs }: EvaluationContext,
-): Write {
+): KeyWrite {
   const expiresAtWallMs = expiryOf(expiry, old, wallMs)
   const isPast = expiresAtWallMs !== NEVER && expiresAtWallMs <= wallMs
   return value === null || isPast
@@ -156,7 +156,7 @@ function expiryOf(expiry: Expiry, old: VersionedValue | null, wallMs: Millis): M
 }
 
 /** Whether a condition holds for the newest version. */
-export function conditionHolds(condition: Condition, current: VersionedValue | null): boolean {
+export function conditionHolds(condition: WriteCondition, current: VersionedValue | null): boolean {
   switch (condition.type) {
     case 'absent':
       return current === null
@@ -257,7 +257,7 @@ function transaction(
  * Converts mutations to writes. If several name the same key, the last one wins, because an entry has each
  * key once.
  */
-function writesOf(mutations: readonly Mutation[], context: EvaluationContext): Write[] {
+function writesOf(mutations: readonly Mutation[], context: EvaluationContext): KeyWrite[] {
   if (mutations.length === 1) return mutations.map((mutation) => writeOf(mutation, context))
   return [...new Map(mutations.map((mutation) => [mutation.key, writeOf(mutation, context)])).values()]
 }
@@ -274,7 +274,7 @@ const AROUND_VALUE_BYTES = 16 * 1024
  */
 function called(call: ProgramCall, context: EvaluationContext): CommandOutcome {
   const { writes, reply } = context.call(call)
-  const refusal = validateMutations(writes, context.limits)
+  const refusal = validateMutationLimits(writes, context.limits)
   const replyBytesMax = context.keepsResult
     ? context.limits.valueBytesMax + AROUND_VALUE_BYTES
     : context.limits.readBytesMax

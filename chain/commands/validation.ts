@@ -1,19 +1,19 @@
 /** Validates the fields of commands. These checks do not depend on the stored data. */
 import {
-  decodePartKey,
-  isChangeNoteKey,
+  decodeCollectionPartKey,
+  isChangefeedHintKey,
   isCollectionRoot,
   isReservedKey,
-  keyOfChangeNote,
+  targetKeyOfChangefeedHint,
 } from '../../protocol/collections.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Expiry, Failure, Mutation, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { Key, Millis } from '../../protocol/ids.ts'
-import { isMillis, MILLIS_MAX, whyTooManyKeys } from '../../protocol/limits.ts'
+import { isValidMillis, MILLIS_MAX, whyTooManyKeys } from '../../protocol/limits.ts'
 import type { ChainLimits } from '../limits.ts'
 
-export const failure = (code: ErrorCode, message: string): Failure => ({ type: 'failure', code, message })
+export const newFailure = (code: ErrorCode, message: string): Failure => ({ type: 'failure', code, message })
 
 /**
  * Refuses a write with invalid fields. A log entry is built only from these fields and from values that are
@@ -28,7 +28,9 @@ export function validateWriteFields(command: WriteCommand, limits: ChainLimits):
       return refuseKeys(command, limits)
     case 'transaction':
       return (
-        refuseKeys(command, limits) ?? refusePuts(command.writes) ?? validateMutations(command.writes, limits)
+        refuseKeys(command, limits) ??
+        refusePuts(command.writes) ??
+        validateMutationLimits(command.writes, limits)
       )
     case 'expire':
       return validateKey(command.key, limits.keyBytesMax) ?? refuseTime(command.atWallMs)
@@ -48,7 +50,7 @@ function refusePuts(writes: readonly Mutation[]): Failure | null {
   return refused ? RESERVED_VALUE : null
 }
 
-const RESERVED_VALUE = failure(
+const RESERVED_VALUE = newFailure(
   'BAD_ARGUMENT',
   'the value begins with eight bytes that are reserved for the roots of hashes',
 )
@@ -57,17 +59,17 @@ function refuseValue(value: Uint8Array | null, bytesMax: number): Failure | null
   if (value === null) return null
   if (isCollectionRoot(value)) return RESERVED_VALUE
   return value.length > bytesMax
-    ? failure('TOO_LARGE', `the value has ${value.length} bytes; the limit is ${bytesMax}`)
+    ? newFailure('TOO_LARGE', `the value has ${value.length} bytes; the limit is ${bytesMax}`)
     : null
 }
 
 export function validateReadFields(command: ReadCommand, limits: ChainLimits): Failure | null {
-  if (command.type === 'get' && command.keys.length === 0) return failure('BAD_ARGUMENT', 'get: no keys')
+  if (command.type === 'get' && command.keys.length === 0) return newFailure('BAD_ARGUMENT', 'get: no keys')
   if (command.type !== 'scan') return refuseKeys(command, limits)
   const { limit } = command
   return limit >= 1 && limit <= limits.scanLimitMax
     ? null
-    : failure('BAD_ARGUMENT', `scan: limit ${limit} is not between 1 and ${limits.scanLimitMax}`)
+    : newFailure('BAD_ARGUMENT', `scan: limit ${limit} is not between 1 and ${limits.scanLimitMax}`)
 }
 
 /**
@@ -80,10 +82,10 @@ const LAYOUT_BYTES_MAX = 16 * 1024 * 1024
  * Refuses the changes of a transaction or program if they do not fit into one entry. Notes repeat what the
  * other writes store, so their number is counted separately.
  */
-export function validateMutations(writes: readonly Mutation[], limits: ChainLimits): Failure | null {
+export function validateMutationLimits(writes: readonly Mutation[], limits: ChainLimits): Failure | null {
   let [notes, bytes, keyBytes] = [0, 0, 0]
   for (const write of writes) {
-    const isNoted = isChangeNoteKey(write.key)
+    const isNoted = isChangefeedHintKey(write.key)
     const refusal =
       (isNoted ? null : refuseLength(write.key, limits.keyBytesMax)) ??
       (write.type === 'put' ? refuseExpiry(write.expiry) : null)
@@ -94,29 +96,36 @@ export function validateMutations(writes: readonly Mutation[], limits: ChainLimi
   }
   const count = Math.max(notes, writes.length - notes)
   if (count > limits.writesPerEntryMax)
-    return failure('TOO_LARGE', `${count} keys to change; the limit is ${limits.writesPerEntryMax}`)
+    return newFailure('TOO_LARGE', `${count} keys to change; the limit is ${limits.writesPerEntryMax}`)
   const keyBytesMax = limits.commandKeyBytesMax
   if (keyBytes > keyBytesMax)
-    return failure('TOO_LARGE', `the keys to change have ${keyBytes} bytes; the limit is ${keyBytesMax}`)
+    return newFailure('TOO_LARGE', `the keys to change have ${keyBytes} bytes; the limit is ${keyBytesMax}`)
   const bytesMax = limits.valueBytesMax
   if (bytes <= bytesMax) return null
   const valueBytes = valueBytesIn(writes)
   if (valueBytes > bytesMax)
-    return failure('TOO_LARGE', `transaction: its values have ${valueBytes} bytes; the limit is ${bytesMax}`)
+    return newFailure(
+      'TOO_LARGE',
+      `transaction: its values have ${valueBytes} bytes; the limit is ${bytesMax}`,
+    )
   if (bytes - valueBytes <= LAYOUT_BYTES_MAX) return null
   const message = `transaction: it rewrites ${bytes - valueBytes} bytes of collections; the limit is ${LAYOUT_BYTES_MAX}`
-  return failure('TOO_LARGE', message)
+  return newFailure('TOO_LARGE', message)
 }
 
 /** Returns the size of the plain values and the members that are written, however these are stored. */
 function valueBytesIn(writes: readonly Mutation[]): number {
-  const noted = new Set(writes.flatMap(({ key }) => (isChangeNoteKey(key) ? [keyOfChangeNote(key)] : [])))
+  const noted = new Set(
+    writes.flatMap(({ key }) => (isChangefeedHintKey(key) ? [targetKeyOfChangefeedHint(key)] : [])),
+  )
   let bytes = 0
   for (const write of writes) {
     if (write.type === 'delete' || noted.has(write.key)) continue
     const { key, value } = write
     if (
-      isReservedKey(key) ? isChangeNoteKey(key) || decodePartKey(key)?.type != null : !isCollectionRoot(value)
+      isReservedKey(key)
+        ? isChangefeedHintKey(key) || decodeCollectionPartKey(key)?.type != null
+        : !isCollectionRoot(value)
     )
       bytes += value.length
   }
@@ -130,18 +139,18 @@ function refuseKeys(command: WriteCommand | ReadCommand, limits: ChainLimits): F
     if (refusal !== null) return refusal
   }
   const excess = whyTooManyKeys(keys, limits.commandKeyBytesMax)
-  return excess === null ? null : failure('TOO_LARGE', excess)
+  return excess === null ? null : newFailure('TOO_LARGE', excess)
 }
 
 export const validateKey = (key: Key, bytesMax: number): Failure | null =>
   isReservedKey(key)
-    ? failure('BAD_ARGUMENT', 'keys that begin with "\\0catenary\\0" are reserved')
+    ? newFailure('BAD_ARGUMENT', 'keys that begin with "\\0catenary\\0" are reserved')
     : refuseLength(key, bytesMax)
 
 function refuseLength({ length }: Key, bytesMax: number): Failure | null {
-  if (length === 0) return failure('BAD_ARGUMENT', 'the key is empty; a key has at least one byte')
+  if (length === 0) return newFailure('BAD_ARGUMENT', 'the key is empty; a key has at least one byte')
   return length > bytesMax
-    ? failure('TOO_LARGE', `the key has ${length} bytes; the limit is ${bytesMax}`)
+    ? newFailure('TOO_LARGE', `the key has ${length} bytes; the limit is ${bytesMax}`)
     : null
 }
 
@@ -151,6 +160,6 @@ function refuseExpiry(expiry: Expiry): Failure | null {
 }
 
 const refuseTime = (ms: Millis): Failure | null =>
-  isMillis(ms)
+  isValidMillis(ms)
     ? null
-    : failure('BAD_ARGUMENT', `a key cannot expire at or after ${ms} ms; use 0 to ${MILLIS_MAX}`)
+    : newFailure('BAD_ARGUMENT', `a key cannot expire at or after ${ms} ms; use 0 to ${MILLIS_MAX}`)

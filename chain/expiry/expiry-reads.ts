@@ -13,10 +13,10 @@
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { isExpired, type VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, type Key, type Millis, type ServerId } from '../../protocol/ids.ts'
-import { StepBudget } from '../background/budget.ts'
-import type { AnswerableRead, Outbox, ReplicaEvent } from '../events.ts'
+import { BackgroundStepBudget } from '../background/budget.ts'
+import type { CleanStoreRead, ReplicaEvent, ReplicaOutbox } from '../events.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
-import { parkRequest } from '../parking/parked.ts'
+import { parkRequestUntilNextConfig } from '../parking/parked.ts'
 import { ownedKeyFilter, wrongChainFailure } from '../slots/slot-owner.ts'
 import { isHead, type Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
@@ -39,7 +39,7 @@ const NONE: readonly StoredItem[] = []
  * wall clock. But if the read has already asked the head about expired keys, it is the time of the head's
  * answer. Otherwise more keys could expire during each round trip, and the read could wait forever.
  */
-const timeOf = ({ wallMs }: Replica, { verdictAtWallMs = wallMs }: AnswerableRead): Millis =>
+const timeOf = ({ wallMs }: Replica, { verdictAtWallMs = wallMs }: CleanStoreRead): Millis =>
   asMillis(Math.min(wallMs, verdictAtWallMs))
 
 /** Returns the expired values with their keys. It allocates nothing if there are none. */
@@ -64,9 +64,9 @@ export function findExpiredItems(
  *
  * @returns whether the read waits. The caller must then discard its answer.
  */
-export function holdReadIfExpired(
+export function holdReadIfKeyExpired(
   replica: Replica,
-  read: AnswerableRead,
+  read: CleanStoreRead,
   seen: readonly StoredItem[],
 ): boolean {
   // The rare case of expired keys is in a separate function. It has closures, which would allocate memory at
@@ -74,7 +74,7 @@ export function holdReadIfExpired(
   return seen.length > 0 && holdsBackForExpired(replica, read, seen)
 }
 
-function holdsBackForExpired(replica: Replica, read: AnswerableRead, seen: readonly StoredItem[]): boolean {
+function holdsBackForExpired(replica: Replica, read: CleanStoreRead, seen: readonly StoredItem[]): boolean {
   const wallMs = timeOf(replica, read)
   const expired = seen.filter((item) => isExpired(item, wallMs))
   // Mutant: expired-key-shown
@@ -84,7 +84,7 @@ function holdsBackForExpired(replica: Replica, read: AnswerableRead, seen: reado
   if (isOwn !== null && !expired.every(({ key }) => isOwn(key))) {
     // An expired key is in a slot that is moving to another chain, so only that chain can delete it. Hold the
     // read until the next configuration, and then redirect the client.
-    parkRequest(replica, request, wrongChainFailure(replica))
+    parkRequestUntilNextConfig(replica, request, wrongChainFailure(replica))
     return true
   }
   replica.expiry.verdicts.add({
@@ -99,7 +99,7 @@ function holdsBackForExpired(replica: Replica, read: AnswerableRead, seen: reado
  * ends before its first expired key, unless that would leave it empty. Without this, each round of deletions
  * could pull further expired keys into the page, and the scan would wait again and again.
  */
-export function cutPageAtExpiredKey(replica: Replica, read: AnswerableRead, page: Page): Page {
+export function cutPageAtExpiredKey(replica: Replica, read: CleanStoreRead, page: Page): Page {
   if (read.verdictAtWallMs === undefined) return page
   const first = page.items.findIndex((item) => isExpired(item, timeOf(replica, read)))
   return first > 0 ? { items: page.items.slice(0, first), more: true } : page
@@ -112,10 +112,10 @@ export function cutPageAtExpiredKey(replica: Replica, read: AnswerableRead, page
  *
  * @param repeat - handles a read as if it had just arrived.
  */
-export function advanceExpiryQueries(
+export function advanceReadsOfExpiredKeys(
   replica: Replica,
-  out: Outbox,
-  repeat: (replica: Replica, read: ReadEvent, out: Outbox) => void,
+  out: ReplicaOutbox,
+  repeat: (replica: Replica, read: ReadEvent, out: ReplicaOutbox) => void,
 ): void {
   const { log } = replica
   const { verdicts } = replica.expiry
@@ -135,11 +135,11 @@ export function advanceExpiryQueries(
   repeatDecided() // the head may just have answered its own query
 }
 
-function ask(replica: Replica, out: Outbox): void {
+function ask(replica: Replica, out: ReplicaOutbox): void {
   const { config, limits, nowMs } = replica
   const { verdicts } = replica.expiry
   const head = config?.members[0]
-  const open = verdicts.query(new StepBudget(limits))
+  const open = verdicts.query(new BackgroundStepBudget(limits))
   if (config === null || head === undefined || open === null) return
   const query = { type: 'expiry-query', epoch: config.epoch, query: open.id, keys: open.keys } as const
   if (isHead(replica)) {
@@ -151,7 +151,12 @@ function ask(replica: Replica, out: Outbox): void {
   }
 }
 
-export function onExpiryQuery(replica: Replica, from: ServerId, query: ExpiryQuery, out: Outbox): void {
+export function onExpiryQuery(
+  replica: Replica,
+  from: ServerId,
+  query: ExpiryQuery,
+  out: ReplicaOutbox,
+): void {
   const verdict = isHead(replica) ? verdictOn(replica, query, out) : null
   if (verdict !== null) out.send(from, verdict)
 }
@@ -161,9 +166,13 @@ export function onExpiryQuery(replica: Replica, from: ServerId, query: ExpiryQue
  * the *verdict*: the head's time and its last seq. Returns null if this head may not write now, because it is
  * stepping down. The replica then asks again, here or at the next head.
  */
-function verdictOn(replica: Replica, { epoch, query, keys }: ExpiryQuery, out: Outbox): ExpiryVerdict | null {
+function verdictOn(
+  replica: Replica,
+  { epoch, query, keys }: ExpiryQuery,
+  out: ReplicaOutbox,
+): ExpiryVerdict | null {
   if (!replica.serving) return null
-  const writes = deletionsForExpiredKeys(replica, new Set(keys), new StepBudget(replica.limits))
+  const writes = deletionsForExpiredKeys(replica, new Set(keys), new BackgroundStepBudget(replica.limits))
   if (writes.length > 0) {
     if (isDrainingWrites(replica)) return null
     appendAtHead(replica, { origin: null, writes, sessions: null }, out)
@@ -172,6 +181,6 @@ function verdictOn(replica: Replica, { epoch, query, keys }: ExpiryQuery, out: O
 }
 
 /** Drops the reads of disconnected clients, so that they do not fill the queue while the head is down. */
-export function dropDisconnectedReads({ expiry: { verdicts } }: Replica, out: Outbox): void {
+export function dropReadsOfDisconnectedClients({ expiry: { verdicts } }: Replica, out: ReplicaOutbox): void {
   if (verdicts.count > 0) verdicts.keepWanted(({ request }) => out.isWanted?.(request) !== false)
 }

@@ -5,19 +5,19 @@
  */
 
 import { isExpired } from '../../protocol/commands.ts'
-import type { Entry, Write } from '../../protocol/entry.ts'
+import type { Entry, KeyWrite } from '../../protocol/entry.ts'
 import { asKey, asMillis, type Key, type Millis } from '../../protocol/ids.ts'
-import { StepBudget } from '../background/budget.ts'
-import type { Outbox, WaitingRead } from '../events.ts'
+import { BackgroundStepBudget } from '../background/budget.ts'
+import type { ReplicaOutbox, WaitingRead } from '../events.ts'
 import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import { isHead, type Replica } from '../state.ts'
 import type { ExpiringKey } from '../store/clean-store.ts'
 import { EXPIRY_INDEX_START } from '../store/memory-store.ts'
 import { appendAtHead, newestVersionOfKey } from '../write-path.ts'
-import { ReadsAwaitingVerdict } from './reads-awaiting-verdict.ts'
+import { ReadsAwaitingExpiryCheck } from './reads-awaiting-verdict.ts'
 
 interface KeyExpiry {
-  readonly verdicts: ReadsAwaitingVerdict<WaitingRead>
+  readonly verdicts: ReadsAwaitingExpiryCheck<WaitingRead>
   /**
    * Where the search for expired keys continues, in the index of keys by expiry time. All keys before this
    * point were deleted, or belong to other chains.
@@ -26,13 +26,13 @@ interface KeyExpiry {
 }
 
 declare module '../state.ts' {
-  interface Extensions {
+  interface ReplicaExtensionState {
     readonly expiry: KeyExpiry
   }
 }
 
 export const newExpiryState = (): KeyExpiry => ({
-  verdicts: new ReadsAwaitingVerdict(),
+  verdicts: new ReadsAwaitingExpiryCheck(),
   expiryFrom: EXPIRY_INDEX_START,
 })
 
@@ -44,10 +44,14 @@ const DUE_PER_PAGE = 128
  * keys in slots that this chain does not own or has given up, because another chain decides about them and
  * may still return them.
  */
-export function deletionsForExpiredKeys(replica: Replica, keys: Iterable<Key>, budget: StepBudget): Write[] {
+export function deletionsForExpiredKeys(
+  replica: Replica,
+  keys: Iterable<Key>,
+  budget: BackgroundStepBudget,
+): KeyWrite[] {
   const { wallMs } = replica
   const isOwn = ownedKeyFilter(replica)
-  const writes: Write[] = []
+  const writes: KeyWrite[] = []
   for (const key of keys) {
     if (isOwn?.(key) === false) budget.skip(key.length)
     else {
@@ -61,9 +65,9 @@ export function deletionsForExpiredKeys(replica: Replica, keys: Iterable<Key>, b
 }
 
 /** Runs one step of background work. @returns whether expired keys are left. */
-export function expireKeys(replica: Replica, out: Outbox): boolean {
+export function expireKeys(replica: Replica, out: ReplicaOutbox): boolean {
   const { expiry, store, wallMs } = replica
-  const budget = new StepBudget(replica.limits)
+  const budget = new BackgroundStepBudget(replica.limits)
   function* dueKeys() {
     for (;;) {
       const page = store.expired(wallMs, DUE_PER_PAGE, expiry.expiryFrom)
@@ -101,10 +105,10 @@ export function rewindExpiryScan(expiry: KeyExpiry, { writes, copied }: Entry): 
  * entry.
  */
 export function withExpiryDeletions(
-  writes: readonly Write[],
+  writes: readonly KeyWrite[],
   expired: readonly Key[] | null,
   wallMs: Millis,
-): readonly Write[] {
+): readonly KeyWrite[] {
   if (expired === null) return writes
   const written = new Set(writes.map((write) => write.key))
   const tombstones = [...new Set(expired)].filter((key) => !written.has(key))

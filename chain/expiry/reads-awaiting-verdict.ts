@@ -3,7 +3,7 @@
  * those keys have really expired. `expiry-reads.ts` has the protocol.
  */
 import type { Key, Millis, Seq } from '../../protocol/ids.ts'
-import type { StepBudget } from '../background/budget.ts'
+import type { BackgroundStepBudget } from '../background/budget.ts'
 
 /** A read, and the keys that it has found expired. */
 interface HeldRead<Read> {
@@ -25,7 +25,7 @@ interface ExpiryQuery<Read> {
  * `query` when the head is asked, and to `decided` when the head has answered. At most one query is in
  * flight.
  */
-export class ReadsAwaitingVerdict<Read> {
+export class ReadsAwaitingExpiryCheck<Read> {
   #unasked: HeldRead<Read>[] = []
   #query: ExpiryQuery<Read> | null = null
   #queries = 0
@@ -50,7 +50,7 @@ export class ReadsAwaitingVerdict<Read> {
    * of the oldest waiting reads, until the budget is spent. If only some keys of a read fit, the read asks
    * about the rest when it is repeated.
    */
-  query(budget: StepBudget): ExpiryQuery<Read> | null {
+  query(budget: BackgroundStepBudget): ExpiryQuery<Read> | null {
     if (this.#query !== null || this.#unasked.length === 0) return this.#query
     const keys = new Set<Key>()
     let taken = 0

@@ -11,23 +11,23 @@
  */
 
 import type { Millis } from '../../protocol/ids.ts'
-import { recallAllDelegations } from '../client-caches/delegations.ts'
-import { failure } from '../commands/validation.ts'
-import type { ClientWrite, Outbox } from '../events.ts'
+import { recallAllCacheDelegations } from '../client-caches/delegations.ts'
+import { newFailure } from '../commands/validation.ts'
+import type { ClientWrite, ReplicaOutbox } from '../events.ts'
 import type { PreviousConfig } from '../hooks.ts'
 import {
-  parkForRetry,
-  parkRequest,
+  parkRequestForRetry,
+  parkRequestUntilNextConfig,
   retryParkedRequests,
-  takeParkedForRetry,
-  timeOutParked,
+  takeRequestsParkedForRetry,
+  timeOutParkedRequests,
 } from '../parking/parked.ts'
 import { failAllWaitingReads } from '../read-path.ts'
 import { timeoutWithRoundTripMs } from '../round-trip.ts'
-import { isHead, type Replica, selfMember } from '../state.ts'
+import { isHead, ownMemberRecord, type Replica } from '../state.ts'
 
 declare module '../state.ts' {
-  interface Extensions {
+  interface ReplicaExtensionState {
     /**
      * When this replica began to leave the chain or to step down as the head, or null if it is doing neither.
      */
@@ -77,38 +77,38 @@ export const mustHoldWrites = (replica: Replica): boolean =>
  * Holds a write while this head leaves or steps down. A head that only steps down keeps the whole request,
  * because it may remain the head after all and execute the write later.
  */
-export function holdWrite(replica: Replica, write: ClientWrite): void {
+export function holdWriteWhileLeaving(replica: Replica, write: ClientWrite): void {
   const message = `${replica.self} takes no more writes of ${replica.chain}; ask the next head`
-  if (isSteppingDown(replica)) parkForRetry(replica, write, failure('NOT_HEAD', message))
-  else parkRequest(replica, write.request, failure('NOT_HEAD', message))
+  if (isSteppingDown(replica)) parkRequestForRetry(replica, write, newFailure('NOT_HEAD', message))
+  else parkRequestUntilNextConfig(replica, write.request, newFailure('NOT_HEAD', message))
 }
 
 /**
  * Handles the timeouts of requests that wait for the next configuration. If this head was to step down but
  * was not replaced in time, it executes the writes that it has held.
  */
-export function retryOrTimeOutParked(replica: Replica, out: Outbox): void {
+export function retryOrTimeOutParkedRequests(replica: Replica, out: ReplicaOutbox): void {
   if (isSteppingDown(replica) && !isDrainingWrites(replica))
-    retryParkedRequests(replica, takeParkedForRetry(replica), out)
-  timeOutParked(replica, out)
+    retryParkedRequests(replica, takeRequestsParkedForRetry(replica), out)
+  timeOutParkedRequests(replica, out)
 }
 
 const hasYielded = ({ config, wasHead }: PreviousConfig): boolean => wasHead && config?.yielding === true
 
 /** Whether the new configuration has replaced this head while it had dirty entries. */
-export function isReplacedWhileDirty(replica: Replica, previous: PreviousConfig): boolean {
+export function isHeadReplacedWhileDirty(replica: Replica, previous: PreviousConfig): boolean {
   // Mutant: overtaken-head-serves
   const isAhead = replica.isOvertaken || (hasYielded(previous) && replica.log.dirtyCount > 0)
-  return isAhead && selfMember(replica) !== null && !isHead(replica)
+  return isAhead && ownMemberRecord(replica) !== null && !isHead(replica)
 }
 
 /** Begins to leave the chain, or to step down as the head, if the new configuration says so. */
-export function beginLeaving(replica: Replica, previous: PreviousConfig, out: Outbox): void {
-  const isLeaving = selfMember(replica)?.leaving === true
+export function beginLeavingIfOrdered(replica: Replica, previous: PreviousConfig, out: ReplicaOutbox): void {
+  const isLeaving = ownMemberRecord(replica)?.leaving === true
   if (hasYielded(previous)) replica.leavingSince = null // restart the timeout for a later leave
   replica.leavingSince = isLeaving ? (replica.leavingSince ?? replica.nowMs) : null
   if (isSteppingDown(replica)) replica.leavingSince = replica.nowMs
   if (!isLeaving) return
   failAllWaitingReads(replica, 'is leaving the chain', out)
-  recallAllDelegations(replica, out)
+  recallAllCacheDelegations(replica, out)
 }

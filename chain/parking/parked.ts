@@ -5,7 +5,7 @@
 
 import type { Failure } from '../../protocol/commands.ts'
 import type { Millis, RequestId } from '../../protocol/ids.ts'
-import type { ClientRead, ClientRequest, DeferredEvent, Outbox } from '../events.ts'
+import type { ClientRead, ClientRequest, ReplicaOutbox, ResumedRequestEvent } from '../events.ts'
 import { onRead } from '../read-path.ts'
 import { timeoutWithRoundTripMs } from '../round-trip.ts'
 import type { Replica } from '../state.ts'
@@ -34,20 +34,20 @@ export interface ParkedRequest {
 }
 
 declare module '../state.ts' {
-  interface Extensions {
+  interface ReplicaExtensionState {
     readonly parked: ParkedRequest[]
   }
 }
 
-export function parkRequest(replica: Replica, request: RequestId, answer: Failure): void {
+export function parkRequestUntilNextConfig(replica: Replica, request: RequestId, answer: Failure): void {
   replica.parked.push({ request, since: replica.nowMs, answer })
 }
 
 /**
- * Holds a request until the next configuration arrives. Unlike `parkRequest`, it keeps the whole request,
+ * Holds a request until the next configuration arrives. Unlike `parkRequestUntilNextConfig`, it keeps the whole request,
  * because this replica may then execute it instead of redirecting the client.
  */
-export function parkForRetry(replica: Replica, again: ClientRequest, answer: Failure): void {
+export function parkRequestForRetry(replica: Replica, again: ClientRequest, answer: Failure): void {
   replica.parked.push({ request: again.request, since: replica.nowMs, answer, again })
 }
 
@@ -61,16 +61,17 @@ export function parkReadOfMovingSlots(replica: Replica, read: ClientRead, answer
 }
 
 /**
- * Removes and returns the requests that `parkForRetry` has parked, in order. The caller handles them again.
+ * Removes and returns the requests that `parkRequestForRetry` has parked, in order. The caller handles them again.
  */
-export const takeParkedForRetry = (replica: Replica): ClientRequest[] => take(replica, ({ again }) => again)
+export const takeRequestsParkedForRetry = (replica: Replica): ClientRequest[] =>
+  take(replica, ({ again }) => again)
 
 /**
  * Removes and returns the held reads that may now be answered. They read keys that are moving to another
  * chain, and that chain has just confirmed that it has not written the keys. Its reply to query number
  * `answered` covers the reads that arrived before that query was sent.
  */
-export const takeConfirmedSlotReads = (replica: Replica, answered: number): ClientRead[] =>
+export const takeAnswerableMovingSlotReads = (replica: Replica, answered: number): ClientRead[] =>
   take(replica, ({ read, query = 0 }) => (query <= answered ? read : undefined))
 
 function take<Taken>(replica: Replica, pick: (one: ParkedRequest) => Taken | undefined): Taken[] {
@@ -83,7 +84,7 @@ function take<Taken>(replica: Replica, pick: (one: ParkedRequest) => Taken | und
   return taken
 }
 
-export function redirectAllParked(replica: Replica, out: Outbox): void {
+export function redirectAllParkedRequests(replica: Replica, out: ReplicaOutbox): void {
   for (const { request, answer } of replica.parked.splice(0)) out.reply(request, answer)
 }
 
@@ -92,7 +93,7 @@ export function redirectAllParked(replica: Replica, out: Outbox): void {
  * another chain's reply is not redirected with them, because that reply may be under way. It waits until that
  * chain has been silent for as long as a neighbour that counts as failed.
  */
-export function timeOutParked(replica: Replica, out: Outbox): void {
+export function timeOutParkedRequests(replica: Replica, out: ReplicaOutbox): void {
   const { parked, nowMs, limits } = replica
   if (parked.length === 0) return
   const oldest = parked.find(({ read }) => read === undefined)
@@ -107,13 +108,17 @@ export function timeOutParked(replica: Replica, out: Outbox): void {
  * Redirects the clients of the requests that have waited for a new configuration. Requests that this replica
  * may serve in the new epoch are kept.
  */
-export function redirectParkedUnlessRetried(replica: Replica, out: Outbox): void {
+export function redirectUnservableParkedRequests(replica: Replica, out: ReplicaOutbox): void {
   const released = take(replica, (one) => (one.again === undefined ? one : undefined))
   for (const { request, answer } of released) out.reply(request, answer)
 }
 
 /** Handles requests that have waited for a configuration, as if they had just arrived. */
-export function retryParkedRequests(replica: Replica, requests: readonly ClientRequest[], out: Outbox): void {
+export function retryParkedRequests(
+  replica: Replica,
+  requests: readonly ClientRequest[],
+  out: ReplicaOutbox,
+): void {
   for (const asked of requests)
     if (out.defer !== undefined) out.defer(eventOf(asked))
     else if ('options' in asked) onRead(replica, asked, out)
@@ -124,7 +129,7 @@ export function retryParkedRequests(replica: Replica, requests: readonly ClientR
  * Converts a parked request to an event. A read starts again from the beginning, so only its original fields
  * are kept.
  */
-const eventOf = (asked: ClientRequest): DeferredEvent =>
+const eventOf = (asked: ClientRequest): ResumedRequestEvent =>
   'options' in asked
     ? { type: 'read', request: asked.request, command: asked.command, options: asked.options }
     : { ...asked, type: 'write' }

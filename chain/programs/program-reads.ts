@@ -1,16 +1,20 @@
 import type { ProgramCall } from '../../protocol/commands.ts'
 import type { Seq } from '../../protocol/ids.ts'
-import type { AnswerableRead, Outbox } from '../events.ts'
-import { holdReadIfExpired } from '../expiry/expiry-reads.ts'
+import type { CleanStoreRead, ReplicaOutbox } from '../events.ts'
+import { holdReadIfKeyExpired } from '../expiry/expiry-reads.ts'
 import { mayAnswerLocally, toWaitingRead } from '../read-path.ts'
-import { readVersionIfOwner, willOwnKeysSoon } from '../slots/slot-owner.ts'
+import { admitReadIfSlotOwner, willOwnKeysSoon } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
 import { type ProgramRunner, runReadOnlyProgram } from './programs.ts'
-import { UsedKeyCollector, type UsedKeysCommand, validateUsedKeys } from './undeclared-keys.ts'
+import {
+  type GetCommandForUsedKeys,
+  UndeclaredKeyCollector,
+  validateKeysUsedByProgram,
+} from './undeclared-keys.ts'
 
 declare module '../state.ts' {
-  interface Extensions {
+  interface ReplicaExtensionState {
     readonly programRunner: ProgramRunner
   }
 }
@@ -18,15 +22,15 @@ declare module '../state.ts' {
 /** Runs a read-only program on the clean store, whose commit point is `at`. */
 export function answerReadOnlyProgram(
   replica: Replica,
-  read: AnswerableRead,
+  read: CleanStoreRead,
   call: ProgramCall,
   at: Seq,
-  out: Outbox,
+  out: ReplicaOutbox,
 ): void {
-  const used = new UsedKeyCollector(call, replica.config)
+  const used = new UndeclaredKeyCollector(call, replica.config)
   const expired: StoredItem[] = []
   const answer = runReadOnlyProgram(call, replica, at, used, (item) => expired.push(item))
-  if (isDiscarded(replica, read, used.all, out) || holdReadIfExpired(replica, read, expired)) return
+  if (isDiscarded(replica, read, used.all, out) || holdReadIfKeyExpired(replica, read, expired)) return
   out.reply(read.request, answer)
 }
 
@@ -37,16 +41,16 @@ export function answerReadOnlyProgram(
  */
 function isDiscarded(
   replica: Replica,
-  read: AnswerableRead,
-  all: UsedKeysCommand | null,
-  out: Outbox,
+  read: CleanStoreRead,
+  all: GetCommandForUsedKeys | null,
+  out: ReplicaOutbox,
 ): boolean {
   if (all === null) return false
   if (!read.isAsked && !mayAnswerLocally(replica, all)) {
     replica.waitingReads.push(toWaitingRead(replica, read))
     return true
   }
-  const refusal = validateUsedKeys(all, replica, willOwnKeysSoon(replica, all.keys))
+  const refusal = validateKeysUsedByProgram(all, replica, willOwnKeysSoon(replica, all.keys))
   if (refusal !== null) out.reply(read.request, refusal)
-  return refusal !== null || readVersionIfOwner(replica, read, out, all) === null
+  return refusal !== null || admitReadIfSlotOwner(replica, read, out, all) === null
 }

@@ -1,17 +1,25 @@
 /** A program that writes runs at the head, on the newest versions, like any other write. */
 import type { ProgramCall, VersionedValue } from '../../protocol/commands.ts'
 import type { Key, Millis, Seq } from '../../protocol/ids.ts'
-import type { ClientWrite, Outbox } from '../events.ts'
-import type { WriteContext } from '../hooks.ts'
-import { scanPageWithDirty } from '../scans/newest-page.ts'
-import { refuseOrParkIfNotOwner, willOwnKeysSoon } from '../slots/slot-owner.ts'
+import type { ClientWrite, ReplicaOutbox } from '../events.ts'
+import type { WriteEvaluationContext } from '../hooks.ts'
+import { scanPageWithDirtyVersions } from '../scans/newest-page.ts'
+import { refuseOrParkIfNotSlotOwner, willOwnKeysSoon } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
-import type { ProgramOutcome, ProgramState, UndeclaredKeys } from './programs.ts'
-import { UsedKeyCollector, type UsedKeysCommand, validateUsedKeys } from './undeclared-keys.ts'
+import type { ProgramOutcome, ProgramStoreView, UndeclaredKeyAccess } from './programs.ts'
+import {
+  type GetCommandForUsedKeys,
+  UndeclaredKeyCollector,
+  validateKeysUsedByProgram,
+} from './undeclared-keys.ts'
 
 /** Runs a program at the head, and notes in the context which keys it has used. */
-export function runProgram(replica: Replica, call: ProgramCall, context: WriteContext): ProgramOutcome {
+export function runProgramAtHead(
+  replica: Replica,
+  call: ProgramCall,
+  context: WriteEvaluationContext,
+): ProgramOutcome {
   // Mutant: programs-see-the-clean-store
   const run = new ProgramRun(replica, call, context)
   const outcome = replica.programRunner(call, run)
@@ -20,14 +28,14 @@ export function runProgram(replica: Replica, call: ProgramCall, context: WriteCo
 }
 
 /** One run of a program at the head: the state that it sees, and the keys that it uses. */
-class ProgramRun extends UsedKeyCollector implements ProgramState {
+class ProgramRun extends UndeclaredKeyCollector implements ProgramStoreView {
   readonly seq: Seq
   readonly wallMs: Millis
-  readonly undeclared: UndeclaredKeys = this
+  readonly undeclared: UndeclaredKeyAccess = this
   readonly #replica: Replica
-  readonly #context: WriteContext
+  readonly #context: WriteEvaluationContext
 
-  constructor(replica: Replica, call: ProgramCall, context: WriteContext) {
+  constructor(replica: Replica, call: ProgramCall, context: WriteEvaluationContext) {
     super(call, replica.config)
     this.seq = context.seq
     this.wallMs = context.wallMs
@@ -41,7 +49,7 @@ class ProgramRun extends UsedKeyCollector implements ProgramState {
 
   newestFrom(options: { prefix: Key; after: Key | null; limit: number }): readonly StoredItem[] {
     const { log } = this.#replica
-    return scanPageWithDirty(this.#replica, options, (key) => log.newestDirtyVersion(key)).items
+    return scanPageWithDirtyVersions(this.#replica, options, (key) => log.newestDirtyVersion(key)).items
   }
 }
 
@@ -50,14 +58,14 @@ class ProgramRun extends UsedKeyCollector implements ProgramState {
  * invalid, belong to another chain, or be moving there. @returns true if the write was therefore refused or
  * must wait.
  */
-export function refuseOrParkForUsedKeys(
+export function refuseOrParkForUndeclaredKeys(
   replica: Replica,
   write: ClientWrite,
-  all: UsedKeysCommand | null,
-  out: Outbox,
+  all: GetCommandForUsedKeys | null,
+  out: ReplicaOutbox,
 ): boolean {
   if (all === null) return false
-  const refusal = validateUsedKeys(all, replica, willOwnKeysSoon(replica, all.keys))
+  const refusal = validateKeysUsedByProgram(all, replica, willOwnKeysSoon(replica, all.keys))
   if (refusal !== null) out.reply(write.request, refusal)
-  return refusal !== null || refuseOrParkIfNotOwner(replica, write, out, all)
+  return refusal !== null || refuseOrParkIfNotSlotOwner(replica, write, out, all)
 }

@@ -12,8 +12,8 @@ import {
   type VersionedValue,
 } from '../../protocol/commands.ts'
 import { asMillis, type Key, type Millis, type Seq } from '../../protocol/ids.ts'
-import type { StepBudget } from '../background/budget.ts'
-import { failure } from '../commands/validation.ts'
+import type { BackgroundStepBudget } from '../background/budget.ts'
+import { newFailure } from '../commands/validation.ts'
 import type { ChainLimits } from '../limits.ts'
 import type { CleanStore, StoredItem } from '../store/clean-store.ts'
 
@@ -21,7 +21,7 @@ import type { CleanStore, StoredItem } from '../store/clean-store.ts'
  * Lets a program, such as a Lua script, use keys that the request does not list in advance
  * (`undeclared-keys.ts`).
  */
-export interface UndeclaredKeys {
+export interface UndeclaredKeyAccess {
   /** Whether this chain owns all slots, so that no key can belong to another chain. */
   readonly isOnlyChain: boolean
   /**
@@ -32,7 +32,7 @@ export interface UndeclaredKeys {
 }
 
 /** The consistent view of the keys that a program runs on. */
-export interface ProgramState {
+export interface ProgramStoreView {
   /** Returns the version of a key, or null if the key is absent, deleted or expired. */
   newest(key: Key): VersionedValue | null
   /**
@@ -54,12 +54,12 @@ export interface ProgramState {
    */
   readonly isCommitted?: true
   /** If absent, the program may use only its declared keys. */
-  readonly undeclared?: UndeclaredKeys | undefined
+  readonly undeclared?: UndeclaredKeyAccess | undefined
   /**
    * Set if no client has made the call. The runner must then delete parts that a large trim has left of the
    * call's key, within this budget (`collections/trims.ts`).
    */
-  readonly trimBudget?: StepBudget
+  readonly trimBudget?: BackgroundStepBudget
 }
 
 export interface ProgramOutcome {
@@ -71,7 +71,7 @@ export interface ProgramOutcome {
  * Runs a program, such as a Lua script. It must not throw. If `isRepeated` is set, as with Raft, every
  * replica runs the program, so the result must be deterministic.
  */
-export type ProgramRunner = (call: ProgramCall, state: ProgramState) => ProgramOutcome
+export type ProgramRunner = (call: ProgramCall, state: ProgramStoreView) => ProgramOutcome
 
 const NOTHING: ProgramOutcome = { writes: [], reply: new Uint8Array(0) }
 
@@ -92,7 +92,7 @@ export function runReadOnlyProgram(
     readonly limits: ChainLimits
   },
   at: Seq,
-  undeclared?: UndeclaredKeys,
+  undeclared?: UndeclaredKeyAccess,
   onExpired?: (item: StoredItem) => void,
 ): ReadResult | Failure {
   const { store, wallMs, limits } = on
@@ -108,9 +108,9 @@ export function runReadOnlyProgram(
     isCommitted: true,
     undeclared,
   })
-  if (writes.length > 0) return failure('BAD_ARGUMENT', 'this program changes keys: send it as a write')
+  if (writes.length > 0) return newFailure('BAD_ARGUMENT', 'this program changes keys: send it as a write')
   if (reply.length > limits.readBytesMax)
-    return failure('TOO_LARGE', `the reply has ${reply.length} bytes; the limit is ${limits.readBytesMax}`)
+    return newFailure('TOO_LARGE', `the reply has ${reply.length} bytes; the limit is ${limits.readBytesMax}`)
   const value = { value: reply, version: at, expiresAtWallMs: asMillis(0) }
   return { type: 'values', values: [value], committed: true, at }
 }

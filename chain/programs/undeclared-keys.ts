@@ -8,19 +8,19 @@
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { Failure, ProgramCall, ReadCommand } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { countSlots, rangesContain, SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
-import { failure, validateReadFields } from '../commands/validation.ts'
+import { countSlots, rangesContainSlot, SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
+import { newFailure, validateReadFields } from '../commands/validation.ts'
 import type { ChainLimits } from '../limits.ts'
-import type { UndeclaredKeys } from './programs.ts'
+import type { UndeclaredKeyAccess } from './programs.ts'
 
 /**
  * A `get` command that lists all keys that a program has really used. The replica runs its usual checks on
  * this command, because the program's own request may not list all of them.
  */
-export type UsedKeysCommand = Extract<ReadCommand, { type: 'get' }>
+export type GetCommandForUsedKeys = Extract<ReadCommand, { type: 'get' }>
 
 /** Collects the keys that one run of a program, such as a Lua script, uses without having declared them. */
-export class UsedKeyCollector implements UndeclaredKeys {
+export class UndeclaredKeyCollector implements UndeclaredKeyAccess {
   readonly #call: ProgramCall
   readonly #config: ChainConfig | null
   #keys: Set<Key> | null = null
@@ -41,7 +41,7 @@ export class UsedKeyCollector implements UndeclaredKeys {
   }
 
   /** All keys that the run has used, or null if it has used only declared keys. */
-  get all(): UsedKeysCommand | null {
+  get all(): GetCommandForUsedKeys | null {
     return this.#keys === null ? null : { type: 'get', keys: [...this.#keys] }
   }
 }
@@ -53,12 +53,12 @@ export class UsedKeyCollector implements UndeclaredKeys {
  *
  * @param areToCome - whether this chain is about to become the owner of the slots of all these keys.
  */
-export function validateUsedKeys(
-  all: UsedKeysCommand,
+export function validateKeysUsedByProgram(
+  all: GetCommandForUsedKeys,
   { config, limits }: { readonly config: ChainConfig | null; readonly limits: ChainLimits },
   areToCome = false,
 ): Failure | null {
-  const isHere = areToCome || all.keys.every((key) => rangesContain(config?.slots ?? [], slotOfKey(key)))
+  const isHere = areToCome || all.keys.every((key) => rangesContainSlot(config?.slots ?? [], slotOfKey(key)))
   const message = 'the script has used a key of another chain, and was undone; give all keys one {tag}'
-  return validateReadFields(all, limits) ?? (isHere ? null : failure('CROSS_CHAIN', message))
+  return validateReadFields(all, limits) ?? (isHere ? null : newFailure('CROSS_CHAIN', message))
 }

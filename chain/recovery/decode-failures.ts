@@ -1,6 +1,6 @@
 /** Handles messages and entries that this replica cannot decode, so that they are not resent forever. */
 import { NO_SEQ, type ServerId } from '../../protocol/ids.ts'
-import type { DecodeFailure, Outbox } from '../events.ts'
+import type { DecodeFailure, ReplicaOutbox } from '../events.ts'
 import type { Replica } from '../state.ts'
 
 /**
@@ -12,7 +12,7 @@ export function recordDecodeFailure(
   replica: Replica,
   server: ServerId,
   unreadable: DecodeFailure,
-  out: Outbox,
+  out: ReplicaOutbox,
 ): void {
   const { unreadable: before } = replica
   const times = before?.server === server && before.seq === unreadable.seq ? before.times + 1 : 1

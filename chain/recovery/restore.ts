@@ -4,24 +4,24 @@ import {
   asMillis,
   asSeq,
   type Epoch,
+  isSameLogPosition,
+  type LogPosition,
   NO_EPOCH,
   NO_SEQ,
-  type Position,
   type Seq,
-  samePosition,
 } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import type { DecodeFailure, LogRecord, Outbox } from '../events.ts'
+import type { DecodeFailure, ReplicaOutbox, WriteAheadLogRecord } from '../events.ts'
 import type { Replica } from '../state.ts'
 import { persistTruncateOrReset } from './rewrite.ts'
 
-const EMPTY: Position = { epoch: NO_EPOCH, seq: NO_SEQ }
+const EMPTY: LogPosition = { epoch: NO_EPOCH, seq: NO_SEQ }
 
 interface Replayed {
   /** Position before the first entry, if it is known. */
-  base: Position | null
+  base: LogPosition | null
   entries: Entry[]
-  commit: Position
+  commit: LogPosition
   memberEpoch: Epoch
   /** The first entry that could not be read. */
   unreadable: DecodeFailure | null
@@ -39,7 +39,11 @@ interface Replayed {
  * Everything that is restored counts as durable. So the caller must sync log and store first, because a
  * killed process may have left data that is only in the page cache.
  */
-export function restoreReplica(replica: Replica, records: Iterable<LogRecord>, out: Outbox): void {
+export function restoreReplica(
+  replica: Replica,
+  records: Iterable<WriteAheadLogRecord>,
+  out: ReplicaOutbox,
+): void {
   const replayed = replay(records)
   const { store, log } = replica
   const { applied } = store.meta
@@ -72,9 +76,9 @@ export function restoreReplica(replica: Replica, records: Iterable<LogRecord>, o
  * Returns the records from which `restoreReplica` rebuilds this replica, once its store is on the disk: the
  * dirty entries. Returns null while an entry cannot be read, because only the log has its bytes.
  */
-export function checkpointRecords({ log, store, unreadable }: Replica): LogRecord[] | null {
-  if (unreadable !== null || !samePosition(store.meta.applied, log.commit)) return null
-  const records: LogRecord[] = []
+export function buildCheckpointRecords({ log, store, unreadable }: Replica): WriteAheadLogRecord[] | null {
+  if (unreadable !== null || !isSameLogPosition(store.meta.applied, log.commit)) return null
+  const records: WriteAheadLogRecord[] = []
   for (let seq = log.commit.seq + 1; seq <= log.last; seq++) {
     const entry = log.entryAt(asSeq(seq))
     if (entry === null) return null
@@ -83,7 +87,7 @@ export function checkpointRecords({ log, store, unreadable }: Replica): LogRecor
   return records
 }
 
-function replay(records: Iterable<LogRecord>): Replayed {
+function replay(records: Iterable<WriteAheadLogRecord>): Replayed {
   const state: Replayed = { base: null, entries: [], commit: EMPTY, memberEpoch: NO_EPOCH, unreadable: null }
   for (const record of records) {
     switch (record.type) {
@@ -137,8 +141,8 @@ function fillGap(entries: Entry[], before: Seq): void {
 function appendReplayed(
   replica: Replica,
   { base, entries }: Replayed,
-  applied: Position,
-  out: Outbox,
+  applied: LogPosition,
+  out: ReplicaOutbox,
 ): boolean {
   const { log } = replica
   const first = entries[0]
@@ -157,7 +161,7 @@ function appendReplayed(
   }
   const known = base !== null && base.seq === first.seq - 1 ? base : first.seq === 1 ? EMPTY : null
   log.reset(known ?? { epoch: first.epoch, seq: first.seq })
-  if (log.base.seq > applied.seq && !samePosition(log.base, applied)) {
+  if (log.base.seq > applied.seq && !isSameLogPosition(log.base, applied)) {
     return joinsApplied(replica, entries, applied)
   }
   for (const entry of known === null ? entries.slice(1) : entries) log.push(entry, asMillis(0))
@@ -169,7 +173,7 @@ function appendReplayed(
 /**
  * Restores a log that begins directly after the store's position. @returns false if it does not begin there.
  */
-function joinsApplied({ log }: Replica, entries: readonly Entry[], applied: Position): boolean {
+function joinsApplied({ log }: Replica, entries: readonly Entry[], applied: LogPosition): boolean {
   const first = entries[0]
   if (first?.seq !== applied.seq + 1 || first.epoch < applied.epoch) return false
   log.reset(applied)

@@ -1,5 +1,5 @@
 import { asSeq, NO_SEQ } from '../../protocol/ids.ts'
-import type { LogRecord, Outbox } from '../events.ts'
+import type { ReplicaOutbox, WriteAheadLogRecord } from '../events.ts'
 import type { Replica } from '../state.ts'
 
 /**
@@ -8,8 +8,8 @@ import type { Replica } from '../state.ts'
  */
 export function persistTruncateOrReset(
   replica: Replica,
-  record: Extract<LogRecord, { type: 'truncate' | 'reset' }>,
-  out: Outbox,
+  record: Extract<WriteAheadLogRecord, { type: 'truncate' | 'reset' }>,
+  out: ReplicaOutbox,
 ): void {
   replica.rewrites++
   replica.walDurable = record.type === 'reset' ? NO_SEQ : asSeq(Math.min(replica.walDurable, record.to.seq))

@@ -4,10 +4,10 @@
  */
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { NO_EPOCH, NO_SEQ } from '../../protocol/ids.ts'
-import type { Outbox } from '../events.ts'
+import type { ReplicaOutbox } from '../events.ts'
 import type { Replica } from '../state.ts'
 import { persistTruncateOrReset } from './rewrite.ts'
-import { mergeSessionPart } from './snapshot-outgoing.ts'
+import { mergeSnapshotSession } from './snapshot-outgoing.ts'
 import type { IncomingSnapshot } from './snapshot-state.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
@@ -17,7 +17,11 @@ type SnapshotPage = Extract<ChainMessage, { type: 'snapshot-page' }>
  * Starts to receive a snapshot, and discards this replica's own state. If the replica restarts before the
  * snapshot is complete and durable, it discards the incomplete snapshot too.
  */
-export function beginIncomingSnapshot(replica: Replica, { from, transfer }: LinkAccept, out: Outbox): void {
+export function beginIncomingSnapshot(
+  replica: Replica,
+  { from, transfer }: LinkAccept,
+  out: ReplicaOutbox,
+): void {
   const { upstream } = replica
   if (upstream === null) return
   replica.store.clear()
@@ -47,7 +51,7 @@ export function beginIncomingSnapshot(replica: Replica, { from, transfer }: Link
 export function storeSnapshotPage(replica: Replica, incoming: IncomingSnapshot, message: SnapshotPage): void {
   for (const item of message.items) replica.store.putSnapshotItem(item)
   for (const part of message.sessions)
-    replica.store.putSnapshotSession(mergeSessionPart(replica.store.session(part.session), part))
+    replica.store.putSnapshotSession(mergeSnapshotSession(replica.store.session(part.session), part))
   incoming.nextPage++
   incoming.progressAt = replica.nowMs
   if (message.done) incoming.upTo = message.upTo
@@ -57,7 +61,7 @@ export function storeSnapshotPage(replica: Replica, incoming: IncomingSnapshot, 
  * Flushes the store once the snapshot is complete: all pages have arrived, and the entries that committed
  * during the transfer have been applied.
  */
-export function flushSnapshotIfComplete(replica: Replica, out: Outbox): void {
+export function flushSnapshotIfComplete(replica: Replica, out: ReplicaOutbox): void {
   const { incoming, log } = replica
   if (incoming === null || incoming.upTo === null || incoming.flushing || log.commit.seq < incoming.upTo)
     return
@@ -68,7 +72,7 @@ export function flushSnapshotIfComplete(replica: Replica, out: Outbox): void {
 }
 
 /** Completes the snapshot once it is durable. */
-export function onStoreFlushed(replica: Replica, out: Outbox): void {
+export function onStoreFlushed(replica: Replica, out: ReplicaOutbox): void {
   replica.flushesPending = Math.max(0, replica.flushesPending - 1)
   if (replica.incoming?.flushing !== true || replica.flushesPending > 0) return
   out.note(`holds a whole snapshot, ${replica.store.keyCount} keys at seq ${replica.log.commit.seq}`)

@@ -1,5 +1,5 @@
 /** Sends a snapshot: pages are read from the clean store when they are sent, a few at a time. */
-import type { ChainMessage, SnapshotSession } from '../../protocol/chain-messages.ts'
+import type { ChainMessage, SnapshotClientSession } from '../../protocol/chain-messages.ts'
 import {
   asKey,
   asMillis,
@@ -11,11 +11,11 @@ import {
   type Seq,
   type ServerId,
 } from '../../protocol/ids.ts'
-import { chainMessageBytes, originBytes } from '../../protocol/message-bytes.ts'
-import type { Outbox } from '../events.ts'
+import { chainMessageBytes, entryOriginBytes } from '../../protocol/message-bytes.ts'
+import type { ReplicaOutbox } from '../events.ts'
 import type { DownstreamLink, Replica } from '../state.ts'
 import type { CleanStore, SessionRecord, StoredItem } from '../store/clean-store.ts'
-import type { OutgoingSnapshot, SentPage, SnapshotCursor } from './snapshot-state.ts'
+import type { OutgoingSnapshot, SentSnapshotPage, SnapshotCursor } from './snapshot-state.ts'
 
 type SnapshotAck = Extract<ChainMessage, { type: 'snapshot-ack' }>
 
@@ -50,7 +50,7 @@ export function rewindOutgoingSnapshot(snapshot: OutgoingSnapshot): void {
 }
 
 /** Sends the next pages. Called when an iteration ends, after that iteration's entries were sent. */
-export function sendSnapshotPages(replica: Replica, out: Outbox): void {
+export function sendSnapshotPages(replica: Replica, out: ReplicaOutbox): void {
   const { downstream, config, limits } = replica
   const snapshot = downstream?.snapshot ?? null
   if (downstream === null || snapshot === null || config === null) return
@@ -94,7 +94,7 @@ function mayCopy(
   const { sentLast, isBusy, unconfirmed } = snapshot
   if (sentLast || (isBusy && (nowMs < snapshot.pausedUntil || unconfirmed.length >= snapshot.busyPagesMax)))
     return false
-  const pagesMax = limits.snapshotPagesInFlight * sendWindowFactor(downstream)
+  const pagesMax = limits.snapshotPagesInFlight * joinerSendWindowFactor(downstream)
   return unconfirmed.length < pagesMax && pagesBytes(unconfirmed) < limits.inFlightBytesMax
 }
 
@@ -105,7 +105,7 @@ const FAR_MS = 10
  * Returns the factor by which the limits on the data in flight to a joiner grow with its distance. With fixed
  * limits, the sender would spend most of each round trip waiting.
  */
-export const sendWindowFactor = ({ leastHopMs }: DownstreamLink): number =>
+export const joinerSendWindowFactor = ({ leastHopMs }: DownstreamLink): number =>
   1 + Math.floor((leastHopMs ?? 0) / (2 * FAR_MS))
 
 /**
@@ -132,7 +132,7 @@ const PAUSE_MS_MAX = 500
  * this server, on the network, and at the joiner, which may run on the same machine. The distance is not
  * work. So a far joiner has several pages in flight, and gets as many in a second as a near one.
  */
-function pauseAfter(replica: Replica, snapshot: OutgoingSnapshot, page: SentPage): void {
+function pauseAfter(replica: Replica, snapshot: OutgoingSnapshot, page: SentSnapshotPage): void {
   const { nowMs, limits } = replica
   const flightMs = nowMs - page.sentAt
   const distanceMs = Math.min(snapshot.distanceMs ?? 0, flightMs)
@@ -166,7 +166,7 @@ export const bytesInFlight = ({ unconfirmedBytes, snapshot }: DownstreamLink): n
 
 interface Page {
   readonly items: readonly StoredItem[]
-  readonly sessions: readonly SnapshotSession[]
+  readonly sessions: readonly SnapshotClientSession[]
   /** Where the next page begins. */
   readonly sent: SnapshotCursor
   readonly isLast: boolean
@@ -179,7 +179,7 @@ function nextPage(store: CleanStore, snapshot: OutgoingSnapshot, bytesMax: numbe
   // flight. Until the first page has been confirmed, there is no such count, so assume that clients are
   // active.
   const isBusy = snapshot.isBusy || snapshot.nextPage === snapshot.unconfirmed.length
-  const { items, more } = scanBounded(store, {
+  const { items, more } = scanWithinSizeLimits(store, {
     prefix: asKey(''),
     after: from.key,
     limit: isBusy ? ITEMS_WHILE_BUSY : ITEMS_PER_PAGE,
@@ -199,7 +199,7 @@ const ITEMS_WHILE_BUSY = 512
  * has `bytesMax` bytes, even in the middle of a session.
  */
 function sessionsPage(store: CleanStore, from: SnapshotCursor, bytesMax: number): Page {
-  const sessions: SnapshotSession[] = []
+  const sessions: SnapshotClientSession[] = []
   let { session, result } = from
   let bytes = 0
   while (bytes < bytesMax) {
@@ -229,7 +229,7 @@ function partOf(record: SessionRecord, after: Seq, bytesMax: number) {
   let count = 0
   for (const { origin } of left) {
     if (bytes >= bytesMax && count > 0) break
-    bytes += originBytes(origin)
+    bytes += entryOriginBytes(origin)
     count++
   }
   const origins = left.slice(0, count)
@@ -246,7 +246,7 @@ const SESSION_BYTES = 32
  * keeps the write results from earlier parts, and from entries that were applied meanwhile. It drops a result
  * if a later request says, in `answeredBelow`, that the client has received it.
  */
-export function mergeSessionPart(held: SessionRecord | null, part: SnapshotSession): SessionRecord {
+export function mergeSnapshotSession(held: SessionRecord | null, part: SnapshotClientSession): SessionRecord {
   if (held === null) return part
   const bySeq = new Map([...held.origins, ...part.origins].map((kept) => [kept.seq, kept]))
   const newestFirst = [...bySeq.values()].sort((a, b) => b.seq - a.seq)
@@ -261,7 +261,7 @@ export function mergeSessionPart(held: SessionRecord | null, part: SnapshotSessi
 }
 
 /** Scans up to `limit` items or `bytesMax` bytes, and reports whether more keys follow. */
-export function scanBounded(
+export function scanWithinSizeLimits(
   store: CleanStore,
   options: { prefix: Key; after: Key | null; limit: number; bytesMax: number },
 ): { items: StoredItem[]; more: boolean } {

@@ -24,7 +24,7 @@ export interface OutgoingSnapshot {
    * The snapshot pages in flight. Each remembers where it begins, so that sending can resume there after a
    * broken link.
    */
-  unconfirmed: SentPage[]
+  unconfirmed: SentSnapshotPage[]
   /** Whether clients used this replica during the work on the last confirmed page. */
   isBusy: boolean
   /** When the last page was confirmed. */
@@ -44,7 +44,7 @@ export interface OutgoingSnapshot {
   gathersUntil: Millis
 }
 
-export interface SentPage {
+export interface SentSnapshotPage {
   readonly page: number
   readonly before: SnapshotCursor
   readonly bytes: number

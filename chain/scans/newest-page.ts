@@ -1,25 +1,25 @@
 import {
-  decodePartKey,
+  decodeCollectionPartKey,
   isReservedKey,
   RESERVED_KEYS_END,
-  trimKeyForPartPrefix,
+  trimRecordKeyForPartPrefix,
 } from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { type DirtyVersion, dirtyToVersioned, type Log } from '../log.ts'
-import { scanBounded } from '../recovery/snapshot-outgoing.ts'
+import { type DirtyVersion, dirtyVersionToValue, type InMemoryChainLog } from '../log.ts'
+import { scanWithinSizeLimits } from '../recovery/snapshot-outgoing.ts'
 import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
 import type { CleanStore, StoredItem } from '../store/clean-store.ts'
 
-type PageOptions = Parameters<typeof scanBounded>[1]
-type Page = ReturnType<typeof scanBounded>
+type PageOptions = Parameters<typeof scanWithinSizeLimits>[1]
+type Page = ReturnType<typeof scanWithinSizeLimits>
 
 /**
  * A scan skips stored keys that belong to other chains, and a slot move may have copied millions of them
  * here. This is the most that it skips for one page.
  */
-export const SKIPPED_KEYS_MAX = 2048
+export const SCAN_SKIPPED_KEYS_MAX = 2048
 /** Number of keys that are read at a time while keys of other chains are skipped. */
 const SKIPPED_AT_ONCE = 512
 
@@ -30,7 +30,7 @@ const SKIPPED_AT_ONCE = 512
  * @param options.skippedMax - after this many keys of other chains, an empty page with `skippedTo` is
  * returned. Default: no limit.
  */
-export function scanVisiblePage(
+export function scanPageOfClientKeys(
   store: CleanStore,
   options: PageOptions & { readonly isOwn?: ((key: Key) => boolean) | null; readonly skippedMax?: number },
 ): Page & { readonly skippedTo?: Key } {
@@ -54,7 +54,7 @@ export function scanVisiblePage(
  * They are included only if the prefix asks for them.
  */
 function pageWithoutParts(store: CleanStore, options: PageOptions): Page {
-  const page = scanBounded(store, options)
+  const page = scanWithinSizeLimits(store, options)
   const hidden = isReservedKey(options.prefix) ? -1 : page.items.findIndex(({ key }) => isReservedKey(key))
   if (hidden < 0) return page
   // The internal keys share one prefix, so they are adjacent in key order. One more scan that starts after
@@ -69,11 +69,11 @@ function pageWithoutParts(store: CleanStore, options: PageOptions): Page {
  *
  * @param dirtyOf - returns the dirty version to use for a key, or null to use the clean one.
  */
-export function scanPageWithDirty(
+export function scanPageWithDirtyVersions(
   replica: Replica,
   options: Omit<PageOptions, 'bytesMax'> & { readonly skippedMax?: number },
   dirtyOf: (key: Key) => DirtyVersion | null,
-): ReturnType<typeof scanVisiblePage> & { readonly committed: boolean } {
+): ReturnType<typeof scanPageOfClientKeys> & { readonly committed: boolean } {
   const { prefix, after, limit, skippedMax = Number.POSITIVE_INFINITY } = options
   const found = new Map<Key, VersionedValue | null>()
   const isOwn = ownedKeyFilter(replica)
@@ -81,7 +81,7 @@ export function scanPageWithDirty(
     if (!key.startsWith(prefix) || (after !== null && key <= after)) continue
     if ((isReservedKey(key) && !isReservedKey(prefix)) || isOwn?.(key) === false) continue
     const dirty = dirtyOf(key)
-    if (dirty !== null) found.set(key, dirtyToVersioned(dirty))
+    if (dirty !== null) found.set(key, dirtyVersionToValue(dirty))
   }
   const committed = found.size === 0
   const bytesMax = replica.limits.pageBytesMax
@@ -92,7 +92,7 @@ export function scanPageWithDirty(
   // so far. The page must not be empty, because the client continues after the page's last key.
   for (let from = after; more && present.length === 0; ) {
     const range = { prefix, after: from, limit: limit + hiddenMax, bytesMax }
-    const clean = scanVisiblePage(replica.store, { isOwn, skippedMax, ...range })
+    const clean = scanPageOfClientKeys(replica.store, { isOwn, skippedMax, ...range })
     more = clean.more
     // Keys after the last clean key that was read belong to a later page.
     const end = more ? (clean.items.at(-1)?.key ?? clean.skippedTo ?? null) : null
@@ -112,12 +112,12 @@ export function scanPageWithDirty(
  * collection's parts, such as the fields of a hash, it looks only at the entries that wrote this collection.
  * So a scan of one collection does not visit unrelated writes.
  */
-function dirtyKeysNear(log: Log, prefix: Key): Iterable<Key> {
-  const part = decodePartKey(prefix)
+function dirtyKeysNear(log: InMemoryChainLog, prefix: Key): Iterable<Key> {
+  const part = decodeCollectionPartKey(prefix)
   if (part === null) return log.dirtyKeys()
   const keys = new Set<Key>()
   // An entry that changes a part of a living collection also writes the root or the trim record.
-  for (const written of [part.key, trimKeyForPartPrefix(part.siblings)])
+  for (const written of [part.key, trimRecordKeyForPartPrefix(part.siblings)])
     for (const { seq } of log.dirtyVersions(written) ?? [])
       for (const { key } of log.entryAt(seq)?.writes ?? []) keys.add(key)
   return keys

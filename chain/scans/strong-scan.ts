@@ -1,29 +1,29 @@
 import type { ReadCommand } from '../../protocol/commands.ts'
 import type { Seq } from '../../protocol/ids.ts'
-import type { AnswerableRead, Outbox } from '../events.ts'
-import { cutPageAtExpiredKey, holdReadIfExpired } from '../expiry/expiry-reads.ts'
+import type { CleanStoreRead, ReplicaOutbox } from '../events.ts'
+import { cutPageAtExpiredKey, holdReadIfKeyExpired } from '../expiry/expiry-reads.ts'
 import { countOwnedKeys, ownedKeyFilter } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
-import { SKIPPED_KEYS_MAX, scanVisiblePage } from './newest-page.ts'
+import { SCAN_SKIPPED_KEYS_MAX, scanPageOfClientKeys } from './newest-page.ts'
 
 /** Answers a scan with one page of the clean store, whose commit point is `at`. */
 export function answerScan(
   replica: Replica,
-  read: AnswerableRead,
+  read: CleanStoreRead,
   { prefix, after, limit }: Extract<ReadCommand, { type: 'scan' }>,
   at: Seq,
-  out: Outbox,
+  out: ReplicaOutbox,
 ): void {
-  const page = scanVisiblePage(replica.store, {
+  const page = scanPageOfClientKeys(replica.store, {
     prefix,
     after,
     limit,
     bytesMax: replica.limits.pageBytesMax,
     isOwn: ownedKeyFilter(replica),
-    skippedMax: SKIPPED_KEYS_MAX,
+    skippedMax: SCAN_SKIPPED_KEYS_MAX,
   })
   const { items, more } = cutPageAtExpiredKey(replica, read, page)
-  if (holdReadIfExpired(replica, read, items)) return
+  if (holdReadIfKeyExpired(replica, read, items)) return
   const keyCount = prefix === '' ? countOwnedKeys(replica) : null
   out.reply(read.request, {
     type: 'page',

@@ -1,24 +1,30 @@
 import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
-import { type Entry, resultBytes } from '../../protocol/entry.ts'
-import { asSeq, asSessionId, type RequestNumber, type Seq, type SessionId } from '../../protocol/ids.ts'
-import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
-import type { Log } from '../log.ts'
+import { type Entry, writeResultBytes } from '../../protocol/entry.ts'
+import {
+  asSeq,
+  asSessionId,
+  type Seq,
+  type SessionId,
+  type SessionRequestNumber,
+} from '../../protocol/ids.ts'
+import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
+import type { InMemoryChainLog } from '../log.ts'
 
 /**
  * An index of what uncommitted entries do to client sessions: which sessions they open or expire, and which
  * requests they answer. Only the head needs it, to recognize retries. So it is updated only when it is used.
  */
-export class DirtySessions {
+export class UncommittedSessionIndex {
   /** The dirty entries up to this seq are in the index. */
   #upTo = 0
-  readonly #requests = new ShortLivedMap<SessionId, ShortLivedMap<RequestNumber, Seq>>()
-  readonly #resultBytes = new ShortLivedMap<SessionId, number>()
+  readonly #requests = new ShortLivedEntryMap<SessionId, ShortLivedEntryMap<SessionRequestNumber, Seq>>()
+  readonly #resultBytes = new ShortLivedEntryMap<SessionId, number>()
   readonly #openers = new Map<SessionId, string>()
   readonly #openingCounts = new Map<string, number>()
   readonly #expiring = new Set<SessionId>()
 
   /** Returns the seq of the dirty entry that answers this request, or null. */
-  seqOf(session: SessionId, requestNumber: RequestNumber): Seq | null {
+  seqOf(session: SessionId, requestNumber: SessionRequestNumber): Seq | null {
     return this.#requests.get(session)?.get(requestNumber) ?? null
   }
 
@@ -46,7 +52,7 @@ export class DirtySessions {
   }
 
   /** Adds the dirty entries that were appended since the last call. */
-  catchUp(log: Log): this {
+  catchUp(log: InMemoryChainLog): this {
     for (let seq = Math.max(this.#upTo, log.commit.seq) + 1; seq <= log.last; seq++) {
       const entry = log.entryAt(asSeq(seq))
       if (entry !== null) this.#add(entry)
@@ -63,10 +69,10 @@ export class DirtySessions {
     }
     if (sessions?.expired) for (const session of sessions.expired) this.#expiring.add(session)
     if (origin === null) return
-    const requests = this.#requests.get(origin.session) ?? new ShortLivedMap()
+    const requests = this.#requests.get(origin.session) ?? new ShortLivedEntryMap()
     if (requests.size === 0) this.#requests.set(origin.session, requests)
     requests.set(origin.requestNumber, seq)
-    addTo(this.#resultBytes, origin.session, resultBytes(origin.result))
+    addTo(this.#resultBytes, origin.session, writeResultBytes(origin.result))
   }
 
   /** Removes an entry from this index, because the entry has committed. */
@@ -81,7 +87,7 @@ export class DirtySessions {
     const requests = this.#requests.get(origin.session)
     requests?.delete(origin.requestNumber)
     if (requests?.size === 0) this.#requests.delete(origin.session)
-    addTo(this.#resultBytes, origin.session, -resultBytes(origin.result))
+    addTo(this.#resultBytes, origin.session, -writeResultBytes(origin.result))
   }
 
   clear(): void {
@@ -96,7 +102,7 @@ export class DirtySessions {
 
 /** Adds `amount` to a sum in a map, and deletes the sum if it becomes zero. */
 function addTo<Name>(
-  sums: Map<Name, number> | ShortLivedMap<Name, number>,
+  sums: Map<Name, number> | ShortLivedEntryMap<Name, number>,
   name: Name,
   amount: number,
 ): void {

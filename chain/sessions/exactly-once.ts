@@ -5,32 +5,32 @@
  */
 
 import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
-import type { RequestIdentity } from '../../protocol/client-messages.ts'
+import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
 import type { Failure, WriteResult } from '../../protocol/commands.ts'
-import type { EntryOrigin, SessionChange } from '../../protocol/entry.ts'
+import type { EntryOriginRequest, SessionChange } from '../../protocol/entry.ts'
 import { invariant } from '../../protocol/invariants.ts'
-import { failure } from '../commands/validation.ts'
-import type { ClientWrite, Outbox } from '../events.ts'
-import { holdWrite, mustHoldWrites } from '../leaving/leaving.ts'
+import { newFailure } from '../commands/validation.ts'
+import type { ClientWrite, ReplicaOutbox } from '../events.ts'
+import { holdWriteWhileLeaving, mustHoldWrites } from '../leaving/leaving.ts'
 import type { Replica } from '../state.ts'
 import { answerOnCommit, appendAtHead } from '../write-path.ts'
 import { validateSessionNotFull } from './quotas.ts'
-import { getDirtySessions } from './session-state.ts'
+import { getUncommittedSessionIndex } from './session-state.ts'
 
 /**
  * Answers a write that the client has sent before, so that it is not executed twice (docs/PROTOCOL.md, trap
  * 13). If the first attempt has committed, the retry gets the stored result. If its entry is still dirty, the
  * retry waits for the commit. @returns false for a new request that may be executed.
  */
-export function answerRetry(
+export function answerRetriedWrite(
   replica: Replica,
-  identity: RequestIdentity,
+  identity: ExactlyOnceWriteId,
   write: ClientWrite,
-  out: Outbox,
+  out: ReplicaOutbox,
 ): boolean {
   const { request, owner } = write
   const { session, requestNumber } = identity
-  const dirtySessions = getDirtySessions(replica)
+  const dirtySessions = getUncommittedSessionIndex(replica)
   const results = replica.store.results(session)
   // Mutant: borrowed-sessions
   const sessionOwner = results?.owner ?? dirtySessions.openerOf(session)
@@ -38,7 +38,7 @@ export function answerRetry(
     // The session may have expired, may never have existed, or may belong to another user. Give the same
     // reply in all three cases, so that a user cannot discover other users' sessions.
     const message = `client session ${session} is unknown to ${replica.chain}: it expired after being idle, or never was yours`
-    answerBehindEntry(replica, write, failure('SESSION_EXPIRED', message), out)
+    answerBehindEntry(replica, write, newFailure('SESSION_EXPIRED', message), out)
     return true
   }
   replica.clientSessions.heard.set(session, replica.nowMs)
@@ -69,7 +69,7 @@ export function answerRetry(
     return refusal !== null
   }
   const message = `request ${requestNumber} of session ${session} was answered before; its result is forgotten`
-  out.reply(request, failure('BAD_ARGUMENT', message))
+  out.reply(request, newFailure('BAD_ARGUMENT', message))
   return true
 }
 
@@ -77,25 +77,28 @@ export function answerRetry(
  * Appends an empty entry, and sends the refusal only when that entry has committed. The commit proves that
  * this replica is still the head. A replaced head does not know newer sessions, and could refuse a valid one.
  */
-function answerBehindEntry(replica: Replica, write: ClientWrite, answer: Failure, out: Outbox): void {
-  if (mustHoldWrites(replica)) return holdWrite(replica, write)
+function answerBehindEntry(replica: Replica, write: ClientWrite, answer: Failure, out: ReplicaOutbox): void {
+  if (mustHoldWrites(replica)) return holdWriteWhileLeaving(replica, write)
   appendAtHead(replica, { origin: null, writes: [], sessions: null }, out)
   answerOnCommit(replica, replica.log.last, { request: write.request, result: answer })
 }
 
 /**
- * Returns the `EntryOrigin` to store in the write's entry: the client's session, the request number and the
+ * Returns the `EntryOriginRequest` to store in the write's entry: the client's session, the request number and the
  * result. It is used to answer a retry. Returns null if the write has no session.
  */
-export function entryOriginForWrite({ identity }: ClientWrite, result: WriteResult): EntryOrigin | null {
+export function entryOriginForWrite(
+  { identity }: ClientWrite,
+  result: WriteResult,
+): EntryOriginRequest | null {
   // Mutant: forgets-never
   return identity === null ? null : newEntryOrigin(identity, result)
 }
 
 export const newEntryOrigin = (
-  { session, requestNumber, answeredBelow }: RequestIdentity,
+  { session, requestNumber, answeredBelow }: ExactlyOnceWriteId,
   result: WriteResult,
-): EntryOrigin => ({ session, requestNumber, answeredBelow, result })
+): EntryOriginRequest => ({ session, requestNumber, answeredBelow, result })
 
-export const openSessionChange = (owner: string): SessionChange =>
+export const newSessionOpeningChange = (owner: string): SessionChange =>
   owner === OPERATOR_SESSION_OWNER ? { opens: true } : { opens: true, owner }

@@ -1,6 +1,6 @@
 import { asSessionId, type Millis, type SessionId } from '../../protocol/ids.ts'
-import { StepBudget } from '../background/budget.ts'
-import type { Outbox } from '../events.ts'
+import { BackgroundStepBudget } from '../background/budget.ts'
+import type { ReplicaOutbox } from '../events.ts'
 import type { Replica } from '../state.ts'
 import { appendAtHead } from '../write-path.ts'
 import { sessionIdleTimeoutMs } from './quotas.ts'
@@ -28,7 +28,7 @@ export function findIdleSessions(
   }: Pick<Replica, 'store' | 'limits' | 'nowMs'> & { readonly sessionHeard: Map<SessionId, Millis> },
   after: SessionId | null,
 ): { readonly idle: SessionId[]; readonly next: SessionId | null } {
-  const budget = new StepBudget(limits)
+  const budget = new BackgroundStepBudget(limits)
   const idle: SessionId[] = []
   let next = after ?? asSessionId(0)
   while (!budget.isSpent) {
@@ -47,7 +47,7 @@ export function findIdleSessions(
 }
 
 /** Appends an entry that expires idle client sessions. @returns whether the search continues. */
-export function expireIdleSessions(replica: Replica, out: Outbox): boolean {
+export function expireIdleSessions(replica: Replica, out: ReplicaOutbox): boolean {
   const { clientSessions, store, limits, nowMs } = replica
   if (clientSessions.searchAfter === null) {
     if (nowMs - clientSessions.searchedAt < limits.sessionIdleMs / 60) return false

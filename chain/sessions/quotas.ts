@@ -5,14 +5,14 @@
  */
 
 import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
-import type { RequestIdentity } from '../../protocol/client-messages.ts'
+import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
 import type { Failure, WriteCommand, WriteResult } from '../../protocol/commands.ts'
-import { resultBytes } from '../../protocol/entry.ts'
-import { failure } from '../commands/validation.ts'
+import { writeResultBytes } from '../../protocol/entry.ts'
+import { newFailure } from '../commands/validation.ts'
 import type { ChainLimits } from '../limits.ts'
 import type { Replica } from '../state.ts'
-import type { CleanStore, SessionResults } from '../store/clean-store.ts'
-import { getDirtySessions } from './session-state.ts'
+import type { CleanStore, SessionWriteResults } from '../store/clean-store.ts'
+import { getUncommittedSessionIndex } from './session-state.ts'
 
 /**
  * A user's quota is one tenth of the capacity that the other users leave free. So some capacity always
@@ -27,7 +27,7 @@ const USERS_SHARE = 10
  * @param all - the usage of all owners.
  * @param max - the limit.
  */
-export function ownerQuota(owner: string, own: number, all: number, max: number): number {
+export function sessionOwnerQuota(owner: string, own: number, all: number, max: number): number {
   const left = Math.max(0, max - (all - own))
   return owner === OPERATOR_SESSION_OWNER ? left : Math.ceil(left / USERS_SHARE)
 }
@@ -42,8 +42,8 @@ export function ownerQuota(owner: string, own: number, all: number, max: number)
 export function sessionIdleTimeoutMs(owner: string, store: CleanStore, limits: ChainLimits): number {
   const [own, all] = [store.sessionUse(owner), store.sessionUse()]
   const isCrowded =
-    own.count * 2 > ownerQuota(owner, own.count, all.count, limits.sessionsMax) ||
-    own.bytes * 2 > ownerQuota(owner, own.bytes, all.bytes, limits.resultBytesMax)
+    own.count * 2 > sessionOwnerQuota(owner, own.count, all.count, limits.sessionsMax) ||
+    own.bytes * 2 > sessionOwnerQuota(owner, own.bytes, all.bytes, limits.resultBytesMax)
   return isCrowded ? limits.sessionIdleMs / CROWDED : limits.sessionIdleMs
 }
 
@@ -53,11 +53,11 @@ const CROWDED = 60
 export function validateSessionQuota(replica: Replica, command: WriteCommand, owner: string): Failure | null {
   if (command.type !== 'open-session') return null
   const { chain, store, limits } = replica
-  const dirty = getDirtySessions(replica)
+  const dirty = getUncommittedSessionIndex(replica)
   const own = store.sessionUse(owner).count + dirty.openingCountOf(owner)
   const all = store.sessionCount + dirty.openingCount
-  if (own < ownerQuota(owner, own, all, limits.sessionsMax)) return null
-  return failure(
+  if (own < sessionOwnerQuota(owner, own, all, limits.sessionsMax)) return null
+  return newFailure(
     'OVERLOADED',
     `${chain}: you have ${own} client sessions open, and there is no room for one more; idle ones expire`,
   )
@@ -72,16 +72,16 @@ export function validateSessionQuota(replica: Replica, command: WriteCommand, ow
  */
 export function validateSessionNotFull(
   replica: Replica,
-  { session, requestNumber, answeredBelow }: RequestIdentity,
-  clean: SessionResults | null,
+  { session, requestNumber, answeredBelow }: ExactlyOnceWriteId,
+  clean: SessionWriteResults | null,
 ): Failure | null {
   const { limits, chain } = replica
-  const dirty = getDirtySessions(replica).resultsOf(session)
+  const dirty = getUncommittedSessionIndex(replica).resultsOf(session)
   const count = (clean?.count ?? 0) + dirty.count
   const bytes = (clean?.bytes ?? 0) + dirty.bytes
   const isFull = count >= limits.sessionResultsMax || bytes >= limits.sessionResultBytesMax
   if (!isFull || requestNumber === answeredBelow) return null
-  return failure(
+  return newFailure(
     'OVERLOADED',
     `${chain}: ${count} results with ${bytes} bytes of values are kept for client session ${session}, which has not said that they arrived`,
   )
@@ -94,17 +94,17 @@ export function validateSessionNotFull(
  * A write is accepted if it confirms all earlier results of its session, and its own result is no larger than
  * the results that it frees.
  */
-export function validateResultQuota(
+export function validateStoredResultQuota(
   { store, limits, chain }: Replica,
   owner: string,
-  { session, requestNumber, answeredBelow }: RequestIdentity,
+  { session, requestNumber, answeredBelow }: ExactlyOnceWriteId,
   result: WriteResult,
 ): Failure | null {
   const own = store.sessionUse(owner).bytes
-  if (own < ownerQuota(owner, own, store.sessionUse().bytes, limits.resultBytesMax)) return null
+  if (own < sessionOwnerQuota(owner, own, store.sessionUse().bytes, limits.resultBytesMax)) return null
   const held = store.results(session)?.bytes ?? 0
-  if (requestNumber === answeredBelow && resultBytes(result) <= held) return null
-  return failure(
+  if (requestNumber === answeredBelow && writeResultBytes(result) <= held) return null
+  return newFailure(
     'OVERLOADED',
     `${chain}: the results that are kept for your client sessions take ${own} bytes, and there is no room for more; those of idle ones expire`,
   )

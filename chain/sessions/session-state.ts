@@ -1,14 +1,14 @@
 import { asMillis, type Millis, type SessionId } from '../../protocol/ids.ts'
 import type { Replica } from '../state.ts'
-import { DirtySessions } from './dirty-sessions.ts'
+import { UncommittedSessionIndex } from './dirty-sessions.ts'
 
 /** What a head knows of client sessions, beyond the results in its store. */
 interface ClientSessions {
   /**
-   * What uncommitted entries do to client sessions. Read it through `getDirtySessions`, which first brings it
+   * What uncommitted entries do to client sessions. Read it through `getUncommittedSessionIndex`, which first brings it
    * up to date.
    */
-  readonly dirty: DirtySessions
+  readonly dirty: UncommittedSessionIndex
   /** When the head last received a request of each session. */
   readonly heard: Map<SessionId, Millis>
   /** When the last search for idle sessions began. */
@@ -18,13 +18,13 @@ interface ClientSessions {
 }
 
 declare module '../state.ts' {
-  interface Extensions {
+  interface ReplicaExtensionState {
     readonly clientSessions: ClientSessions
   }
 }
 
-export const newClientSessions = (): ClientSessions => ({
-  dirty: new DirtySessions(),
+export const newClientSessionsState = (): ClientSessions => ({
+  dirty: new UncommittedSessionIndex(),
   heard: new Map(),
   // Start with a fraction, not an integer. Otherwise the first real time would change the object's layout,
   // and Node.js would recompile the write path while clients wait.
@@ -32,5 +32,5 @@ export const newClientSessions = (): ClientSessions => ({
   searchAfter: null,
 })
 
-export const getDirtySessions = ({ clientSessions, log }: Replica): DirtySessions =>
+export const getUncommittedSessionIndex = ({ clientSessions, log }: Replica): UncommittedSessionIndex =>
   clientSessions.dirty.catchUp(log)

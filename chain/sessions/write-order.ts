@@ -4,21 +4,21 @@
  * earlier write is missing: it may have been refused, parked, lost, or sent to another head.
  */
 
-import type { RequestIdentity } from '../../protocol/client-messages.ts'
+import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
 import type { Failure, WriteResult } from '../../protocol/commands.ts'
-import type { RequestNumber } from '../../protocol/ids.ts'
-import { failure } from '../commands/validation.ts'
+import type { SessionRequestNumber } from '../../protocol/ids.ts'
+import { newFailure } from '../commands/validation.ts'
 import type { Replica } from '../state.ts'
-import { getDirtySessions } from './session-state.ts'
+import { getUncommittedSessionIndex } from './session-state.ts'
 
 /** Refuses a write unless this head has all writes that must precede it, committed or not. */
 // Mutant: write-overtakes
-export function validateWriteOrder(replica: Replica, identity: RequestIdentity | null): Failure | null {
+export function validateWriteOrder(replica: Replica, identity: ExactlyOnceWriteId | null): Failure | null {
   if (identity?.after === undefined) return null
   const { log, store } = replica
   const { session } = identity
   return validateEarlierWritesLogged(identity, (earlier) => {
-    const dirty = getDirtySessions(replica).seqOf(session, earlier)
+    const dirty = getUncommittedSessionIndex(replica).seqOf(session, earlier)
     const result =
       dirty === null ? store.results(session)?.result(earlier) : log.entryAt(dirty)?.origin?.result
     return result ?? null
@@ -35,15 +35,15 @@ export function validateWriteOrder(replica: Replica, identity: RequestIdentity |
  * @param resultOf - returns the logged result of a request of the same session, or null if there is none.
  */
 export function validateEarlierWritesLogged(
-  { session, requestNumber, after }: RequestIdentity,
-  resultOf: (earlier: RequestNumber) => WriteResult | null,
+  { session, requestNumber, after }: ExactlyOnceWriteId,
+  resultOf: (earlier: SessionRequestNumber) => WriteResult | null,
 ): Failure | null {
   if (after === undefined) return null
   for (const earlier of after) {
     const result = resultOf(earlier)
     if (result !== null && !(result.type === 'refused' && result.code === 'WRONG_CHAIN')) continue
     const message = `request ${requestNumber} of session ${session} follows request ${earlier}, which is missing`
-    return failure('OUT_OF_ORDER', message)
+    return newFailure('OUT_OF_ORDER', message)
   }
   return null
 }

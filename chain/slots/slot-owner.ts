@@ -7,24 +7,24 @@
  * names their owner. Writes wait here for that configuration. Reads continue (`slot-reads.ts`).
  */
 
-import { hasSlotMoves, lastMoveNumber } from '../../protocol/chain-config.ts'
+import { hasPastOrCurrentSlotMove, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Failure, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import { asSeq, type Key, type Seq } from '../../protocol/ids.ts'
-import { rangesContain, slotOfKey, subtractRanges } from '../../protocol/slots.ts'
-import { failure } from '../commands/validation.ts'
-import type { AnswerableRead, ClientRequest, Outbox } from '../events.ts'
-import { parkForRetry, parkReadOfMovingSlots, parkRequest } from '../parking/parked.ts'
+import { rangesContainSlot, slotOfKey, subtractRanges } from '../../protocol/slots.ts'
+import { newFailure } from '../commands/validation.ts'
+import type { CleanStoreRead, ClientRequest, ReplicaOutbox } from '../events.ts'
+import { parkReadOfMovingSlots, parkRequestForRetry, parkRequestUntilNextConfig } from '../parking/parked.ts'
 import type { Replica } from '../state.ts'
 import {
   decodeSlotRecord,
-  decodeSlotState,
-  HANDOVER_KEY,
-  SLOT_STATE_KEY,
+  decodeStoredSlotMoveState,
+  SLOT_HANDOVER_KEY,
+  SLOT_MOVE_STATE_KEY,
   type SlotHandover,
   slotOfStoredKey,
 } from './slot-records.ts'
-import { committedVersion } from './version-clock.ts'
+import { versionAtCommitPoint } from './version-clock.ts'
 
 /**
  * Decodes the stored record which says that this chain has stopped writing the slots that move to another
@@ -33,32 +33,34 @@ import { committedVersion } from './version-clock.ts'
 function givenUp({ config, chain }: Replica, record: { readonly value: Uint8Array } | null) {
   if (record === null || config?.moving?.from !== chain) return null
   const given = decodeSlotRecord<SlotHandover>(record.value)
-  return given.move > lastMoveNumber(config) ? given : null
+  return given.move > lastSlotMoveNumber(config) ? given : null
 }
 
-export const committedHandover = (replica: Replica): SlotHandover | null =>
-  replica.config?.moving?.from === replica.chain ? givenUp(replica, replica.store.get(HANDOVER_KEY)) : null
+export const committedSlotHandover = (replica: Replica): SlotHandover | null =>
+  replica.config?.moving?.from === replica.chain
+    ? givenUp(replica, replica.store.get(SLOT_HANDOVER_KEY))
+    : null
 
 /**
  * Returns the record which says that this chain has stopped writing the slots that move to another chain, or
  * null. It also finds a record that has not committed yet.
  */
-export function newestHandover(replica: Replica): SlotHandover | null {
+export function newestSlotHandover(replica: Replica): SlotHandover | null {
   if (replica.config?.moving?.from !== replica.chain) return null
-  const dirty = replica.log.newestDirtyVersion(HANDOVER_KEY)
-  if (dirty === null) return committedHandover(replica)
+  const dirty = replica.log.newestDirtyVersion(SLOT_HANDOVER_KEY)
+  if (dirty === null) return committedSlotHandover(replica)
   return dirty.write.value === null ? null : givenUp(replica, { value: dirty.write.value })
 }
 
 type Command = ReadCommand | WriteCommand
-const isOf = (given: SlotHandover, key: Key): boolean => rangesContain(given.slots, slotOfKey(key))
+const isOf = (given: SlotHandover, key: Key): boolean => rangesContainSlot(given.slots, slotOfKey(key))
 
 /**
  * Whether a command uses a key that is moving to another chain, and that this chain has already stopped
  * writing. This is true as soon as the entry that stops the writes is in the log, committed or not.
  */
 export function usesHandedOverSlots(replica: Replica, command: Command): boolean {
-  const given = newestHandover(replica)
+  const given = newestSlotHandover(replica)
   if (given === null) return false
   return command.type === 'scan' || keysOfCommand(command).some((key) => isOf(given, key))
 }
@@ -74,19 +76,19 @@ export function usesHandedOverSlots(replica: Replica, command: Command): boolean
  * in this chain, because those keys may have changed since the entry.
  */
 function versionOfGiven(replica: Replica, command: ReadCommand): Seq | null {
-  const given = newestHandover(replica)
+  const given = newestSlotHandover(replica)
   if (given === null || command.type === 'scan') return null
-  if (replica.log.isDirty(HANDOVER_KEY)) return committedVersion(replica)
+  if (replica.log.isDirty(SLOT_HANDOVER_KEY)) return versionAtCommitPoint(replica)
   if (!keysOfCommand(command).every((key) => isOf(given, key))) return null
-  return asSeq(handoverVersion(replica) - 1)
+  return asSeq(slotHandoverVersion(replica) - 1)
 }
 
 /**
  * Returns the version of the entry with which this chain stopped writing the slots that move to another
  * chain. No key in those slots has a higher version here.
  */
-export const handoverVersion = (replica: Replica): Seq =>
-  replica.store.get(HANDOVER_KEY)?.version ?? committedVersion(replica)
+export const slotHandoverVersion = (replica: Replica): Seq =>
+  replica.store.get(SLOT_HANDOVER_KEY)?.version ?? versionAtCommitPoint(replica)
 
 /**
  * Refuses or parks a request if this chain does not own all of its slots, or is giving some of them up.
@@ -94,34 +96,42 @@ export const handoverVersion = (replica: Replica): Seq =>
  * @param command - names the keys. After a program has run, these are all keys that it has used.
  * @returns whether the request was refused or parked.
  */
-export function refuseOrParkIfNotOwner(
+export function refuseOrParkIfNotSlotOwner(
   replica: Replica,
   asked: ClientRequest,
-  out: Outbox,
+  out: ReplicaOutbox,
   command = asked.command,
 ): boolean {
   if (refusedAsForeign(replica, asked, out, command)) return true
   // Mutant: writes-after-giving-up
   if (!usesHandedOverSlots(replica, command)) return false
-  parkRequest(replica, asked.request, wrongChainFailure(replica))
+  parkRequestUntilNextConfig(replica, asked.request, wrongChainFailure(replica))
   return true
 }
 
 /**
  * Refuses a request for slots that this chain does not own, or parks it if the chain is about to own them.
  */
-function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox, command: Command): boolean {
+function refusedAsForeign(
+  replica: Replica,
+  asked: ClientRequest,
+  out: ReplicaOutbox,
+  command: Command,
+): boolean {
   const { request } = asked
   const { config } = replica
-  if (config === null || !hasSlotMoves(config)) return false
+  if (config === null || !hasPastOrCurrentSlotMove(config)) return false
   const keys = keysOfCommand(command)
   // Mutant: takes-early, trusts-its-log
-  const ownsKeys = command.type === 'scan' || keys.every((key) => rangesContain(config.slots, slotOfKey(key)))
+  const ownsKeys =
+    command.type === 'scan' || keys.every((key) => rangesContainSlot(config.slots, slotOfKey(key)))
   // Mutant: scan-ignores-moves
   const hasOtherMap =
-    command.type === 'scan' && command.lastMove !== undefined && command.lastMove !== lastMoveNumber(config)
+    command.type === 'scan' &&
+    command.lastMove !== undefined &&
+    command.lastMove !== lastSlotMoveNumber(config)
   if (ownsKeys && !hasOtherMap) return false
-  if (willOwnKeysSoon(replica, keys)) parkForRetry(replica, asked, wrongChainFailure(replica))
+  if (willOwnKeysSoon(replica, keys)) parkRequestForRetry(replica, asked, wrongChainFailure(replica))
   else out.reply(request, wrongChainFailure(replica))
   return true
 }
@@ -131,20 +141,20 @@ function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox, c
  * null result means that the read was refused or must wait. It waits if its keys are moving between chains:
  * for the end of the move, or until the new owner confirms that it has not written them yet.
  */
-export function readVersionIfOwner(
+export function admitReadIfSlotOwner(
   replica: Replica,
-  read: AnswerableRead,
-  out: Outbox,
+  read: CleanStoreRead,
+  out: ReplicaOutbox,
   command = read.command,
 ): Seq | null {
   if (refusedAsForeign(replica, read, out, command)) return null
   // Mutant: give-up-is-clean
-  if (!usesHandedOverSlots(replica, command)) return committedVersion(replica)
+  if (!usesHandedOverSlots(replica, command)) return versionAtCommitPoint(replica)
   const version = versionOfGiven(replica, command)
   // Mutant: reads-after-giving-up
   const { isConfirmed } = read
   if (version !== null && isConfirmed) return version
-  if (version === null) parkRequest(replica, read.request, wrongChainFailure(replica))
+  if (version === null) parkRequestUntilNextConfig(replica, read.request, wrongChainFailure(replica))
   else parkReadOfMovingSlots(replica, read, wrongChainFailure(replica))
   return null
 }
@@ -157,11 +167,11 @@ export function readVersionIfOwner(
 export function willOwnKeysSoon({ config, chain, slots }: Replica, keys: readonly Key[]): boolean {
   const move = config?.moving
   if (config === null || move?.to !== chain || slots.kept === null || keys.length === 0) return false
-  return keys.every((key) => rangesContain([...config.slots, ...move.slots], slotOfKey(key)))
+  return keys.every((key) => rangesContainSlot([...config.slots, ...move.slots], slotOfKey(key)))
 }
 
 export const wrongChainFailure = ({ chain }: Replica): Failure =>
-  failure('WRONG_CHAIN', `${chain} does not have all of these slots; ask for a newer map`)
+  newFailure('WRONG_CHAIN', `${chain} does not have all of these slots; ask for a newer map`)
 
 /**
  * Returns a test for whether a stored key belongs to this chain, and is not a copy or a leftover of a slot
@@ -169,11 +179,11 @@ export const wrongChainFailure = ({ chain }: Replica): Failure =>
  */
 export function ownedKeyFilter(replica: Replica): ((key: Key) => boolean) | null {
   const { config } = replica
-  if (config === null || !hasSlotMoves(config)) return null
-  const slots = subtractRanges(config.slots, newestHandover(replica)?.slots ?? [])
+  if (config === null || !hasPastOrCurrentSlotMove(config)) return null
+  const slots = subtractRanges(config.slots, newestSlotHandover(replica)?.slots ?? [])
   return (key) => {
     const slot = slotOfStoredKey(key)
-    return slot === null || rangesContain(slots, slot)
+    return slot === null || rangesContainSlot(slots, slot)
   }
 }
 
@@ -182,7 +192,7 @@ export function ownedKeyFilter(replica: Replica): ((key: Key) => boolean) | null
  * unfinished, because the store then holds an unknown number of other chains' keys.
  */
 export function countOwnedKeys({ config, store }: Replica): number | null {
-  if (config === null || !hasSlotMoves(config)) return store.keyCount
-  const { copy, swept } = decodeSlotState(store.get(SLOT_STATE_KEY))
-  return swept === lastMoveNumber(config) ? store.keyCount - (copy?.keys ?? 0) : null
+  if (config === null || !hasPastOrCurrentSlotMove(config)) return store.keyCount
+  const { copy, swept } = decodeStoredSlotMoveState(store.get(SLOT_MOVE_STATE_KEY))
+  return swept === lastSlotMoveNumber(config) ? store.keyCount - (copy?.keys ?? 0) : null
 }

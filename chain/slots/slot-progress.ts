@@ -5,11 +5,11 @@
  */
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { isHead, type Replica } from '../state.ts'
-import { decodeSlotState, SLOT_STATE_KEY } from './slot-records.ts'
-import { durableMoveReport } from './slot-report.ts'
+import { decodeStoredSlotMoveState, SLOT_MOVE_STATE_KEY } from './slot-records.ts'
+import { durableSlotMoveReport } from './slot-report.ts'
 
 /** Counts one step that has brought the copy of slots to this chain nearer to its end. */
-export function countCopyStep({ config, chain, slots, nowMs }: Replica): void {
+export function recordSlotCopyStep({ config, chain, slots, nowMs }: Replica): void {
   if (config?.moving?.to !== chain) return
   const move = config.moving.number
   if (slots.progress?.move !== move) slots.progress = { move, steps: 0, report: undefined, reportedAt: nowMs }
@@ -20,20 +20,20 @@ export function countCopyStep({ config, chain, slots, nowMs }: Replica): void {
  * Updates what the head reports about a move. It is called at each tick. Each new report is a write at the
  * coordinators, so the progress is updated only once per `moveReportMs`.
  */
-export function updateMoveProgress({ slots, store, limits, nowMs }: Replica): void {
+export function updateSlotMoveProgress({ slots, store, limits, nowMs }: Replica): void {
   const { progress, caughtUp } = slots
   if (caughtUp !== null && nowMs - caughtUp.heardAt >= limits.stallMs) slots.caughtUp = null
   if (progress === null || progress.steps === progress.report?.steps) return
   if (nowMs - progress.reportedAt < limits.moveReportMs) return
   const { move, steps } = progress
-  const { copy } = decodeSlotState(store.get(SLOT_STATE_KEY))
+  const { copy } = decodeStoredSlotMoveState(store.get(SLOT_MOVE_STATE_KEY))
   progress.report = { move, steps, bytes: copy?.move === move ? copy.bytes : 0 }
   progress.reportedAt = nowMs
 }
 
 /** Adds this replica's progress in a move of slots to its report, if it has any. */
-export function withMoveProgress(replica: Replica, report: ReplicaReport): ReplicaReport {
-  const took = durableMoveReport(replica)
+export function withSlotMoveProgress(replica: Replica, report: ReplicaReport): ReplicaReport {
+  const took = durableSlotMoveReport(replica)
   const copied = copiedOf(replica)
   const caughtUp = caughtUpOf(replica)
   if (took === undefined && copied === undefined && caughtUp === undefined) return report

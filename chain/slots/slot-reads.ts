@@ -9,9 +9,9 @@
  */
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ServerId } from '../../protocol/ids.ts'
-import type { Outbox } from '../events.ts'
-import { takeConfirmedSlotReads } from '../parking/parked.ts'
-import { isSurelyMember, scheduleReadAnswer } from '../read-path.ts'
+import type { ReplicaOutbox } from '../events.ts'
+import { takeAnswerableMovingSlotReads } from '../parking/parked.ts'
+import { isCertainlyServingMember, scheduleReadAnswer } from '../read-path.ts'
 import type { Replica } from '../state.ts'
 
 type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
@@ -21,18 +21,18 @@ type SlotsUnwritten = Extract<ChainMessage, { type: 'slots-unwritten' }>
  * If new reads are waiting for keys that are moving to another chain, asks that chain to confirm that it has
  * not written those keys yet. One query serves all reads that have arrived so far.
  */
-export function askIfSlotsUnwritten(replica: Replica, out: Outbox): void {
+export function askTargetIfSlotsUnwritten(replica: Replica, out: ReplicaOutbox): void {
   const { slots, parked } = replica
   if (!parked.some(({ query = 0 }) => query > slots.queries)) return
   slots.queries++
-  sendSlotsQuery(replica, out)
+  sendSlotsUnwrittenQuery(replica, out)
 }
 
 /**
  * Sends the newest query to the chain that takes over our slots, if reads still wait for its reply. The query
  * is sent again at each timer tick, because it may be lost or get no answer.
  */
-export function sendSlotsQuery({ config, slots, parked }: Replica, out: Outbox): void {
+export function sendSlotsUnwrittenQuery({ config, slots, parked }: Replica, out: ReplicaOutbox): void {
   if (config?.moving === undefined || !parked.some(({ read }) => read !== undefined)) return
   const { to, number: move } = config.moving
   out.tellChain?.(to, 'members', { type: 'slots-query', epoch: config.epoch, move, query: slots.queries })
@@ -43,11 +43,16 @@ export function sendSlotsQuery({ config, slots, parked }: Replica, out: Outbox):
  * owner may still answer reads of them. If the move has ended, there is no reply, because the sender will
  * soon get the new configuration.
  */
-export function onSlotsQuery(replica: Replica, from: ServerId, asked: SlotsQuery, out: Outbox): void {
+export function onSlotsUnwrittenQuery(
+  replica: Replica,
+  from: ServerId,
+  asked: SlotsQuery,
+  out: ReplicaOutbox,
+): void {
   const { epoch, query } = asked
   // Mutant: unwritten-after-taking
   const move = replica.config?.moving
-  if (move?.number !== asked.move || move.to !== replica.chain || !isSurelyMember(replica)) return
+  if (move?.number !== asked.move || move.to !== replica.chain || !isCertainlyServingMember(replica)) return
   out.tellChain?.(move.from, { server: from }, { type: 'slots-unwritten', epoch, query })
 }
 
@@ -56,8 +61,12 @@ export function onSlotsQuery(replica: Replica, from: ServerId, asked: SlotsQuery
  * The waiting reads are then answered. A reply from another epoch is ignored, because query numbers start
  * again at 1 after a restart, and an old reply could match a new query.
  */
-export function onSlotsUnwritten(replica: Replica, { epoch, query }: SlotsUnwritten, out: Outbox): void {
+export function onSlotsUnwrittenReply(
+  replica: Replica,
+  { epoch, query }: SlotsUnwritten,
+  out: ReplicaOutbox,
+): void {
   if (epoch !== replica.config?.epoch) return
-  for (const read of takeConfirmedSlotReads(replica, query))
+  for (const read of takeAnswerableMovingSlotReads(replica, query))
     scheduleReadAnswer(replica, { ...read, isConfirmed: true }, out)
 }

@@ -3,25 +3,25 @@
  * keys, so they are replicated, persisted and recovered like any other key.
  */
 import {
-  decodePartKey,
+  decodeCollectionPartKey,
   isReservedKey,
-  partPrefixOfRecord,
+  partPrefixOfTombstoneOrTrim,
   reservedKey,
   TOMBSTONE_KEYS_START,
-  TRIM_KEYS_START,
+  TRIM_RECORD_KEYS_START,
 } from '../../protocol/collections.ts'
 import type { ChangefeedSlotMove } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
-import type { ChainId, Epoch, Key, Position, Seq } from '../../protocol/ids.ts'
+import type { ChainId, Epoch, Key, LogPosition, Seq } from '../../protocol/ids.ts'
 import { type SlotRange, slotOfKey } from '../../protocol/slots.ts'
 
 /**
  * The internal key of the `SlotHandover` record. That record says that this chain has stopped writing some
  * slots, because they are moving to another chain.
  */
-export const HANDOVER_KEY = reservedKey('sg')
-/** The internal key under which a chain stores its progress in slot moves (`SlotState`). */
-export const SLOT_STATE_KEY = reservedKey('ss')
+export const SLOT_HANDOVER_KEY = reservedKey('sg')
+/** The internal key under which a chain stores its progress in slot moves (`StoredSlotMoveState`). */
+export const SLOT_MOVE_STATE_KEY = reservedKey('ss')
 
 /**
  * The record with which a chain stops writing slots that move to another chain. Its entry is treated like a
@@ -36,10 +36,10 @@ export interface SlotHandover {
   readonly to: ChainId
   readonly slots: readonly SlotRange[]
   /** The position of the log entry that has written this record. */
-  readonly at: Position
+  readonly at: LogPosition
 }
 
-export interface SlotState {
+export interface StoredSlotMoveState {
   /**
    * The number of the last slot move after which all keys of other chains have been deleted from the store.
    * It is negative if a move to this chain was aborted, and the keys copied so far must still be deleted.
@@ -63,7 +63,7 @@ export interface SlotCopyProgress {
    * A position in the log of the chain that the keys are copied from. The keys copied so far (those up to
    * `after`) include all writes up to this position.
    */
-  readonly upTo: Position
+  readonly upTo: LogPosition
   readonly after: Key | null
   readonly hasAll: boolean
   /** How many keys have been copied, not counting internal keys such as the fields of a hash. */
@@ -79,20 +79,22 @@ export interface SlotCopyProgress {
   readonly version: Seq
 }
 
-const NO_STATE: SlotState = { swept: 0, shift: 0, copy: null }
+const NO_STATE: StoredSlotMoveState = { swept: 0, shift: 0, copy: null }
 
 /** Encodes a record as JSON, with one byte for each character, as in keys. */
-export const encodeSlotRecord = (record: SlotHandover | SlotState): Uint8Array =>
+export const encodeSlotRecord = (record: SlotHandover | StoredSlotMoveState): Uint8Array =>
   Uint8Array.from(JSON.stringify(record), (character) => character.charCodeAt(0))
 
 /**
  * Caches decoded records, because during a slot move every request reads one, and so does every event loop
  * iteration. The cache cannot become stale, because the bytes of a stored value never change.
  */
-const decoded = new WeakMap<Uint8Array, SlotHandover | SlotState>()
+const decoded = new WeakMap<Uint8Array, SlotHandover | StoredSlotMoveState>()
 
 /** Decodes a record without validation, because only the chain itself writes these records. */
-export function decodeSlotRecord<Content extends SlotHandover | SlotState>(value: Uint8Array): Content {
+export function decodeSlotRecord<Content extends SlotHandover | StoredSlotMoveState>(
+  value: Uint8Array,
+): Content {
   if (!decoded.has(value)) {
     let text = ''
     for (const byte of value) text += String.fromCharCode(byte)
@@ -101,9 +103,10 @@ export function decodeSlotRecord<Content extends SlotHandover | SlotState>(value
   return decoded.get(value) as Content
 }
 
-/** Reads what is stored under `SLOT_STATE_KEY`. */
-export const decodeSlotState = (record: { readonly value: Uint8Array } | null): SlotState =>
-  record === null ? NO_STATE : decodeSlotRecord<SlotState>(record.value)
+/** Reads what is stored under `SLOT_MOVE_STATE_KEY`. */
+export const decodeStoredSlotMoveState = (
+  record: { readonly value: Uint8Array } | null,
+): StoredSlotMoveState => (record === null ? NO_STATE : decodeSlotRecord<StoredSlotMoveState>(record.value))
 
 /**
  * If this entry hands slots over to another chain, or finishes copying slots from another chain, returns that
@@ -113,18 +116,21 @@ export function slotMoveInEntry({ writes, copied }: Entry): ChangefeedSlotMove |
   const last = writes.at(-1)
   if (last?.value == null) return null
   if (copied === undefined)
-    return last.key === HANDOVER_KEY
+    return last.key === SLOT_HANDOVER_KEY
       ? { chain: decodeSlotRecord<SlotHandover>(last.value).to, upTo: null }
       : null
-  const copy = last.key === SLOT_STATE_KEY ? decodeSlotRecord<SlotState>(last.value).copy : null
+  const copy =
+    last.key === SLOT_MOVE_STATE_KEY ? decodeSlotRecord<StoredSlotMoveState>(last.value).copy : null
   return copy?.wholeIn == null ? null : { chain: copy.from, upTo: copy.version }
 }
 
 /** Returns the slot of any stored key, or null for a record of the chain itself, which never moves. */
 export function slotOfStoredKey(key: Key): number | null {
   if (!isReservedKey(key)) return slotOfKey(key)
-  const part = decodePartKey(
-    key.startsWith(TOMBSTONE_KEYS_START) || key.startsWith(TRIM_KEYS_START) ? partPrefixOfRecord(key) : key,
+  const part = decodeCollectionPartKey(
+    key.startsWith(TOMBSTONE_KEYS_START) || key.startsWith(TRIM_RECORD_KEYS_START)
+      ? partPrefixOfTombstoneOrTrim(key)
+      : key,
   )
   return part === null ? null : slotOfKey(part.key)
 }

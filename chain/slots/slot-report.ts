@@ -7,17 +7,17 @@
  * 3. c0 tells the client that the increment never happened, and the client repeats it at c1.
  */
 import type { ReplicaReport } from '../../protocol/cluster.ts'
-import type { Outbox } from '../events.ts'
+import type { ReplicaOutbox } from '../events.ts'
 import type { Replica } from '../state.ts'
-import { committedHandover, newestHandover } from './slot-owner.ts'
-import { decodeSlotState, SLOT_STATE_KEY } from './slot-records.ts'
+import { committedSlotHandover, newestSlotHandover } from './slot-owner.ts'
+import { decodeStoredSlotMoveState, SLOT_MOVE_STATE_KEY } from './slot-records.ts'
 
 /**
  * Makes this replica's data for a slot move durable, once all of that data is here. At the chain that
  * receives the slots, the data is the copied keys. At the old owner, it is the log up to the entry that stops
  * writes to the slots.
  */
-export function flushMovedSlots(replica: Replica, out: Outbox): void {
+export function flushMovedSlots(replica: Replica, out: ReplicaOutbox): void {
   const { slots } = replica
   // Mutant: deleted-before-durable
   const isOnDisk = out.isSynced?.() === true
@@ -37,12 +37,12 @@ function wholePart(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
     // If the write-ahead log is synced to the disk, the entry that gives up the slots is safe there even
     // before it commits. Otherwise only a flush of the store makes it safe, and the store holds only
     // committed entries.
-    const given = isSynced ? newestHandover(replica) : committedHandover(replica)
+    const given = isSynced ? newestSlotHandover(replica) : committedSlotHandover(replica)
     const isHere = given !== null && given.at.seq <= Math.max(replica.walDurable, log.commit.seq)
     return isHere ? { move, epoch: config.epoch } : undefined
   }
-  if (log.isDirty(SLOT_STATE_KEY)) return slots.kept ?? undefined
-  const { copy } = decodeSlotState(store.get(SLOT_STATE_KEY))
+  if (log.isDirty(SLOT_MOVE_STATE_KEY)) return slots.kept ?? undefined
+  const { copy } = decodeStoredSlotMoveState(store.get(SLOT_MOVE_STATE_KEY))
   if (copy?.move !== move || copy.wholeIn === null) return undefined
   return { move, epoch: copy.wholeIn, version: copy.version }
 }
@@ -51,7 +51,7 @@ function wholePart(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
  * Returns the slot move that this replica reports to the manager as ready. Returns undefined while the
  * replica's data for that move is not on the disk yet.
  */
-export function durableMoveReport({ slots: { kept } }: Replica): ReplicaReport['took'] {
+export function durableSlotMoveReport({ slots: { kept } }: Replica): ReplicaReport['took'] {
   if (kept === null) return undefined
   const { isOnDisk, ...took } = kept
   // Mutant: results-not-durable

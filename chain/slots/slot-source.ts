@@ -4,18 +4,18 @@
  * manager. On the manager's order it appends an entry that *gives up* the slots: it accepts no more writes to
  * them. Only a manager can end that state, so a head must not enter it while there may be no manager.
  */
-import { lastMoveNumber } from '../../protocol/chain-config.ts'
-import type { ChainMessage, MovedItem } from '../../protocol/chain-messages.ts'
+import { lastSlotMoveNumber } from '../../protocol/chain-config.ts'
+import type { ChainMessage, SlotMoveKeyValue } from '../../protocol/chain-messages.ts'
 import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
-import { asKey, asMillis, asSeq, type Key, type Position, type ServerId } from '../../protocol/ids.ts'
-import { rangesContain, type SlotRange } from '../../protocol/slots.ts'
-import { StepBudget } from '../background/budget.ts'
-import type { Outbox } from '../events.ts'
+import { asKey, asMillis, asSeq, type Key, type LogPosition, type ServerId } from '../../protocol/ids.ts'
+import { rangesContainSlot, type SlotRange } from '../../protocol/slots.ts'
+import { BackgroundStepBudget } from '../background/budget.ts'
+import type { ReplicaOutbox } from '../events.ts'
 import { isHead, type Replica } from '../state.ts'
 import { appendAtHead } from '../write-path.ts'
-import { handoverVersion, newestHandover } from './slot-owner.ts'
-import { encodeSlotRecord, HANDOVER_KEY, slotOfStoredKey } from './slot-records.ts'
-import { committedVersion } from './version-clock.ts'
+import { newestSlotHandover, slotHandoverVersion } from './slot-owner.ts'
+import { encodeSlotRecord, SLOT_HANDOVER_KEY, slotOfStoredKey } from './slot-records.ts'
+import { versionAtCommitPoint } from './version-clock.ts'
 
 type SlotsRequest = Extract<ChainMessage, { type: 'slots-request' }>
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
@@ -28,10 +28,15 @@ const KEYS_LOOKED_AT = 512
 /** Approximate size of one item without its key and value. */
 const ITEM_BYTES = 32
 
-export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsRequest, out: Outbox): void {
+export function onSlotsPageRequest(
+  replica: Replica,
+  from: ServerId,
+  message: SlotsRequest,
+  out: ReplicaOutbox,
+): void {
   const move = replica.config?.moving
   if (!isHead(replica) || !replica.serving || replica.config === null) return
-  if (move === undefined && lastMoveNumber(replica.config) < message.move) {
+  if (move === undefined && lastSlotMoveNumber(replica.config) < message.move) {
     // The chain that asks for the slots has learned of the move before this head has. Hold its request until
     // the configuration that starts the move arrives here.
     replica.slots.heldRequest = { from, message }
@@ -44,9 +49,9 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
   // is repeated, keep the old position, because the other chain may still accept our first reply.
   if (message.upTo !== null || replica.slots.copied?.move !== move.number)
     replica.slots.copied = { move: move.number, upTo: (message.upTo ?? replica.log.commit).seq }
-  const given = newestHandover(replica)
+  const given = newestSlotHandover(replica)
   // Mutant: map-first
-  if (given !== null && replica.log.isDirty(HANDOVER_KEY)) {
+  if (given !== null && replica.log.isDirty(SLOT_HANDOVER_KEY)) {
     // Hold the other chain's request until the entry that stops our writes to the slots has committed. The
     // reply can then be the last page of the copy.
     replica.slots.heldRequest = { from, message }
@@ -63,7 +68,7 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
   replica.slots.heldRequest = isHeld ? { from, message, awaitsOrder: true } : null
   if (isHeld) return
   const answer =
-    isUpToDate && hasGivenUp ? { ...page, isLast: true, version: handoverVersion(replica) } : page
+    isUpToDate && hasGivenUp ? { ...page, isLast: true, version: slotHandoverVersion(replica) } : page
   out.tellChain?.(message.chain, { server: from }, answer)
 }
 
@@ -82,14 +87,18 @@ function waitsForOrder({ slots, log }: Replica, { epoch, request, upTo }: SlotsR
  * Whether `position` is at or after the position `entry`. The log is not consulted, because it may no longer
  * hold either entry.
  */
-const isNotBefore = (position: Position, entry: Position): boolean =>
+const isNotBefore = (position: LogPosition, entry: LogPosition): boolean =>
   position.epoch >= entry.epoch && position.seq >= entry.seq
 
 /**
  * Returns an empty page that is marked as the last one of a slot move. It answers a chain that has already
  * copied everything, and only asks again to check that its copy is still complete.
  */
-const lastPage = (replica: Replica, { epoch, request, after }: SlotsRequest, upTo: Position): SlotsPage => ({
+const lastPage = (
+  replica: Replica,
+  { epoch, request, after }: SlotsRequest,
+  upTo: LogPosition,
+): SlotsPage => ({
   type: 'slots-page',
   epoch: replica.config?.epoch ?? upTo.epoch,
   askedIn: epoch,
@@ -99,19 +108,19 @@ const lastPage = (replica: Replica, { epoch, request, after }: SlotsRequest, upT
   after,
   hasAll: true,
   isLast: true,
-  version: handoverVersion(replica),
+  version: slotHandoverVersion(replica),
 })
 
 /**
  * Answers the page request of a slot move that this head had put aside. The request waited for the
  * configuration that starts the move, or for the commit of the entry that stops writes to the slots.
  */
-export function answerHeldSlotsRequest(replica: Replica, out: Outbox): void {
+export function answerHeldSlotsPageRequest(replica: Replica, out: ReplicaOutbox): void {
   const { heldRequest } = replica.slots
-  if (heldRequest === null || replica.log.isDirty(HANDOVER_KEY)) return
-  if (heldRequest.awaitsOrder && newestHandover(replica) === null) return
+  if (heldRequest === null || replica.log.isDirty(SLOT_HANDOVER_KEY)) return
+  if (heldRequest.awaitsOrder && newestSlotHandover(replica) === null) return
   replica.slots.heldRequest = null
-  onSlotsRequest(replica, heldRequest.from, heldRequest.message, out)
+  onSlotsPageRequest(replica, heldRequest.from, heldRequest.message, out)
 }
 
 /**
@@ -119,16 +128,16 @@ export function answerHeldSlotsRequest(replica: Replica, out: Outbox): void {
  * the slots of its move. The head obeys at once. If it waited for something, such as the target's next
  * request, the manager might be long dead by then.
  */
-export function handOverSlotsIfOrdered(replica: Replica, out: Outbox): void {
+export function handOverSlotsIfOrdered(replica: Replica, out: ReplicaOutbox): void {
   const move = replica.config?.moving
   if (move?.from !== replica.chain || !isHead(replica) || !replica.serving) return
   // Mutant: gives-up-by-itself
   const isOrdered = move.handover === true
-  if (!isOrdered || newestHandover(replica) !== null) return
+  if (!isOrdered || newestSlotHandover(replica) !== null) return
   replica.slots.caughtUp = null
   const at = { epoch: replica.config?.epoch ?? replica.log.commit.epoch, seq: asSeq(replica.log.last + 1) }
   const value = encodeSlotRecord({ move: move.number, to: move.to, slots: move.slots, at })
-  const writes = [{ key: HANDOVER_KEY, value, expiresAtWallMs: asMillis(0) }]
+  const writes = [{ key: SLOT_HANDOVER_KEY, value, expiresAtWallMs: asMillis(0) }]
   appendAtHead(replica, { origin: null, writes, sessions: null }, out)
   out.note(`gives up the slots of move ${move.number}, for ${move.to}`)
 }
@@ -147,10 +156,10 @@ function pageFor(
   slots: readonly SlotRange[],
 ): SlotsPage {
   const { log, config } = replica
-  const items = new Map<Key, MovedItem>()
+  const items = new Map<Key, SlotMoveKeyValue>()
   const isOf = (key: Key): boolean => {
     const slot = slotOfStoredKey(key)
-    return slot !== null && rangesContain(slots, slot)
+    return slot !== null && rangesContainSlot(slots, slot)
   }
   const base = {
     type: 'slots-page',
@@ -158,7 +167,7 @@ function pageFor(
     askedIn: epoch,
     request,
     isLast: false,
-    version: committedVersion(replica),
+    version: versionAtCommitPoint(replica),
   } as const
   const from = upTo ?? log.commit
   if (from.seq > log.commit.seq || !log.has(from))
@@ -187,11 +196,11 @@ function addChanges(
   { log, limits }: Replica,
   from: number,
   isWanted: (key: Key) => boolean,
-  items: Map<Key, MovedItem>,
+  items: Map<Key, SlotMoveKeyValue>,
 ) {
   let bytes = 0
   let seq = asSeq(from)
-  const budget = new StepBudget(limits)
+  const budget = new BackgroundStepBudget(limits)
   while (seq < log.commit.seq && bytes < limits.snapshotPageBytes && !budget.isSpent) {
     const entry = log.entryAt(asSeq(seq + 1))
     if (entry === null) break
@@ -203,7 +212,7 @@ function addChanges(
   return seq
 }
 
-function addWrites(entry: Entry, isWanted: (key: Key) => boolean, items: Map<Key, MovedItem>): number {
+function addWrites(entry: Entry, isWanted: (key: Key) => boolean, items: Map<Key, SlotMoveKeyValue>): number {
   let bytes = 0
   for (const [i, { key, value, expiresAtWallMs }] of entry.writes.entries()) {
     if (!isWanted(key)) continue

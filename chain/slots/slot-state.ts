@@ -73,7 +73,7 @@ interface SlotWork {
 }
 
 declare module '../state.ts' {
-  interface Extensions {
+  interface ReplicaExtensionState {
     readonly slots: SlotWork
   }
 }

@@ -4,28 +4,28 @@
  * as one entry, together with the progress of the copy, so that a new head can continue after a failure.
  * Clients see none of these keys until the configuration gives the slots to this chain.
  */
-import { hasSlotMoves, lastMoveNumber } from '../../protocol/chain-config.ts'
-import type { ChainMessage, MovedItem } from '../../protocol/chain-messages.ts'
+import { hasPastOrCurrentSlotMove, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
+import type { ChainMessage, SlotMoveKeyValue } from '../../protocol/chain-messages.ts'
 import { isReservedKey } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq, type Key } from '../../protocol/ids.ts'
-import { rangesContain, rangesContainAll } from '../../protocol/slots.ts'
-import { StepBudget } from '../background/budget.ts'
-import type { Outbox } from '../events.ts'
+import { rangesContainAllSlots, rangesContainSlot } from '../../protocol/slots.ts'
+import { BackgroundStepBudget } from '../background/budget.ts'
+import type { ReplicaOutbox } from '../events.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
 import { isHead, type Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
 import { appendAtHead, newestVersionOfKey } from '../write-path.ts'
-import { countCopyStep } from './slot-progress.ts'
+import { recordSlotCopyStep } from './slot-progress.ts'
 import {
-  decodeSlotState,
+  decodeStoredSlotMoveState,
   encodeSlotRecord,
-  HANDOVER_KEY,
-  SLOT_STATE_KEY,
+  SLOT_HANDOVER_KEY,
+  SLOT_MOVE_STATE_KEY,
   type SlotCopyProgress,
-  type SlotState,
+  type StoredSlotMoveState,
   slotOfStoredKey,
 } from './slot-records.ts'
-import { newestVersionShift } from './version-clock.ts'
+import { newestSeqToVersionOffset } from './version-clock.ts'
 
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
@@ -39,14 +39,14 @@ const DIRTY_BYTES_MAX = 4 * 1024 * 1024
  */
 const SWEPT_AT_ONCE = 512
 
-const newestState = (replica: Replica): SlotState =>
-  decodeSlotState(newestVersionOfKey(replica, SLOT_STATE_KEY))
+const newestState = (replica: Replica): StoredSlotMoveState =>
+  decodeStoredSlotMoveState(newestVersionOfKey(replica, SLOT_MOVE_STATE_KEY))
 
 /**
  * At the head of a chain that takes over slots, asks their old owner for the next page of keys. Called at the
  * end of each event loop iteration.
  */
-export function requestSlotsPage(replica: Replica, out: Outbox): void {
+export function requestSlotsPage(replica: Replica, out: ReplicaOutbox): void {
   const { config, slots, log, nowMs, limits } = replica
   const move = config?.moving
   if (config === null || move?.to !== replica.chain || !isHead(replica) || !replica.serving) return
@@ -55,9 +55,9 @@ export function requestSlotsPage(replica: Replica, out: Outbox): void {
   // After a page with new keys, wait until that page has committed. So the copy slows down when clients keep
   // the servers busy. Do not wait after a page that only updates keys which were already copied, or the copy
   // might never catch up with the other chain's writes.
-  if (slots.pageRequest?.broughtKeys === true && log.isDirty(SLOT_STATE_KEY)) return
+  if (slots.pageRequest?.broughtKeys === true && log.isDirty(SLOT_MOVE_STATE_KEY)) return
   const { swept, copy } = newestState(replica)
-  if (swept !== lastMoveNumber(config)) return
+  if (swept !== lastSlotMoveNumber(config)) return
   // All keys have been copied, so ask the old owner of the slots only once per `retryMs`. Its replies are
   // still needed, because they show whether it has changed its epoch since the copy was completed.
   if (copy?.wholeIn != null && waits) return
@@ -86,7 +86,7 @@ export function requestSlotsPage(replica: Replica, out: Outbox): void {
  * 2. n2 comes back as the head in a later epoch, and begins again with the first page.
  * 3. The old reply arrives. If it were accepted for a new request, the keys before it would be missing.
  */
-export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): void {
+export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbox): void {
   const { slots, config } = replica
   const move = config?.moving
   // Mutant: page-of-another-incarnation, take-twice
@@ -103,7 +103,7 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): voi
   }
   const wholeIn = page.isLast ? page.epoch : null
   if (state.copy !== null && state.copy.wholeIn === wholeIn && wholeIn !== null) return
-  if (broughtKeys) countCopyStep(replica)
+  if (broughtKeys) recordSlotCopyStep(replica)
   const growth = growthBy(replica, page)
   const copy: SlotCopyProgress = {
     move: move.number,
@@ -121,8 +121,8 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): voi
   // version than the copied keys had in their old chain.
   // Mutant: versions-go-back
   const shift = page.isLast
-    ? Math.max(newestVersionShift(replica), page.version)
-    : newestVersionShift(replica)
+    ? Math.max(newestSeqToVersionOffset(replica), page.version)
+    : newestSeqToVersionOffset(replica)
   writeState(replica, { ...state, shift, copy }, page.items, out)
   if (page.isLast) out.note(`holds all of move ${move.number} from ${move.from}: ${copy.keys} keys`)
 }
@@ -146,10 +146,15 @@ function growthBy(replica: Replica, { items }: SlotsPage): { keys: number; bytes
  * Appends one entry with the copied keys, which keep their versions, and with the record of the copy's
  * progress.
  */
-function writeState(replica: Replica, state: SlotState, items: readonly MovedItem[], out: Outbox): void {
+function writeState(
+  replica: Replica,
+  state: StoredSlotMoveState,
+  items: readonly SlotMoveKeyValue[],
+  out: ReplicaOutbox,
+): void {
   const version = asSeq(replica.log.last + 1 + state.shift)
   const record = {
-    key: SLOT_STATE_KEY,
+    key: SLOT_MOVE_STATE_KEY,
     value: encodeSlotRecord(state),
     version,
     expiresAtWallMs: asMillis(0),
@@ -157,7 +162,12 @@ function writeState(replica: Replica, state: SlotState, items: readonly MovedIte
   appendCopies(replica, [...items, record], state.shift, out)
 }
 
-function appendCopies(replica: Replica, items: readonly MovedItem[], shift: number, out: Outbox): void {
+function appendCopies(
+  replica: Replica,
+  items: readonly SlotMoveKeyValue[],
+  shift: number,
+  out: ReplicaOutbox,
+): void {
   const writes = items.map(({ key, value, expiresAtWallMs }) => ({ key, value, expiresAtWallMs }))
   const copied = items.map(({ version }) => version)
   appendAtHead(replica, { origin: null, writes, sessions: null, shift, copied }, out)
@@ -167,22 +177,22 @@ function appendCopies(replica: Replica, items: readonly MovedItem[], shift: numb
  * At the head, cleans up after a move, a few keys in each step. It deletes the keys that now belong to
  * another chain, or that an aborted move has copied. A chain that has received slots has nothing to delete.
  */
-export function cleanUpAfterMove(replica: Replica, out: Outbox): void {
+export function cleanUpAfterSlotMove(replica: Replica, out: ReplicaOutbox): void {
   const { config, slots, log } = replica
-  if (config === null || !hasSlotMoves(config) || !isHead(replica) || !replica.serving) {
+  if (config === null || !hasPastOrCurrentSlotMove(config) || !isHead(replica) || !replica.serving) {
     slots.sweep = null
     return
   }
   if (isDrainingWrites(replica)) return
   // The cleanup scans only committed keys. So wait until the uncommitted entries of the move have committed:
   // the pages of copied keys, or the entry that stopped writes to the slots and all writes before it.
-  if (log.isDirty(SLOT_STATE_KEY) || log.isDirty(HANDOVER_KEY)) return
+  if (log.isDirty(SLOT_MOVE_STATE_KEY) || log.isDirty(SLOT_HANDOVER_KEY)) return
   const state = newestState(replica)
-  const ended = lastMoveNumber(config)
+  const ended = lastSlotMoveNumber(config)
   if (state.swept === ended) return
   const sweep = slots.sweep?.ended === ended ? slots.sweep : { upTo: null, isOver: false, last: null }
   const { copy } = state
-  const isTaken = copy?.move === ended && rangesContainAll(config.slots, copy.slots)
+  const isTaken = copy?.move === ended && rangesContainAllSlots(config.slots, copy.slots)
   if (isTaken || sweep.isOver) {
     slots.sweep = null
     return writeState(replica, { ...state, swept: ended, copy: null }, [], out)
@@ -194,18 +204,18 @@ export function cleanUpAfterMove(replica: Replica, out: Outbox): void {
   const owned = config.slots
   const isForeign = ({ key }: StoredItem) => {
     const slot = slotOfStoredKey(key)
-    return slot !== null && !rangesContain(owned, slot)
+    return slot !== null && !rangesContainSlot(owned, slot)
   }
   const { gone, upTo } = search(replica, sweep.upTo, log.last === sweep.last, isForeign)
-  countCopyStep(replica) // the next copy to this chain waits for the cleanup, which may take long
-  const own = log.last + 1 + newestVersionShift(replica)
+  recordSlotCopyStep(replica) // the next copy to this chain waits for the cleanup, which may take long
+  const own = log.last + 1 + newestSeqToVersionOffset(replica)
   const deletes = gone.map(({ key, version }) => ({
     key,
     value: null,
     version: asSeq(Math.max(version, own)),
     expiresAtWallMs: asMillis(0),
   }))
-  if (deletes.length > 0) appendCopies(replica, deletes, newestVersionShift(replica), out)
+  if (deletes.length > 0) appendCopies(replica, deletes, newestSeqToVersionOffset(replica), out)
   slots.sweep = { ended, upTo, isOver: upTo === null, last: log.last, hasDeleted: deletes.length > 0 }
 }
 
@@ -220,7 +230,7 @@ function search(
   isIdle: boolean,
   isForeign: (item: StoredItem) => boolean,
 ) {
-  const budget = new StepBudget(replica.limits)
+  const budget = new BackgroundStepBudget(replica.limits)
   for (let upTo = after; ; ) {
     const { limit, bytesMax } = budget.scanBounds
     const bounds = { limit: Math.min(limit, SWEPT_AT_ONCE), bytesMax, keysOnly: true }
@@ -237,22 +247,25 @@ function search(
  * waiting for the timer, if the last step has committed and no client has written since. Larger steps would
  * be faster too, but they would delay the server's other chains.
  */
-export function cleanUpWhileIdle(replica: Replica, out: Outbox): void {
+export function deleteForeignKeysWhileIdle(replica: Replica, out: ReplicaOutbox): void {
   const { slots, log } = replica
   if (slots.sweep?.hasDeleted && slots.sweep.last === log.last && log.dirtyCount === 0)
-    cleanUpAfterMove(replica, out)
+    cleanUpAfterSlotMove(replica, out)
 }
 
 /**
  * Describes the stored keys of other chains' slots: how many a move has copied here, and whether there are
  * any at all, including leftovers of an earlier move.
  */
-export function countForeignKeys({ config, store }: Replica): {
+export function countKeysOfOtherChains({ config, store }: Replica): {
   readonly copied: number
   readonly any: boolean
 } {
-  if (config === null || !hasSlotMoves(config)) return { copied: 0, any: false }
-  const { copy, swept } = decodeSlotState(store.get(SLOT_STATE_KEY))
-  const isTaken = copy !== null && rangesContainAll(config.slots, copy.slots)
-  return { copied: isTaken ? 0 : (copy?.keys ?? 0), any: copy !== null || swept !== lastMoveNumber(config) }
+  if (config === null || !hasPastOrCurrentSlotMove(config)) return { copied: 0, any: false }
+  const { copy, swept } = decodeStoredSlotMoveState(store.get(SLOT_MOVE_STATE_KEY))
+  const isTaken = copy !== null && rangesContainAllSlots(config.slots, copy.slots)
+  return {
+    copied: isTaken ? 0 : (copy?.keys ?? 0),
+    any: copy !== null || swept !== lastSlotMoveNumber(config),
+  }
 }

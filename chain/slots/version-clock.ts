@@ -5,14 +5,14 @@
  * positions.
  */
 import { entryVersion } from '../../protocol/entry.ts'
-import { asSeq, type Position, type Seq } from '../../protocol/ids.ts'
+import { asSeq, type LogPosition, type Seq } from '../../protocol/ids.ts'
 import type { Replica } from '../state.ts'
-import { decodeSlotState, SLOT_STATE_KEY } from './slot-records.ts'
+import { decodeStoredSlotMoveState, SLOT_MOVE_STATE_KEY } from './slot-records.ts'
 
 /** Returns the *shift* at the commit point: the offset that is added to an entry's seq to get its version. */
 function cleanShift({ slots, store }: Replica): number {
   if (slots.cleanShift !== null) return slots.cleanShift
-  slots.cleanShift = decodeSlotState(store.hasParts ? store.get(SLOT_STATE_KEY) : null).shift
+  slots.cleanShift = decodeStoredSlotMoveState(store.hasParts ? store.get(SLOT_MOVE_STATE_KEY) : null).shift
   return slots.cleanShift
 }
 
@@ -20,7 +20,7 @@ function cleanShift({ slots, store }: Replica): number {
  * Updates the cached offset between seqs and versions from the entry at the commit point. If the log no
  * longer has that entry, the offset is read from the store when it is next needed.
  */
-export function refreshCleanVersionShift({ slots, log }: Replica): void {
+export function refreshCleanSeqToVersionOffset({ slots, log }: Replica): void {
   const entry = log.entryAt(log.commit.seq)
   slots.cleanShift = entry === null ? null : (entry.shift ?? 0)
 }
@@ -29,25 +29,27 @@ export function refreshCleanVersionShift({ slots, log }: Replica): void {
  * Returns the offset between seq and version (the *shift*) of the newest entry, dirty or not. The next entry
  * gets the same offset.
  */
-export function newestVersionShift(replica: Replica): number {
+export function newestSeqToVersionOffset(replica: Replica): number {
   const { log } = replica
   if (log.dirtyCount === 0) return cleanShift(replica)
   return log.entryAt(log.last)?.shift ?? 0
 }
 
 /** Returns the commit point as a version. */
-export const committedVersion = (replica: Replica): Seq => asSeq(replica.log.commit.seq + cleanShift(replica))
+export const versionAtCommitPoint = (replica: Replica): Seq =>
+  asSeq(replica.log.commit.seq + cleanShift(replica))
 
-export const lastVersion = (replica: Replica): Seq => asSeq(replica.log.last + newestVersionShift(replica))
+export const versionOfLastEntry = (replica: Replica): Seq =>
+  asSeq(replica.log.last + newestSeqToVersionOffset(replica))
 
 /**
  * Converts a client's position, which is a version, to a position in the log, which is a seq. The result is
  * the newest entry whose version is not higher than the client's. If the log has already dropped entries that
  * follow that one, the returned seq is below `log.base`.
  */
-export function toLogPosition(replica: Replica, { epoch, seq: version }: Position): Position {
+export function toLogPosition(replica: Replica, { epoch, seq: version }: LogPosition): LogPosition {
   const { log } = replica
-  const shift = newestVersionShift(replica)
+  const shift = newestSeqToVersionOffset(replica)
   const direct = asSeq(version - shift)
   if (shift === 0 || direct >= log.last || log.entryAt(direct)?.shift === shift) return { epoch, seq: direct }
   let [low, high] = [log.base.seq as number, log.last as number]
@@ -61,9 +63,9 @@ export function toLogPosition(replica: Replica, { epoch, seq: version }: Positio
 }
 
 /** Converts a log position to the version that clients see. */
-export function toClientPosition(replica: Replica, { epoch, seq }: Position): Position {
+export function toClientPosition(replica: Replica, { epoch, seq }: LogPosition): LogPosition {
   const { log } = replica
-  const shift = newestVersionShift(replica)
+  const shift = newestSeqToVersionOffset(replica)
   if (shift === 0 || seq >= log.last) return { epoch, seq: asSeq(seq + shift) }
   const entry = log.entryAt(seq)
   const version = entry === null ? versionAt(replica, seq + 1) - 1 : entryVersion(entry)

@@ -3,14 +3,14 @@ import type { ReplicaStatus } from '../../protocol/status.ts'
 import { hasBackgroundWork } from '../background/background.ts'
 import { describeChainRole } from '../configuration.ts'
 import { describeDecodeFailure } from '../recovery/decode-failures.ts'
-import { newestHandover } from '../slots/slot-owner.ts'
-import { countForeignKeys } from '../slots/slot-target.ts'
+import { newestSlotHandover } from '../slots/slot-owner.ts'
+import { countKeysOfOtherChains } from '../slots/slot-target.ts'
 import { isLeaseValid, type Replica } from '../state.ts'
 
 /** Describes one replica for status pages. */
 export function replicaStatus(replica: Replica): ReplicaStatus {
   const { log, config, downstream, upstream } = replica
-  const foreign = countForeignKeys(replica)
+  const foreign = countKeysOfOtherChains(replica)
   return {
     chain: replica.chain,
     role: describeChainRole(replica),
@@ -26,7 +26,7 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
     dirty: log.dirtyCount,
     keys: replica.store.keyCount - foreign.copied,
     holdsForeign: foreign.any,
-    hasGivenSlotsUp: newestHandover(replica) !== null,
+    hasGivenSlotsUp: newestSlotHandover(replica) !== null,
     sessions: replica.store.sessionCount,
     isLeaseValid: isLeaseValid(replica),
     leaseMs: Math.max(0, Math.round(replica.leaseUntil - replica.nowMs)),

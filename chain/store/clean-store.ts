@@ -1,6 +1,14 @@
 import type { VersionedValue } from '../../protocol/commands.ts'
-import type { Entry, EntryOrigin } from '../../protocol/entry.ts'
-import type { Epoch, Key, Millis, Position, RequestNumber, Seq, SessionId } from '../../protocol/ids.ts'
+import type { Entry, EntryOriginRequest } from '../../protocol/entry.ts'
+import type {
+  Epoch,
+  Key,
+  LogPosition,
+  Millis,
+  Seq,
+  SessionId,
+  SessionRequestNumber,
+} from '../../protocol/ids.ts'
 
 /** The newest results of one client session, as replicated state. */
 export interface SessionRecord {
@@ -12,21 +20,21 @@ export interface SessionRecord {
    * newer.
    */
   readonly lastSeq: Seq
-  readonly origins: readonly { readonly seq: Seq; readonly origin: EntryOrigin }[]
+  readonly origins: readonly { readonly seq: Seq; readonly origin: EntryOriginRequest }[]
 }
 
 /** The write results stored for one client session. A lookup takes constant time. */
-export interface SessionResults {
+export interface SessionWriteResults {
   readonly owner: string
   readonly count: number
   /** Size of the values in the results. */
   readonly bytes: number
   /** The results of all requests below this number were dropped, because the client has confirmed them. */
   readonly answeredBelow: number
-  result(request: RequestNumber): EntryOrigin['result'] | null
+  result(request: SessionRequestNumber): EntryOriginRequest['result'] | null
 }
 
-export interface SessionUsage {
+export interface SessionQuotaUsage {
   readonly count: number
   /** Size of the results that are kept for these sessions. */
   readonly bytes: number
@@ -61,7 +69,7 @@ export interface ExpiringKey {
 /** A store's metadata. It is written in the same transaction as the data that it describes. */
 export interface StoreMeta {
   /** The position of the last log entry that has been applied to the store. */
-  readonly applied: Position
+  readonly applied: LogPosition
   /** The highest epoch in which this replica was a member, or 0 for a new or emptied store. */
   readonly memberEpoch: Epoch
   /**
@@ -106,7 +114,7 @@ export interface CleanStore {
   expired(wallMs: Millis, limit: number, from?: ExpiringKey): ExpiringKey[]
   session(session: SessionId): SessionRecord | null
   /** Returns a live view of a session's results. It is valid only until the next entry is applied. */
-  results(session: SessionId): SessionResults | null
+  results(session: SessionId): SessionWriteResults | null
   /** Session ids greater than `after`, ascending, at most `limit`: for snapshots. */
   sessionsAfter(after: SessionId, limit: number): SessionRecord[]
   /** Number of keys that clients see. */
@@ -115,5 +123,5 @@ export interface CleanStore {
   readonly hasParts: boolean
   readonly sessionCount: number
   /** Counts all sessions, or those of one owner. */
-  sessionUse(owner?: string): SessionUsage
+  sessionUse(owner?: string): SessionQuotaUsage
 }

@@ -2,7 +2,7 @@
 // disk. The LMDB store reuses its helper classes (ordered keys, expiry index, session table) for the changes
 // that it has not written to the disk yet.
 import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
-import { isChangeNoteKey, isReservedKey } from '../../protocol/collections.ts'
+import { isChangefeedHintKey, isReservedKey } from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
 import {
@@ -10,19 +10,19 @@ import {
   asMillis,
   asSessionId,
   type Key,
+  type LogPosition,
   type Millis,
   NO_EPOCH,
   NO_SEQ,
-  type Position,
   type SessionId,
 } from '../../protocol/ids.ts'
 import type {
   CleanStore,
   ExpiringKey,
   ScanOptions,
+  SessionQuotaUsage,
   SessionRecord,
-  SessionResults,
-  SessionUsage,
+  SessionWriteResults,
   StoredItem,
   StoreMeta,
 } from './clean-store.ts'
@@ -30,11 +30,11 @@ import { SessionResultBuffer } from './session-result-buffer.ts'
 import { SortedList } from './sorted-list.ts'
 
 /** The position before the first entry. */
-export const EMPTY_POSITION: Position = { epoch: NO_EPOCH, seq: NO_SEQ }
+export const EMPTY_LOG_POSITION: LogPosition = { epoch: NO_EPOCH, seq: NO_SEQ }
 
 /** The metadata of a new store. */
-export const EMPTY_META: StoreMeta = {
-  applied: EMPTY_POSITION,
+export const EMPTY_STORE_META: StoreMeta = {
+  applied: EMPTY_LOG_POSITION,
   memberEpoch: NO_EPOCH,
   receivingSnapshot: false,
 }
@@ -45,7 +45,7 @@ const NEVER = asMillis(0)
 export const EXPIRY_INDEX_START: ExpiringKey = { key: asKey(''), at: NEVER }
 
 /** A scan with `keysOnly` has this in place of each value. */
-export const NO_VALUE = new Uint8Array(0)
+export const KEYS_ONLY_EMPTY_VALUE = new Uint8Array(0)
 
 /** Keeps a {@link CleanStore} in memory. Nothing survives the process. */
 export class MemoryStore implements CleanStore {
@@ -53,7 +53,7 @@ export class MemoryStore implements CleanStore {
   readonly #keys = new OrderedKeys()
   readonly #expiries = new ExpiryIndex()
   readonly #sessions = new SessionTable()
-  #meta = EMPTY_META
+  #meta = EMPTY_STORE_META
   #partCount = 0
 
   get(key: Key): VersionedValue | null {
@@ -64,12 +64,12 @@ export class MemoryStore implements CleanStore {
     const found: StoredItem[] = []
     let bytes = 0
     if (options.limit <= 0) return found
-    for (const key of this.#keys.from(scanStart(options))) {
+    for (const key of this.#keys.from(scanStartKey(options))) {
       if (!key.startsWith(options.prefix)) break
       if (key === options.after) continue
       const item = this.#items.get(key)
       if (item === undefined) continue
-      const value = options.keysOnly ? NO_VALUE : item.value
+      const value = options.keysOnly ? KEYS_ONLY_EMPTY_VALUE : item.value
       found.push({ key, value, version: item.version, expiresAtWallMs: item.expiresAtWallMs })
       bytes += key.length + value.length
       if (found.length >= options.limit || bytes >= (options.bytesMax ?? Infinity)) break
@@ -82,7 +82,7 @@ export class MemoryStore implements CleanStore {
     for (const { key, value, expiresAtWallMs } of entry.writes) {
       const stored = this.#items.get(key)
       const version = versionOfWrite(entry, i++)
-      if (isChangeNoteKey(key) || (stored !== undefined && stored.version > version)) continue
+      if (isChangefeedHintKey(key) || (stored !== undefined && stored.version > version)) continue
       if (value === null) this.#delete(key)
       else this.#put(key, { value, version, expiresAtWallMs })
     }
@@ -107,7 +107,7 @@ export class MemoryStore implements CleanStore {
     this.#keys.clear()
     this.#expiries.clear()
     this.#sessions.clear()
-    this.#meta = { ...EMPTY_META, memberEpoch: this.#meta.memberEpoch }
+    this.#meta = { ...EMPTY_STORE_META, memberEpoch: this.#meta.memberEpoch }
   }
 
   setMeta(meta: Partial<StoreMeta>): void {
@@ -126,7 +126,7 @@ export class MemoryStore implements CleanStore {
     return this.#sessions.copy(session)
   }
 
-  results(session: SessionId): SessionResults | null {
+  results(session: SessionId): SessionWriteResults | null {
     return this.#sessions.results(session)
   }
 
@@ -146,7 +146,7 @@ export class MemoryStore implements CleanStore {
     return this.#sessions.count
   }
 
-  sessionUse(owner?: string): SessionUsage {
+  sessionUse(owner?: string): SessionQuotaUsage {
     return this.#sessions.use(owner)
   }
 
@@ -167,7 +167,7 @@ export class MemoryStore implements CleanStore {
 }
 
 /** Returns the least key at which a scan may find something. The scan must still skip `after` itself. */
-export function scanStart(options: { prefix: Key; after: Key | null }): Key {
+export function scanStartKey(options: { prefix: Key; after: Key | null }): Key {
   return options.after !== null && options.after > options.prefix ? options.after : options.prefix
 }
 
@@ -246,7 +246,7 @@ export function takeFirstMatching<Item>(
 export const expiresBefore = (a: ExpiringKey, b: ExpiringKey) =>
   a.at < b.at || (a.at === b.at && a.key < b.key)
 
-const NOTHING: SessionUsage = { count: 0, bytes: 0 }
+const NOTHING: SessionQuotaUsage = { count: 0, bytes: 0 }
 
 /** The client sessions of one chain, with the write results that answer retries. */
 export class SessionTable {
@@ -260,14 +260,14 @@ export class SessionTable {
   }
 
   /** Counts the sessions of one owner or, without an owner, all of them. */
-  use(owner?: string): SessionUsage {
+  use(owner?: string): SessionQuotaUsage {
     return owner === undefined
       ? { count: this.count, bytes: this.#bytes }
       : (this.#used.get(owner) ?? NOTHING)
   }
 
   /** Returns a session's stored write results. They are not copied, so later entries change them. */
-  results(session: SessionId): SessionResults | null {
+  results(session: SessionId): SessionWriteResults | null {
     return this.#sessions.get(session) ?? null
   }
 

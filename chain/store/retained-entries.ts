@@ -1,26 +1,26 @@
-import { decodeEntries, packEntries } from '../../protocol/codec/entry-codec.ts'
+import { decodeEntries, encodeEntriesWithOffsets } from '../../protocol/codec/entry-codec.ts'
 import { type Entry, entryBytes } from '../../protocol/entry.ts'
-import { NO_EPOCH, NO_SEQ, type Position, type Seq } from '../../protocol/ids.ts'
+import { type LogPosition, NO_EPOCH, NO_SEQ, type Seq } from '../../protocol/ids.ts'
 
 /** Number of entries that are packed together. */
-export const ENTRIES_PER_PACK = 128
+export const ENTRIES_PER_PACKED_BLOCK = 128
 /**
  * A group of old log entries is encoded into one buffer only if it has at most this many bytes. A larger
  * group consists mostly of values, so encoding it would copy much and save little.
  */
-const PACKED_BYTES_MAX = ENTRIES_PER_PACK * 4096
+const PACKED_BYTES_MAX = ENTRIES_PER_PACKED_BLOCK * 4096
 
 /**
  * Consecutive clean entries, packed as bytes. They are kept only for the rare case that a successor or joiner
  * lacks them. As objects they would cause most of a busy replica's garbage collection work, and take four
  * times the memory.
  */
-export class RetainedEntries {
-  readonly last: Position
+export class RetainedCleanEntries {
+  readonly last: LogPosition
   /** Size as `entryBytes` counts it. */
   readonly bytes: number
   readonly #first: number
-  readonly #packed: ReturnType<typeof packEntries> | null
+  readonly #packed: ReturnType<typeof encodeEntriesWithOffsets> | null
   readonly #entries: readonly Entry[]
 
   constructor(entries: readonly Entry[]) {
@@ -29,7 +29,7 @@ export class RetainedEntries {
     this.bytes = entries.reduce((bytes, entry) => bytes + entryBytes(entry), 0)
     this.#first = entries[0]?.seq ?? 0
     const isPacked = this.bytes <= PACKED_BYTES_MAX
-    this.#packed = isPacked ? packEntries(entries) : null
+    this.#packed = isPacked ? encodeEntriesWithOffsets(entries) : null
     this.#entries = isPacked ? [] : entries
   }
 

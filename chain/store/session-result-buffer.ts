@@ -1,9 +1,9 @@
 /** One client session in a store, with the write results that answer retries. */
 import type { WriteResult } from '../../protocol/commands.ts'
-import { type EntryOrigin, resultBytes } from '../../protocol/entry.ts'
-import { NO_SEQ, type RequestNumber, type Seq, type SessionId } from '../../protocol/ids.ts'
-import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
-import type { SessionRecord, SessionResults } from './clean-store.ts'
+import { type EntryOriginRequest, writeResultBytes } from '../../protocol/entry.ts'
+import { NO_SEQ, type Seq, type SessionId, type SessionRequestNumber } from '../../protocol/ids.ts'
+import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
+import type { SessionRecord, SessionWriteResults } from './clean-store.ts'
 
 type Kept = SessionRecord['origins'][number]
 
@@ -15,11 +15,11 @@ const RESULT_BYTES = 200
  * request looks up a result and adds one. Both operations take constant time. If they did not, a burst of
  * writes from one session would keep the head busy.
  */
-export class SessionResultBuffer implements SessionResults {
+export class SessionResultBuffer implements SessionWriteResults {
   readonly session: SessionId
   readonly owner: string
   /** Results in the order of the log. */
-  readonly #kept = new ShortLivedMap<RequestNumber, Kept>()
+  readonly #kept = new ShortLivedEntryMap<SessionRequestNumber, Kept>()
   lastSeq: Seq = NO_SEQ
   answeredBelow = 0
   bytes = 0
@@ -47,7 +47,7 @@ export class SessionResultBuffer implements SessionResults {
     return this.#kept.size
   }
 
-  result(request: RequestNumber): WriteResult | null {
+  result(request: SessionRequestNumber): WriteResult | null {
     return this.#kept.get(request)?.origin.result ?? null
   }
 
@@ -57,33 +57,33 @@ export class SessionResultBuffer implements SessionResults {
     return { session, owner, lastSeq, origins: [...this.#kept.values()] }
   }
 
-  apply(seq: Seq, origin: EntryOrigin): void {
+  apply(seq: Seq, origin: EntryOriginRequest): void {
     this.lastSeq = seq
     this.#forgetBelow(origin.answeredBelow)
     this.#keep(seq, origin)
   }
 
-  #keep(seq: Seq, origin: EntryOrigin): void {
+  #keep(seq: Seq, origin: EntryOriginRequest): void {
     if (this.#kept.size === 0 || origin.requestNumber < this.#lowest) this.#lowest = origin.requestNumber
     this.#kept.set(origin.requestNumber, { seq, origin })
-    this.bytes += resultBytes(origin.result)
+    this.bytes += writeResultBytes(origin.result)
     this.answeredBelow = Math.max(this.answeredBelow, origin.answeredBelow)
   }
 
   #forgetBelow(below: number): void {
     if (below <= this.#lowest) return
     if (below - this.#lowest < this.#kept.size) {
-      for (let number = this.#lowest; number < below; number++) this.#forget(number as RequestNumber)
+      for (let number = this.#lowest; number < below; number++) this.#forget(number as SessionRequestNumber)
     } else {
       for (const number of this.#kept.keys()) if (number < below) this.#forget(number)
     }
     this.#lowest = below
   }
 
-  #forget(request: RequestNumber): void {
+  #forget(request: SessionRequestNumber): void {
     const kept = this.#kept.get(request)
     if (kept === undefined) return
     this.#kept.delete(request)
-    this.bytes -= resultBytes(kept.origin.result)
+    this.bytes -= writeResultBytes(kept.origin.result)
   }
 }

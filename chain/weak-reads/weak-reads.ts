@@ -15,9 +15,9 @@ import {
 } from '../../protocol/commands.ts'
 import { asMillis, type Key, type Seq } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import type { ClientRead, Outbox, WaitingRead } from '../events.ts'
+import type { ClientRead, ReplicaOutbox, WaitingRead } from '../events.ts'
 import { isSteppingDown } from '../leaving/leaving.ts'
-import { type DirtyVersion, dirtyToVersioned } from '../log.ts'
+import { type DirtyVersion, dirtyVersionToValue } from '../log.ts'
 import {
   failReads,
   readValuesWithinLimit,
@@ -26,13 +26,13 @@ import {
   toWaitingRead,
 } from '../read-path.ts'
 import { timeoutWithRoundTripMs } from '../round-trip.ts'
-import { SKIPPED_KEYS_MAX, scanPageWithDirty } from '../scans/newest-page.ts'
-import { refuseOrParkIfNotOwner, usesHandedOverSlots } from '../slots/slot-owner.ts'
-import { committedVersion, lastVersion } from '../slots/version-clock.ts'
-import { isHead, isLeaseValid, type Replica, selfMember } from '../state.ts'
+import { SCAN_SKIPPED_KEYS_MAX, scanPageWithDirtyVersions } from '../scans/newest-page.ts'
+import { refuseOrParkIfNotSlotOwner, usesHandedOverSlots } from '../slots/slot-owner.ts'
+import { versionAtCommitPoint, versionOfLastEntry } from '../slots/version-clock.ts'
+import { isHead, isLeaseValid, ownMemberRecord, type Replica } from '../state.ts'
 
 declare module '../state.ts' {
-  interface Extensions {
+  interface ReplicaExtensionState {
     /**
      * Eventual and bounded reads that wait for this replica to catch up, because their client has already
      * seen a newer version.
@@ -45,7 +45,7 @@ declare module '../state.ts' {
  * Answers an eventual or bounded read. If the client has already seen a newer version than this replica has,
  * the read waits until the replica has caught up.
  */
-export function onWeakRead(replica: Replica, read: ClientRead, out: Outbox): void {
+export function onWeakRead(replica: Replica, read: ClientRead, out: ReplicaOutbox): void {
   const waiting = toWaitingRead(replica, read)
   if (hasVersionSeenByClient(replica, read.options.atLeast)) answerWeakRead(replica, waiting, out)
   else replica.behindReads.push(waiting)
@@ -60,25 +60,29 @@ export function onWeakRead(replica: Replica, read: ClientRead, out: Outbox): voi
  * right number but the wrong content.
  */
 export function hasVersionSeenByClient(replica: Replica, atLeast: Seq): boolean {
-  if (atLeast <= committedVersion(replica)) return true
+  if (atLeast <= versionAtCommitPoint(replica)) return true
   if (isSteppingDown(replica)) return false
-  return atLeast <= lastVersion(replica) && isLeaseValid(replica) && selfMember(replica)?.serving === true
+  return (
+    atLeast <= versionOfLastEntry(replica) &&
+    isLeaseValid(replica) &&
+    ownMemberRecord(replica)?.serving === true
+  )
 }
 
 /**
  * Answers an eventual or bounded read with the newest versions that its bound allows, committed or not (CRAQ
  * §2.4).
  */
-export function answerWeakRead(replica: Replica, read: WaitingRead, out: Outbox): void {
+export function answerWeakRead(replica: Replica, read: WaitingRead, out: ReplicaOutbox): void {
   const { command, options } = read
   const { consistency } = options
   if (consistency.type === 'bounded-age' && !heardWithin(replica, consistency.maxAgeMs))
     return readStrongly(replica, read, out)
   // If the keys are moving to another chain, use a strong read. That chain may already have written them, and
   // only the strong read checks this, so only it can report a correct version.
-  if (usesHandedOverSlots(replica, command) && options.atLeast <= committedVersion(replica))
+  if (usesHandedOverSlots(replica, command) && options.atLeast <= versionAtCommitPoint(replica))
     return serveStrongRead(replica, read, out)
-  if (refuseOrParkIfNotOwner(replica, read, out)) return
+  if (refuseOrParkIfNotSlotOwner(replica, read, out)) return
   if (command.type === 'scan') return weakScan(replica, read, out)
   if (command.type === 'call') return serveStrongRead(replica, read, out)
   let committed = true
@@ -86,11 +90,11 @@ export function answerWeakRead(replica: Replica, read: WaitingRead, out: Outbox)
     const dirty = visibleDirty(replica, key, options)
     if (dirty === null) return replica.store.get(key)
     committed = false
-    return dirtyToVersioned(dirty)
+    return dirtyVersionToValue(dirty)
   })
   if (values === null) return out.reply(read.request, replyTooLargeFailure(replica))
   if (isTooOld(replica, consistency, values)) return readStrongly(replica, read, out)
-  const at = committed ? committedVersion(replica) : lastVersion(replica)
+  const at = committed ? versionAtCommitPoint(replica) : versionOfLastEntry(replica)
   out.reply(read.request, { type: 'values', values, committed, at })
 }
 
@@ -98,8 +102,8 @@ export function answerWeakRead(replica: Replica, read: WaitingRead, out: Outbox)
  * Handles a bounded read as a strong read, because this replica cannot guarantee that its data is as fresh as
  * the read requires.
  */
-function readStrongly(replica: Replica, read: WaitingRead, out: Outbox): void {
-  if (read.options.atLeast <= committedVersion(replica)) return serveStrongRead(replica, read, out)
+function readStrongly(replica: Replica, read: WaitingRead, out: ReplicaOutbox): void {
+  if (read.options.atLeast <= versionAtCommitPoint(replica)) return serveStrongRead(replica, read, out)
   // A strong read returns only committed data, but the client has already seen a newer version. Wait until
   // that version has committed here.
   replica.behindReads.push(read)
@@ -164,10 +168,10 @@ function heardWithin(replica: Replica, maxAgeMs: number): boolean {
   return replica.upstream?.linked === true && replica.nowMs - replica.upstream.heardAt <= maxAgeMs
 }
 
-function weakScan(replica: Replica, read: WaitingRead, out: Outbox): void {
+function weakScan(replica: Replica, read: WaitingRead, out: ReplicaOutbox): void {
   if (read.command.type !== 'scan') return
-  const range = { skippedMax: SKIPPED_KEYS_MAX, ...read.command }
-  const { items, more, committed, skippedTo } = scanPageWithDirty(replica, range, (key) =>
+  const range = { skippedMax: SCAN_SKIPPED_KEYS_MAX, ...read.command }
+  const { items, more, committed, skippedTo } = scanPageWithDirtyVersions(replica, range, (key) =>
     visibleDirty(replica, key, read.options),
   )
   if (isTooOld(replica, read.options.consistency, items)) return readStrongly(replica, read, out)
@@ -177,13 +181,13 @@ function weakScan(replica: Replica, read: WaitingRead, out: Outbox): void {
     values: items,
     more,
     committed,
-    at: committed ? committedVersion(replica) : lastVersion(replica),
+    at: committed ? versionAtCommitPoint(replica) : versionOfLastEntry(replica),
     ...(skippedTo !== undefined && { skippedTo }),
   })
 }
 
 /** Answers weak reads that waited for entries which have now arrived. */
-export function answerCaughtUpReads(replica: Replica, out: Outbox): void {
+export function answerWeakReadsAfterCatchUp(replica: Replica, out: ReplicaOutbox): void {
   if (replica.behindReads.length === 0) return
   const ready = replica.behindReads.filter((read) => !isBehind(replica, read.options))
   if (ready.length === 0) return
@@ -199,7 +203,7 @@ export function answerCaughtUpReads(replica: Replica, out: Outbox): void {
 function isBehind(replica: Replica, { consistency, atLeast }: ReadOptions): boolean {
   if (!hasVersionSeenByClient(replica, atLeast)) return true
   const mustBeStrong = consistency.type === 'bounded-age' && !heardWithin(replica, consistency.maxAgeMs)
-  return mustBeStrong && atLeast > committedVersion(replica)
+  return mustBeStrong && atLeast > versionAtCommitPoint(replica)
 }
 
 /**
@@ -207,7 +211,7 @@ function isBehind(replica: Replica, { consistency, atLeast }: ReadOptions): bool
  * seen. There are two possible causes. This replica may lag, and then another replica may have the version.
  * Or the client saw an uncommitted write that was later lost (docs/PROTOCOL.md, trap 19).
  */
-export function timeOutWeakReads(replica: Replica, out: Outbox): void {
+export function timeOutWeakReads(replica: Replica, out: ReplicaOutbox): void {
   const isLate = ({ since, request }: WaitingRead) =>
     replica.nowMs - since >= timeoutWithRoundTripMs(replica, replica.limits.stallMs) ||
     out.isWanted?.(request) === false

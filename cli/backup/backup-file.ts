@@ -7,19 +7,19 @@ import { basename, dirname, join } from 'node:path'
 import * as v from 'valibot'
 import {
   BACKUP_FORMAT_VERSION,
+  BACKUP_MAGIC_BYTES,
+  type BackupBlock,
   BackupDamagedError,
   type BackupHeader,
   type BackupTrailer,
-  type Block,
   backupHeaderSchema,
   backupTrailerSchema,
   type ChainHeader,
   type ChainTrailer,
   chainHeaderSchema,
   chainTrailerSchema,
-  countItems,
+  countItemsInBlock,
   encodeJsonBlock,
-  MAGIC,
   parseJsonBlock,
   readBlocks,
   savedZnodesSchema,
@@ -60,7 +60,7 @@ export class BackupWriter {
     if (existsSync(path)) throw new Error(`${path} exists: name another file, or move that one away`)
     const partial = join(dirname(path), `.${basename(path)}.${process.pid}.partial`)
     const writer = new BackupWriter(path, partial, await open(partial, 'w'))
-    await writer.write(MAGIC)
+    await writer.write(BACKUP_MAGIC_BYTES)
     await writer.write(encodeJsonBlock('head', head))
     return writer
   }
@@ -133,32 +133,32 @@ interface BackupVisitor {
   /** Called with the number of bytes that were read. */
   readonly onBytes?: (count: number) => void
   readonly onKeys?: (count: number) => void
-  readonly onBlock?: (block: Block) => Promise<void>
+  readonly onBlock?: (block: BackupBlock) => Promise<void>
 }
 
 /**
  * Reads a whole backup and checks all of it: checksums, counts, the SHA-256, and that nothing is missing.
  * @throws {BackupDamagedError} with a message that says what is wrong, and where.
  */
-export async function readBackup(
+export async function readAndVerifyBackup(
   path: string,
   { onBytes, onKeys, onBlock }: BackupVisitor = {},
 ): Promise<BackupSummary> {
   const order = new Order()
   const hash = createHash('sha256')
-  const magic = Buffer.alloc(MAGIC.length)
+  const magic = Buffer.alloc(BACKUP_MAGIC_BYTES.length)
   const file = await open(path, 'r')
-  const { bytesRead } = await file.read(magic, 0, MAGIC.length, 0).finally(() => file.close())
-  if (bytesRead < MAGIC.length || !magic.equals(MAGIC))
+  const { bytesRead } = await file.read(magic, 0, BACKUP_MAGIC_BYTES.length, 0).finally(() => file.close())
+  if (bytesRead < BACKUP_MAGIC_BYTES.length || !magic.equals(BACKUP_MAGIC_BYTES))
     throw new BackupDamagedError(`${path} is no backup of catenary: it begins otherwise`)
   hash.update(magic)
-  let bytes = MAGIC.length
+  let bytes = BACKUP_MAGIC_BYTES.length
   const stream: AsyncIterable<Buffer> = createReadStream(path, {
-    start: MAGIC.length,
+    start: BACKUP_MAGIC_BYTES.length,
     highWaterMark: 512 * 1024,
   })
   try {
-    for await (const block of readBlocks(stream, MAGIC.length)) {
+    for await (const block of readBlocks(stream, BACKUP_MAGIC_BYTES.length)) {
       const keys = order.take(block, () => hash.copy().digest('hex'))
       if (keys > 0) onKeys?.(keys)
       hash.update(block.bytes)
@@ -188,7 +188,7 @@ class Order {
   #end: BackupTrailer | null = null
 
   /** @returns the number of keys in the block. */
-  take(block: Block, sha256: () => string): number {
+  take(block: BackupBlock, sha256: () => string): number {
     if (this.#end !== null) throw new BackupDamagedError('something follows its end')
     if ((block.type === 'head') !== (this.#head === null))
       throw new BackupDamagedError('its head is not where it must be')
@@ -208,7 +208,7 @@ class Order {
         this.#came = { items: 0, keys: 0 }
         return 0
       case 'items': {
-        const { items, keys } = countItems(block.payload)
+        const { items, keys } = countItemsInBlock(block.payload)
         this.#came = { items: this.#came.items + items, keys: this.#came.keys + keys }
         return keys
       }
@@ -245,7 +245,7 @@ class Order {
  * Parses the backup's header. It checks the format number first, because a newer format may have other
  * fields.
  */
-function headOf(block: Block): BackupHeader {
+function headOf(block: BackupBlock): BackupHeader {
   const { format } = parseJsonBlock(v.object({ format: v.number() }), block)
   if (format < 1 || format > BACKUP_FORMAT_VERSION)
     throw new BackupDamagedError(

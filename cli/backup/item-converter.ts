@@ -1,6 +1,6 @@
 import type { StoredItem } from '../../chain/store/clean-store.ts'
-import { collectionTypeOfItem, memberNameOfItem } from '../../server/backup/format.ts'
-import { MemberBatch } from '../records/member-batch.ts'
+import { collectionMemberNameOfItem, collectionTypeOfItem } from '../../server/backup/format.ts'
+import { CollectionRecordBatcher } from '../records/member-batch.ts'
 import type { ImportRecord } from '../records/record.ts'
 
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
@@ -8,11 +8,11 @@ const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 /** Converts the items of one chain in a backup to the records that `import` stores. */
 export class BackupItemConverter {
   /** The collection whose members are being read. */
-  #open: MemberBatch | null = null
+  #open: CollectionRecordBatcher | null = null
 
   /** Takes the next item, and returns the records that it completes. It copies the bytes that it keeps. */
   take(item: StoredItem): ImportRecord[] {
-    const name = memberNameOfItem(item)
+    const name = collectionMemberNameOfItem(item)
     if (name !== null) {
       const full = this.#open?.add(bytesOf(name), Buffer.from(item.value)) ?? null
       return full === null ? [] : [full]
@@ -22,7 +22,7 @@ export class BackupItemConverter {
     const expiresAt = item.expiresAtWallMs > 0 ? item.expiresAtWallMs : null
     const type = collectionTypeOfItem(item)
     if (type === null) return [...records, { key, value: Buffer.from(item.value), expiresAt }]
-    this.#open = new MemberBatch({ key, type, expiresAt })
+    this.#open = new CollectionRecordBatcher({ key, type, expiresAt })
     return records
   }
 

@@ -1,9 +1,13 @@
 import type { StoredItem } from '../../chain/store/clean-store.ts'
-import { partPrefixOfRecord, RESERVED_KEYS_START, TOMBSTONE_KEYS_START } from '../../protocol/collections.ts'
+import {
+  partPrefixOfTombstoneOrTrim,
+  RESERVED_KEYS_START,
+  TOMBSTONE_KEYS_START,
+} from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { MemberBatch } from '../records/member-batch.ts'
+import { CollectionRecordBatcher } from '../records/member-batch.ts'
 import type { CollectionRecord, ImportRecord } from '../records/record.ts'
-import { type OldPart, oldPartIn, oldTypeOf } from './old-layout.ts'
+import { decodeLegacyPartKey, type LegacyCollectionPart, legacyCollectionType } from './old-layout.ts'
 
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 
@@ -16,7 +20,7 @@ export class LegacyBackupItemConverter {
   /** The key prefixes of deleted collections. Their members may still be in the backup, and are skipped. */
   readonly #dead = new Set<Key>()
   /** The collection whose members are being read. */
-  #open: { readonly siblings: Key; readonly batch: MemberBatch } | null = null
+  #open: { readonly siblings: Key; readonly batch: CollectionRecordBatcher } | null = null
   /**
    * Records that set a collection's expiry time, but were read before the collection's members. They are held
    * back until the end of the chain, when the members have been restored.
@@ -26,10 +30,10 @@ export class LegacyBackupItemConverter {
   /** Takes the next item, and returns the records that it completes. It copies the bytes that it keeps. */
   take(item: StoredItem): ImportRecord[] {
     const { key } = item
-    const part = oldPartIn(key)
+    const part = decodeLegacyPartKey(key)
     if (part !== null) return this.#takeMember(part, item.value)
     if (key.startsWith(TOMBSTONE_KEYS_START)) {
-      this.#dead.add(partPrefixOfRecord(key))
+      this.#dead.add(partPrefixOfTombstoneOrTrim(key))
       return []
     }
     const record = recordOf(item)
@@ -44,10 +48,13 @@ export class LegacyBackupItemConverter {
     return [...this.#close(), ...this.#early]
   }
 
-  #takeMember({ key, siblings, type, member }: OldPart, value: Uint8Array): ImportRecord[] {
+  #takeMember({ key, siblings, type, member }: LegacyCollectionPart, value: Uint8Array): ImportRecord[] {
     if (member === null || this.#dead.has(siblings)) return []
     const records = this.#open?.siblings === siblings ? [] : this.#close()
-    this.#open ??= { siblings, batch: new MemberBatch({ key: bytesOf(key), type, expiresAt: null }) }
+    this.#open ??= {
+      siblings,
+      batch: new CollectionRecordBatcher({ key: bytesOf(key), type, expiresAt: null }),
+    }
     const full = this.#open.batch.add(bytesOf(member), Buffer.from(value))
     return full === null ? records : [...records, full]
   }
@@ -64,7 +71,7 @@ export class LegacyBackupItemConverter {
  * enough to restore it.
  */
 function recordOf({ key, value, expiresAtWallMs }: StoredItem): ImportRecord | null {
-  const type = oldTypeOf(value)
+  const type = legacyCollectionType(value)
   const expiresAt = expiresAtWallMs > 0 ? expiresAtWallMs : null
   if (type === null) return { key: bytesOf(key), value: Buffer.from(value), expiresAt }
   return expiresAt === null ? null : { key: bytesOf(key), type, members: [], more: true, expiresAt }

@@ -24,7 +24,7 @@ const LETTERS: Readonly<Record<string, CollectionType>> = {
   l: 'list',
 }
 
-export interface OldPart {
+export interface LegacyCollectionPart {
   /** The key of its collection. */
   readonly key: Key
   /** The prefix that it shares with all other parts of the same collection. */
@@ -35,7 +35,7 @@ export interface OldPart {
 }
 
 /** Decodes the key of a part that an earlier build wrote. @returns null for any other key. */
-export function oldPartIn(key: Key): OldPart | null {
+export function decodeLegacyPartKey(key: Key): LegacyCollectionPart | null {
   if (!key.startsWith(PART)) return null
   const from = PART.length + 2
   const end = from + key.charCodeAt(from - 2) * 0x100 + key.charCodeAt(from - 1)
@@ -53,5 +53,5 @@ export function oldPartIn(key: Key): OldPart | null {
 }
 
 /** Returns the type of a root that an earlier build wrote, or null for a plain value. */
-export const oldTypeOf = (value: Uint8Array): CollectionType | null =>
+export const legacyCollectionType = (value: Uint8Array): CollectionType | null =>
   isCollectionRoot(value) ? (TYPES[value[TYPE_AT] ?? 0] ?? null) : null

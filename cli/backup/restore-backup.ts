@@ -4,7 +4,7 @@ import { chainHeaderSchema, decodeItemBlock, parseJsonBlock } from '../../server
 import { createImportDestination, Importer } from '../records/importer.ts'
 import type { ProgressIndicator } from '../records/progress.ts'
 import type { ImportRecord } from '../records/record.ts'
-import { readBackup } from './backup-file.ts'
+import { readAndVerifyBackup } from './backup-file.ts'
 import { BackupItemConverter } from './item-converter.ts'
 import { LegacyBackupItemConverter } from './legacy-item-converter.ts'
 
@@ -35,7 +35,7 @@ export async function restoreBackup(
   }
   let collections: BackupItemConverter | LegacyBackupItemConverter = new BackupItemConverter()
   try {
-    await readBackup(path, {
+    await readAndVerifyBackup(path, {
       onBytes: (count) => progress?.addBytes(count),
       onBlock: async (block) => {
         const { type, payload } = block

@@ -14,7 +14,7 @@ import {
   type ChainHeader,
   chainHeaderSchema,
   chainTrailerSchema,
-  countItems,
+  countItemsInBlock,
   encodeJsonBlock,
   parseJsonBlock,
   readBlocks,
@@ -141,7 +141,7 @@ async function copyChain(writer: BackupWriter, copy: Copy): Promise<ChainHeader>
     if (tries > 0) await new Promise((resolve) => setTimeout(resolve, PAUSE_MS * 2 ** (tries - 1)))
     const tree = await look()
     if (!tree.chains.some((one) => one.chain === chain)) throw new SlotsMovedError(`${chain} was removed`)
-    for (const server of listBackupSources(tree, chain)) {
+    for (const server of listBackupSourceServers(tree, chain)) {
       try {
         return await copyFrom(writer, server, copy)
       } catch (error) {
@@ -166,7 +166,7 @@ interface Source {
  * Lists the servers from which a chain can be copied. The tail comes first, because writes reach the tail
  * last, so no other member waits for it.
  */
-export function listBackupSources({ chains, servers }: BackupClusterInfo, chain: string): Source[] {
+export function listBackupSourceServers({ chains, servers }: BackupClusterInfo, chain: string): Source[] {
   const config = chains.find((found) => found.chain === chain)?.config ?? null
   const members = config === null ? [] : servingMembers(config).toReversed()
   return members.flatMap(({ server }): Source[] => {
@@ -178,7 +178,7 @@ export function listBackupSources({ chains, servers }: BackupClusterInfo, chain:
 
 async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promise<ChainHeader> {
   const { chain, clusterId, told } = copy
-  const response = await requestFromServer(
+  const response = await httpRequestToDataServer(
     source,
     `/backup?chain=${encodeURIComponent(chain)}&format=${BACKUP_FORMAT_VERSION}`,
     copy,
@@ -193,7 +193,7 @@ async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promi
       told.onBegun?.(head.keys)
     }
     if (block.type === 'items') {
-      const count = countItems(block.payload)
+      const count = countItemsInBlock(block.payload)
       items += count.items
       keys += count.keys
       told.onKeys?.(count.keys)
@@ -210,7 +210,7 @@ async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promi
 }
 
 /** @throws if the server refuses. The message is the server's reason. */
-export async function requestFromServer(
+export async function httpRequestToDataServer(
   { host, httpPort: port }: Omit<Source, 'name'>,
   path: string,
   { authorization, tls }: Pick<Copy, 'authorization' | 'tls'>,

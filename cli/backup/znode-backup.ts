@@ -2,13 +2,17 @@
 
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { CLUSTER_ROOT_PATH, isClusterPath, PATHS } from '../../runtime/cluster-znodes.ts'
+import {
+  CLUSTER_ROOT_PATH,
+  CLUSTER_ZNODE_PATHS,
+  isClusterOwnedZnodePath,
+} from '../../runtime/cluster-znodes.ts'
 import { ITEM_BLOCK_BYTES, type SavedZnode } from '../../server/backup/format.ts'
 import {
+  aclHasRedactedDigests,
   advanceSequenceCounter,
   childPath,
   countChildrenEverCreated,
-  hasHiddenDigests,
   listDescendants,
 } from '../coordinators/znodes.ts'
 
@@ -25,7 +29,7 @@ export interface ZnodeBackup {
   readonly refused: readonly string[]
 }
 
-export async function readZnodes(client: CoordinatorClient): Promise<ZnodeBackup> {
+export async function readZnodesForBackup(client: CoordinatorClient): Promise<ZnodeBackup> {
   await client.sync('/')
   const paths: string[] = []
   for await (const path of listDescendants(client, '/')) if (path !== CONFIG) paths.push(path)
@@ -54,7 +58,7 @@ export async function readZnodes(client: CoordinatorClient): Promise<ZnodeBackup
 async function readZnode(client: CoordinatorClient, path: string): Promise<SavedZnode | string | null> {
   try {
     const [{ data, stat }, { acl }] = await Promise.all([client.getData(path), client.getAcl(path)])
-    if (hasHiddenDigests(acl)) return path
+    if (aclHasRedactedDigests(acl)) return path
     if (stat.ephemeralOwner !== 0n) return null
     return {
       path,
@@ -84,10 +88,10 @@ interface RestoredTree {
  * to move slots.
  */
 const isRestored = (path: string) =>
-  !isClusterPath(path) ||
+  !isClusterOwnedZnodePath(path) ||
   path === CLUSTER_ROOT_PATH ||
-  path === PATHS.users ||
-  path.startsWith(`${PATHS.users}/`)
+  path === CLUSTER_ZNODE_PATHS.users ||
+  path.startsWith(`${CLUSTER_ZNODE_PATHS.users}/`)
 
 /**
  * Restores znodes, parents first. Existing znodes are kept, unless `overwrite` is set.
@@ -126,7 +130,7 @@ async function restoreZnode(
   if (stat !== null && !overwrite) return 'kept'
   // Catenary's own znodes do not get their saved access list (ACL). They get our session's ACL, which is
   // based on the cluster's current secret.
-  const isOwn = isClusterPath(path)
+  const isOwn = isClusterOwnedZnodePath(path)
   if (stat === null) {
     const list = isOwn ? {} : { acl }
     const first: MultiStep = { type: 'create', path, data: version === 0 ? data : null, ...list }

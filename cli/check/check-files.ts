@@ -3,27 +3,27 @@ import { basename } from 'node:path'
 import { text as textOf } from 'node:stream/consumers'
 import { checkLinearizability } from '../../sim/checker/check.ts'
 import { HistoryError, type ParsedHistory } from '../../sim/checker/formats/history.ts'
-import type { NilReadMeaning } from '../../sim/checker/formats/jepsen.ts'
-import { readHistory } from '../../sim/checker/formats/read-history.ts'
-import type { ModelName } from '../../sim/checker/operations.ts'
-import type { Conclusion, Verdict } from '../../sim/checker/verdict.ts'
-import { renderPage } from '../../sim/verdict-page/render.ts'
+import type { JepsenNilReadMeaning } from '../../sim/checker/formats/jepsen.ts'
+import { parseHistoryInAnyFormat } from '../../sim/checker/formats/read-history.ts'
+import type { CheckerModelName } from '../../sim/checker/operations.ts'
+import type { LinearizabilityConclusion, LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
+import { renderVerdictPage } from '../../sim/verdict-page/render.ts'
 import { printJson, printToStderr, printToStdout } from '../output/print.ts'
-import { SearchProgress } from './search-progress.ts'
+import { HistoryCheckProgress } from './search-progress.ts'
 import { formatVerdictLines, verdictToJson } from './verdict-text.ts'
 
 interface CheckFilesOptions {
   /** The consistency model to check the histories against, or null to use the model that each file names. */
-  readonly model: ModelName | null
+  readonly model: CheckerModelName | null
   readonly partition: boolean
   readonly html: string | null
   readonly timeoutMs: number | null
   readonly cacheBytesMax: number
-  readonly nil: NilReadMeaning
+  readonly nil: JepsenNilReadMeaning
   readonly json: boolean
 }
 
-const STATUS: Readonly<Record<Conclusion | 'unreadable', number>> = {
+const STATUS: Readonly<Record<LinearizabilityConclusion | 'unreadable', number>> = {
   linearizable: 0,
   'not-linearizable': 1,
   unreadable: 2,
@@ -42,11 +42,14 @@ export async function checkHistoryFiles(
   return WORST_FIRST.find((status) => statuses.has(status)) ?? 0
 }
 
-async function checkFile(file: string, options: CheckFilesOptions): Promise<Conclusion | 'unreadable'> {
+async function checkFile(
+  file: string,
+  options: CheckFilesOptions,
+): Promise<LinearizabilityConclusion | 'unreadable'> {
   const name = file === '-' ? 'standard input' : file
   let history: ParsedHistory
   try {
-    history = readHistory(
+    history = parseHistoryInAnyFormat(
       file === '-' ? await textOf(process.stdin) : await readFile(file, 'utf8'),
       options.nil,
     )
@@ -66,8 +69,8 @@ async function checkFile(file: string, options: CheckFilesOptions): Promise<Conc
   return verdict.conclusion
 }
 
-function verdictOn(history: ParsedHistory, options: CheckFilesOptions): Verdict {
-  const progress = new SearchProgress()
+function verdictOn(history: ParsedHistory, options: CheckFilesOptions): LinearizabilityVerdict {
+  const progress = new HistoryCheckProgress()
   const end = options.timeoutMs === null ? null : performance.now() + options.timeoutMs
   try {
     return checkLinearizability(history.operations, {
@@ -88,12 +91,12 @@ function verdictOn(history: ParsedHistory, options: CheckFilesOptions): Verdict 
 async function writePage(
   path: string,
   name: string,
-  verdict: Verdict,
+  verdict: LinearizabilityVerdict,
   history: ParsedHistory,
 ): Promise<void> {
   const about = Object.entries(history.about).map(([key, value]) => `${key} ${value}`)
   const source = about.length === 0 ? {} : { source: about.join(', ') }
-  await writeFile(path, renderPage(verdict, { title: basename(name), ...source }))
+  await writeFile(path, renderVerdictPage(verdict, { title: basename(name), ...source }))
   printToStderr(`wrote ${path}`)
 }
 
@@ -101,9 +104,9 @@ async function writePage(
  * Refuses to check a history against another consistency model than its file names. The exception: a history
  * of single-key operations may also be checked as transactions.
  */
-function refuseOtherModel(written: ModelName, asked: ModelName | null): void {
+function refuseOtherModel(written: CheckerModelName, asked: CheckerModelName | null): void {
   if (asked === null || asked === written) return
-  const hasKeys = (model: ModelName) => model === 'key-value' || model === 'transactions'
+  const hasKeys = (model: CheckerModelName) => model === 'key-value' || model === 'transactions'
   if (hasKeys(asked) && hasKeys(written)) return
   throw new Error(`its operations are those of the model ${written}, which cannot be checked as ${asked}`)
 }

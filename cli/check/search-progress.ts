@@ -1,13 +1,13 @@
-import type { CheckProgress } from '../../sim/checker/limits.ts'
+import type { LinearizabilityCheckProgress } from '../../sim/checker/limits.ts'
 
 const SHOW_EVERY_MS = 200
 
 /** Shows the progress of a long search in one line of standard error, if that is a terminal. */
-export class SearchProgress {
+export class HistoryCheckProgress {
   #shownMs = performance.now()
   #isShown = false
 
-  show({ part, explained, operations, configurations }: CheckProgress): void {
+  show({ part, explained, operations, configurations }: LinearizabilityCheckProgress): void {
     const now = performance.now()
     if (!process.stderr.isTTY || now - this.#shownMs < SHOW_EVERY_MS) return
     this.#shownMs = now

@@ -1,8 +1,12 @@
 import { operationLabel } from '../../sim/checker/explain/labels.ts'
-import { cutLongWords } from '../../sim/checker/explain/text.ts'
+import { truncateLongWords } from '../../sim/checker/explain/text.ts'
 import type { ParsedHistory } from '../../sim/checker/formats/history.ts'
-import type { ModelName, Operation } from '../../sim/checker/operations.ts'
-import { NOT_CHECKED_REASON, type PartitionVerdict, type Verdict } from '../../sim/checker/verdict.ts'
+import type { CheckerModelName, HistoryOperation } from '../../sim/checker/operations.ts'
+import {
+  type HistoryPartitionVerdict,
+  type LinearizabilityVerdict,
+  SKIPPED_PARTITION_REASON,
+} from '../../sim/checker/verdict.ts'
 
 /**
  * A history is checked in independent parts. If some parts were not found linearizable, at most this many of
@@ -22,15 +26,15 @@ const CONCLUSIONS = {
 /** Formats the result of a check for the terminal. */
 export function formatVerdictLines(
   name: string,
-  verdict: Verdict,
+  verdict: LinearizabilityVerdict,
   nilReads: ParsedHistory['nilReads'],
   seconds: number,
 ): readonly string[] {
   const { conclusion, model, operations, parts } = verdict
   const size = `${model}, ${counted(operations, 'operation')} in ${counted(parts.length, 'part')}, ${seconds.toFixed(2)} s`
-  const notChecked = parts.filter(({ reason }) => reason === NOT_CHECKED_REASON).length
+  const notChecked = parts.filter(({ reason }) => reason === SKIPPED_PARTITION_REASON).length
   const troubled = parts.filter(
-    (part) => part.conclusion !== 'linearizable' && part.reason !== NOT_CHECKED_REASON,
+    (part) => part.conclusion !== 'linearizable' && part.reason !== SKIPPED_PARTITION_REASON,
   )
   const wrongFirst = [...troubled].sort((a, b) => rank(a) - rank(b))
   const lines = [`${name}: ${CONCLUSIONS[conclusion]} (${size})`]
@@ -38,17 +42,17 @@ export function formatVerdictLines(
   for (const part of wrongFirst.slice(0, PARTS_MAX))
     lines.push(
       '',
-      cutLongWords(`  ${shownName(part, model)}: ${part.reason ?? CONCLUSIONS[part.conclusion]}`),
+      truncateLongWords(`  ${shownName(part, model)}: ${part.reason ?? CONCLUSIONS[part.conclusion]}`),
       ...partLines(part),
     )
   if (troubled.length > PARTS_MAX) lines.push('', `  and ${troubled.length - PARTS_MAX} more like these`)
-  if (notChecked > 0) lines.push('', `  ${counted(notChecked, 'other part')}: ${NOT_CHECKED_REASON}`)
+  if (notChecked > 0) lines.push('', `  ${counted(notChecked, 'other part')}: ${SKIPPED_PARTITION_REASON}`)
   return lines
 }
 
 export function verdictToJson(
   file: string,
-  verdict: Verdict,
+  verdict: LinearizabilityVerdict,
   nilReads: ParsedHistory['nilReads'],
   seconds: number,
 ): Record<string, unknown> {
@@ -69,12 +73,12 @@ function nilWords({ count, taken }: NonNullable<ParsedHistory['nilReads']>): str
   return `${counted(count, 'read')} returned nil, taken to mean that ${means}; see --nil ${other}`
 }
 
-const rank = ({ conclusion }: PartitionVerdict) => (conclusion === 'not-linearizable' ? 0 : 1)
+const rank = ({ conclusion }: HistoryPartitionVerdict) => (conclusion === 'not-linearizable' ? 0 : 1)
 
-function partLines(part: PartitionVerdict): readonly string[] {
+function partLines(part: HistoryPartitionVerdict): readonly string[] {
   const lines = []
   const explained = `the longest order found has ${part.longestPrefix.length} of ${counted(part.operations.length, 'operation')}`
-  const state = cutLongWords(part.stateAfter)
+  const state = truncateLongWords(part.stateAfter)
   const shortened = state.length > STATE_CHARS_MAX ? `${state.slice(0, STATE_CHARS_MAX)}…` : state
   lines.push(`  ${explained}; after it: ${shortened}`)
   const { smallest } = part
@@ -88,12 +92,12 @@ function partLines(part: PartitionVerdict): readonly string[] {
   return lines
 }
 
-function shownName({ name }: PartitionVerdict, model: ModelName): string {
+function shownName({ name }: HistoryPartitionVerdict, model: CheckerModelName): string {
   if (name === 'all') return 'all together'
   return `${model === 'znodes' ? 'below' : 'key'} ${JSON.stringify(name)}`
 }
 
-function operationLines(operations: readonly Operation[]): readonly string[] {
+function operationLines(operations: readonly HistoryOperation[]): readonly string[] {
   const rows = operations.map((operation) => [
     time(operation.call),
     operation.return === Number.POSITIVE_INFINITY ? 'open' : time(operation.return),

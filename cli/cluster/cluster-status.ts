@@ -2,10 +2,10 @@
 
 import type { ServerStatus } from '../../client/index.ts'
 import type { ServerIncarnation } from '../../protocol/chain-config.ts'
-import { newestOptions, wantedMemberCount } from '../../protocol/cluster.ts'
+import { desiredChainLength, newestClusterOptions } from '../../protocol/cluster.ts'
 import type { ChainStatusNote } from '../../protocol/orders.ts'
 import type { DataServerStatus, HostedReplicaStatus, ReplicaStatus } from '../../protocol/status.ts'
-import { sizeText } from '../../runtime/number-text.ts'
+import { formatBinaryBytes } from '../../runtime/number-text.ts'
 import { whyServerNotReady } from '../../server/status/readiness.ts'
 import { formatTable } from '../output/print.ts'
 
@@ -29,16 +29,16 @@ export interface ReportedChain {
 }
 
 /** The statuses of the servers that have answered. */
-export const receivedStatuses = (servers: readonly ServerStatus[]): DataServerStatus[] =>
+export const statusesOfAnsweringServers = (servers: readonly ServerStatus[]): DataServerStatus[] =>
   servers.flatMap(({ status }) => status ?? [])
 
 export function collectReportedChains(servers: readonly ServerStatus[]): ReportedChain[] {
-  const statuses = receivedStatuses(servers)
+  const statuses = statusesOfAnsweringServers(servers)
   const rows = statuses.flatMap(({ server, replicas }) => replicas.map((replica) => ({ server, replica })))
   const names = [...new Set(rows.map(({ replica }) => replica.chain))].sort(compareNumberedNames)
-  const options = newestOptions(statuses.flatMap(({ cluster }) => cluster ?? []))
+  const options = newestClusterOptions(statuses.flatMap(({ cluster }) => cluster ?? []))
   return names.map((chain) => {
-    const wanted = options === null ? null : wantedMemberCount(options, chain)
+    const wanted = options === null ? null : desiredChainLength(options, chain)
     const own = rows.filter(({ replica }) => replica.chain === chain)
     return { ...pictureOf(chain, own), wanted }
   })
@@ -71,15 +71,15 @@ function pictureOf(chain: string, rows: readonly ReplicaRow[]): Omit<ReportedCha
 }
 
 /** Number of entries that a replica lacks; 0 if its protocol has no ordered log. */
-export const replicaLagEntries = ({ last }: ReportedChain, replica: ReplicaStatus): number =>
+export const replicaLagInEntries = ({ last }: ReportedChain, replica: ReplicaStatus): number =>
   Math.max(0, last - (replica.last ?? last))
 
 /**
  * Returns the chain manager's notes, which explain what each chain is waiting for. Servers report copies of
  * the notes, and the newest copy is used.
  */
-export function newestManagerNotes(servers: readonly ServerStatus[]): readonly ChainStatusNote[] {
-  const heard = receivedStatuses(servers).flatMap(({ managerNotes }) => managerNotes ?? [])
+export function newestChainStatusNotes(servers: readonly ServerStatus[]): readonly ChainStatusNote[] {
+  const heard = statusesOfAnsweringServers(servers).flatMap(({ managerNotes }) => managerNotes ?? [])
   return heard.sort((a, b) => b.zxid - a.zxid)[0]?.notes ?? []
 }
 
@@ -87,7 +87,7 @@ export function newestManagerNotes(servers: readonly ServerStatus[]): readonly C
  * Formats the chain manager's notes for the terminal, one line each. The text of a note already names its
  * chain. Problems are marked with `!`.
  */
-export const formatManagerNotes = (notes: readonly ChainStatusNote[]): string[] =>
+export const formatChainStatusNotes = (notes: readonly ChainStatusNote[]): string[] =>
   notes.map(({ reason, isProgress }) => (isProgress ? reason : `! ${reason}`))
 
 /** Sorts c2 before c10. */
@@ -113,7 +113,7 @@ export function formatChainMembers(
   return joining === null ? chain : `${chain}  <- ${joining.server} joining`
 }
 
-export const formatChainLine = ({ chain, epoch, members, joining, wanted }: ReportedChain): string =>
+export const formatChainStatusLine = ({ chain, epoch, members, joining, wanted }: ReportedChain): string =>
   epoch === 0
     ? `${chain}: these servers do not know its members yet`
     : `${chain}, epoch ${epoch}: ${formatChainMembers(members, joining)}${progressText(members, wanted)}`
@@ -183,12 +183,12 @@ function replicaRow(
   servers: readonly ServerStatus[],
 ): Row {
   const { role, epoch, commit = '', dirty = '', keys, file, leaseMs = 0 } = replica
-  const lag = replicaLagEntries(picture, replica)
+  const lag = replicaLagInEntries(picture, replica)
   const storage = servers.find((other) => other.server === server)?.status?.storage
   const remarks = remarksOf(picture, server, replica)
   if (storage !== undefined && storage !== 'ok') remarks.push(`storage: ${storage}`)
   const { chain } = picture
-  const space = file === undefined ? ['', ''] : [sizeText(file.bytes), percentText(file.freeShare)]
+  const space = file === undefined ? ['', ''] : [formatBinaryBytes(file.bytes), percentText(file.freeShare)]
   return [
     chain,
     server,
@@ -231,7 +231,7 @@ export function listClusterAlarms(
   chains: readonly ReportedChain[],
   servers: readonly ServerStatus[],
 ): string[] {
-  const running = receivedStatuses(servers)
+  const running = statusesOfAnsweringServers(servers)
   const alarms = withoutCoordinators(chains, running)
   for (const status of running) {
     const { server, isFull, disk } = status
@@ -285,18 +285,21 @@ function withoutCoordinators(
 export const formatUnreachableServer = ({ server, error }: ServerStatus): string =>
   `${server} does not answer: ${error?.message ?? 'unknown'}`
 
-export function statusJson(chains: readonly ReportedChain[], servers: readonly ServerStatus[]): object {
+export function clusterStatusToJson(
+  chains: readonly ReportedChain[],
+  servers: readonly ServerStatus[],
+): object {
   return {
     chains: chains.map((picture) => {
       const { chain, epoch, wanted, members, joining, rows } = picture
       const replicas = rows.map(({ server, replica }) => ({
         server,
-        lag: replicaLagEntries(picture, replica),
+        lag: replicaLagInEntries(picture, replica),
         ...replica,
       }))
       return { chain, epoch, wanted, members, joining, replicas }
     }),
-    notes: newestManagerNotes(servers),
+    notes: newestChainStatusNotes(servers),
     alarms: listClusterAlarms(chains, servers),
     servers: servers.map(({ server, status, error }) => ({
       server,

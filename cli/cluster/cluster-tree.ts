@@ -1,22 +1,22 @@
 /** Reads everything that the coordinators know about the cluster. */
 
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
-import { type ChainZnode, readChain } from '../../coordinator/manager-process/chain-znode.ts'
+import { type ChainZnode, readChainZnode } from '../../coordinator/manager-process/chain-znode.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { type ClusterOptions, type ServerRegistration, wantedMemberCount } from '../../protocol/cluster.ts'
+import { type ClusterOptions, desiredChainLength, type ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import type { ChainStatusNote, OperatorOrders, SlotMoveOrder } from '../../protocol/orders.ts'
-import type { Probation } from '../../protocol/probation.ts'
+import type { ServerDemotionRecord } from '../../protocol/probation.ts'
 import {
+  CLUSTER_ZNODE_PATHS,
+  chainStatusNotesFromJson,
   clusterOptionsFromJson,
-  notesFromJson,
-  ordersFromData,
-  PATHS,
-  probationsFromJson,
+  parseOperatorOrders,
   registrationFromJson,
-  serverPath,
-  slotOrderFromJson,
-  slotOrderPath,
+  serverProbationsFromJson,
+  serverRegistrationPath,
+  slotMoveOrderFromJson,
+  slotMoveOrderPath,
 } from '../../runtime/cluster-znodes.ts'
 import { nullIfNoNode } from '../coordinators/znodes.ts'
 import { compareNumberedNames, formatChainMembers } from './cluster-status.ts'
@@ -35,38 +35,38 @@ export interface ClusterMetadata {
   /** The chain manager's explanations of what each chain is waiting for. */
   readonly notes: readonly ChainStatusNote[]
   /** The last demotion of each server from each chain. */
-  readonly probations: readonly Probation[]
+  readonly probations: readonly ServerDemotionRecord[]
 }
 
 /** @throws if the coordinators have no cluster. */
 export async function readClusterMetadata(client: CoordinatorClient): Promise<ClusterMetadata> {
-  await client.sync(PATHS.chains)
-  const options = clusterOptionsFromJson((await textAt(client, PATHS.cluster)) ?? '')
+  await client.sync(CLUSTER_ZNODE_PATHS.chains)
+  const options = clusterOptionsFromJson((await textAt(client, CLUSTER_ZNODE_PATHS.cluster)) ?? '')
   if (options === null) {
     throw new Error(
-      `${PATHS.cluster} holds no cluster: has a manager run with these coordinators? --coordinator names others`,
+      `${CLUSTER_ZNODE_PATHS.cluster} holds no cluster: has a manager run with these coordinators? --coordinator names others`,
     )
   }
   // Read the pending requests to move slots (orders) before reading the chains. The chain manager deletes a
   // request only after it has carried it out. So if a request is already gone, the chains that we read next
   // show its result.
   const slotOrders = await readSlotOrders(client)
-  const names = (await childrenOf(client, PATHS.chains)).sort(compareNumberedNames)
-  const chains = (await Promise.all(names.map((chain) => readChain(client, chain)))).filter(
+  const names = (await childrenOf(client, CLUSTER_ZNODE_PATHS.chains)).sort(compareNumberedNames)
+  const chains = (await Promise.all(names.map((chain) => readChainZnode(client, chain)))).filter(
     (chain) => chain !== null,
   )
   const servers = new Map<string, ServerRegistration>()
-  for (const id of (await childrenOf(client, PATHS.servers)).sort(compareNumberedNames)) {
-    const registration = registrationFromJson((await textAt(client, serverPath(id))) ?? '')
+  for (const id of (await childrenOf(client, CLUSTER_ZNODE_PATHS.servers)).sort(compareNumberedNames)) {
+    const registration = registrationFromJson((await textAt(client, serverRegistrationPath(id))) ?? '')
     if (registration !== null) servers.set(id, registration)
   }
-  const drains = (await childrenOf(client, PATHS.drain)).sort(compareNumberedNames)
+  const drains = (await childrenOf(client, CLUSTER_ZNODE_PATHS.drain)).sort(compareNumberedNames)
   const orders = new Map<string, string>()
-  for (const name of await childrenOf(client, PATHS.orders)) {
-    const order = await textAt(client, `${PATHS.orders}/${name}`)
+  for (const name of await childrenOf(client, CLUSTER_ZNODE_PATHS.orders)) {
+    const order = await textAt(client, `${CLUSTER_ZNODE_PATHS.orders}/${name}`)
     if (order !== null) orders.set(name, order)
   }
-  const notes = await textAt(client, PATHS.notes)
+  const notes = await textAt(client, CLUSTER_ZNODE_PATHS.notes)
   return {
     options,
     chains: chains.filter(({ config }) => !config?.removed),
@@ -74,16 +74,16 @@ export async function readClusterMetadata(client: CoordinatorClient): Promise<Cl
     slotOrders,
     servers,
     drains,
-    orders: ordersFromData(orders),
-    notes: notes === null ? [] : notesFromJson(notes),
-    probations: probationsFromJson((await textAt(client, PATHS.probations)) ?? ''),
+    orders: parseOperatorOrders(orders),
+    notes: notes === null ? [] : chainStatusNotesFromJson(notes),
+    probations: serverProbationsFromJson((await textAt(client, CLUSTER_ZNODE_PATHS.probations)) ?? ''),
   }
 }
 
 async function readSlotOrders(client: CoordinatorClient): Promise<SlotMoveOrder[]> {
-  const names = (await childrenOf(client, PATHS.slotOrders)).sort()
-  const texts = await Promise.all(names.map((name) => textAt(client, slotOrderPath(name))))
-  return names.flatMap((name, i) => slotOrderFromJson(name, texts[i] ?? '') ?? [])
+  const names = (await childrenOf(client, CLUSTER_ZNODE_PATHS.slotOrders)).sort()
+  const texts = await Promise.all(names.map((name) => textAt(client, slotMoveOrderPath(name))))
+  return names.flatMap((name, i) => slotMoveOrderFromJson(name, texts[i] ?? '') ?? [])
 }
 
 async function textAt(client: CoordinatorClient, path: string): Promise<string | null> {
@@ -105,11 +105,11 @@ export const chainsWithServer = ({ chains }: ClusterMetadata, server: string): C
   )
 
 /** Chains with too few serving members. */
-export const incompleteChains = ({ chains, options }: ClusterMetadata): string[] =>
+export const underReplicatedChainNames = ({ chains, options }: ClusterMetadata): string[] =>
   chains
     .filter(({ chain, config }) => {
       const serving = config?.members.filter((member) => member.serving && !member.leaving) ?? []
-      return serving.length < wantedMemberCount(options, asChainId(chain))
+      return serving.length < desiredChainLength(options, asChainId(chain))
     })
     .map(({ chain }) => chain)
 

@@ -2,21 +2,21 @@
 import { fetchStatusText } from '../../learn/live/fetch-status.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import { fetchCoordinatorEnvironment } from '../coordinators/member-states.ts'
-import { coordinatorAddresses } from '../health/collect-findings.ts'
-import { type DiscoveredTarget, toHttpCredentials } from '../target/discover-cluster.ts'
-import { receivedStatuses } from './cluster-status.ts'
+import { fetchCoordinatorAddresses } from '../health/collect-findings.ts'
+import { type DiscoveredClusterTarget, toHttpCredentials } from '../target/discover-cluster.ts'
+import { statusesOfAnsweringServers } from './cluster-status.ts'
 import { fetchServerStatuses } from './server-statuses.ts'
 
 /**
  * Returns the addresses of the listeners that answer. Over nats, servers are named by their ids instead.
  * @throws if no data server answers.
  */
-export async function findHttpAddresses(target: DiscoveredTarget): Promise<string[]> {
+export async function findHttpAddresses(target: DiscoveredClusterTarget): Promise<string[]> {
   const [servers, coordinators] = await Promise.all([
     fetchServerStatuses(target),
-    coordinatorAddresses(target),
+    fetchCoordinatorAddresses(target),
   ])
-  const ofServers = receivedStatuses(servers).map(({ server, address, httpPort }) =>
+  const ofServers = statusesOfAnsweringServers(servers).map(({ server, address, httpPort }) =>
     address === null ? server : formatAddress({ host: address.host, port: httpPort }),
   )
   const ofCoordinators = await Promise.all(

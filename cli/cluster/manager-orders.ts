@@ -5,7 +5,7 @@ import { isCoordinatorError } from '../../client/coordinator/errors.ts'
  * Writes an *order*: a znode that asks the chain manager to do something, such as to move a head. It replaces
  * an earlier order at the same path.
  */
-export async function submitManagerOrder(
+export async function submitChainManagerOrder(
   client: CoordinatorClient,
   path: string,
   data: string | null,

@@ -1,4 +1,4 @@
-import type { ChainView, ManagerView } from '../../coordinator/manager/view.ts'
+import type { ChainView, ManagerClusterView } from '../../coordinator/manager/view.ts'
 import { asChainId, asMillis, asServerId } from '../../protocol/ids.ts'
 import type { ClusterMetadata } from './cluster-tree.ts'
 
@@ -6,14 +6,14 @@ import type { ClusterMetadata } from './cluster-tree.ts'
  * Builds the manager's view of the cluster, so that a command can run the manager's rules to predict what it
  * will do. The view lacks short-lived data, such as the replicas' reports.
  */
-export const buildManagerView = ({
+export const buildChainManagerView = ({
   options,
   servers,
   chains,
   drains,
   orders,
   probations,
-}: ClusterMetadata): ManagerView => ({
+}: ClusterMetadata): ManagerClusterView => ({
   nowMs: asMillis(0),
   electedAtMs: asMillis(0),
   options,

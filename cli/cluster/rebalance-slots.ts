@@ -2,25 +2,25 @@
 
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { planWeightedSlotMoves } from '../../coordinator/manager/weigh-slots.ts'
-import { createSlotOrderStep } from '../../coordinator/manager-process/chain-orders.ts'
+import { slotMoveOrderCreateOp } from '../../coordinator/manager-process/chain-orders.ts'
 import { isChainWanted } from '../../protocol/cluster.ts'
 import { formatSlotRanges, type SlotRange, subtractRanges, sumOverSlots } from '../../protocol/slots.ts'
-import { bytesText } from '../../runtime/number-text.ts'
+import { formatDecimalBytes } from '../../runtime/number-text.ts'
 import { formatTable, printToStdout } from '../output/print.ts'
-import type { DiscoveredTarget } from '../target/discover-cluster.ts'
+import type { DiscoveredClusterTarget } from '../target/discover-cluster.ts'
 import { readClusterMetadata } from './cluster-tree.ts'
 import { checkSlotsMayMove, trackPendingSlotMoves } from './scale-chains.ts'
 import { fetchBytesPerSlot, fetchRequestRatePerSlot } from './slot-usage.ts'
 import { waitForClusterState } from './wait-for.ts'
 
 const MEASURES = {
-  bytes: { weigh: fetchBytesPerSlot, text: bytesText },
+  bytes: { weigh: fetchBytesPerSlot, text: formatDecimalBytes },
   load: { weigh: fetchRequestRatePerSlot, text: (rate: number) => `${Math.round(rate)} requests/s` },
 } as const
 
 export async function rebalanceSlots(
   client: CoordinatorClient,
-  target: DiscoveredTarget,
+  target: DiscoveredClusterTarget,
   by: keyof typeof MEASURES,
   args: { readonly plan: boolean; readonly wait: boolean },
 ): Promise<void> {
@@ -43,7 +43,7 @@ export async function rebalanceSlots(
   for (const [i, { from, to, slots }] of moves.entries())
     printToStdout(`${i + 1}. slots ${formatSlotRanges(slots)} go from ${from} to ${to}, with ${text(slots)}`)
   if (args.plan) return
-  await client.multi(moves.map(createSlotOrderStep))
+  await client.multi(moves.map(slotMoveOrderCreateOp))
   if (!args.wait) return printToStdout('the manager does it; `catenary slots list` shows how far it is')
   await waitForClusterState(client, trackPendingSlotMoves(), 'The manager goes on by itself')
   printToStdout('the slots have moved')

@@ -6,17 +6,17 @@
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { whySlotsCannotMove } from '../../coordinator/manager/slot-moves.ts'
-import { orderChainCount } from '../../coordinator/manager-process/chain-orders.ts'
+import { submitChainCountOrder } from '../../coordinator/manager-process/chain-orders.ts'
 import { OPEN_ACL } from '../../coordinator/znodes/acl.ts'
 import { isChainWanted } from '../../protocol/cluster.ts'
 import { asChainId, type ChainId } from '../../protocol/ids.ts'
 import { formatSlotRanges, SLOT_COUNT, subtractRanges } from '../../protocol/slots.ts'
-import { PACKET_BYTES_MAX } from '../../protocol/zookeeper/frames.ts'
+import { DEFAULT_PACKET_BYTES_MAX } from '../../protocol/zookeeper/frames.ts'
 import { encodeRequest } from '../../protocol/zookeeper/packets.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
-import { slotOrderPath, slotOrderToJson } from '../../runtime/cluster-znodes.ts'
+import { slotMoveOrderPath, slotMoveOrderToJson } from '../../runtime/cluster-znodes.ts'
 import { type ClusterMetadata, readClusterMetadata } from './cluster-tree.ts'
-import { buildManagerView } from './manager-view.ts'
+import { buildChainManagerView } from './manager-view.ts'
 
 /**
  * Asks the chain manager to change the number of chains to `count`.
@@ -39,14 +39,14 @@ export async function requestChainCount(
       `a cluster has ${SLOT_COUNT} names for chains, and those of removed chains are not used again, so this one can have at most ${countMax} chains: nothing was changed`,
     )
   try {
-    return await orderChainCount(client, count)
+    return await submitChainCountOrder(client, count)
   } catch (error) {
     // Check the size of our request here. The coordinators do not report their size limit, and just close the
     // connection if a request exceeds it.
     const [added, addedMax] = [count - tree.chains.length, addedAtOnceMax(tree, acl)]
     if (!isCoordinatorError(error, 'CONNECTION_LOSS') || added <= addedMax) throw error
     throw new Error(
-      `the order for ${added} new chains is too long for the coordinators, which take requests of at most ${PACKET_BYTES_MAX} bytes by default (--jute-max-buffer): add at most ${addedMax} chains at a time`,
+      `the order for ${added} new chains is too long for the coordinators, which take requests of at most ${DEFAULT_PACKET_BYTES_MAX} bytes by default (--jute-max-buffer): add at most ${addedMax} chains at a time`,
       { cause: error },
     )
   }
@@ -58,14 +58,19 @@ export async function requestChainCount(
  */
 function addedAtOnceMax({ options }: ClusterMetadata, acl: readonly Acl[]): number {
   const longest = { to: asChainId(`c${SLOT_COUNT}`), slots: [[SLOT_COUNT, SLOT_COUNT]] } as const
-  const order = { path: slotOrderPath('order-'), data: Buffer.from(slotOrderToJson(longest)), acl, flags: 0 }
+  const order = {
+    path: slotMoveOrderPath('order-'),
+    data: Buffer.from(slotMoveOrderToJson(longest)),
+    acl,
+    flags: 0,
+  }
   const orderBytes = encodeRequest(0, { type: 'create', ...order }).length
-  return Math.floor((PACKET_BYTES_MAX - JSON.stringify(options).length) / orderBytes)
+  return Math.floor((DEFAULT_PACKET_BYTES_MAX - JSON.stringify(options).length) / orderBytes)
 }
 
 /** @throws if slots cannot be redistributed now. The message says why. */
 export function checkSlotsMayMove(tree: ClusterMetadata): void {
-  const obstacle = whySlotsCannotMove(buildManagerView(tree)) ?? workUnderWay(tree)
+  const obstacle = whySlotsCannotMove(buildChainManagerView(tree)) ?? workUnderWay(tree)
   if (obstacle !== null) throw new Error(`${obstacle}: nothing was changed`)
 }
 
@@ -77,7 +82,7 @@ function workUnderWay({ options, chains, removed, slotOrders }: ClusterMetadata)
 }
 
 /** Describes the chains that still wait for slots or for their removal, or returns null if there are none. */
-export function describePendingChains({
+export function describePendingChainScaling({
   options,
   chains,
   slotOrders,
@@ -102,7 +107,7 @@ export function trackPendingSlotMoves(): (tree: ClusterMetadata) => string | nul
   let orders: ClusterMetadata['slotOrders'] | null = null
   return (tree) => {
     orders ??= tree.slotOrders
-    const story = describePendingChains(tree)
+    const story = describePendingChainScaling(tree)
     if (story !== null) return story
     for (const { to, slots } of orders) {
       const left = subtractRanges(slots, tree.chains.find(({ chain }) => chain === to)?.config?.slots ?? [])

@@ -2,17 +2,17 @@
 import { type ServerStatus, StoreError } from '../../client/index.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import { withCoordinatorSession } from '../target/connect-coordinators.ts'
-import { withClientForTarget } from '../target/connect-store.ts'
+import { withStoreClientForTarget } from '../target/connect-store.ts'
 import { discoverCluster } from '../target/discover-cluster.ts'
 import { probeServers, type ServerProbeResult } from '../target/probe-servers.ts'
 import { type ClusterTarget, RefusedError } from '../target/target.ts'
-import { collectReportedChains, formatManagerNotes } from './cluster-status.ts'
+import { collectReportedChains, formatChainStatusNotes } from './cluster-status.ts'
 import { type ClusterMetadata, readClusterMetadata } from './cluster-tree.ts'
 
 /** @throws if no server answers, or {@link RefusedError} if they do not accept the login. */
 export async function fetchServerStatuses(given: ClusterTarget): Promise<readonly ServerStatus[]> {
-  const target = await addRegisteredServers(given)
-  const statuses = await withClientForTarget(target, (client) => client.status()).catch(
+  const target = await withRegisteredDataServers(given)
+  const statuses = await withStoreClientForTarget(target, (client) => client.status()).catch(
     (error: Error) => error,
   )
   if (statuses instanceof Error) return askOneByOne(target, statuses)
@@ -31,7 +31,7 @@ export const isPermanentError = (error: Error & { code?: unknown }): boolean =>
   error.name === 'UsageError' || error.code === 'BAD_ARGUMENT'
 
 /** Completes a target that names only coordinators with the data servers that are registered there. */
-export async function addRegisteredServers(target: ClusterTarget): Promise<ClusterTarget> {
+export async function withRegisteredDataServers(target: ClusterTarget): Promise<ClusterTarget> {
   if (target.servers.length > 0) return target
   const tree = await treeOf(target)
   if (tree.servers.size === 0)
@@ -61,7 +61,7 @@ async function askOneByOne(target: ClusterTarget, failure: Error): Promise<Serve
   const found = await probeServers({ ...target, servers: others })
   if (found.some(({ status }) => status !== null)) return statusesIn(found)
   if (tree.notes.length === 0) throw failure
-  throw new Error([failure.message, 'The manager says:', ...formatManagerNotes(tree.notes)].join('\n'), {
+  throw new Error([failure.message, 'The manager says:', ...formatChainStatusNotes(tree.notes)].join('\n'), {
     cause: failure,
   })
 }

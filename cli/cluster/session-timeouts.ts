@@ -1,7 +1,7 @@
 import type { ClusterMetadata } from './cluster-tree.ts'
 
 /** Lists the servers whose session timeout differs from the cluster's setting, and says why. */
-export function describeTimeoutMismatches({
+export function describeSessionTimeoutMismatches({
   options,
   servers,
 }: Pick<ClusterMetadata, 'options' | 'servers'>): string {

@@ -2,26 +2,26 @@
 
 import { text } from 'node:stream/consumers'
 import { parseJsonOrThrow, type Schema } from '../../protocol/json.ts'
-import { rangesContain } from '../../protocol/slots.ts'
+import { rangesContainSlot } from '../../protocol/slots.ts'
 import {
+  countPerSlotSchema,
   LOAD_SAMPLE_SECONDS,
-  perSlotSchema,
   type SlotSizes,
   slotSizesSchema,
   zeroForEachSlot,
 } from '../../server/status/slot-usage.ts'
 
-import { listBackupSources, requestFromServer } from '../backup/take-backup.ts'
-import { type DiscoveredTarget, toHttpCredentials } from '../target/discover-cluster.ts'
+import { httpRequestToDataServer, listBackupSourceServers } from '../backup/take-backup.ts'
+import { type DiscoveredClusterTarget, toHttpCredentials } from '../target/discover-cluster.ts'
 import type { ClusterMetadata } from './cluster-tree.ts'
 
 async function ask<Answer>(
-  target: DiscoveredTarget,
-  server: Parameters<typeof requestFromServer>[0],
+  target: DiscoveredClusterTarget,
+  server: Parameters<typeof httpRequestToDataServer>[0],
   path: string,
   schema: Schema<Answer>,
 ): Promise<Answer> {
-  const answer = await text(await requestFromServer(server, path, toHttpCredentials(target)))
+  const answer = await text(await httpRequestToDataServer(server, path, toHttpCredentials(target)))
   return parseJsonOrThrow(schema, answer, (problem) => new Error(`its answer cannot be read: ${problem}`))
 }
 
@@ -30,12 +30,12 @@ async function ask<Answer>(
  * @throws if no member answers.
  */
 export async function fetchChainSlotSizes(
-  target: DiscoveredTarget,
+  target: DiscoveredClusterTarget,
   tree: ClusterMetadata,
   chain: string,
 ): Promise<SlotSizes> {
   let problem = 'no member of it serves'
-  for (const source of listBackupSources(tree, chain)) {
+  for (const source of listBackupSourceServers(tree, chain)) {
     try {
       return await ask(target, source, `/slot-sizes?chain=${chain}`, slotSizesSchema)
     } catch (error) {
@@ -45,11 +45,16 @@ export async function fetchChainSlotSizes(
   throw new Error(`the slots of ${chain} cannot be counted: ${problem}`)
 }
 
-export async function fetchBytesPerSlot(target: DiscoveredTarget, tree: ClusterMetadata): Promise<number[]> {
+export async function fetchBytesPerSlot(
+  target: DiscoveredClusterTarget,
+  tree: ClusterMetadata,
+): Promise<number[]> {
   let all = zeroForEachSlot()
   for (const { chain, config } of tree.chains) {
     const { bytes } = await fetchChainSlotSizes(target, tree, chain)
-    all = all.map((known, slot) => (rangesContain(config?.slots ?? [], slot) ? (bytes[slot] ?? 0) : known))
+    all = all.map((known, slot) =>
+      rangesContainSlot(config?.slots ?? [], slot) ? (bytes[slot] ?? 0) : known,
+    )
   }
   return all
 }
@@ -59,11 +64,11 @@ export async function fetchBytesPerSlot(target: DiscoveredTarget, tree: ClusterM
  * @throws if a server does not answer.
  */
 export async function fetchRequestRatePerSlot(
-  target: DiscoveredTarget,
+  target: DiscoveredClusterTarget,
   { servers }: ClusterMetadata,
 ): Promise<number[]> {
   const asked = [...servers.values()].map((server) =>
-    ask(target, server, '/slot-load', perSlotSchema).catch(({ message }: Error) => {
+    ask(target, server, '/slot-load', countPerSlotSchema).catch(({ message }: Error) => {
       throw new Error(`${server.server} does not tell its load: ${message.trim()}`)
     }),
   )

@@ -2,31 +2,31 @@
 
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { type Grant, grantFromText, grantToText } from '../../protocol/access.ts'
-import { PATHS, userPath } from '../../runtime/cluster-znodes.ts'
+import { type AccessGrant, grantFromText, grantToText } from '../../protocol/access.ts'
+import { CLUSTER_ZNODE_PATHS, userPath } from '../../runtime/cluster-znodes.ts'
 import {
-  GRANTS_MAX,
+  GRANTS_PER_USER_MAX,
   type UserZnode,
   userFromJson,
   userToJson,
   whyInvalidUserName,
 } from '../../runtime/security/user-znode.ts'
-import { requiredString, requiredStringList } from '../options/option-kinds.ts'
+import { requiredStringListOption, requiredStringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
 import {
-  chooseCoordinatorAccess,
-  type EnsembleArguments,
+  type CoordinatorConnectionArguments,
+  chooseCoordinatorLoginAndAcl,
   withCoordinatorSession,
 } from '../target/connect-coordinators.ts'
 import { discoverCluster } from '../target/discover-cluster.ts'
 import { resolveClusterTarget } from '../target/target.ts'
 
 export const userPositional = {
-  user: requiredString('Name of the user, such as ann'),
+  user: requiredStringOption('Name of the user, such as ann'),
 } as const
 
 export const grantsPositional = {
-  grants: requiredStringList('role:prefix, such as write:users/; an empty prefix means all keys'),
+  grants: requiredStringListOption('role:prefix, such as write:users/; an empty prefix means all keys'),
 } as const
 
 export const GRANTS_HELP = [
@@ -40,14 +40,15 @@ export const GRANTS_HELP = [
  * login.
  */
 export async function withUserAdminSession<Result>(
-  args: EnsembleArguments,
+  args: CoordinatorConnectionArguments,
   work: (client: CoordinatorClient) => Promise<Result>,
 ): Promise<Result> {
   // In these commands, `user` and `password-file` describe the user who is changed, and not our own login.
   const target = await discoverCluster(
     resolveClusterTarget({ ...args, user: undefined, 'password-file': undefined }),
   )
-  if (chooseCoordinatorAccess(target).acl !== undefined) return withCoordinatorSession(target, args, work)
+  if (chooseCoordinatorLoginAndAcl(target).acl !== undefined)
+    return withCoordinatorSession(target, args, work)
   if (target.silence !== null) throw new Error(target.silence)
   if (target.user !== null)
     throw new Error(`the user ${target.user.user} may not see or change users: that needs the grant admin:`)
@@ -62,7 +63,7 @@ export function parseUserName(text: string): string {
   throw new UsageError(`user ${JSON.stringify(text)}: ${problem}`)
 }
 
-export const parseGrants = (texts: readonly string[]): Grant[] =>
+export const parseGrants = (texts: readonly string[]): AccessGrant[] =>
   texts.map((text) => {
     const grant = grantFromText(text)
     if (grant !== null) return grant
@@ -71,16 +72,17 @@ export const parseGrants = (texts: readonly string[]): Grant[] =>
     )
   })
 
-const isSame = (one: Grant) => (other: Grant) => one.role === other.role && one.prefix === other.prefix
+const isSame = (one: AccessGrant) => (other: AccessGrant) =>
+  one.role === other.role && one.prefix === other.prefix
 
 /** Returns a user's permissions (grants) with `added` appended, without duplicates. */
-export const withGrants = (had: readonly Grant[], added: readonly Grant[]): Grant[] => [
+export const withGrants = (had: readonly AccessGrant[], added: readonly AccessGrant[]): AccessGrant[] => [
   ...had,
   ...added.filter((grant, i) => !had.some(isSame(grant)) && added.findIndex(isSame(grant)) === i),
 ]
 
 /** Removes grants. @throws {UsageError} the user did not have one of them. */
-export function withoutGrants(had: readonly Grant[], removed: readonly Grant[]): Grant[] {
+export function withoutGrants(had: readonly AccessGrant[], removed: readonly AccessGrant[]): AccessGrant[] {
   const unknown = removed.find((grant) => !had.some(isSame(grant)))
   if (unknown !== undefined)
     throw new UsageError(
@@ -89,7 +91,7 @@ export function withoutGrants(had: readonly Grant[], removed: readonly Grant[]):
   return had.filter((grant) => !removed.some(isSame(grant)))
 }
 
-export const formatGrants = (grants: readonly Grant[]): string =>
+export const formatGrants = (grants: readonly AccessGrant[]): string =>
   grants.length === 0 ? '(nothing)' : grants.map(grantToText).join(', ')
 
 /** A user in the list. `znode` is null if the znode's content is invalid. */
@@ -99,8 +101,8 @@ interface ListedUser {
 }
 
 export async function listUsers(client: CoordinatorClient): Promise<readonly ListedUser[]> {
-  await client.sync(PATHS.users)
-  const names = await client.getChildren(PATHS.users).catch((error: unknown) => {
+  await client.sync(CLUSTER_ZNODE_PATHS.users)
+  const names = await client.getChildren(CLUSTER_ZNODE_PATHS.users).catch((error: unknown) => {
     if (isCoordinatorError(error, 'NO_NODE')) return []
     throw error
   })
@@ -113,7 +115,7 @@ export async function listUsers(client: CoordinatorClient): Promise<readonly Lis
 }
 
 export async function addUser(client: CoordinatorClient, name: string, znode: UserZnode): Promise<void> {
-  await client.ensurePath(PATHS.users)
+  await client.ensurePath(CLUSTER_ZNODE_PATHS.users)
   try {
     await client.create(userPath(name), jsonOf(znode))
   } catch (error) {
@@ -135,7 +137,7 @@ export async function changeUser(
   change: (znode: UserZnode) => UserZnode,
 ): Promise<UserZnode> {
   for (;;) {
-    await client.sync(PATHS.users)
+    await client.sync(CLUSTER_ZNODE_PATHS.users)
     const { data, stat } = await client.getData(userPath(name)).catch((error: unknown) => {
       throw isCoordinatorError(error, 'NO_NODE') ? noSuchUser(name) : error
     })
@@ -165,7 +167,7 @@ function jsonOf(znode: UserZnode): string {
   const json = userToJson(znode)
   if (userFromJson(json) !== null) return json
   throw new UsageError(
-    `a user has at most ${GRANTS_MAX} grants, each of a prefix that a key can begin with: grant shorter prefixes, and fewer of them`,
+    `a user has at most ${GRANTS_PER_USER_MAX} grants, each of a prefix that a key can begin with: grant shorter prefixes, and fewer of them`,
   )
 }
 

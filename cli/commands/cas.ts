@@ -1,21 +1,21 @@
 import { defineCommand } from '../command.ts'
-import { requiredString, stringOption } from '../options/option-kinds.ts'
+import { requiredStringOption, stringOption } from '../options/option-kinds.ts'
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
-import { jsonOption, storeOptions, withStoreClient } from '../target/connect-store.ts'
+import { jsonOption, storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 import { printConditionalWriteResult } from './put.ts'
 
 export const casCommand = defineCommand({
   command: 'cas <key> <expected> [next]',
   describe: 'Compare and set: replace the expected value, or do nothing and exit with status 1',
   positionals: {
-    key: requiredString('Key'),
-    expected: requiredString('The expected value; with --version: NEXT'),
+    key: requiredStringOption('Key'),
+    expected: requiredStringOption('The expected value; with --version: NEXT'),
     next: { type: 'string', describe: 'The new value' },
   },
   options: {
     version: stringOption('Expect this version instead of a value; then only give KEY and NEXT'),
     ...jsonOption,
-    ...storeOptions,
+    ...storeConnectionOptions,
   },
   examples: {
     '$0 cas light red green': 'green, if it was red',

@@ -1,23 +1,23 @@
-import { MODEL_NAMES } from '../../sim/checker/formats/ndjson.ts'
+import { CHECKER_MODEL_NAMES } from '../../sim/checker/formats/ndjson.ts'
 import { defineCommand } from '../command.ts'
 import {
   flagOption,
   flagOptionDefaultOn,
   numberOptionWithDefault,
-  requiredStringList,
+  requiredStringListOption,
   stringOption,
 } from '../options/option-kinds.ts'
 import { parseDurationMs, UsageError } from '../options/parse-values.ts'
 
-export const checkCommand = defineCommand({
+export const checkHistoryCommand = defineCommand({
   command: 'check <files..>',
   describe: 'Check a recorded history: is it linearizable?',
   positionals: {
-    files: requiredStringList('Histories; - is standard input'),
+    files: requiredStringListOption('Histories; - is standard input'),
   },
   options: {
     model: {
-      choices: MODEL_NAMES,
+      choices: CHECKER_MODEL_NAMES,
       describe: 'Model of the store. Default: that of the file or its format',
     },
     partition: flagOptionDefaultOn(

@@ -2,13 +2,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
-import { incarnationPath, PATHS } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS, incarnationPath } from '../../runtime/cluster-znodes.ts'
 import {
   type CompactionReport,
-  compactionOrderPrefix,
+  compactionOrderPathPrefix,
   compactionReportFromJson,
 } from '../../runtime/compaction-znodes.ts'
-import { sizeText } from '../../runtime/number-text.ts'
+import { formatBinaryBytes } from '../../runtime/number-text.ts'
 import {
   type ClusterMetadata,
   describeRegisteredServers,
@@ -28,7 +28,10 @@ import {
   reportFailure,
   waitForInterrupt,
 } from '../output/print.ts'
-import { ensembleOptions, withEnsemble } from '../target/connect-coordinators.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../target/connect-coordinators.ts'
 import { jsonOption } from '../target/connect-store.ts'
 
 /** The store of one chain at one server. */
@@ -50,7 +53,7 @@ export const compactCommand = defineCommand({
     chain: stringOption('Only the stores of this chain, such as c0'),
     server: stringOption('Only the stores of this server, such as n1'),
     ...jsonOption,
-    ...ensembleOptions,
+    ...coordinatorConnectionOptions,
   },
   examples: {
     '$0 compact': 'every store, one after another',
@@ -63,7 +66,7 @@ export const compactCommand = defineCommand({
     'If a store cannot be compacted, the others still are, and the exit status is 1. Ctrl-C cancels, and the store keeps its file.',
   ].join('\n'),
   handler: (args) =>
-    withEnsemble({ ...args, endless: true }, async (client) => {
+    withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client) => {
       const patienceMs = Math.max(parseDurationMs(args.timeout, '--timeout'), ANSWER_MS_MIN)
       const stores = storesOf(await readClusterMetadata(client), args)
       const ended = await Promise.race([
@@ -80,7 +83,7 @@ export const compactCommand = defineCommand({
 
 /** Compacts the stores one after another. It tells each failure, and each success unless `isQuiet`. */
 async function compactAll(client: CoordinatorClient, stores: Store[], patienceMs: number, isQuiet: boolean) {
-  await client.ensurePath(PATHS.compactionOrders)
+  await client.ensurePath(CLUSTER_ZNODE_PATHS.compactionOrders)
   const results: (Store & Outcome)[] = []
   for (const store of stores) {
     const outcome = await compactStore(client, store, patienceMs)
@@ -95,7 +98,7 @@ async function compactAll(client: CoordinatorClient, stores: Store[], patienceMs
 const nameOf = ({ chain, server }: Store): string => `${chain} at ${server}`
 
 const changeText = ({ beforeBytes, afterBytes }: { beforeBytes: number; afterBytes: number }): string =>
-  `${sizeText(beforeBytes)} -> ${sizeText(afterBytes)}`
+  `${formatBinaryBytes(beforeBytes)} -> ${formatBinaryBytes(afterBytes)}`
 
 function summaryOf(results: readonly Outcome[]): string {
   const done = results.filter((result) => result.state === 'done')
@@ -130,7 +133,10 @@ function storesOf(
 async function compactStore(client: CoordinatorClient, store: Store, patienceMs: number): Promise<Outcome> {
   const registration = (await readClusterMetadata(client)).servers.get(store.server)
   if (registration === undefined) return { state: 'failed', reason: `${store.server} does not run` }
-  const path = await client.create(compactionOrderPrefix(store), null, { ephemeral: true, sequential: true })
+  const path = await client.create(compactionOrderPathPrefix(store), null, {
+    ephemeral: true,
+    sequential: true,
+  })
   const begunMs = performance.now()
   let [told, heardMs] = ['', begunMs]
   for (; ; await sleep(LOOK_EVERY_MS)) {

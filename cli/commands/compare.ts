@@ -1,10 +1,14 @@
-import { DURABILITIES, KEY_DISTRIBUTIONS, REQUEST_ROUTINGS } from '../../compare/description/description.ts'
+import {
+  DURABILITY_LEVELS,
+  KEY_DISTRIBUTIONS,
+  REQUEST_ROUTING_POLICIES,
+} from '../../compare/description/description.ts'
 import { METRIC_NAMES } from '../../compare/description/metrics.ts'
 import { defineCommand } from '../command.ts'
 import { flagOption, numberOption, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { splitCommaList } from '../options/shared-options.ts'
-import { optionsOnCommandLine, refuseOptions, refuseOtherOptions } from '../options/unused-options.ts'
-import { storeOptions, toConnectOptions } from '../target/connect-store.ts'
+import { optionsOnCommandLine, refuseOptionsExcept, refuseOptionsIfGiven } from '../options/unused-options.ts'
+import { storeConnectionOptions, toConnectOptions } from '../target/connect-store.ts'
 import { resolveClusterTarget } from '../target/target.ts'
 
 const DEFAULT_EXPERIMENT = 'chain-or-quorum'
@@ -24,7 +28,7 @@ const CONDITIONS = {
     replicas: stringOption('Number of replicas. Default: 3'),
     chains: stringOption('Number of chains or groups, all on the same servers. Default: 1'),
     durability: stringOption(
-      `One of ${DURABILITIES.join(', ')}. Default: durable, which syncs before it answers`,
+      `One of ${DURABILITY_LEVELS.join(', ')}. Default: durable, which syncs before it answers`,
     ),
     cpu: stringOption(
       'Share of a core for each replica, such as 10%. Real processes need control groups for it',
@@ -44,7 +48,7 @@ const CONDITIONS = {
     rate: stringOption('Offered requests a second (an open loop), instead of --outstanding'),
     clients: stringOption('Number of clients, which share the load. Default: 1'),
     route: stringOption(
-      `Which replica a client asks: ${REQUEST_ROUTINGS.join(', ')}. Default: spread; nearest if --link delays`,
+      `Which replica a client asks: ${REQUEST_ROUTING_POLICIES.join(', ')}. Default: spread; nearest if --link delays`,
     ),
   }),
   ...grouped('Network and faults (n1 is the head, leader or primary):', {
@@ -73,7 +77,7 @@ const METHOD = grouped('Measurement:', {
   seed: numberOption('Seed of the workload and of the simulator. Default: 1'),
 })
 
-const { timeout: _, ...CONNECTION } = storeOptions
+const { timeout: _, ...CONNECTION } = storeConnectionOptions
 const EXISTING = grouped('A cluster that is already running:', {
   ...CONNECTION,
   url: stringOption('Run the load against the store with this URL, under a key prefix of its own'),
@@ -111,21 +115,23 @@ export const compareCommand = defineCommand({
   epilogue:
     'A number can be a list (3,5,7) or a range (1k..50k), which becomes the horizontal axis. A flag overrides the field of the same name in a file. docs/EXPERIMENTS.md explains all of them.\nExit status 0: everything was measured. 1: something was not, and the report says why. 130: interrupted; what was measured is kept.',
   handler: async (args) => {
-    const { printExperimentList, regenerateReports, runCompare } = await import('../compare/run-compare.ts')
+    const { printExperimentList, regenerateReports, runComparisonExperiments } = await import(
+      '../compare/run-compare.ts'
+    )
     const { experiments: given = [], out } = args
     if (args.list) {
-      refuseOtherOptions(['list'], 'does nothing beside --list')
+      refuseOptionsExcept(['list'], 'does nothing beside --list')
       return printExperimentList()
     }
     if (args.redraw) {
-      refuseOtherOptions(['redraw', 'out'], 'does nothing beside --redraw')
+      refuseOptionsExcept(['redraw', 'out'], 'does nothing beside --redraw')
       return regenerateReports(given, out)
     }
     // CATENARY_URL and the profile are meant for other commands, and must not direct a load at a cluster.
     const named = optionsOnCommandLine().find((name) => name === 'url' || name === 'servers')
     const isExisting = named !== undefined
-    if (isExisting) refuseOptions(['simulate'], `cannot be combined with --${named}`)
-    else refuseOptions(Object.keys(EXISTING), 'needs --servers or --url')
+    if (isExisting) refuseOptionsIfGiven(['simulate'], `cannot be combined with --${named}`)
+    else refuseOptionsIfGiven(Object.keys(EXISTING), 'needs --servers or --url')
 
     const { 'warm-up': warmUp, ...settings } = pick(args, { ...METHOD, ...CONDITIONS })
     const flags = {
@@ -136,11 +142,11 @@ export const compareCommand = defineCommand({
       ycsb: args.ycsb?.toUpperCase(),
     }
     const isOwn = given.length > 0 || isExisting || Object.keys(pick(args, CONDITIONS)).length > 0
-    const status = await runCompare({
+    const status = await runComparisonExperiments({
       files: isOwn ? given : [DEFAULT_EXPERIMENT],
       flags,
       cluster: isExisting
-        ? toConnectOptions(resolveClusterTarget({ ...args, timeout: storeOptions.timeout.default }))
+        ? toConnectOptions(resolveClusterTarget({ ...args, timeout: storeConnectionOptions.timeout.default }))
         : null,
       out,
       data: args.data ?? out,

@@ -1,10 +1,10 @@
 import type { Client } from '../../client/index.ts'
 import { defineCommand } from '../command.ts'
-import { requiredStringList, stringOption } from '../options/option-kinds.ts'
+import { requiredStringListOption, stringOption } from '../options/option-kinds.ts'
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { escapeToOneLine } from '../output/bytes-as-text.ts'
 import { BufferedLineWriter } from '../output/print.ts'
-import { jsonOption, storeOptions, withStoreClient } from '../target/connect-store.ts'
+import { jsonOption, storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 import { printConditionalWriteResult } from './put.ts'
 
 const OUTSTANDING = 256
@@ -13,11 +13,11 @@ export const deleteCommand = defineCommand({
   command: 'delete <keys..>',
   aliases: ['del'],
   describe: 'Delete keys; a missing key is no error',
-  positionals: { keys: requiredStringList('Keys to delete') },
+  positionals: { keys: requiredStringListOption('Keys to delete') },
   options: {
     'if-version': stringOption('Only delete this version; for one key'),
     ...jsonOption,
-    ...storeOptions,
+    ...storeConnectionOptions,
   },
   examples: {
     '$0 delete user:1 user:2': 'each on its own: not one transaction',

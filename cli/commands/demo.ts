@@ -1,4 +1,4 @@
-import { DURABILITIES } from '../../protocol/cluster.ts'
+import { DURABILITY_MODES } from '../../protocol/cluster.ts'
 import { defineCommand } from '../command.ts'
 import { flagOption, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 
@@ -10,7 +10,7 @@ export const demoCommand = defineCommand({
     data: stringOption('Keep the data in this new directory. Default: a temporary one, removed at the end'),
     exit: flagOption('Exit at the end; the status says whether anything was lost'),
     durability: {
-      choices: DURABILITIES,
+      choices: DURABILITY_MODES,
       default: 'sync' as const,
       describe: 'When a write counts as durable',
     },

@@ -1,19 +1,19 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { DevStore } from '../../launcher/dev-store.ts'
-import { LOOPBACK } from '../../launcher/forwarder.ts'
-import { REPLICAS_MAX } from '../../launcher/test-store-messages.ts'
+import { LOOPBACK_ADDRESS } from '../../launcher/forwarder.ts'
+import { LOCAL_STORE_REPLICAS_MAX } from '../../launcher/test-store-messages.ts'
 import { defineCommand } from '../command.ts'
-import { openLazyPage } from '../dev/lazy-page.ts'
-import { choosePorts, DEFAULT_DEV_PORTS } from '../dev/ports.ts'
-import { QuietLog } from '../dev/quiet-log.ts'
+import { serveDevPageOnDemand } from '../dev/lazy-page.ts'
+import { chooseDevPorts, DEFAULT_DEV_PORTS } from '../dev/ports.ts'
+import { StartupMutingLogStream } from '../dev/quiet-log.ts'
 import { requireIntegerInRange } from '../options/number-ranges.ts'
 import { numberOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
-import { logOption } from '../options/shared-options.ts'
+import { logLevelOption } from '../options/shared-options.ts'
 import { printToStderr, printToStdout } from '../output/print.ts'
 import { runUntilSignal } from '../run-until-signal.ts'
-import { profilePath } from '../target/profile.ts'
+import { loginProfilePath } from '../target/profile.ts'
 
 export const devCommand = defineCommand({
   command: 'dev',
@@ -23,7 +23,9 @@ export const devCommand = defineCommand({
       './catenary-data',
       'Folder for the data. A store that is in it starts again',
     ),
-    replicas: numberOption(`Members of the chain, 1 to ${REPLICAS_MAX}. Default: as at the last start, or 1`),
+    replicas: numberOption(
+      `Members of the chain, 1 to ${LOCAL_STORE_REPLICAS_MAX}. Default: as at the last start, or 1`,
+    ),
     port: numberOption(`Port for the client and the commands. Default: ${DEFAULT_DEV_PORTS.port}`),
     'redis-port': numberOption(`Port for any Redis client. Default: ${DEFAULT_DEV_PORTS['redis-port']}`),
     'page-port': numberOption(`Port of the live page. Default: ${DEFAULT_DEV_PORTS['page-port']}`),
@@ -34,7 +36,7 @@ export const devCommand = defineCommand({
       `Port for ZooKeeper clients. Default: ${DEFAULT_DEV_PORTS['coordinator-port']}`,
     ),
     'log-level': {
-      choices: logOption['log-level'].choices,
+      choices: logLevelOption['log-level'].choices,
       describe: 'Log JSON lines on standard error',
       defaultDescription: 'warnings, as plain lines',
     },
@@ -50,9 +52,10 @@ export const devCommand = defineCommand({
   ].join('\n'),
   handler: async (args) => {
     if (args.data === '') throw new UsageError('--data: name a folder')
-    if (args.replicas !== undefined) requireIntegerInRange(args.replicas, '--replicas', 1, REPLICAS_MAX)
-    const ports = await choosePorts(args)
-    const log = new QuietLog()
+    if (args.replicas !== undefined)
+      requireIntegerInRange(args.replicas, '--replicas', 1, LOCAL_STORE_REPLICAS_MAX)
+    const ports = await chooseDevPorts(args)
+    const log = new StartupMutingLogStream()
     const start: Parameters<typeof runUntilSignal>[1] = async (logger) => {
       const { startDevStore } = await import('../../launcher/dev-store.ts')
       const store = await startDevStore({
@@ -66,7 +69,7 @@ export const devCommand = defineCommand({
         },
         logger,
       })
-      const page = await openLazyPage(ports['page-port'], store, logger)
+      const page = await serveDevPageOnDemand(ports['page-port'], store, logger)
       log.onReady()
       for (const remark of [...remarksOn(args, store), ...otherTarget(store)]) printToStderr(remark)
       printToStdout(readyText(store, args.data, page.port))
@@ -101,9 +104,10 @@ function remarksOn(
 /** Warns if commands without an address go to another store, which may be one with real data. */
 function otherTarget({ ports }: DevStore): string[] {
   const url = process.env['CATENARY_URL'] ?? ''
-  if (url.includes(`${LOOPBACK}:${ports.native}`) || url.includes(`localhost:${ports.native}`)) return []
+  if (url.includes(`${LOOPBACK_ADDRESS}:${ports.native}`) || url.includes(`localhost:${ports.native}`))
+    return []
   if (url !== '') return ['CATENARY_URL is set, so connect() and the commands use the store that it names.']
-  if (!existsSync(profilePath())) return []
+  if (!existsSync(loginProfilePath())) return []
   return ['Commands use the store of `catenary login`. For this one, give --url, or run `catenary logout`.']
 }
 
@@ -112,8 +116,8 @@ function readyText({ replicas, ports }: DevStore, directory: string, pagePort: n
   return [
     `Catenary is ready: ${chain}, data in ${directory}. Ctrl-C stops it.`,
     '',
-    `  client  await connect('catenary://${LOOPBACK}:${ports.native}')`,
-    `  Redis   redis-cli -u redis://${LOOPBACK}:${ports.redis}`,
-    `  page    http://${LOOPBACK}:${pagePort}/`,
+    `  client  await connect('catenary://${LOOPBACK_ADDRESS}:${ports.native}')`,
+    `  Redis   redis-cli -u redis://${LOOPBACK_ADDRESS}:${ports.redis}`,
+    `  page    http://${LOOPBACK_ADDRESS}:${pagePort}/`,
   ].join('\n')
 }

@@ -4,20 +4,20 @@ import type { Client } from '../../client/index.ts'
 import { defineCommand } from '../command.ts'
 import { flagOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
-import { prefixOption } from '../options/shared-options.ts'
+import { keyPrefixOption } from '../options/shared-options.ts'
 import { BufferedLineWriter, exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
 import { ProgressIndicator } from '../records/progress.ts'
 import { type ImportRecord, recordToJsonLine } from '../records/record.ts'
-import { INCOMPLETE_EXPORT_COMMAND, RespRecordEncoder } from '../records/resp.ts'
-import { readItemRecords } from '../records/store-records.ts'
-import { storeOptions, withStoreClient } from '../target/connect-store.ts'
+import { INCOMPLETE_EXPORT_RESP_MARKER, RespRecordEncoder } from '../records/resp.ts'
+import { readKeyAsExportRecords } from '../records/store-records.ts'
+import { storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 
 export const exportCommand = defineCommand({
   command: 'export [file]',
   describe: 'Write all keys and values as JSON lines, for import, or as commands for a Redis',
   positionals: { file: stringOptionWithDefault('-', 'File to write, or - for standard output') },
   options: {
-    ...prefixOption,
+    ...keyPrefixOption,
     format: {
       choices: ['json', 'resp'] as const,
       default: 'json' as const,
@@ -25,7 +25,7 @@ export const exportCommand = defineCommand({
       describe: 'JSON lines, or commands for `redis-cli --pipe`',
     },
     overwrite: flagOption('Replace the file if there is one'),
-    ...storeOptions,
+    ...storeConnectionOptions,
   },
   examples: {
     '$0 export all.ndjson': 'everything',
@@ -77,7 +77,11 @@ const JSON_FORMAT: Format = {
 
 function respFormat(): Format {
   const commands = new RespRecordEncoder()
-  return { encoding: 'latin1', textOf: (record) => commands.of(record), failure: INCOMPLETE_EXPORT_COMMAND }
+  return {
+    encoding: 'latin1',
+    textOf: (record) => commands.of(record),
+    failure: INCOMPLETE_EXPORT_RESP_MARKER,
+  }
 }
 
 interface Run {
@@ -102,7 +106,7 @@ async function exportAll(client: Client, { file, prefix, format, target }: Run):
   let isInterrupted = false
   const copy = async () => {
     for await (const item of client.scan({ prefix })) {
-      for await (const record of readItemRecords(client, item)) {
+      for await (const record of readKeyAsExportRecords(client, item)) {
         if (isInterrupted) return
         await lines.write(format.textOf(record))
       }

@@ -2,18 +2,18 @@ import { READ_POLICIES } from '../../client/core/events.ts'
 import type { StoredValue } from '../../client/index.ts'
 import { COMMAND_KEY_BYTES_MAX, KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import { defineCommand } from '../command.ts'
-import { flagOption, requiredStringList, stringOptionWithDefault } from '../options/option-kinds.ts'
+import { flagOption, requiredStringListOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { parseConsistencyOption, UsageError } from '../options/parse-values.ts'
 import { escapeForTerminal, escapeToOneLine, quoteForMessage } from '../output/bytes-as-text.ts'
 import { BufferedLineWriter, reportFailure } from '../output/print.ts'
 import { bytesToJsonField } from '../records/json-records.ts'
-import { jsonOption, storeOptions, withStoreClient } from '../target/connect-store.ts'
+import { jsonOption, storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 
 /** The number of keys that fit into one command, even if every key has the maximum length. */
 const KEYS_AT_ONCE = COMMAND_KEY_BYTES_MAX / KEY_BYTES_MAX
 
 /** Options for the freshness of a read, and for the replica that answers it. */
-export const readOptions = {
+export const readConsistencyOptions = {
   consistency: stringOptionWithDefault(
     'strong',
     'How fresh the value must be: strong, eventual, age:MS or versions:N',
@@ -28,12 +28,12 @@ export const readOptions = {
 export const getCommand = defineCommand({
   command: 'get <keys..>',
   describe: 'Read keys, from any replica; status 1 if one is missing',
-  positionals: { keys: requiredStringList('Keys to read') },
+  positionals: { keys: requiredStringListOption('Keys to read') },
   options: {
     raw: flagOption('Print the bytes of the value and nothing else, not even a line end; for one key'),
-    ...readOptions,
+    ...readConsistencyOptions,
     ...jsonOption,
-    ...storeOptions,
+    ...storeConnectionOptions,
   },
   examples: {
     '$0 get greeting': 'its value; bytes that are not UTF-8 are shown as \\x00',

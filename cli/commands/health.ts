@@ -1,10 +1,14 @@
-import type { LiveHealth } from '../../learn/live/snapshot.ts'
+import type { LiveHealthReport } from '../../learn/live/snapshot.ts'
 import { MIB } from '../cluster/cluster-status.ts'
 import { defineCommand } from '../command.ts'
 import { collectHealthFindings } from '../health/collect-findings.ts'
-import { describeHealthProblems, describeOngoingWork, type HealthFindings } from '../health/problems.ts'
+import {
+  describeHealthProblems,
+  describeOngoingClusterChanges,
+  type HealthFindings,
+} from '../health/problems.ts'
 import { formatTable, printJson, printToStdout } from '../output/print.ts'
-import { ensembleOptions } from '../target/connect-coordinators.ts'
+import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
 import { jsonOption } from '../target/connect-store.ts'
 import { type ClusterTarget, resolveClusterTarget } from '../target/target.ts'
 
@@ -13,8 +17,8 @@ export const healthCommand = defineCommand({
   describe: 'Look at all processes, and say what is wrong and what to do about it',
   options: {
     ...jsonOption,
-    ...ensembleOptions,
-    timeout: { ...ensembleOptions.timeout, default: '3s' },
+    ...coordinatorConnectionOptions,
+    timeout: { ...coordinatorConnectionOptions.timeout, default: '3s' },
   },
   examples: {
     '$0 health': 'exit status 0: all is well; 1: something needs an operator',
@@ -28,7 +32,7 @@ export const healthCommand = defineCommand({
     const findings = await collectHealthFindings(resolveClusterTarget(args))
     const problems = describeHealthProblems(findings)
     if (problems.length > 0) process.exitCode = 1
-    const progress = describeOngoingWork(findings)
+    const progress = describeOngoingClusterChanges(findings)
     if (args.json)
       printJson({ healthy: problems.length === 0, problems, progress, processes: rowsOf(findings) })
     else printToStdout(formatHealthReport(findings, problems))
@@ -36,7 +40,7 @@ export const healthCommand = defineCommand({
 })
 
 /** Runs the checks of `catenary health` for the health page of the live view. */
-export async function collectLiveHealth(target: ClusterTarget): Promise<LiveHealth> {
+export async function collectHealthForLiveView(target: ClusterTarget): Promise<LiveHealthReport> {
   const findings = await collectHealthFindings(target)
   return {
     command: `catenary health --servers ${target.servers}`,
@@ -85,7 +89,7 @@ const cellsOf = (findings: HealthFindings) =>
 export function formatHealthReport(findings: HealthFindings, problems: readonly string[]): string {
   return [
     formatTable(HEAD, cellsOf(findings)),
-    ...describeOngoingWork(findings),
+    ...describeOngoingClusterChanges(findings),
     ...problems.map((problem) => `! ${problem}`),
     problems.length === 0 ? 'all is well' : `${problems.length} to look at`,
   ].join('\n')

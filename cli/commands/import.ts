@@ -1,26 +1,31 @@
 import type { Client } from '../../client/index.ts'
 import { DATABASE_COUNT } from '../../redis/keys/databases.ts'
-import { HEADER_BYTES, isRdb } from '../../redis/rdb/items.ts'
+import { hasRdbSignature, RDB_HEADER_BYTES } from '../../redis/rdb/items.ts'
 import { defineCommand } from '../command.ts'
 import { checkRdb, importRdb } from '../migration/from-rdb.ts'
 import { spoolToTempFile } from '../migration/rdb-file.ts'
-import { flagOption, requiredString, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
+import {
+  flagOption,
+  requiredStringOption,
+  stringOption,
+  stringOptionWithDefault,
+} from '../options/option-kinds.ts'
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
-import { outstandingRecordsOption } from '../options/shared-options.ts'
+import { recordsInFlightOption } from '../options/shared-options.ts'
 import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
 import { createImportDestination, Importer } from '../records/importer.ts'
-import { type ImportInput, openInput } from '../records/input.ts'
+import { type ImportInputStream, openImportInput } from '../records/input.ts'
 import { type NumberedLine, readNumberedLines } from '../records/ndjson.ts'
 import { ProgressIndicator } from '../records/progress.ts'
-import { type ImportRecord, parseRecord, RECORD_BYTES_MAX } from '../records/record.ts'
-import { storeOptions, withStoreClient } from '../target/connect-store.ts'
+import { type ImportRecord, parseImportRecord, RECORD_BYTES_MAX } from '../records/record.ts'
+import { storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 
 export const importCommand = defineCommand({
   command: 'import <file>',
   describe: 'Store what a file of JSON lines, or an RDB file of Redis or Valkey holds',
-  positionals: { file: requiredString('File to read, or - for standard input') },
+  positionals: { file: requiredStringOption('File to read, or - for standard input') },
   options: {
-    ...outstandingRecordsOption,
+    ...recordsInFlightOption,
     'skip-bad': flagOption(
       'Report wrong lines, or keys of an RDB file that cannot be stored here, and do not fail',
     ),
@@ -29,7 +34,7 @@ export const importCommand = defineCommand({
       'For an RDB file: import only this database. Default: all, each into the one of its number',
     ),
     follow: { type: 'boolean', hidden: true },
-    ...storeOptions,
+    ...storeConnectionOptions,
   },
   examples: {
     '$0 import users.ndjson': 'with a progress bar on a terminal',
@@ -50,12 +55,12 @@ export const importCommand = defineCommand({
     const fromLine = parseWholeNumber(args['from-line'], '--from-line', 1)
     const database = args.db === undefined ? null : toDatabase(args.db)
     refuseLiveImport(args)
-    const source = await openInput(args.file, HEADER_BYTES)
+    const source = await openImportInput(args.file, RDB_HEADER_BYTES)
     const run = { source, outstandingMax, fromLine, skipBad: args['skip-bad'] }
     try {
       // Also check the file name. An RDB file that was cut off within its first bytes has no recognizable
       // header, and would otherwise be read as an empty text file.
-      if (isRdb(source.first) || args.file.endsWith('.rdb')) {
+      if (hasRdbSignature(source.first) || args.file.endsWith('.rdb')) {
         const { name } = source
         const fd = source.file?.fd ?? (await spoolToTempFile(source.chunks))
         // Check the file before connecting. The check may block this process for minutes, and during that
@@ -88,7 +93,7 @@ function refuseLiveImport({ file, follow }: { file: string; follow: boolean | un
 }
 
 interface Run {
-  readonly source: ImportInput
+  readonly source: ImportInputStream
   readonly outstandingMax: number
   readonly fromLine: number
   readonly skipBad: boolean
@@ -151,5 +156,5 @@ async function importLines(
 /** Parses a line. Returns the record, null for an empty line, or an error message. */
 function recordOf({ bytes }: NumberedLine): ImportRecord | string | null {
   if (bytes === null) return `longer than ${RECORD_BYTES_MAX} bytes`
-  return bytes.length === 0 ? null : parseRecord(bytes)
+  return bytes.length === 0 ? null : parseImportRecord(bytes)
 }

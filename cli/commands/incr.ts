@@ -1,17 +1,17 @@
 import { defineCommand } from '../command.ts'
-import { requiredString, stringOptionWithDefault } from '../options/option-kinds.ts'
+import { requiredStringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { parseWholeNumber } from '../options/parse-values.ts'
 import { printJson, printToStdout } from '../output/print.ts'
-import { jsonOption, storeOptions, withStoreClient } from '../target/connect-store.ts'
+import { jsonOption, storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 
 export const incrCommand = defineCommand({
   command: 'incr <key> [by]',
   describe: 'Add to a number, once, and print the sum',
   positionals: {
-    key: requiredString('Key of a whole number; absent counts as 0'),
+    key: requiredStringOption('Key of a whole number; absent counts as 0'),
     by: stringOptionWithDefault('1', 'Number to add; a negative one subtracts'),
   },
-  options: { ...jsonOption, ...storeOptions },
+  options: { ...jsonOption, ...storeConnectionOptions },
   examples: {
     '$0 incr visits': 'adds 1; retries included, it adds once',
     '$0 incr stock -5': 'takes 5 away',

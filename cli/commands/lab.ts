@@ -1,33 +1,33 @@
 import type { InferredOptionTypes } from 'yargs'
-import type { ClientAddresses, ClusterWatchOptions } from '../../learn/live/watch-cluster.ts'
+import type { ClientListenerAddresses, ClusterStatusPollerOptions } from '../../learn/live/watch-cluster.ts'
 import { restoreUmask } from '../../runtime/storage/private-files.ts'
-import { basicAuthorization } from '../../transport/basic-authorization.ts'
+import { buildBasicAuthHeader } from '../../transport/basic-authorization.ts'
 import { findHttpAddresses } from '../cluster/http-addresses.ts'
 import { defineCommand } from '../command.ts'
 import { stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { parseAddress, splitCommaList } from '../options/shared-options.ts'
-import { optionsOnCommandLine, refuseOptions, refuseOtherOptions } from '../options/unused-options.ts'
+import { optionsOnCommandLine, refuseOptionsExcept, refuseOptionsIfGiven } from '../options/unused-options.ts'
 import { printToStderr, printToStdout } from '../output/print.ts'
-import { ensembleOptions } from '../target/connect-coordinators.ts'
+import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
 import { discoverCluster, type HttpCredentials, toHttpCredentials } from '../target/discover-cluster.ts'
 import { connectionSettingsFromUrl } from '../target/settings.ts'
 import { type ClusterTarget, nativePortCredentials, resolveClusterTarget } from '../target/target.ts'
-import { collectLiveHealth } from './health.ts'
+import { collectHealthForLiveView } from './health.ts'
 import { labBoardCommand } from './lab/board.ts'
 import { gradeCommand } from './lab/grade.ts'
-import { portOption, servePage } from './lab/serve.ts'
+import { labPortOption, serveLabPageUntilInterrupt } from './lab/serve.ts'
 
 const options = {
-  ...portOption,
+  ...labPortOption,
   connect: {
     type: 'string',
     describe:
       'Also show a running cluster. Without a value: the one that all commands use. Or its URL, or the http ports of its processes, host:port,...',
   },
   export: stringOption('Folder to write the page and the guide into, as a site that any web server can host'),
-  ...ensembleOptions,
-  timeout: { ...ensembleOptions.timeout, default: '3s' },
+  ...coordinatorConnectionOptions,
+  timeout: { ...coordinatorConnectionOptions.timeout, default: '3s' },
 } as const
 
 type Arguments = InferredOptionTypes<typeof options>
@@ -50,7 +50,7 @@ async function writeSite(directory: string, { connect }: Arguments): Promise<voi
   if (directory === '') throw new UsageError('--export: name a folder')
   if (connect !== undefined)
     throw new UsageError('--export writes files, which cannot show a cluster; leave out --connect')
-  refuseOtherOptions(['export'], 'does nothing beside --export')
+  refuseOptionsExcept(['export'], 'does nothing beside --export')
   const { exportSite } = await import('../../learn/page/serve/export-site.ts')
   printToStdout(`Wrote ${await exportSite(directory, { umask: restoreUmask() })} files to ${directory}.`)
   printToStderr('index.html is the page. guide/index.html is the guide, which needs no JavaScript.')
@@ -59,10 +59,11 @@ async function writeSite(directory: string, { connect }: Arguments): Promise<voi
 async function serve(args: Arguments): Promise<void> {
   const { port, connect = optionsOnCommandLine().includes('url') ? '' : undefined } = args
   if (connect === undefined) {
-    refuseOtherOptions(['port'], 'is for --connect')
-    return servePage({ port })
+    refuseOptionsExcept(['port'], 'is for --connect')
+    return serveLabPageUntilInterrupt({ port })
   }
-  if (connect !== '') refuseOptions(['url', 'servers'], 'and --connect both name a store: give one of them')
+  if (connect !== '')
+    refuseOptionsIfGiven(['url', 'servers'], 'and --connect both name a store: give one of them')
   if (connect !== '' && !connect.includes('://')) return serveNamed(args, splitCommaList(connect))
   const given =
     connect === ''
@@ -70,13 +71,13 @@ async function serve(args: Arguments): Promise<void> {
       : resolveClusterTarget(args, connectionSettingsFromUrl(args, connect))
   const target = await discoverCluster(given)
   const watch = watchOf(target, toHttpCredentials(target), await findHttpAddresses(target))
-  const health = ({ servers }: ClientAddresses) =>
-    collectLiveHealth({
+  const health = ({ servers }: ClientListenerAddresses) =>
+    collectHealthForLiveView({
       ...given,
       servers: servers.length > 0 ? servers : target.servers,
       likelyCoordinators: target.coordinators,
     })
-  await servePage({ port, watch, health })
+  await serveLabPageUntilInterrupt({ port, watch, health })
 }
 
 /** Shows the processes whose http ports or native ports are named. */
@@ -86,18 +87,18 @@ async function serveNamed(args: Arguments, addresses: readonly string[]): Promis
   const target = resolveClusterTarget({ ...args, url: undefined, servers: addresses.join(',') })
   // No native port may be known, so there is no ticket. The http listeners get the password itself.
   const access = target.user
-    ? { authorization: basicAuthorization(target.user), tls: target.tls }
+    ? { authorization: buildBasicAuthHeader(target.user), tls: target.tls }
     : toHttpCredentials({ ...target, ticket: null, silence: null })
-  const health = ({ servers, coordinators }: ClientAddresses) =>
-    collectLiveHealth({ ...target, servers, likelyCoordinators: coordinators })
-  await servePage({ port: args.port, watch: watchOf(target, access, addresses), health })
+  const health = ({ servers, coordinators }: ClientListenerAddresses) =>
+    collectHealthForLiveView({ ...target, servers, likelyCoordinators: coordinators })
+  await serveLabPageUntilInterrupt({ port: args.port, watch: watchOf(target, access, addresses), health })
 }
 
 function watchOf(
   target: ClusterTarget,
   access: HttpCredentials,
   addresses: readonly string[],
-): ClusterWatchOptions {
+): ClusterStatusPollerOptions {
   const { cluster, transport } = target
   return { addresses, cluster, transport, credentials: nativePortCredentials(target) ?? {}, ...access }
 }

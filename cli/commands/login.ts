@@ -2,14 +2,14 @@ import { existsSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { formatStoreUrl, type UrlTls } from '../../client/url.ts'
 import { defineCommand } from '../command.ts'
-import { requiredString } from '../options/option-kinds.ts'
+import { requiredStringOption } from '../options/option-kinds.ts'
 import { askPassword, passwordFileOption } from '../options/read-password.ts'
 import { secretOption } from '../options/secret-option.ts'
 import { clientTlsOptions } from '../options/tls-options.ts'
 import { printToStderr, printToStdout } from '../output/print.ts'
 import { discoverClusterViaServer } from '../target/discover-cluster.ts'
-import { targetOptions } from '../target/options.ts'
-import { profilePath, writeProfile } from '../target/profile.ts'
+import { clusterTargetOptions } from '../target/options.ts'
+import { loginProfilePath, writeProfile } from '../target/profile.ts'
 import { type ConnectionSettings, connectionSettingsFromUrl } from '../target/settings.ts'
 import { resolveClusterTarget } from '../target/target.ts'
 
@@ -17,14 +17,14 @@ export const loginCommand = defineCommand({
   command: 'login <address>',
   describe: 'Check the address and the login of a store, and save them for all later commands',
   positionals: {
-    address: requiredString('URL of any data server: catenary://[user[:password]@]host[:port]'),
+    address: requiredStringOption('URL of any data server: catenary://[user[:password]@]host[:port]'),
   },
   options: {
-    user: targetOptions.user,
+    user: clusterTargetOptions.user,
     ...passwordFileOption,
     ...secretOption,
     ...clientTlsOptions,
-    timeout: targetOptions.timeout,
+    timeout: clusterTargetOptions.timeout,
   },
   examples: {
     '$0 login catenary://admin@10.0.0.1': 'asks for the password',
@@ -51,7 +51,7 @@ export const loginCommand = defineCommand({
     })
     const who = user === undefined ? '' : ` as ${user}`
     printToStdout(
-      `Commands now use the store at ${settings.servers.join(',')}${who}. Saved in ${profilePath()}.`,
+      `Commands now use the store at ${settings.servers.join(',')}${who}. Saved in ${loginProfilePath()}.`,
     )
     for (const name of ['CATENARY_URL', 'CATENARY_SERVERS', 'CATENARY_COORDINATOR'])
       if (process.env[name])
@@ -74,7 +74,7 @@ export const logoutCommand = defineCommand({
   describe: 'Delete the profile that `catenary login` has saved',
   examples: { '$0 logout': 'commands use the store of `catenary dev` again' },
   handler: () => {
-    const path = profilePath()
+    const path = loginProfilePath()
     if (!existsSync(path)) return printToStdout(`There is no profile at ${path}.`)
     rmSync(path)
     printToStdout(`Deleted ${path}.`)

@@ -9,7 +9,7 @@ import {
 import {
   coordinatorOption,
   httpOptions,
-  logOption,
+  logLevelOption,
   newClusterOptions,
   parseNewClusterOptions,
   splitCommaList,
@@ -34,7 +34,7 @@ export const managerCommand = defineCommand({
     ...formerSecretOption,
     ...serverTlsOptions,
     ...insecureOption,
-    ...logOption,
+    ...logLevelOption,
   },
   examples: {
     '$0 manager --coordinator zk1:2181,zk2:2181,zk3:2181 --chains 4': 'with Apache ZooKeeper as the ensemble',

@@ -3,9 +3,9 @@ import { MEMBER_CERTIFICATE_OU } from '../../transport/certificates.ts'
 import { defineCommand } from '../command.ts'
 import { flagOption, stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
-import { httpOptions, logOption } from '../options/shared-options.ts'
+import { httpOptions, logLevelOption } from '../options/shared-options.ts'
 import { runUntilSignal } from '../run-until-signal.ts'
-import { connectStore, storeOptions } from '../target/connect-store.ts'
+import { connectStore, storeConnectionOptions } from '../target/connect-store.ts'
 import { type ClusterTarget, resolveClusterTarget } from '../target/target.ts'
 
 const options = {
@@ -17,9 +17,9 @@ const options = {
   ),
   ...httpOptions,
   insecure: flagOption('Let every client of the broker do everything, although the cluster has logins'),
-  ...storeOptions,
-  timeout: { ...storeOptions.timeout, default: '4s' },
-  ...logOption,
+  ...storeConnectionOptions,
+  timeout: { ...storeConnectionOptions.timeout, default: '4s' },
+  ...logLevelOption,
 } as const
 
 export const natsGatewayCommand = defineCommand({
@@ -51,8 +51,11 @@ export const natsGatewayCommand = defineCommand({
         version: packageVersion(),
         logger,
       })
-      const { openGatewayHttp } = await import('../nats-gateway/gateway-http.ts')
-      const http = await openGatewayHttp(gateway, { host: args['http-host'], port: args['http-port'] })
+      const { openGatewayHttpListener } = await import('../nats-gateway/gateway-http.ts')
+      const http = await openGatewayHttpListener(gateway, {
+        host: args['http-host'],
+        port: args['http-port'],
+      })
       logger.warn({}, `whoever may publish on catenary.${cluster}.kv.> at the broker may ${rights}`)
       logger.info({ subjects: gateway.subjects, feed, http: http.port }, 'the gateway is up')
       return {

@@ -1,11 +1,11 @@
 import type { PutOptions, WriteOutcome } from '../../client/index.ts'
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { defineCommand } from '../command.ts'
-import { flagOption, requiredString, stringOption } from '../options/option-kinds.ts'
+import { flagOption, requiredStringOption, stringOption } from '../options/option-kinds.ts'
 import { parseDurationMs, parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
 import { printJson, printToStdout, reportFailure } from '../output/print.ts'
-import { jsonOption, storeOptions, withStoreClient } from '../target/connect-store.ts'
+import { jsonOption, storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 import { keyValueToJson } from './get.ts'
 
 export const putCommand = defineCommand({
@@ -13,8 +13,8 @@ export const putCommand = defineCommand({
   aliases: ['set'],
   describe: 'Store a value; status 1 if a condition does not hold',
   positionals: {
-    key: requiredString('Key, 1 to 4096 bytes'),
-    value: requiredString('Value, up to 8 MiB; - reads it from standard input'),
+    key: requiredStringOption('Key, 1 to 4096 bytes'),
+    value: requiredStringOption('Value, up to 8 MiB; - reads it from standard input'),
   },
   options: {
     'if-absent': flagOption('Only if the key has no value'),
@@ -23,7 +23,7 @@ export const putCommand = defineCommand({
     'expires-in': stringOption('Time after which the key expires, for example 10s'),
     'keep-expiry': flagOption('Keep the present expiry of the key'),
     ...jsonOption,
-    ...storeOptions,
+    ...storeConnectionOptions,
   },
   examples: {
     '$0 put greeting hello': 'stores it on every replica of its chain',

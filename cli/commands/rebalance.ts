@@ -1,16 +1,19 @@
 import { predictBalancingMoves } from '../../coordinator/manager/balance.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
-import { BALANCE_ORDER_PATH, PATHS } from '../../runtime/cluster-znodes.ts'
+import { BALANCE_ORDER_PATH, CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { type ClusterMetadata, readClusterMetadata } from '../cluster/cluster-tree.ts'
-import { submitManagerOrder } from '../cluster/manager-orders.ts'
-import { buildManagerView } from '../cluster/manager-view.ts'
+import { submitChainManagerOrder } from '../cluster/manager-orders.ts'
+import { buildChainManagerView } from '../cluster/manager-view.ts'
 import { rebalanceSlots } from '../cluster/rebalance-slots.ts'
 import { waitForClusterState } from '../cluster/wait-for.ts'
 import { defineCommand } from '../command.ts'
 import { flagOption } from '../options/option-kinds.ts'
-import { refuseOptions } from '../options/unused-options.ts'
+import { refuseOptionsIfGiven } from '../options/unused-options.ts'
 import { printToStdout } from '../output/print.ts'
-import { ensembleOptions, withEnsemble } from '../target/connect-coordinators.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../target/connect-coordinators.ts'
 import { describeUnfinishedScaling } from './scale.ts'
 
 export const rebalanceCommand = defineCommand({
@@ -24,7 +27,7 @@ export const rebalanceCommand = defineCommand({
       describe: 'Move slots instead of members, until the chains have about equally many bytes, or requests',
     },
     wait: flagOption('Wait until everything is moved'),
-    ...ensembleOptions,
+    ...coordinatorConnectionOptions,
   },
   examples: {
     '$0 rebalance --plan': 'shows what would be moved, and why',
@@ -36,15 +39,15 @@ export const rebalanceCommand = defineCommand({
     'One member moves at a time, and only while all chains are well. A new member serves before another one leaves, and a head only changes its place. So no chain has fewer members meanwhile, unless a head needs more than a second for that: then it may leave and join again. After catenary settings --auto-balance on, the manager moves members by itself.',
   handler: async (args) => {
     const { by, plan, wait } = args
-    if (plan) refuseOptions(['wait'], 'does nothing beside --plan, which changes nothing')
-    await withEnsemble({ ...args, endless: wait }, async (client, target) => {
+    if (plan) refuseOptionsIfGiven(['wait'], 'does nothing beside --plan, which changes nothing')
+    await withDiscoveredCoordinatorSession({ ...args, endless: wait }, async (client, target) => {
       if (by !== undefined) return rebalanceSlots(client, target, by, args)
       const tree = await readClusterMetadata(client)
       if (hasFixedMembers(tree.options.replication))
         throw new Error('the members of a quorum are fixed when the cluster is created: nothing can be moved')
       if (plan) return printToStdout(formatRebalancePlan(tree))
-      await client.ensurePath(PATHS.orders)
-      await submitManagerOrder(client, BALANCE_ORDER_PATH, null)
+      await client.ensurePath(CLUSTER_ZNODE_PATHS.orders)
+      await submitChainManagerOrder(client, BALANCE_ORDER_PATH, null)
       if (!wait) return printToStdout('the manager does it; `catenary chain list` shows how far it is')
       await waitForClusterState(client, stillUneven, 'The manager goes on by itself')
       printToStdout('the work of the servers is as even as it can be')
@@ -65,7 +68,7 @@ function stillUneven(tree: ClusterMetadata): string | null {
 
 /** Predicts all changes that the chain manager would make if it were asked to rebalance the cluster now. */
 const movesOf = (tree: ClusterMetadata) =>
-  predictBalancingMoves(buildManagerView({ ...tree, orders: { ...tree.orders, balance: true } }))
+  predictBalancingMoves(buildChainManagerView({ ...tree, orders: { ...tree.orders, balance: true } }))
 
 export function formatRebalancePlan(tree: ClusterMetadata): string {
   const moves = movesOf(tree).map(({ reason }, i) => `${i + 1}. ${reason}`)

@@ -2,20 +2,23 @@ import { statSync } from 'node:fs'
 import type { InferredOptionTypes } from 'yargs'
 import type { Client } from '../../client/index.ts'
 import { parseJsonBlock, type SavedZnode, savedZnodesSchema } from '../../server/backup/format.ts'
-import { countBackupKeys, readBackup } from '../backup/backup-file.ts'
+import { countBackupKeys, readAndVerifyBackup } from '../backup/backup-file.ts'
 import { restoreBackup } from '../backup/restore-backup.ts'
 import { restoreZnodes } from '../backup/znode-backup.ts'
-import { addRegisteredServers } from '../cluster/server-statuses.ts'
+import { withRegisteredDataServers } from '../cluster/server-statuses.ts'
 import { defineCommand } from '../command.ts'
-import { znodeOptions } from '../coordinators/znodes.ts'
-import { flagOption, requiredString } from '../options/option-kinds.ts'
+import { znodeCommandOptions } from '../coordinators/znodes.ts'
+import { flagOption, requiredStringOption } from '../options/option-kinds.ts'
 import { parseWholeNumber } from '../options/parse-values.ts'
-import { outstandingRecordsOption } from '../options/shared-options.ts'
-import { refuseOptions } from '../options/unused-options.ts'
+import { recordsInFlightOption } from '../options/shared-options.ts'
+import { refuseOptionsIfGiven } from '../options/unused-options.ts'
 import { printToStderr, reportFailure } from '../output/print.ts'
 import { ProgressIndicator } from '../records/progress.ts'
-import { ensembleOptions, withEnsemble } from '../target/connect-coordinators.ts'
-import { withClientForTarget } from '../target/connect-store.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../target/connect-coordinators.ts'
+import { withStoreClientForTarget } from '../target/connect-store.ts'
 import { resolveClusterTarget } from '../target/target.ts'
 import { verifyBackupFile } from './backup/verify.ts'
 
@@ -24,13 +27,13 @@ const options = {
   tree: flagOption(
     'Restore missing znodes of the coordinators instead of keys: users, and data of applications. With --overwrite, also replace existing ones',
   ),
-  auth: znodeOptions.auth,
-  ...outstandingRecordsOption,
-  ...ensembleOptions,
+  auth: znodeCommandOptions.auth,
+  ...recordsInFlightOption,
+  ...coordinatorConnectionOptions,
 } as const
 
 const positionals = {
-  file: requiredString('A file that `catenary backup` has written'),
+  file: requiredStringOption('A file that `catenary backup` has written'),
 } as const
 
 type Arguments = InferredOptionTypes<typeof options & typeof positionals>
@@ -50,14 +53,14 @@ export const restoreCommand = defineCommand({
     'chain. The cluster may have another number of chains, or of members, than the one that was copied.',
   ].join(' '),
   handler: async (args) => {
-    if (args.tree) refuseOptions(['outstanding'], 'is for keys, and --tree restores znodes')
-    else refuseOptions(['auth'], 'is for --tree')
+    if (args.tree) refuseOptionsIfGiven(['outstanding'], 'is for keys, and --tree restores znodes')
+    else refuseOptionsIfGiven(['auth'], 'is for --tree')
     const outstandingMax = parseWholeNumber(args.outstanding, '--outstanding', 1)
     const { chains, head } = await verifyBackupFile(args.file)
     const { znodes = 0 } = head
     printToStderr(`${args.file} is whole: ${countBackupKeys(chains)} keys, ${znodes} znodes`)
     if (args.tree) return restoreTree(args)
-    await withClientForTarget(await addRegisteredServers(resolveClusterTarget(args)), (client) =>
+    await withStoreClientForTarget(await withRegisteredDataServers(resolveClusterTarget(args)), (client) =>
       restore(client, args, outstandingMax),
     )
   },
@@ -66,12 +69,12 @@ export const restoreCommand = defineCommand({
 /** Restores the znodes. The backup lists parents first. */
 async function restoreTree(args: Arguments): Promise<void> {
   const znodes: SavedZnode[] = []
-  await readBackup(args.file, {
+  await readAndVerifyBackup(args.file, {
     onBlock: async (block) => {
       if (block.type === 'znodes') znodes.push(...parseJsonBlock(savedZnodesSchema, block))
     },
   })
-  const restored = await withEnsemble({ ...args, endless: true }, (client) =>
+  const restored = await withDiscoveredCoordinatorSession({ ...args, endless: true }, (client) =>
     restoreZnodes(client, znodes, args.overwrite),
   )
   const { created, replaced, kept, refused } = restored

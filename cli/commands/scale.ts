@@ -1,7 +1,7 @@
 import type { InferredOptionTypes } from 'yargs'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
-import { type ClusterOptions, wantedMemberCount } from '../../protocol/cluster.ts'
+import { type ClusterOptions, desiredChainLength } from '../../protocol/cluster.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import {
@@ -15,11 +15,18 @@ import { waitForClusterState } from '../cluster/wait-for.ts'
 import { defineCommand } from '../command.ts'
 import { flagOption, numberOption, stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
-import { checkPlacement, parsePlacement } from '../options/placement.ts'
-import { confirmLessSafetyOption, refuseUnconfirmedSafetyReduction } from '../options/weaker-durability.ts'
+import { checkPlacementFitsReplicaCount, parsePlacement } from '../options/placement.ts'
+import {
+  confirmWeakerDurabilityOption,
+  refuseUnconfirmedWeakerDurability,
+} from '../options/weaker-durability.ts'
 import { printToStderr, printToStdout } from '../output/print.ts'
-import { chooseCoordinatorAccess, ensembleOptions, withEnsemble } from '../target/connect-coordinators.ts'
-import type { DiscoveredTarget } from '../target/discover-cluster.ts'
+import {
+  chooseCoordinatorLoginAndAcl,
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../target/connect-coordinators.ts'
+import type { DiscoveredClusterTarget } from '../target/discover-cluster.ts'
 
 const options = {
   replicas: numberOption('Number of members that each chain is to have'),
@@ -29,8 +36,8 @@ const options = {
   ),
   chains: numberOption('Number of chains that the cluster is to have; each gets its share of the slots'),
   wait: flagOption('Wait until it is done'),
-  ...confirmLessSafetyOption,
-  ...ensembleOptions,
+  ...confirmWeakerDurabilityOption,
+  ...coordinatorConnectionOptions,
 } as const
 
 type Arguments = InferredOptionTypes<typeof options>
@@ -65,7 +72,7 @@ export const scaleCommand = defineCommand({
         '--placement belongs to --replicas of all chains; `catenary settings` changes it alone',
       )
     const placed = args.placement === undefined ? {} : { placement: parsePlacement(args.placement) }
-    await withEnsemble({ ...args, endless: args.wait }, async (client, target) => {
+    await withDiscoveredCoordinatorSession({ ...args, endless: args.wait }, async (client, target) => {
       if (replicas !== undefined) await scaleMembers(client, { ...args, replicas }, placed)
       if (chains !== undefined) await scaleChains(client, target, { ...args, chains })
     })
@@ -74,12 +81,12 @@ export const scaleCommand = defineCommand({
 
 async function scaleChains(
   client: CoordinatorClient,
-  target: DiscoveredTarget,
+  target: DiscoveredClusterTarget,
   args: Arguments & { readonly chains: number },
 ): Promise<void> {
   const { chains, wait } = args
   const before = await readClusterMetadata(client)
-  const names = await requestChainCount(client, chains, chooseCoordinatorAccess(target).acl)
+  const names = await requestChainCount(client, chains, chooseCoordinatorLoginAndAcl(target).acl)
   const counted = `${chains} ${chains === 1 ? 'chain' : 'chains'}`
   printToStdout(`the cluster is to have ${counted}: the slots are shared out among ${names.join(', ')}`)
   if (chains > 1 && chains !== before.chains.length) printToStderr(COMMON_TAG)
@@ -100,8 +107,8 @@ async function scaleMembers(
     )
   if (chain !== undefined) requireChainByName(tree, chain)
   const after = { ...tree.options, ...withReplicationFactor(tree.options, replicas, chain), ...placed }
-  checkPlacement(after)
-  refuseUnconfirmedSafetyReduction(tree.options, after, yes)
+  checkPlacementFitsReplicaCount(after)
+  refuseUnconfirmedWeakerDurability(tree.options, after, yes)
   await changeClusterOptions(client, (now) => ({ ...withReplicationFactor(now, replicas, chain), ...placed }))
   printToStdout(`${chain ?? 'every chain'} is to have ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
   const usable = [...tree.servers.keys()].filter((server) => !tree.drains.includes(server)).length
@@ -136,7 +143,7 @@ export function describeUnfinishedScaling(tree: ClusterMetadata, only: string | 
     if (config === null) return [`${chain}: its znode holds no configuration`]
     const { members, joining } = config
     const isWell = joining === null && members.every(({ serving, leaving }) => serving && !leaving)
-    const wanted = wantedMemberCount(tree.options, config.chain)
+    const wanted = desiredChainLength(tree.options, config.chain)
     return isWell && members.length === wanted
       ? []
       : [`${describeChainProgress(tree, config)} (${wanted} are wanted)`]

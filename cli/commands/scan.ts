@@ -2,12 +2,12 @@ import type { ScanItem, ScanOptions } from '../../client/index.ts'
 import { defineCommand } from '../command.ts'
 import { flagOption, stringOption } from '../options/option-kinds.ts'
 import { parseConsistencyOption, parseWholeNumber } from '../options/parse-values.ts'
-import { prefixOption } from '../options/shared-options.ts'
+import { keyPrefixOption } from '../options/shared-options.ts'
 import { escapeToOneLine } from '../output/bytes-as-text.ts'
 import { BufferedLineWriter } from '../output/print.ts'
 import { bytesToJsonField } from '../records/json-records.ts'
-import { jsonOption, storeOptions, withStoreClient } from '../target/connect-store.ts'
-import { keyValueToJson, readOptions } from './get.ts'
+import { jsonOption, storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
+import { keyValueToJson, readConsistencyOptions } from './get.ts'
 
 const PAGE_SIZE = 256
 
@@ -15,12 +15,12 @@ export const scanCommand = defineCommand({
   command: 'scan',
   describe: 'List keys and values in byte order, of all chains',
   options: {
-    ...prefixOption,
+    ...keyPrefixOption,
     limit: stringOption('Stop after this number of keys'),
     'keys-only': flagOption('Print keys without values'),
-    ...readOptions,
+    ...readConsistencyOptions,
     ...jsonOption,
-    ...storeOptions,
+    ...storeConnectionOptions,
   },
   examples: {
     '$0 scan --prefix user: --limit 10': 'key, tab, value',

@@ -6,28 +6,28 @@ import {
   flagOption,
   numberOption,
   numberOptionWithDefault,
-  requiredString,
+  requiredStringOption,
   stringOption,
   stringOptionWithDefault,
 } from '../options/option-kinds.ts'
 import { readSecretOption, secretOption } from '../options/secret-option.ts'
 import {
-  clusterOption,
+  clusterNameOption,
   coordinatorOption,
-  logOption,
+  logLevelOption,
   splitCommaList,
   transportOption,
 } from '../options/shared-options.ts'
 import { parseTlsFileOptions, serverTlsOptions } from '../options/tls-options.ts'
-import { refuseOptions } from '../options/unused-options.ts'
+import { refuseOptionsIfGiven } from '../options/unused-options.ts'
 import { runUntilSignal } from '../run-until-signal.ts'
 
 export const serverCommand = defineCommand({
   command: 'server',
   describe: 'Run a data server: replicas of one or more chains',
   options: {
-    id: requiredString('Name of this server, stable across restarts, for example n1'),
-    data: requiredString('Data directory, which no other process uses'),
+    id: requiredStringOption('Name of this server, stable across restarts, for example n1'),
+    data: requiredStringOption('Data directory, which no other process uses'),
     host: stringOptionWithDefault('127.0.0.1', 'Address to listen on, under which others reach this server'),
     port: numberOptionWithDefault(7001, 'Port for clients and for the other servers; 0 takes a free one'),
     'http-port': numberOptionWithDefault(
@@ -65,12 +65,12 @@ export const serverCommand = defineCommand({
       'Percent of its time that this server uses to copy data to a new member while clients ask it, too',
     ),
     ...coordinatorOption,
-    ...clusterOption,
+    ...clusterNameOption,
     ...transportOption,
     ...secretOption,
     ...serverTlsOptions,
     ...insecureOption,
-    ...logOption,
+    ...logLevelOption,
   },
   examples: {
     '$0 server --id n1 --data ./n1 --port 7001 --http-port 8001': 'the first of three',
@@ -79,11 +79,11 @@ export const serverCommand = defineCommand({
   },
   handler: async (args) => {
     if (args['redis-port'] === undefined)
-      refuseOptions(['redis-proxy', 'redis-replica-port'], 'needs --redis-port')
+      refuseOptionsIfGiven(['redis-proxy', 'redis-replica-port'], 'needs --redis-port')
     await refuseInsecureBind(args, args.host, '--host')
     return runUntilSignal(args['log-level'], async (logger) => {
       const { startServerProcess } = await import('../../launcher/server-process.ts')
-      const { protocolByName } = await import('../../replication/hosts.ts')
+      const { replicationProtocolByName } = await import('../../replication/hosts.ts')
       return startServerProcess({
         id: args.id,
         dataPath: args.data,
@@ -107,7 +107,7 @@ export const serverCommand = defineCommand({
         tls: parseTlsFileOptions(args),
         version: packageVersion(),
         logger,
-        protocolNamed: (name) => protocolByName(name, () => ({ next: Math.random })),
+        protocolNamed: (name) => replicationProtocolByName(name, () => ({ next: Math.random })),
       })
     })
   },

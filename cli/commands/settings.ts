@@ -1,19 +1,25 @@
 import { underfilledSites } from '../../coordinator/manager/sites.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { toServerIds } from '../../protocol/chain-config.ts'
-import { type ClusterOptions, DURABILITIES, silenceTimeoutMs } from '../../protocol/cluster.ts'
+import { type ClusterOptions, DURABILITY_MODES, serverSilenceTimeoutMs } from '../../protocol/cluster.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { placementToText } from '../../protocol/site-placement.ts'
 import { type ClusterMetadata, readClusterMetadata } from '../cluster/cluster-tree.ts'
-import { buildManagerView } from '../cluster/manager-view.ts'
-import { describeTimeoutMismatches } from '../cluster/session-timeouts.ts'
+import { buildChainManagerView } from '../cluster/manager-view.ts'
+import { describeSessionTimeoutMismatches } from '../cluster/session-timeouts.ts'
 import { waitForClusterState } from '../cluster/wait-for.ts'
 import { defineCommand } from '../command.ts'
 import { numberOption, stringOption } from '../options/option-kinds.ts'
-import { checkPlacement, parsePlacement } from '../options/placement.ts'
-import { confirmLessSafetyOption, refuseUnconfirmedSafetyReduction } from '../options/weaker-durability.ts'
+import { checkPlacementFitsReplicaCount, parsePlacement } from '../options/placement.ts'
+import {
+  confirmWeakerDurabilityOption,
+  refuseUnconfirmedWeakerDurability,
+} from '../options/weaker-durability.ts'
 import { formatTable, printJson, printToStdout } from '../output/print.ts'
-import { ensembleOptions, withEnsemble } from '../target/connect-coordinators.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../target/connect-coordinators.ts'
 import { jsonOption } from '../target/connect-store.ts'
 
 export const settingsCommand = defineCommand({
@@ -21,7 +27,7 @@ export const settingsCommand = defineCommand({
   describe: 'Show the settings of the cluster, or change them while it serves',
   options: {
     durability: {
-      choices: DURABILITIES,
+      choices: DURABILITY_MODES,
       describe: 'Where a write has to be at each member before it is acknowledged',
     },
     'session-timeout': numberOption('Milliseconds after which a server that reaches no coordinator leaves'),
@@ -44,9 +50,9 @@ export const settingsCommand = defineCommand({
       choices: ['on', 'off'] as const,
       describe: 'Whether a server compacts a store by itself when most of its file is free',
     },
-    ...confirmLessSafetyOption,
+    ...confirmWeakerDurabilityOption,
     ...jsonOption,
-    ...ensembleOptions,
+    ...coordinatorConnectionOptions,
   },
   examples: {
     '$0 settings': 'each setting, and since when or where it applies',
@@ -64,7 +70,7 @@ export const settingsCommand = defineCommand({
   handler: async (args) => {
     const { durability, 'session-timeout': sessionTimeoutMs, 'auto-balance': balance } = args
     const placement = args.placement === undefined ? undefined : parsePlacement(args.placement)
-    await withEnsemble({ ...args, endless: true }, async (client) => {
+    await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client) => {
       const before = await readClusterMetadata(client)
       const change: Partial<ClusterOptions> = {
         ...(durability !== undefined && { durability }),
@@ -77,12 +83,12 @@ export const settingsCommand = defineCommand({
       }
       if (Object.keys(change).length > 0) {
         checkChange(before, change)
-        refuseUnconfirmedSafetyReduction(before.options, { ...before.options, ...change }, args.yes)
+        refuseUnconfirmedWeakerDurability(before.options, { ...before.options, ...change }, args.yes)
         await changeClusterOptions(client, () => change)
         if (durability !== undefined)
           await waitForClusterState(
             client,
-            describePendingDurability,
+            describePendingDurabilityChange,
             'The servers that run follow by themselves',
           )
       }
@@ -98,14 +104,14 @@ function checkChange({ options: now }: ClusterMetadata, change: Partial<ClusterO
   const ofMembers = change.placement ?? change.autoBalance ?? change.demoteSlow
   if (hasFixedMembers(now.replication) && ofMembers !== undefined)
     throw new Error('the members of a quorum are fixed when the cluster is created: nothing was changed')
-  checkPlacement({ ...now, ...change })
+  checkPlacementFitsReplicaCount({ ...now, ...change })
 }
 
 /**
  * Describes the servers that do not use the cluster's durability setting yet, or returns null if all running
  * servers do.
  */
-export function describePendingDurability(tree: ClusterMetadata): string | null {
+export function describePendingDurabilityChange(tree: ClusterMetadata): string | null {
   const others = [...tree.servers.values()].flatMap(({ server, durability }) =>
     durability === undefined || durability === tree.options.durability ? [] : [`${server} has ${durability}`],
   )
@@ -114,7 +120,7 @@ export function describePendingDurability(tree: ClusterMetadata): string | null 
 
 /** Names the sites that have too few servers for the placement, so that a misspelt site is seen at once. */
 const placementRemarks = (tree: ClusterMetadata): string =>
-  underfilledSites(buildManagerView(tree), toServerIds([...tree.servers.values()]))
+  underfilledSites(buildChainManagerView(tree), toServerIds([...tree.servers.values()]))
     .map(({ site, wanted, count }) => `site ${site} has ${count} of ${wanted} servers`)
     .join(', ')
 
@@ -135,9 +141,9 @@ export function formatClusterSettings(tree: ClusterMetadata): string {
       ['auto-balance', autoBalance ? 'on' : 'off', ''],
       ['demote-slow', tree.options.demoteSlow === false ? 'off' : 'on', ''],
       ['auto-compact', tree.options.autoCompact === false ? 'off' : 'on', ''],
-      ['durability', durability, describePendingDurability(tree) ?? ''],
-      ['session-timeout', `${tree.options.sessionTimeoutMs} ms`, describeTimeoutMismatches(tree)],
-      ['silence-timeout', `${silenceTimeoutMs(tree.options)} ms`, ''],
+      ['durability', durability, describePendingDurabilityChange(tree) ?? ''],
+      ['session-timeout', `${tree.options.sessionTimeoutMs} ms`, describeSessionTimeoutMismatches(tree)],
+      ['silence-timeout', `${serverSilenceTimeoutMs(tree.options)} ms`, ''],
     ],
   )
 }

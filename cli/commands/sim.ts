@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs'
 import type { InferredOptionTypes } from 'yargs'
-import { REPLICATION_NAMES } from '../../protocol/replication.ts'
-import { ALL_FAULT_KINDS, parseFaults, UNTOLERATED_FAULT_KINDS } from '../../sim/faults/kinds.ts'
+import { REPLICATION_PROTOCOL_NAMES } from '../../protocol/replication.ts'
+import { ALL_FAULT_KINDS, parseFaultKinds, UNTOLERATED_FAULT_KINDS } from '../../sim/faults/kinds.ts'
 import { planFromJson } from '../../sim/faults/plan-json.ts'
 import { defineCommand } from '../command.ts'
 import { requireIntegerInRange } from '../options/number-ranges.ts'
 import { flagOption, numberOption, numberOptionWithDefault, stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
-import { refuseOptions } from '../options/unused-options.ts'
+import { refuseOptionsIfGiven } from '../options/unused-options.ts'
 import type { SimCommandOptions } from '../sim/one-seed.ts'
 
 const options = {
@@ -22,7 +22,7 @@ const options = {
   clients: numberOption('Clients of the store. Default: 8'),
   chains: numberOption('Chains that share the keys. Default: 2'),
   replication: {
-    choices: REPLICATION_NAMES,
+    choices: REPLICATION_PROTOCOL_NAMES,
     describe:
       'Replication protocol; abd-no-write-back is NOT linearizable, and its seeds show that. Default: craq',
   },
@@ -74,9 +74,11 @@ export const simCommand = defineCommand({
 function toChoice(argv: SimArguments): SimCommandOptions {
   if (argv.seed !== undefined && (argv.seeds !== undefined || argv.minutes !== undefined))
     throw new UsageError('--seed runs one seed; --seeds and --minutes run many: give one of them')
-  if (argv.seed === undefined) refuseOptions(['trace', 'shrink', 'plan'], 'is for one run: name its --seed')
-  else refuseOptions(['from', 'workers', 'go-on'], 'is for many runs, and --seed runs one')
-  if (argv.plan !== undefined) refuseOptions(['faults'], 'does nothing beside --plan, which names the faults')
+  if (argv.seed === undefined)
+    refuseOptionsIfGiven(['trace', 'shrink', 'plan'], 'is for one run: name its --seed')
+  else refuseOptionsIfGiven(['from', 'workers', 'go-on'], 'is for many runs, and --seed runs one')
+  if (argv.plan !== undefined)
+    refuseOptionsIfGiven(['faults'], 'does nothing beside --plan, which names the faults')
   return {
     options: {
       ...(argv.clients === undefined
@@ -91,7 +93,9 @@ function toChoice(argv: SimArguments): SimCommandOptions {
       ...(argv.duration === undefined
         ? {}
         : { faultSeconds: requireIntegerInRange(argv.duration, '--duration', 1, 100_000) }),
-      ...(argv.faults === undefined ? {} : { faults: readAs(() => parseFaults(argv.faults ?? ''), '--') }),
+      ...(argv.faults === undefined
+        ? {}
+        : { faults: readAs(() => parseFaultKinds(argv.faults ?? ''), '--') }),
       ...(argv.plan === undefined
         ? {}
         : {

@@ -1,28 +1,28 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { InferredOptionTypes } from 'yargs'
 import {
+  clusterStatusToJson,
   collectReportedChains,
-  formatChainLine,
-  formatManagerNotes,
+  formatChainStatusLine,
+  formatChainStatusNotes,
   formatReplicaTable,
   formatUnreachableServer,
   listClusterAlarms,
-  newestManagerNotes,
-  statusJson,
+  newestChainStatusNotes,
 } from '../cluster/cluster-status.ts'
 import { fetchServerStatuses, isPermanentError } from '../cluster/server-statuses.ts'
 import { defineCommand } from '../command.ts'
 import { flagOption } from '../options/option-kinds.ts'
 import { printToStderr, printToStdout, waitForInterrupt } from '../output/print.ts'
-import { ensembleOptions } from '../target/connect-coordinators.ts'
+import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
 import { jsonOption } from '../target/connect-store.ts'
 import { resolveClusterTarget } from '../target/target.ts'
 
 const options = {
   watch: flagOption('Show it again every second until Ctrl-C'),
   ...jsonOption,
-  ...ensembleOptions,
-  timeout: { ...ensembleOptions.timeout, default: '3s' },
+  ...coordinatorConnectionOptions,
+  timeout: { ...coordinatorConnectionOptions.timeout, default: '3s' },
 } as const
 
 type Arguments = InferredOptionTypes<typeof options>
@@ -74,10 +74,10 @@ async function statusText(args: Arguments, json: boolean): Promise<string> {
   const servers = await fetchServerStatuses(resolveClusterTarget(args))
   if (servers.every(({ error }) => error !== null)) process.exitCode = 1
   const chains = collectReportedChains(servers)
-  if (json) return JSON.stringify(statusJson(chains, servers))
+  if (json) return JSON.stringify(clusterStatusToJson(chains, servers))
   return [
-    ...chains.map(formatChainLine),
-    ...formatManagerNotes(newestManagerNotes(servers)),
+    ...chains.map(formatChainStatusLine),
+    ...formatChainStatusNotes(newestChainStatusNotes(servers)),
     formatReplicaTable(chains, servers),
     ...servers.filter(({ error }) => error !== null).map(formatUnreachableServer),
     ...listClusterAlarms(chains, servers).map((alarm) => `! ${alarm}`),

@@ -1,5 +1,5 @@
 import type { InferredOptionTypes } from 'yargs'
-import { type Grant, grantToText } from '../../protocol/access.ts'
+import { type AccessGrant, grantToText } from '../../protocol/access.ts'
 import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import {
   addUser,
@@ -19,11 +19,11 @@ import {
 import { defineCommand } from '../command.ts'
 import { passwordFileOption, readNewPassword } from '../options/read-password.ts'
 import { formatTable, printJson, printToStdout } from '../output/print.ts'
-import { ensembleOptions } from '../target/connect-coordinators.ts'
+import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
 import { jsonOption } from '../target/connect-store.ts'
 
 /** These commands take their own login from the URL or the profile, because `user` is the user to change. */
-const { user: _user, 'password-file': _passwordFile, ...loginOptions } = ensembleOptions
+const { user: _user, 'password-file': _passwordFile, ...loginOptions } = coordinatorConnectionOptions
 
 const addUserCommand = defineCommand({
   command: 'add <user> [grants..]',
@@ -95,7 +95,7 @@ const revokeUserCommand = defineCommand({
 
 async function changeGrants(
   args: Arguments,
-  changed: (had: readonly Grant[], named: readonly Grant[]) => readonly Grant[],
+  changed: (had: readonly AccessGrant[], named: readonly AccessGrant[]) => readonly AccessGrant[],
 ): Promise<void> {
   const name = parseUserName(args.user)
   const named = parseGrants(args.grants)

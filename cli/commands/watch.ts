@@ -4,8 +4,8 @@ import { flagOption, stringOption, stringOptionWithDefault } from '../options/op
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { escapeToOneLine } from '../output/bytes-as-text.ts'
 import { BufferedLineWriter, printToStderr, waitForInterrupt } from '../output/print.ts'
-import { changeToJson, isExpiryOnlyChange } from '../records/json-records.ts'
-import { jsonOption, storeOptions, withStoreClient } from '../target/connect-store.ts'
+import { isExpiryOnlyChange, keyChangeToJson } from '../records/json-records.ts'
+import { jsonOption, storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 
 export const watchCommand = defineCommand({
   command: 'watch [prefix]',
@@ -19,7 +19,7 @@ export const watchCommand = defineCommand({
     limit: stringOption('Stop after this number of changes'),
     'keys-only': flagOption('Print keys without values'),
     ...jsonOption,
-    ...storeOptions,
+    ...storeConnectionOptions,
   },
   examples: {
     '$0 watch user:': 'chain, seq, put or delete, key, value',
@@ -41,7 +41,7 @@ export const watchCommand = defineCommand({
       let count = 0
       for await (const change of watch) {
         await lines.line(
-          json ? JSON.stringify(changeToJson(change, { keysOnly })) : changeLine(change, keysOnly),
+          json ? JSON.stringify(keyChangeToJson(change, { keysOnly })) : changeLine(change, keysOnly),
         )
         if (++count >= most) break
       }

@@ -1,11 +1,14 @@
 /** Finds and reads the files of experiments: the user's own, and those that come with Catenary. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, join, sep } from 'node:path'
-import { type ExperimentDescription, parseDescription } from '../../compare/description/description.ts'
+import {
+  type ExperimentDescription,
+  parseExperimentDescription,
+} from '../../compare/description/description.ts'
 import { ExperimentError } from '../../compare/description/experiment-error.ts'
-import { packageFile } from '../../launcher/package-file.ts'
+import { resolvePackageFilePath } from '../../launcher/package-file.ts'
 
-export const PACKAGE_FOLDER = packageFile('.')
+export const PACKAGE_FOLDER = resolvePackageFilePath('.')
 const BUILT_IN = join(PACKAGE_FOLDER, 'compare/experiments')
 
 /** Lists the experiments that come with Catenary, such as `read-scaling` and `papers/craq-4`. */
@@ -19,7 +22,7 @@ export const listBuiltInExperiments = (): string[] =>
     )
 
 /** Returns the beginning of the names of an experiment's output files. */
-export const outputFilePrefix = (nameOrPath: string): string =>
+export const experimentOutputFilePrefix = (nameOrPath: string): string =>
   basename(nameOrPath).replace(/(\.results)?\.json$/, '')
 
 /**
@@ -41,5 +44,5 @@ export function readExperiment(nameOrPath: string): ExperimentDescription {
   } catch (error) {
     throw new ExperimentError(`it cannot be read as JSON: ${(error as Error).message}`)
   }
-  return parseDescription(data)
+  return parseExperimentDescription(data)
 }

@@ -3,11 +3,11 @@
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { CONTENDERS } from '../../compare/description/contenders.ts'
+import { COMPARED_PROTOCOLS_AND_STORES } from '../../compare/description/contenders.ts'
 import {
   type ExperimentDescription,
-  overrideWithFlags,
-  parseDescription,
+  overrideExperimentWithFlags,
+  parseExperimentDescription,
 } from '../../compare/description/description.ts'
 import { buildExperiment, type Experiment } from '../../compare/description/experiment.ts'
 import { ExperimentError } from '../../compare/description/experiment-error.ts'
@@ -19,9 +19,9 @@ import {
 import { measureExperiment } from '../../compare/measure/measure.ts'
 import { buildComparisonReport } from '../../compare/report/report.ts'
 import {
-  type ContenderProblem,
-  RESULTS_VERSION,
-  type Results,
+  type ComparedSystemProblem,
+  type ExperimentResults,
+  RESULTS_FORMAT_VERSION,
   type ResultsRecorder,
   type SystemDescription,
   type TimeSliceResult,
@@ -37,8 +37,8 @@ import {
   printToStdout,
 } from '../output/print.ts'
 import {
+  experimentOutputFilePrefix,
   listBuiltInExperiments,
-  outputFilePrefix,
   PACKAGE_FOLDER,
   readExperiment,
 } from './experiment-files.ts'
@@ -62,11 +62,11 @@ interface CompareOptions {
  * @returns the exit status.
  * @throws {UsageError} an experiment is invalid, or cannot run here.
  */
-export async function runCompare(options: CompareOptions): Promise<number> {
-  const flags = await explained('', () => parseDescription(options.flags))
+export async function runComparisonExperiments(options: CompareOptions): Promise<number> {
+  const flags = await explained('', () => parseExperimentDescription(options.flags))
   const planned = new Map<string, Experiment>()
   for (const file of options.files.length > 0 ? options.files : ['']) {
-    const name = file === '' ? 'experiment' : outputFilePrefix(file)
+    const name = file === '' ? 'experiment' : experimentOutputFilePrefix(file)
     if (planned.has(name)) throw new UsageError(`two experiments would write the files ${name}.*`)
     planned.set(name, await explained(file, () => experimentFrom(file, flags, options.cluster)))
   }
@@ -93,19 +93,23 @@ async function experimentFrom(
   flags: ExperimentDescription,
   cluster: ExistingClusterOptions | null,
 ) {
-  const description = file === '' ? flags : overrideWithFlags(readExperiment(file), flags)
+  const description = file === '' ? flags : overrideExperimentWithFlags(readExperiment(file), flags)
   return buildExperiment(
     cluster === null ? description : await adaptDescriptionToCluster(cluster, description),
   )
 }
 
-async function run(experiment: Experiment, options: CompareOptions, signal: AbortSignal): Promise<Results> {
+async function run(
+  experiment: Experiment,
+  options: CompareOptions,
+  signal: AbortSignal,
+): Promise<ExperimentResults> {
   const { cluster, command, data } = options
   const began = new Date()
   const systems = new Map<string, SystemDescription>()
   const slices: TimeSliceResult[] = []
-  const problems: ContenderProblem[] = []
-  let machine: Results['machine'] = null
+  const problems: ComparedSystemProblem[] = []
+  let machine: ExperimentResults['machine'] = null
   const progress = new ComparisonProgressBar()
   const recorder: ResultsRecorder = {
     system: (record) => systems.set(record.id, record),
@@ -134,7 +138,7 @@ async function run(experiment: Experiment, options: CompareOptions, signal: Abor
   }
   if (signal.aborted) problems.push({ contender: 'all', what: 'the run was interrupted before its end' })
   return {
-    version: RESULTS_VERSION,
+    version: RESULTS_FORMAT_VERSION,
     description: experiment.description,
     command,
     began: began.toISOString(),
@@ -149,7 +153,7 @@ async function run(experiment: Experiment, options: CompareOptions, signal: Abor
 }
 
 /** Prints the tables, and writes the charts, the CSV and the Markdown. */
-function report(results: Results, { name, out }: { name: string; out: string }): void {
+function report(results: ExperimentResults, { name, out }: { name: string; out: string }): void {
   const { tables, remarks, files } = buildComparisonReport(results, name)
   for (const [file, text] of Object.entries(files)) writeFileSync(join(out, file), text)
   if (results.description.title !== undefined) printToStdout(`\n${results.description.title}`)
@@ -175,12 +179,12 @@ export async function regenerateReports(paths: readonly string[], out: string): 
   mkdirSync(out, { recursive: true })
   for (const path of paths)
     await explained(path, () =>
-      report(parseResults(readFileSync(path, 'utf8')), { name: outputFilePrefix(path), out }),
+      report(parseResults(readFileSync(path, 'utf8')), { name: experimentOutputFilePrefix(path), out }),
     )
 }
 
 export function printExperimentList(): void {
-  const contenders = CONTENDERS.map(({ name, title, kind, isLinearizable }) => [
+  const contenders = COMPARED_PROTOCOLS_AND_STORES.map(({ name, title, kind, isLinearizable }) => [
     name,
     kind === 'peer' ? `${title} (must be installed)` : title,
     isLinearizable ? 'yes' : 'no',

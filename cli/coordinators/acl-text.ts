@@ -1,14 +1,14 @@
 /** Access lists in the notation of ZooKeeper's shell: `world:anyone:cdrwa,digest:ann:aGFzaA==:r`. */
-import { PERMS } from '../../protocol/zookeeper/ops.ts'
+import { ACL_PERMISSION_BITS } from '../../protocol/zookeeper/ops.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import { UsageError } from '../options/parse-values.ts'
 
 const LETTERS = [
-  ['c', PERMS.create],
-  ['d', PERMS.delete],
-  ['r', PERMS.read],
-  ['w', PERMS.write],
-  ['a', PERMS.admin],
+  ['c', ACL_PERMISSION_BITS.create],
+  ['d', ACL_PERMISSION_BITS.delete],
+  ['r', ACL_PERMISSION_BITS.read],
+  ['w', ACL_PERMISSION_BITS.write],
+  ['a', ACL_PERMISSION_BITS.admin],
 ] as const
 
 /** Permissions as letters, such as `cdrwa`, or `none`. */

@@ -4,8 +4,8 @@ import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import type { EnsembleMember } from '../../coordinator/process/options.ts'
 import {
   type EnsembleConfig,
-  type EnsembleRow,
-  formatEnsembleRow,
+  type EnsembleConfigLine,
+  formatEnsembleConfigLine,
   parseEnsembleConfig,
   placeholderElectionPort,
 } from '../../coordinator/znodes/ensemble-rows.ts'
@@ -13,14 +13,14 @@ import { bracketedHost, unbracketedHost } from '../../protocol/address.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { parseAddress, splitCommaList } from '../options/shared-options.ts'
 import { formatTable } from '../output/print.ts'
-import { ensembleOptions } from '../target/connect-coordinators.ts'
-import { znodeOptions } from './znodes.ts'
+import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
+import { znodeCommandOptions } from './znodes.ts'
 
 const CONFIG = '/zookeeper/config'
 
 export const ensembleMemberOptions = {
-  ...znodeOptions,
-  timeout: { ...ensembleOptions.timeout, default: '60s' },
+  ...znodeCommandOptions,
+  timeout: { ...coordinatorConnectionOptions.timeout, default: '60s' },
 } as const
 
 /** Reads `id=host:peerPort:clientPort`, comma-separated. */
@@ -53,10 +53,10 @@ export function parseCoordinatorNumber(text: string): number {
 }
 
 /** Formats a coordinator that is to be added, in the notation of ZooKeeper's `reconfig` command. */
-export function formatReconfigMember(text: string, role: EnsembleRow['role']): string {
+export function formatMemberForReconfig(text: string, role: EnsembleConfigLine['role']): string {
   const [member, ...others] = parseEnsembleMembers(text, 'member')
   if (member === undefined || others.length > 0) throw new UsageError('one member at a time')
-  return formatEnsembleRow({
+  return formatEnsembleConfigLine({
     number: parseCoordinatorNumber(member.id),
     host: bracketedHost(member.host),
     peerPort: member.peerPort,

@@ -4,13 +4,13 @@ import type { MultiStep } from '../../client/coordinator/api.ts'
 import type { CoordinatorClient, Znode } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
-import { flagOption, requiredString } from '../options/option-kinds.ts'
+import { flagOption, requiredStringOption } from '../options/option-kinds.ts'
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { bytesToJsonField } from '../records/json-records.ts'
-import { ensembleOptions } from '../target/connect-coordinators.ts'
+import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
 import { jsonOption } from '../target/connect-store.ts'
 
-export const authOption = {
+export const znodeAuthOption = {
   auth: {
     type: 'string',
     array: true,
@@ -19,14 +19,14 @@ export const authOption = {
   },
 } as const
 
-export const znodeOptions = {
-  ...authOption,
+export const znodeCommandOptions = {
+  ...znodeAuthOption,
   ...jsonOption,
-  ...ensembleOptions,
+  ...coordinatorConnectionOptions,
 } as const
 
 export const pathPositional = {
-  path: requiredString('Path of the znode, such as /catenary/chains/c0'),
+  path: requiredStringOption('Path of the znode, such as /catenary/chains/c0'),
 } as const
 
 export const localReadOption = {
@@ -37,7 +37,7 @@ export const localReadOption = {
  * Waits until our coordinator has caught up with the Raft leader, so that the next read is not stale. Does
  * nothing if `local` is set.
  */
-export const syncUnlessLocal = async (
+export const syncUnlessLocalRead = async (
   client: CoordinatorClient,
   local: boolean,
   path: string,
@@ -86,7 +86,7 @@ export const znodeToJson = (path: string, { data, stat }: Znode) => ({
 })
 
 /** Reads the option `--version`; -1 means any version. */
-export const parseVersionOption = (text: string | undefined): number =>
+export const parseDataVersionOption = (text: string | undefined): number =>
   text === undefined ? -1 : parseWholeNumber(text, '--version', 0)
 
 /** Waits for a request. @returns null if its znode does not exist. */
@@ -136,5 +136,5 @@ export async function advanceSequenceCounter(
 }
 
 /** ZooKeeper hides the digests in an access list from users who may not change it. */
-export const hasHiddenDigests = (acl: readonly Acl[]): boolean =>
+export const aclHasRedactedDigests = (acl: readonly Acl[]): boolean =>
   acl.some(({ id }) => id.scheme === 'digest' && id.id.endsWith(':x'))

@@ -10,22 +10,22 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import cliProgress from 'cli-progress'
 import { type Client, connect } from '../../client/index.ts'
 import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
-import { packageFile } from '../../launcher/package-file.ts'
+import { resolvePackageFilePath } from '../../launcher/package-file.ts'
 import type { RunningLabServer } from '../../learn/page/serve/open-lab.ts'
 import type { Durability } from '../../protocol/cluster.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { EXIT_CODE_INTERRUPTED, printToStdout } from '../output/print.ts'
 import { type CityRecord, loadCities } from './cities.ts'
 import { generateDemoFaults } from './faults.ts'
-import { openDemoPage } from './page.ts'
+import { serveDemoWebPage } from './page.ts'
 import {
+  DEMO_INTRODUCTION_TEXT,
+  DEMO_NEXT_STEPS_TEXT,
   formatCount,
+  formatDemoSuggestions,
   formatDemoVerdict,
   formatFaultImpact,
   formatFaultLabel,
-  formatThingsToTry,
-  INTRODUCTION,
-  START_OWN_STORE_HINT,
 } from './report.ts'
 import { type DemoVerdict, verifyDemoData } from './verify.ts'
 import { DemoWorkload } from './workload.ts'
@@ -61,15 +61,15 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => resolve())
   })
   try {
-    printToStdout(`${INTRODUCTION}\n`)
+    printToStdout(`${DEMO_INTRODUCTION_TEXT}\n`)
     printToStdout(`Data and logs: ${directory}${options.data === null ? ' (removed at the end)' : ''}`)
-    const entry = packageFile('dist/cli/main.js')
+    const entry = resolvePackageFilePath('dist/cli/main.js')
     const { durability, transport } = options
     cluster = await prepareLocalCluster({ directory, entry, durability, transport, redis: 'cluster' })
     for (const process of cluster.processes) process.start()
     const cities = (await loadCities()).slice(0, options.cities)
     await cluster.untilWhole()
-    lab = await openDemoPage(cluster, () => busy)
+    lab = await serveDemoWebPage(cluster, () => busy)
     printToStdout(`Watch it live: ${lab.url}\n`)
     const verdict = await Promise.race([story(cluster, cities), interrupted.then(() => null)])
     if (verdict === null) {
@@ -78,8 +78,8 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     }
     printToStdout(`${formatDemoVerdict(verdict)}\n`)
     const { key } = cities.find(({ key }) => key === AMSTERDAM) ?? cities[0] ?? { key: AMSTERDAM }
-    if (!options.exit) printToStdout(formatThingsToTry(cluster, { page: lab.url, key }))
-    printToStdout(START_OWN_STORE_HINT)
+    if (!options.exit) printToStdout(formatDemoSuggestions(cluster, { page: lab.url, key }))
+    printToStdout(DEMO_NEXT_STEPS_TEXT)
     busy = null
     if (!options.exit) await interrupted
     return verdict.lost === 0 && verdict.duplicated === 0 && verdict.wrongReads === 0 ? 0 : 1

@@ -6,13 +6,13 @@ import {
   type RunningLabServer,
   startLabServer,
 } from '../../learn/page/serve/open-lab.ts'
-import { collectLiveHealth } from '../commands/health.ts'
+import { collectHealthForLiveView } from '../commands/health.ts'
 import { resolveClusterTarget } from '../target/target.ts'
 
 const PORT = 8300
 
 /** @param busy - returns the reason why the user may not kill a process now, or null if the user may. */
-export async function openDemoPage(
+export async function serveDemoWebPage(
   cluster: LocalCluster,
   busy: () => string | null,
 ): Promise<RunningLabServer> {
@@ -25,7 +25,7 @@ export async function openDemoPage(
   const options: Omit<LabServerOptions, 'port'> = {
     watch: { addresses: [...names.keys()], names },
     health: () =>
-      collectLiveHealth(
+      collectHealthForLiveView(
         resolveClusterTarget({
           transport: cluster.options.transport ?? 'tcp',
           timeout: '3s',

@@ -2,12 +2,12 @@
 import { availableParallelism } from 'node:os'
 import { formatStoreUrl } from '../../client/url.ts'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
-import { withoutSecrets } from '../../transport/nats-url.ts'
+import { redactUrlCredentials } from '../../transport/nats-url.ts'
 import { formatShortDuration } from '../output/print.ts'
 import type { DemoVerdict } from './verify.ts'
-import type { FaultImpact } from './workload.ts'
+import type { FaultImpactOnRequests } from './workload.ts'
 
-export const INTRODUCTION = `Catenary keeps each key on a chain of servers. A write enters at the head, and
+export const DEMO_INTRODUCTION_TEXT = `Catenary keeps each key on a chain of servers. A write enters at the head, and
 is acknowledged when the tail has it. Every server answers reads. This demo
 takes about a minute. It breaks such a chain, and counts what was lost.`
 
@@ -20,7 +20,7 @@ export const formatCount = (count: number): string => count.toLocaleString('en-U
  */
 export const formatFaultLabel = (what: string): string => `  ${what}`.padEnd(WHAT_COLUMNS + 2)
 
-export const formatFaultImpact = ({ slowestReadMs, slowestWriteMs, errors }: FaultImpact): string =>
+export const formatFaultImpact = ({ slowestReadMs, slowestWriteMs, errors }: FaultImpactOnRequests): string =>
   `slowest read ${formatShortDuration(slowestReadMs).padStart(6)}, write ${formatShortDuration(slowestWriteMs).padStart(6)}, ${errors} failed`
 
 export function formatDemoVerdict({
@@ -44,7 +44,7 @@ processes shared this machine (CPU cores: ${availableParallelism()}), so the tim
 }
 
 /** Lists what to try with the demo's cluster while it runs. */
-export function formatThingsToTry(
+export function formatDemoSuggestions(
   cluster: LocalCluster,
   { page, key }: { page: string; key: string },
 ): string {
@@ -53,7 +53,7 @@ export function formatThingsToTry(
   const address =
     transport === 'tcp'
       ? `--url ${formatStoreUrl({ servers })}`
-      : `--servers ${servers.join(',')} --transport ${withoutSecrets(transport)}`
+      : `--servers ${servers.join(',')} --transport ${redactUrlCredentials(transport)}`
   return `The cluster runs until you press Ctrl-C. Watch it, and kill servers yourself:
   ${page}
 Read a city, in another terminal:
@@ -61,5 +61,5 @@ Read a city, in another terminal:
   redis-cli -c -p ${cluster.redisPort('n1')} get '${key}'`
 }
 
-export const START_OWN_STORE_HINT = `Start a store for your own application:
+export const DEMO_NEXT_STEPS_TEXT = `Start a store for your own application:
   npx catenary dev`

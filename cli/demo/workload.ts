@@ -4,7 +4,7 @@ import { type Client, StoreError } from '../../client/index.ts'
 import type { CityRecord } from './cities.ts'
 
 /** The time of the slowest read and of the slowest write in one period, and how many requests failed. */
-export interface FaultImpact {
+export interface FaultImpactOnRequests {
   slowestReadMs: number
   slowestWriteMs: number
   errors: number
@@ -57,7 +57,9 @@ export class DemoWorkload {
   }
 
   /** Measures the requests that end while `during` runs. */
-  async measure<Result>(during: () => Promise<Result>): Promise<{ cost: FaultImpact; result: Result }> {
+  async measure<Result>(
+    during: () => Promise<Result>,
+  ): Promise<{ cost: FaultImpactOnRequests; result: Result }> {
     this.#cost = noCost()
     const result = await during()
     return { cost: { ...this.#cost }, result }
@@ -110,4 +112,4 @@ export class DemoWorkload {
   }
 }
 
-const noCost = (): FaultImpact => ({ slowestReadMs: 0, slowestWriteMs: 0, errors: 0 })
+const noCost = (): FaultImpactOnRequests => ({ slowestReadMs: 0, slowestWriteMs: 0, errors: 0 })

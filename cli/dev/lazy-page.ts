@@ -2,20 +2,20 @@
 import { pathToFileURL } from 'node:url'
 import type { DevStore } from '../../launcher/dev-store.ts'
 import { openPortForwarder } from '../../launcher/forwarder.ts'
-import { packageFile } from '../../launcher/package-file.ts'
+import { resolvePackageFilePath } from '../../launcher/package-file.ts'
 import type { Logger } from '../../runtime/logger.ts'
-import type { openDevPage } from './page.ts'
+import type { serveDevWebPage } from './page.ts'
 
 /** @throws if the port is taken. */
-export async function openLazyPage(
+export async function serveDevPageOnDemand(
   port: number,
   store: DevStore,
   logger: Logger,
 ): Promise<{ readonly port: number; close(): Promise<void> }> {
-  let page: ReturnType<typeof openDevPage> | null = null
+  let page: ReturnType<typeof serveDevWebPage> | null = null
   const load = async () => {
-    const loaded: { openDevPage: typeof openDevPage } = await import(
-      pathToFileURL(packageFile('dist/bundle/dev-page.js')).href
+    const loaded: { openDevPage: typeof serveDevWebPage } = await import(
+      pathToFileURL(resolvePackageFilePath('dist/bundle/dev-page.js')).href
     )
     return loaded.openDevPage(store)
   }

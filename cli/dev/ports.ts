@@ -1,6 +1,6 @@
 /** Chooses the ports of `catenary dev`, on a machine where other programs may have the usual ones. */
 import { DEFAULT_PORT } from '../../client/url.ts'
-import { dialLoopback, LOOPBACK } from '../../launcher/forwarder.ts'
+import { dialLoopback, LOOPBACK_ADDRESS } from '../../launcher/forwarder.ts'
 import { isPortFree } from '../../launcher/free-ports.ts'
 import { requireIntegerInRange } from '../options/number-ranges.ts'
 import { UsageError } from '../options/parse-values.ts'
@@ -25,7 +25,7 @@ const TRIES = 20
  *
  * @throws if a port that was given is taken, or was given twice.
  */
-export async function choosePorts(
+export async function chooseDevPorts(
   given: Readonly<Record<PortOption, number | undefined>>,
   usual: Readonly<Record<PortOption, number>> = DEFAULT_DEV_PORTS,
 ): Promise<Record<PortOption, number>> {
@@ -62,5 +62,5 @@ async function firstUnused(usual: number, chosen: ReadonlyMap<number, unknown>):
 async function isUnused(port: number): Promise<boolean> {
   const socket = await dialLoopback(port)
   socket?.destroy()
-  return socket === null && (await isPortFree(port, LOOPBACK))
+  return socket === null && (await isPortFree(port, LOOPBACK_ADDRESS))
 }

@@ -9,7 +9,7 @@ const SLOW_START_MS = 10_000
  * such as that of a chain whose members have not joined yet. They are no longer true when the store is ready.
  * It also drops those of a stop, when the servers lose their links to each other.
  */
-export class QuietLog {
+export class StartupMutingLogStream {
   #held: string[] | null = []
   readonly #slowStart = setTimeout(() => {
     process.stderr.write(this.#held?.join('') ?? '')

@@ -1,19 +1,19 @@
 /** Collects the state of every process of a cluster, for `catenary health`. */
 
-import { parseServers } from '../../client/coordinator/addresses.ts'
+import { parseCoordinatorAddresses } from '../../client/coordinator/addresses.ts'
 import type { ServerStatus } from '../../client/index.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
-import { collectReportedChains, receivedStatuses } from '../cluster/cluster-status.ts'
+import { collectReportedChains, statusesOfAnsweringServers } from '../cluster/cluster-status.ts'
 import { readClusterMetadata } from '../cluster/cluster-tree.ts'
 import { fetchServerStatuses, isPermanentError } from '../cluster/server-statuses.ts'
 import { ensembleClientAddresses, readEnsembleConfig } from '../coordinators/ensemble-members.ts'
 import { fetchCoordinatorEnvironment, probeCoordinators } from '../coordinators/member-states.ts'
 import { withCoordinatorSession } from '../target/connect-coordinators.ts'
-import { type DiscoveredTarget, discoverCluster } from '../target/discover-cluster.ts'
+import { type DiscoveredClusterTarget, discoverCluster } from '../target/discover-cluster.ts'
 import { type ClusterTarget, RefusedError } from '../target/target.ts'
 import type { CoordinatorHealth, HealthFindings } from './problems.ts'
 
@@ -26,12 +26,12 @@ export async function collectHealthFindings(given: ClusterTarget): Promise<Healt
   const { tls } = target
   const [{ servers, silence }, addresses] = await Promise.all([
     lookAtServers(target),
-    coordinatorAddresses(target),
+    fetchCoordinatorAddresses(target),
   ])
   const coordinators = await Promise.all(addresses.map((address) => lookAtCoordinator(address, tls)))
   const listeners = new Map([
     ...addresses.map((address) => [`coordinator ${formatAddress(address)}`, address] as const),
-    ...receivedStatuses(servers).flatMap(httpListenerOf),
+    ...statusesOfAnsweringServers(servers).flatMap(httpListenerOf),
   ])
   const certificates = new Map<string, number>()
   for (const [process, listener] of tls === null ? [] : listeners) {
@@ -53,7 +53,7 @@ export async function collectHealthFindings(given: ClusterTarget): Promise<Healt
 }
 
 /** Asks all data servers. If none answers, that is a finding, and the coordinators are still checked. */
-async function lookAtServers(target: DiscoveredTarget) {
+async function lookAtServers(target: DiscoveredClusterTarget) {
   try {
     // Without coordinators, a second try could find no other server.
     if (target.silence !== null && target.coordinators.length === 0) throw new Error(target.silence)
@@ -69,9 +69,9 @@ async function lookAtServers(target: DiscoveredTarget) {
  * Returns the addresses of all coordinators, as the coordinators themselves list them. If they do not answer,
  * returns the addresses that an option, a data server or the profile names.
  */
-export async function coordinatorAddresses(target: DiscoveredTarget): Promise<Address[]> {
+export async function fetchCoordinatorAddresses(target: DiscoveredClusterTarget): Promise<Address[]> {
   if (target.coordinators.length === 0) return []
-  const named = [...parseServers(target.coordinators).addresses]
+  const named = [...parseCoordinatorAddresses(target.coordinators).addresses]
   if (!(await probeCoordinators(named, target.tls)).some(({ serves }) => serves)) return named
   const config = await withCoordinatorSession({ ...target, ticket: null }, {}, readEnsembleConfig).catch(
     () => null,

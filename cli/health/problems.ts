@@ -3,10 +3,10 @@
 import type { ServerStatus } from '../../client/index.ts'
 import {
   listClusterAlarms,
-  newestManagerNotes,
+  newestChainStatusNotes,
   type ReportedChain,
-  receivedStatuses,
-  replicaLagEntries,
+  replicaLagInEntries,
+  statusesOfAnsweringServers,
 } from '../cluster/cluster-status.ts'
 import type { ClusterMetadata } from '../cluster/cluster-tree.ts'
 import type { CoordinatorProbeResult } from '../coordinators/member-states.ts'
@@ -47,7 +47,7 @@ export function describeHealthProblems(findings: HealthFindings): string[] {
   return [
     ...coordinatorProblems(findings),
     ...silentServers(findings),
-    ...newestManagerNotes(servers).flatMap(({ reason, isProgress }) => (isProgress ? [] : reason)),
+    ...newestChainStatusNotes(servers).flatMap(({ reason, isProgress }) => (isProgress ? [] : reason)),
     ...listClusterAlarms(chains, servers),
     ...versionProblems(findings),
     ...chains.flatMap(chainProblems),
@@ -57,8 +57,8 @@ export function describeHealthProblems(findings: HealthFindings): string[] {
 }
 
 /** Returns one sentence for each piece of work that goes well, such as a move of slots. */
-export const describeOngoingWork = ({ servers }: HealthFindings): string[] =>
-  newestManagerNotes(servers).flatMap(({ reason, isProgress }) => (isProgress ? reason : []))
+export const describeOngoingClusterChanges = ({ servers }: HealthFindings): string[] =>
+  newestChainStatusNotes(servers).flatMap(({ reason, isProgress }) => (isProgress ? reason : []))
 
 /**
  * Reports servers that do not answer, if they are members of a chain, or if a chain lacks members. A server
@@ -114,7 +114,7 @@ function coordinatorProblems({ coordinators }: HealthFindings): string[] {
  * data servers.
  */
 function versionProblems({ coordinators, servers }: HealthFindings): string[] {
-  const told = receivedStatuses(servers).flatMap(({ version }) => version ?? [])
+  const told = statusesOfAnsweringServers(servers).flatMap(({ version }) => version ?? [])
   const ofServers = new Set(told)
   const [version] = told
   const others = coordinators.filter((one) => one.version !== null && one.version !== version)
@@ -133,7 +133,7 @@ function chainProblems(picture: ReportedChain): string[] {
     )
   }
   for (const { server, replica } of rows) {
-    const lag = replicaLagEntries(picture, replica)
+    const lag = replicaLagInEntries(picture, replica)
     if (lag > LAG_MAX && members.some((member) => member.server === server))
       problems.push(`${server} lacks ${lag} entries of ${chain}: look at its disk, its network and its load`)
   }
@@ -146,7 +146,7 @@ function chainProblems(picture: ReportedChain): string[] {
  */
 function cutOffServers({ servers, coordinators }: HealthFindings): string[] {
   if (!coordinators.some(({ serves }) => serves)) return []
-  return receivedStatuses(servers).flatMap(({ server, hearsCoordinators }) =>
+  return statusesOfAnsweringServers(servers).flatMap(({ server, hearsCoordinators }) =>
     hearsCoordinators
       ? []
       : [`${server} does not reach the coordinators: it gets no lease, so its strong reads are slow`],

@@ -5,10 +5,10 @@ import { CoordinatorError, isCoordinatorError } from '../../client/coordinator/e
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
 import { CLUSTER_ROOT_PATH } from '../../runtime/cluster-znodes.ts'
 import {
+  aclHasRedactedDigests,
   advanceSequenceCounter,
   childPath,
   countChildrenEverCreated,
-  hasHiddenDigests,
 } from '../coordinators/znodes.ts'
 import { forEachConcurrently } from './for-each-concurrently.ts'
 
@@ -96,7 +96,7 @@ export class ZnodeCopier {
     options: CreateOptions & { readonly acl: readonly Acl[] },
   ): Promise<void> {
     const { acl } = options
-    if (hasHiddenDigests(acl))
+    if (aclHasRedactedDigests(acl))
       throw new CoordinatorError('NO_AUTH', 'its access list is hidden; log in as its admin with --auth')
     try {
       await this.#to.create(path, data, options)

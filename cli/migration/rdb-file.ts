@@ -14,7 +14,7 @@ const CHUNK_BYTES = 256 * 1024
  * An import reads the file twice: to check it, and to store its keys. It takes a file descriptor instead of a
  * path, because Redis may replace the file at that path between the two passes.
  */
-export class RdbFile implements RdbSource {
+export class RdbFileReader implements RdbSource {
   readonly #fd: number
   readonly #bytes: number
   /** The checksum of all bytes before `#chunk`. */

@@ -2,45 +2,45 @@
 
 import {
   type CollectionType,
+  collectionPartKeyPrefix,
   isCollectionRoot,
   isReservedKey,
-  MEMBER_POSITION_BYTES,
-  partKeyPrefix,
+  MEMBER_NAME_HASH_BYTES,
 } from '../../protocol/collections.ts'
 import { asKey, type Key, NO_SEQ } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { NODE_ID_BYTES_MAX } from '../../redis/collections/sorted/sorted-set.ts'
+import { TREE_NODE_ID_BYTES_MAX } from '../../redis/collections/sorted/sorted-set.ts'
 import { DATABASE_COUNT, databaseKeyPrefix, splitDatabaseKey } from '../../redis/keys/databases.ts'
-import type { RdbKey } from '../../redis/rdb/items.ts'
-import { FIELD_EXPIRY_UNSUPPORTED, type RdbMember } from '../../redis/rdb/value-reader.ts'
+import type { RdbKeyWithValue } from '../../redis/rdb/items.ts'
+import { HASH_FIELD_EXPIRY_ERROR_TEXT, type RdbMember } from '../../redis/rdb/value-reader.ts'
 
 /**
  * Each member of a collection is stored under its own key. That key begins with a prefix that is this many
  * bytes longer than the collection's key.
  */
-const PART_BYTES = partKeyPrefix(asKey(''), NO_SEQ).length + 1
+const PART_BYTES = collectionPartKeyPrefix(asKey(''), NO_SEQ).length + 1
 /**
  * For each collection type, the extra bytes in a member's storage key besides the prefix and the member's
  * name. They hold the hash of the name, or the item's number in a list.
  */
 const ID_BYTES: Readonly<Record<CollectionType, number>> = {
-  hash: MEMBER_POSITION_BYTES,
-  set: MEMBER_POSITION_BYTES,
-  zset: MEMBER_POSITION_BYTES,
+  hash: MEMBER_NAME_HASH_BYTES,
+  set: MEMBER_NAME_HASH_BYTES,
+  zset: MEMBER_NAME_HASH_BYTES,
   list: 7,
 }
 
 /** Returns the name of a key in this store, which begins with the prefix of its database. */
-export const toStoredKey = ({ database, key }: RdbKey): Key =>
+export const rdbKeyToStoreKey = ({ database, key }: RdbKeyWithValue): Key =>
   asKey(databaseKeyPrefix(database) + key.toString('latin1'))
 
 /** Checks a key, except its members. Returns the reason why it cannot be stored, or null. */
-export function whyKeyCannotBeStored(item: RdbKey): string | null {
+export function whyKeyCannotBeStored(item: RdbKeyWithValue): string | null {
   const { database, value } = item
   if (database >= DATABASE_COUNT) return `this store has only the databases 0 to ${DATABASE_COUNT - 1}`
   const bytesMax = KEY_BYTES_MAX - databaseKeyPrefix(database).length
   if (item.key.length > bytesMax) return `its name has ${item.key.length} bytes; the limit is ${bytesMax}`
-  const key = toStoredKey(item)
+  const key = rdbKeyToStoreKey(item)
   if (key.length === 0) return 'its name is empty'
   if (isReservedKey(key)) return 'its name is reserved'
   const owner = splitDatabaseKey(key).database
@@ -55,9 +55,9 @@ export function whyKeyCannotBeStored(item: RdbKey): string | null {
 /** Checks a member of a collection. Returns the reason why it cannot be stored, or null. */
 export function whyMemberCannotBeStored(key: Key, type: CollectionType, member: RdbMember): string | null {
   const [name, value, expiresAt] = member
-  if (expiresAt !== undefined) return FIELD_EXPIRY_UNSUPPORTED
+  if (expiresAt !== undefined) return HASH_FIELD_EXPIRY_ERROR_TEXT
   // The nodes of a sorted set have keys, too.
-  const idBytes = Math.max(ID_BYTES[type] + name.length, type === 'zset' ? NODE_ID_BYTES_MAX : 0)
+  const idBytes = Math.max(ID_BYTES[type] + name.length, type === 'zset' ? TREE_NODE_ID_BYTES_MAX : 0)
   if (PART_BYTES + key.length + idBytes > KEY_BYTES_MAX)
     return 'its name and the name of a member are too long together'
   if (value.length <= VALUE_BYTES_MAX) return null

@@ -2,13 +2,13 @@
  * Turns an RDB file into records. It reads the file twice: first to check all of it, then for the records.
  * So a damaged file stores nothing, and a key is either stored with all its members or not at all.
  */
-import { type RdbKey, readRdbItems } from '../../redis/rdb/items.ts'
+import { type RdbKeyWithValue, readRdbItems } from '../../redis/rdb/items.ts'
 import type { RdbMember } from '../../redis/rdb/value-reader.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
-import { MemberBatch } from '../records/member-batch.ts'
+import { CollectionRecordBatcher } from '../records/member-batch.ts'
 import type { ImportRecord } from '../records/record.ts'
-import { RdbFile } from './rdb-file.ts'
-import { toStoredKey, whyKeyCannotBeStored, whyMemberCannotBeStored } from './rdb-limits.ts'
+import { RdbFileReader } from './rdb-file.ts'
+import { rdbKeyToStoreKey, whyKeyCannotBeStored, whyMemberCannotBeStored } from './rdb-limits.ts'
 
 /** The keys of a file that are wanted. */
 export interface RdbKeyFilter {
@@ -64,12 +64,12 @@ export class RdbRecordReader {
     }
   }
 
-  open(): RdbFile {
-    return new RdbFile(this.#fd)
+  open(): RdbFileReader {
+    return new RdbFileReader(this.#fd)
   }
 
   /** Reads the file again. It yields at least one step for each key. */
-  *steps(file: RdbFile): Generator<Step, void> {
+  *steps(file: RdbFileReader): Generator<Step, void> {
     let number = 0
     for (const item of readRdbItems(file)) {
       if (item.type === 'other') {
@@ -84,17 +84,17 @@ export class RdbRecordReader {
     }
   }
 
-  #whyNotNeeded({ database, expiresAt }: RdbKey, number: number): 'unwanted' | 'expired' | null {
+  #whyNotNeeded({ database, expiresAt }: RdbKeyWithValue, number: number): 'unwanted' | 'expired' | null {
     const { database: wanted, fromKey } = this.#selection
     if (number < fromKey || (wanted !== null && database !== wanted)) return 'unwanted'
     return expiresAt !== null && expiresAt <= this.#nowMs ? 'expired' : null
   }
 
-  #check(item: RdbKey, number: number): KeyImportOutcome {
+  #check(item: RdbKeyWithValue, number: number): KeyImportOutcome {
     const fate = this.#whyNotNeeded(item, number) ?? (whyKeyCannotBeStored(item) === null ? null : 'refused')
     const { value } = item
     if (fate !== null || !('members' in value)) return fate ?? 'stored'
-    const key = toStoredKey(item)
+    const key = rdbKeyToStoreKey(item)
     let refusal: string | null = null
     let count = 0
     // Do not leave this loop early: that would close the reader in the middle of the members.
@@ -107,12 +107,12 @@ export class RdbRecordReader {
     return 'refused'
   }
 
-  *#recordsOf(item: RdbKey): Generator<ImportRecord, void> {
+  *#recordsOf(item: RdbKeyWithValue): Generator<ImportRecord, void> {
     const { expiresAt, value } = item
-    const key = Buffer.from(toStoredKey(item), 'latin1')
+    const key = Buffer.from(rdbKeyToStoreKey(item), 'latin1')
     if (value.type === 'string') yield { key, value: value.value, expiresAt }
     if (!('members' in value)) return
-    const batch = new MemberBatch({ key, type: value.type, expiresAt })
+    const batch = new CollectionRecordBatcher({ key, type: value.type, expiresAt })
     for (const [name, bytes] of liveMembers(value.members, this.#nowMs)) {
       const full = batch.add(name, bytes)
       if (full !== null) yield full

@@ -1,7 +1,12 @@
 /** The http listener of a gateway: its health and its metrics. */
 import type { Address } from '../../protocol/transport.ts'
 import { type HttpListener, openHttpListener } from '../../runtime/http/listener.ts'
-import { counter, gauge, type MetricFamily, MetricPage } from '../../runtime/metrics/metric-page.ts'
+import {
+  counter,
+  gauge,
+  type MetricFamily,
+  PrometheusMetricsPage,
+} from '../../runtime/metrics/metric-page.ts'
 import type { NatsGateway, NatsGatewayStatus } from './gateway.ts'
 
 const FAMILIES: readonly MetricFamily<NatsGatewayStatus>[] = [
@@ -11,10 +16,11 @@ const FAMILIES: readonly MetricFamily<NatsGatewayStatus>[] = [
   counter('catenary_gateway_failed_total', 'Requests answered with an error', ({ failed }) => failed),
 ]
 
-export const gatewayMetrics = (look: () => NatsGatewayStatus) => new MetricPage(FAMILIES, look)
+export const createGatewayMetricsPage = (look: () => NatsGatewayStatus) =>
+  new PrometheusMetricsPage(FAMILIES, look)
 
 /** @throws if the port is in use. */
-export function openGatewayHttp(
+export function openGatewayHttpListener(
   gateway: Pick<NatsGateway, 'status' | 'subjects'>,
   listen: Address,
 ): Promise<HttpListener> {
@@ -23,6 +29,6 @@ export function openGatewayHttp(
     status: () => ({ subjects: gateway.subjects, ...gateway.status() }),
     unhealthy: () => null, // always healthy: a bug would end the process
     unready: () => (gateway.status().connected ? null : 'no broker is connected'),
-    metrics: async () => gatewayMetrics(() => gateway.status()),
+    metrics: async () => createGatewayMetricsPage(() => gateway.status()),
   })
 }

@@ -8,10 +8,15 @@ import type { Change, Client, Watch } from '../../client/index.ts'
 import { type ErrorCode, StoreError } from '../../protocol/errors.ts'
 import { checkNodeName } from '../../protocol/transport.ts'
 import { connectNats } from '../../transport/nats-connect.ts'
-import { withoutSecrets } from '../../transport/nats-url.ts'
-import { changeToJson } from '../records/json-records.ts'
-import { ENDPOINTS, type Endpoint, type GatewayReply, parseRequest } from './requests.ts'
-import { JetStreamConflictCheck } from './stream-check.ts'
+import { redactUrlCredentials } from '../../transport/nats-url.ts'
+import { keyChangeToJson } from '../records/json-records.ts'
+import {
+  type GatewayReply,
+  NATS_GATEWAY_ENDPOINTS,
+  type NatsGatewayEndpoint,
+  parseGatewayRequest,
+} from './requests.ts'
+import { JetStreamSubjectOverlapCheck } from './stream-check.ts'
 
 interface NatsGatewayOptions {
   readonly client: Client
@@ -79,7 +84,7 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
   })
   const group = service.addGroup(`catenary.${cluster}.kv`)
   const desk = new Desk(connection, options)
-  for (const [name, endpoint] of Object.entries(ENDPOINTS)) {
+  for (const [name, endpoint] of Object.entries(NATS_GATEWAY_ENDPOINTS)) {
     group.addEndpoint(name, {
       metadata: { format: endpoint.describe },
       handler: (error, message) => {
@@ -89,7 +94,7 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
   }
   const feed = options.feed ? new FeedPublisher(connection, options) : null
   await connection.flush()
-  const check = new JetStreamConflictCheck({
+  const check = new JetStreamSubjectOverlapCheck({
     connection,
     cluster,
     warn: (facts, text) => logger.warn(facts, text),
@@ -99,14 +104,14 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
     connected = now
   })
   return {
-    subjects: Object.keys(ENDPOINTS).map((name) => `catenary.${cluster}.kv.${name}`),
+    subjects: Object.keys(NATS_GATEWAY_ENDPOINTS).map((name) => `catenary.${cluster}.kv.${name}`),
     status: () => ({ connected, ...desk.counts }),
     async close() {
       check.close()
       feed?.close()
       await stopService(service)
       await connection.drain().catch(() => {})
-      logger.info({ broker: withoutSecrets(url) }, 'the gateway has stopped')
+      logger.info({ broker: redactUrlCredentials(url) }, 'the gateway has stopped')
     },
   }
 }
@@ -119,7 +124,7 @@ async function reportConnection(
   { logger, url }: NatsGatewayOptions,
   onChange: (connected: boolean) => void,
 ): Promise<void> {
-  const broker = withoutSecrets(url)
+  const broker = redactUrlCredentials(url)
   for await (const { type } of connection.status()) {
     if (type === 'disconnect' || type === 'reconnect') onChange(type === 'reconnect')
     if (type === 'disconnect') logger.warn({ broker }, 'the broker was lost: connecting again')
@@ -153,7 +158,7 @@ class Desk {
     return this.#atWork >= AT_WORK_MAX ? `${AT_WORK_MAX} requests are at work` : null
   }
 
-  async onRequest(name: string, endpoint: Endpoint, message: ServiceMsg): Promise<void> {
+  async onRequest(name: string, endpoint: NatsGatewayEndpoint, message: ServiceMsg): Promise<void> {
     const waits = name === 'changes' ? 1 : 0
     const refusal = this.#refusalOf(waits === 1)
     if (refusal !== null) {
@@ -163,7 +168,7 @@ class Desk {
     this.#atWork++
     this.#waiting += waits
     try {
-      const reply = await endpoint.answer(this.#client, parseRequest(endpoint, message.data))
+      const reply = await endpoint.answer(this.#client, parseGatewayRequest(endpoint, message.data))
       message.respond(encode(reply, this.#connection))
       this.#answered++
     } catch (error) {
@@ -300,7 +305,7 @@ class FeedPublisher {
       const entry = `${client.clusterId}.${chain}.${epoch}.${seq}`
       const position = positions.get(entry) ?? 0
       positions.set(entry, position + 1)
-      const json = changeToJson(change)
+      const json = keyChangeToJson(change)
       const [one = json] = withoutLong([json], payloadMax(this.#connection) - 1024)
       const named = headers()
       named.set('Nats-Msg-Id', `${entry}.${position}`)

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import type { Bytes, Client, ConsistencyOption, StoredValue, WriteOutcome } from '../../client/index.ts'
 import { StoreError } from '../../protocol/errors.ts'
-import { bytesToJsonField, changeToJson, fromBase64 } from '../records/json-records.ts'
+import { bytesToJsonField, fromBase64, keyChangeToJson } from '../records/json-records.ts'
 
 type Json = Readonly<Record<string, unknown>>
 export type GatewayReply = Record<string, unknown>
@@ -11,7 +11,7 @@ export type GatewayReply = Record<string, unknown>
 const WAIT_MS = 1_000
 const WAIT_MS_MAX = 30_000
 
-export interface Endpoint {
+export interface NatsGatewayEndpoint {
   readonly describe: string
   /** The fields that a request may have. The fields in an inner list exclude each other. */
   readonly fields: readonly (string | readonly string[])[]
@@ -22,7 +22,7 @@ const KEY = ['key', 'keyBase64']
 const VALUE = ['value', 'valueBase64']
 
 /** Handlers by the last word of the subject. */
-export const ENDPOINTS: Readonly<Record<string, Endpoint>> = {
+export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint>> = {
   get: {
     describe: '{key, consistency?} -> {found, value, version, committed}; {keys} -> {values}',
     fields: [[...KEY, 'keys'], 'consistency', 'timeoutMs'],
@@ -121,7 +121,7 @@ async function changes(client: Client, request: Json): Promise<GatewayReply> {
     await Promise.race([next, reached])
     watch.close()
     const page = await next
-    return { changes: page.map((change) => changeToJson(change)), positions: watch.positions }
+    return { changes: page.map((change) => keyChangeToJson(change)), positions: watch.positions }
   } finally {
     clearTimeout(enough)
     watch.close()
@@ -192,7 +192,7 @@ const bad = (message: string) => new StoreError('BAD_ARGUMENT', message)
  *
  * @throws {StoreError} `BAD_ARGUMENT`.
  */
-export function parseRequest({ fields }: Endpoint, data: Uint8Array): Json {
+export function parseGatewayRequest({ fields }: NatsGatewayEndpoint, data: Uint8Array): Json {
   const request = parseObject(data)
   const known = fields.flat()
   const unknown = Object.keys(request).find((name) => !known.includes(name))

@@ -15,7 +15,7 @@ interface StreamCheckOptions {
  * acknowledges every request that it stores, and clients receive that acknowledgement before the gateway's
  * real answer.
  */
-export class JetStreamConflictCheck {
+export class JetStreamSubjectOverlapCheck {
   readonly #options: StreamCheckOptions
   readonly #told = new Set<string>()
   readonly #timer: NodeJS.Timeout

@@ -18,7 +18,7 @@ const given = (argv: Arguments) =>
   )
 
 /** Adds the `--nats-...` options to the transport's URL. They are names of files, not secrets. */
-export function applyNatsOptions(argv: Arguments): void {
+export function addNatsOptionsToTransportUrl(argv: Arguments): void {
   const flags = given(argv)
   const transport = String(argv['transport'] ?? 'tcp')
   if (flags.length === 0 || !transport.startsWith('nats:')) return
@@ -28,7 +28,7 @@ export function applyNatsOptions(argv: Arguments): void {
 }
 
 /** Refuses `--nats-...` options if the transport is not nats. */
-export function refuseNatsWithoutBroker(argv: Arguments): true {
+export function refuseUnusedNatsOptions(argv: Arguments): true {
   const [first] = given(argv)
   if (first === undefined) return true
   throw new Error(`--${first.flag} is about a NATS broker: name it by --transport nats://host:port`)

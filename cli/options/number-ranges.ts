@@ -1,5 +1,5 @@
 import type { Arguments } from 'yargs'
-import { DELEGATION_MS_MAX } from '../../protocol/leases.ts'
+import { CACHE_DELEGATION_MS_MAX } from '../../protocol/leases.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { UsageError } from './parse-values.ts'
 
@@ -15,7 +15,7 @@ const BOUNDS: Readonly<Record<string, readonly [min: number, max: number]>> = {
   'session-timeout': [100, 3_600_000],
   'silence-timeout': [300, 3_600_000],
   'gather-time': [0, 3_600_000],
-  'delegation-time': [0, DELEGATION_MS_MAX],
+  'delegation-time': [0, CACHE_DELEGATION_MS_MAX],
   'group-commit-ms': [0, 50],
   'store-delay-ms': [100, 600_000],
   'join-rate': [1, 100],

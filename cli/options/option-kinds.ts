@@ -20,9 +20,9 @@ export const numberOption = (describe: string) => ({ type: 'number', describe })
 export const numberOptionWithDefault = (value: number, describe: string) =>
   ({ type: 'number', default: value, describe }) as const
 
-export const requiredString = (describe: string) =>
+export const requiredStringOption = (describe: string) =>
   ({ type: 'string', demandOption: true, describe }) as const
 
 /** One or more strings. */
-export const requiredStringList = (describe: string) =>
+export const requiredStringListOption = (describe: string) =>
   ({ type: 'string', array: true, demandOption: true, describe }) as const

@@ -54,7 +54,7 @@ export function parseConsistencyOption(text: string): ConsistencyOption {
 }
 
 /** Reads the file that an option names. */
-export function readOptionFile(option: string, path: string): string {
+export function readFileNamedByOption(option: string, path: string): string {
   try {
     return readFileSync(path, 'utf8')
   } catch (error) {

@@ -1,14 +1,14 @@
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import {
-  type Placement,
   placementFromText,
   placementMemberCount,
   placementToText,
+  type SitePlacement,
 } from '../../protocol/site-placement.ts'
 import { UsageError } from './parse-values.ts'
 
 /** Reads `--placement`. @throws {UsageError} the text is not a placement. */
-export function parsePlacement(text: string): Placement {
+export function parsePlacement(text: string): SitePlacement {
   const placement = placementFromText(text)
   if (placement !== null) return placement
   throw new UsageError(
@@ -17,7 +17,7 @@ export function parsePlacement(text: string): Placement {
 }
 
 /** @throws if the placement and the number of replicas contradict each other. */
-export function checkPlacement({
+export function checkPlacementFitsReplicaCount({
   placement = [],
   replicationFactor,
   chainReplicas = {},

@@ -4,7 +4,7 @@
  */
 
 import { text } from 'node:stream/consumers'
-import { readOptionFile, UsageError } from './parse-values.ts'
+import { readFileNamedByOption, UsageError } from './parse-values.ts'
 
 export const passwordFileOption = {
   'password-file': {
@@ -26,7 +26,9 @@ export async function readNewPassword(options: {
   const password =
     file === null
       ? await askTwice(user)
-      : withoutLineEnd(file === '-' ? await text(process.stdin) : readOptionFile('--password-file', file))
+      : withoutLineEnd(
+          file === '-' ? await text(process.stdin) : readFileNamedByOption('--password-file', file),
+        )
   const what = file === null ? 'the password' : file === '-' ? 'standard input' : `--password-file ${file}`
   if (password === '') throw new UsageError(`${what} is empty: a password has at least one character`)
   if (/[\r\n]/.test(password)) throw new UsageError(`${what} has several lines: a password is one`)

@@ -2,12 +2,12 @@
 
 import type { InferredOptionTypes } from 'yargs'
 import { parseHostPort } from '../../protocol/address.ts'
-import { DURABILITIES, SILENCE_TIMEOUT_MS } from '../../protocol/cluster.ts'
-import { REPLICATION_NAMES } from '../../protocol/replication.ts'
+import { DEFAULT_SILENCE_TIMEOUT_MS, DURABILITY_MODES } from '../../protocol/cluster.ts'
+import { REPLICATION_PROTOCOL_NAMES } from '../../protocol/replication.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { CONNECTION_OPTION_GROUP, inHelpGroup, NATS_OPTION_GROUP } from './option-groups.ts'
 import { numberOptionWithDefault, stringOption, stringOptionWithDefault } from './option-kinds.ts'
-import { checkPlacement, parsePlacement } from './placement.ts'
+import { checkPlacementFitsReplicaCount, parsePlacement } from './placement.ts'
 
 /** Reads `host:port`. */
 export function parseAddress(text: string, what: string): Address {
@@ -21,7 +21,7 @@ export const splitCommaList = (text: string | readonly string[]): string[] =>
     .flatMap((part: string) => part.split(','))
     .filter((part) => part !== '')
 
-export const clusterOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
+export const clusterNameOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
   cluster: stringOptionWithDefault(
     'catenary',
     'Name of the cluster; processes with different names refuse each other',
@@ -58,15 +58,15 @@ export const httpOptions = {
   ),
 } as const
 
-export const prefixOption = {
+export const keyPrefixOption = {
   prefix: { type: 'string', default: '', requiresArg: true, describe: 'Only keys with this prefix' },
 } as const
 
-export const outstandingRecordsOption = {
+export const recordsInFlightOption = {
   outstanding: stringOptionWithDefault('2048', 'Number of records that may wait for an answer'),
 } as const
 
-export const logOption = {
+export const logLevelOption = {
   'log-level': {
     choices: ['trace', 'debug', 'info', 'warn', 'error', 'silent'] as const,
     default: 'info' as const,
@@ -85,13 +85,13 @@ export const newClusterOptions = {
     'For a new cluster: members of a chain in each site, such as a:2,b:1. The head is in the first site',
   ),
   replication: {
-    choices: REPLICATION_NAMES,
+    choices: REPLICATION_PROTOCOL_NAMES,
     default: 'craq' as const,
     describe:
       'For a new cluster: replication protocol. All but craq exist for comparison; abd-no-write-back is NOT linearizable',
   },
   durability: {
-    choices: DURABILITIES,
+    choices: DURABILITY_MODES,
     default: 'sync' as const,
     describe:
       'For a new cluster: where a write has to be at each member before it is acknowledged: on the disk, on the disk after the next regular sync, or in memory',
@@ -101,7 +101,7 @@ export const newClusterOptions = {
     'Milliseconds after which the session of a silent manager ends. For a new cluster, also those of data servers; `catenary settings` changes them later',
   ),
   'silence-timeout': numberOptionWithDefault(
-    SILENCE_TIMEOUT_MS,
+    DEFAULT_SILENCE_TIMEOUT_MS,
     'For a new cluster: milliseconds after which a member that does not answer the others leaves its chains',
   ),
 } as const
@@ -117,6 +117,6 @@ export function parseNewClusterOptions(args: InferredOptionTypes<typeof newClust
     sessionTimeoutMs: args['session-timeout'],
     silenceMs: args['silence-timeout'],
   }
-  checkPlacement(shape)
+  checkPlacementFitsReplicaCount(shape)
   return shape
 }

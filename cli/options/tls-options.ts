@@ -9,7 +9,7 @@ import { isClusterMemberCertificate, MEMBER_CERTIFICATE_OU } from '../../transpo
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import { inHelpGroup, TLS_OPTION_GROUP } from './option-groups.ts'
 import { flagOption, stringOption } from './option-kinds.ts'
-import { readOptionFile, UsageError } from './parse-values.ts'
+import { readFileNamedByOption, UsageError } from './parse-values.ts'
 
 export const serverTlsOptions = inHelpGroup(TLS_OPTION_GROUP, {
   'tls-cert': stringOption(
@@ -63,12 +63,12 @@ export function loadClientTls(
   const own =
     cert === undefined || key === undefined
       ? null
-      : { cert: readOptionFile('--tls-cert', cert), key: readOptionFile('--tls-key', key) }
+      : { cert: readFileNamedByOption('--tls-cert', cert), key: readFileNamedByOption('--tls-key', key) }
   // Instead of the cluster's secret, a command can use a certificate that was issued for a process of the
   // cluster. It then connects only to processes that also have such a certificate.
   const isOperators = own !== null && !hasSecret && isMembers('--tls-cert', own.cert)
   return {
-    ...(ca !== undefined && { ca: readOptionFile('--tls-ca', ca) }),
+    ...(ca !== undefined && { ca: readFileNamedByOption('--tls-ca', ca) }),
     ...own,
     ...(servername !== undefined && { servername }),
     ...(isOperators && { unit: MEMBER_CERTIFICATE_OU }),

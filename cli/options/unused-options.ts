@@ -9,14 +9,14 @@ import { UsageError } from './parse-values.ts'
  * @param reason - the text that follows the option's name, as in "does nothing beside --list".
  * @throws {UsageError} one of these options is on the command line.
  */
-export function refuseOptions(names: readonly string[], reason: string): void {
+export function refuseOptionsIfGiven(names: readonly string[], reason: string): void {
   const unused = optionsOnCommandLine().find((name) => names.includes(name))
   if (unused !== undefined) throw new UsageError(`--${unused} ${reason}`)
 }
 
 /** @throws {UsageError} an option other than these is on the command line. */
-export function refuseOtherOptions(names: readonly string[], reason: string): void {
-  refuseOptions(
+export function refuseOptionsExcept(names: readonly string[], reason: string): void {
+  refuseOptionsIfGiven(
     optionsOnCommandLine().filter((name) => name !== 'config' && !names.includes(name)),
     reason,
   )

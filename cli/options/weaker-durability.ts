@@ -1,8 +1,8 @@
-import { type ClusterOptions, DURABILITIES } from '../../protocol/cluster.ts'
+import { type ClusterOptions, DURABILITY_MODES } from '../../protocol/cluster.ts'
 import { printToStderr } from '../output/print.ts'
 import { flagOption } from './option-kinds.ts'
 
-export const confirmLessSafetyOption = {
+export const confirmWeakerDurabilityOption = {
   yes: flagOption('Agree to less safety for writes that were or will be acknowledged'),
 } as const
 
@@ -10,8 +10,8 @@ export const confirmLessSafetyOption = {
  * Returns a warning if the new options make it more likely that acknowledged writes are lost, for example
  * because a chain gets only one replica. Otherwise returns null.
  */
-export function describeSafetyReduction(before: ClusterOptions, after: ClusterOptions): string | null {
-  if (DURABILITIES.indexOf(after.durability) > DURABILITIES.indexOf(before.durability))
+export function describeDurabilityReduction(before: ClusterOptions, after: ClusterOptions): string | null {
+  if (DURABILITY_MODES.indexOf(after.durability) > DURABILITY_MODES.indexOf(before.durability))
     return `with durability ${after.durability}, the newest acknowledged writes are lost if all machines lose power`
   const least = ({ replicationFactor, chainReplicas = {} }: ClusterOptions) =>
     Math.min(replicationFactor, ...Object.values(chainReplicas))
@@ -21,12 +21,12 @@ export function describeSafetyReduction(before: ClusterOptions, after: ClusterOp
 }
 
 /** @throws if the change makes acknowledged writes less safe and the operator has not confirmed it. */
-export function refuseUnconfirmedSafetyReduction(
+export function refuseUnconfirmedWeakerDurability(
   before: ClusterOptions,
   after: ClusterOptions,
   yes: boolean,
 ): void {
-  const loss = describeSafetyReduction(before, after)
+  const loss = describeDurabilityReduction(before, after)
   if (loss === null) return
   if (!yes) throw new Error(`${loss}. Nothing was changed; repeat the command with --yes if you want that`)
   printToStderr(loss)

@@ -2,7 +2,7 @@
 import { Client } from '../../client/client.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
-import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
+import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
 import { recordToRedisCommands } from './commands.ts'
 import type { CollectionRecord, ImportRecord } from './record.ts'
@@ -66,7 +66,7 @@ export class Importer {
   readonly #client: ImportDestination
   readonly #limits: ImportLimits
   /** For each key with a write in flight, the input line of that record. The oldest comes first. */
-  readonly #keys = new ShortLivedMap<string, number>()
+  readonly #keys = new ShortLivedEntryMap<string, number>()
   /** Records that have not been sent yet, by chain. Records that are sent alone are under the key null. */
   readonly #growing = new Map<string | null, Taken[]>()
   /**

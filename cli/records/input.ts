@@ -2,7 +2,7 @@
 import { createReadStream, fstatSync, openSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 
-export interface ImportInput {
+export interface ImportInputStream {
   readonly name: string
   /** The open file and its size, or null if the input is a stream that can be read only once. */
   readonly file: { readonly fd: number; readonly bytes: number } | null
@@ -18,7 +18,7 @@ export interface ImportInput {
 }
 
 /** @param path - the name of a file, or `-` for standard input. */
-export async function openInput(path: string, firstBytes: number): Promise<ImportInput> {
+export async function openImportInput(path: string, firstBytes: number): Promise<ImportInputStream> {
   if (path === '-') return { name: 'standard input', file: null, ...(await peek(process.stdin, firstBytes)) }
   const fd = openSync(path, 'r')
   const stat = fstatSync(fd)
@@ -30,7 +30,7 @@ export async function openInput(path: string, firstBytes: number): Promise<Impor
 async function peek(
   stream: Readable,
   count: number,
-): Promise<Pick<ImportInput, 'first' | 'chunks' | 'close'>> {
+): Promise<Pick<ImportInputStream, 'first' | 'chunks' | 'close'>> {
   const rest: AsyncIterableIterator<Buffer> = stream[Symbol.asyncIterator]()
   let first = Buffer.alloc(0)
   while (first.length < count) {

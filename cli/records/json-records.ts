@@ -20,7 +20,7 @@ export function fromBase64(text: string): Buffer | null {
 export const isExpiryOnlyChange = ({ type, field }: Change): boolean =>
   type !== null && type !== 'string' && field === null
 
-export function changeToJson(change: Change, { keysOnly = false } = {}): Record<string, unknown> {
+export function keyChangeToJson(change: Change, { keysOnly = false } = {}): Record<string, unknown> {
   const { chain, seq, keyBytes, fieldBytes, type, value, snapshot, expiresAt } = change
   return {
     chain,

@@ -5,7 +5,7 @@ const MEMBERS_MAX = 1000
 const BYTES_MAX = 1024 * 1024
 
 /** Collects the members of one collection into records of a bounded size. */
-export class MemberBatch {
+export class CollectionRecordBatcher {
   readonly #of: Pick<CollectionRecord, 'key' | 'type' | 'expiresAt'>
   #members: [Buffer, Buffer][] = []
   #bytes = 0

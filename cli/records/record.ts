@@ -52,7 +52,7 @@ const MEMBERS = {
 } as const satisfies Record<CollectionType, { readonly name: string; readonly example: string }>
 
 /** Parses a record. Returns an error message if it is invalid. */
-export function parseRecord(bytes: Buffer): ImportRecord | string {
+export function parseImportRecord(bytes: Buffer): ImportRecord | string {
   if (!isUtf8(bytes)) return 'not UTF-8; give such keys and values as keyBase64 and valueBase64'
   const data = parseObject(bytes.toString('utf8'))
   if (typeof data === 'string') return data

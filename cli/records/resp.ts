@@ -27,7 +27,7 @@ export class RespRecordEncoder {
  * The command that is written at the end of a failed export. No server knows it, so `redis-cli --pipe` fails
  * too. Otherwise the shell pipeline would report success although keys are missing.
  */
-export const INCOMPLETE_EXPORT_COMMAND = request(['CATENARY-EXPORT-IS-INCOMPLETE'])
+export const INCOMPLETE_EXPORT_RESP_MARKER = request(['CATENARY-EXPORT-IS-INCOMPLETE'])
 
 function request(words: readonly (string | Buffer)[]): string {
   let text = `*${words.length}\r\n`

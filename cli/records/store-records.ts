@@ -1,16 +1,16 @@
 import { type Client, type ScanItem, StoreError } from '../../client/index.ts'
-import { MemberBatch } from './member-batch.ts'
+import { CollectionRecordBatcher } from './member-batch.ts'
 import type { ImportRecord } from './record.ts'
 
 /** Yields one record for a plain value, or as many records as a collection needs. */
-export async function* readItemRecords(
+export async function* readKeyAsExportRecords(
   client: Client,
   item: ScanItem,
 ): AsyncGenerator<ImportRecord, void, void> {
   const { type, expiresAt, value } = item
   const key = Buffer.from(item.keyBytes)
   if (type === 'string') return yield { key, value: Buffer.from(value), expiresAt }
-  const batch = new MemberBatch({ key, type, expiresAt })
+  const batch = new CollectionRecordBatcher({ key, type, expiresAt })
   try {
     for await (const { fieldBytes, value: own } of client.members(key, type)) {
       const record = batch.add(Buffer.from(fieldBytes), own)

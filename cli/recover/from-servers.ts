@@ -1,11 +1,11 @@
 /** Collects what the data servers know: the cluster's options, and the newest configuration of each chain. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { chainIds } from '../../coordinator/manager/placement.ts'
-import { recoverChains, withRaisedChainCount } from '../../coordinator/manager/recovery.ts'
+import { chainIdsForCount } from '../../coordinator/manager/placement.ts'
+import { recoverChainConfigs, withRaisedChainCount } from '../../coordinator/manager/recovery.ts'
 import type { RecoveredClusterState } from '../../coordinator/manager-process/write-tree.ts'
-import { type ClusterOptions, newestOptions } from '../../protocol/cluster.ts'
+import { type ClusterOptions, newestClusterOptions } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
-import { toRecoveryReport } from '../../server/status/report.ts'
+import { toCoordinatorRecoveryReport } from '../../server/status/report.ts'
 import { printToStderr } from '../output/print.ts'
 import { probeServers, type ServerProbeResult } from '../target/probe-servers.ts'
 import type { ClusterTarget } from '../target/target.ts'
@@ -15,7 +15,7 @@ export interface ServerStatusSurvey {
   readonly statuses: readonly DataServerStatus[]
 }
 
-export async function surveyServers(target: ClusterTarget): Promise<ServerStatusSurvey> {
+export async function surveyServerStatuses(target: ClusterTarget): Promise<ServerStatusSurvey> {
   const asked = await probeServers(target)
   return { asked, statuses: asked.flatMap(({ status }) => (status === null ? [] : [status])) }
 }
@@ -33,7 +33,7 @@ export async function waitUntilServersLoseCoordinators(target: ClusterTarget): P
   const startMs = performance.now()
   for (;;) {
     const askedAfterMs = performance.now() - startMs
-    const heard = await surveyServers(target)
+    const heard = await surveyServerStatuses(target)
     const led = heard.statuses.find(({ hearsCoordinators }) => hearsCoordinators)
     if (led === undefined && heard.statuses.every(({ leaseMs }) => leaseMs === 0)) return heard
     if (led !== undefined && askedAfterMs > Math.max(NOTICE_MS, led.cluster?.sessionTimeoutMs ?? 0))
@@ -54,10 +54,13 @@ export function chooseNewestClusterState(
   kept: RecoveredClusterState | null,
   force: boolean,
 ): RecoveredClusterState {
-  const options = withRaisedChainCount(optionsOf(statuses, kept, asked), statuses.map(toRecoveryReport))
-  const found = recoverChains(
-    chainIds(options.chainCount),
-    statuses.map(toRecoveryReport),
+  const options = withRaisedChainCount(
+    optionsOf(statuses, kept, asked),
+    statuses.map(toCoordinatorRecoveryReport),
+  )
+  const found = recoverChainConfigs(
+    chainIdsForCount(options.chainCount),
+    statuses.map(toCoordinatorRecoveryReport),
     kept?.configurations ?? [],
   )
   // Refuse a chain that no server knows, unless a surviving coordinator's data is available. If that
@@ -85,7 +88,7 @@ function optionsOf(
 ): ClusterOptions {
   const told = heard.flatMap(({ cluster }) => (cluster === null ? [] : [cluster]))
   const known = kept === null ? told : [kept.options, ...told]
-  const newest = newestOptions(known)
+  const newest = newestClusterOptions(known)
   if (newest === null) throw new Error(`no server has told of its cluster\n${answers(asked)}`)
   if (known.some(({ clusterId }) => clusterId !== newest.clusterId))
     throw new Error(`these are servers of several clusters: name those of one\n${answers(asked)}`)

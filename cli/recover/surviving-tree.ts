@@ -7,13 +7,13 @@ import type { OfflineZnodeTree } from '../../coordinator/process/new-ensemble.ts
 import { formatAddress } from '../../protocol/address.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import {
-  chainFromJson,
-  chainPath,
+  CLUSTER_ZNODE_PATHS,
+  chainConfigFromJson,
+  chainConfigPath,
   clusterOptionsFromJson,
-  PATHS,
   registrationFromJson,
-  reportsParentPath,
-  serverPath,
+  replicaReportsParentPath,
+  serverRegistrationPath,
 } from '../../runtime/cluster-znodes.ts'
 import type { ClusterTarget } from '../target/target.ts'
 import { chooseNewestClusterState, waitUntilServersLoseCoordinators } from './from-servers.ts'
@@ -25,20 +25,20 @@ import { chooseNewestClusterState, waitUntilServersLoseCoordinators } from './fr
  * changed.
  * @param force - whether to go on even if a server that did not answer may know a newer configuration.
  */
-export async function updateSurvivingTree(
+export async function updateSurvivingCoordinatorZnodes(
   tree: OfflineZnodeTree,
   target: ClusterTarget,
   force: boolean,
 ): Promise<void> {
-  const options = clusterOptionsFromJson(tree.read(PATHS.cluster) ?? '')
+  const options = clusterOptionsFromJson(tree.read(CLUSTER_ZNODE_PATHS.cluster) ?? '')
   if (options === null) return
   const configurations = tree
-    .childrenOf(PATHS.chains)
-    .map((chain) => chainFromJson(asChainId(chain), tree.read(chainPath(chain)) ?? ''))
+    .childrenOf(CLUSTER_ZNODE_PATHS.chains)
+    .map((chain) => chainConfigFromJson(asChainId(chain), tree.read(chainConfigPath(chain)) ?? ''))
     .filter((config) => config !== null)
   const registered = tree
-    .childrenOf(PATHS.servers)
-    .map((server) => registrationFromJson(tree.read(serverPath(server)) ?? ''))
+    .childrenOf(CLUSTER_ZNODE_PATHS.servers)
+    .map((server) => registrationFromJson(tree.read(serverRegistrationPath(server)) ?? ''))
     .filter((registration) => registration !== null)
   const isTcp = target.transport === 'tcp'
   const known = registered.map(({ server, host, port }) => (isTcp ? formatAddress({ host, port }) : server))
@@ -52,8 +52,11 @@ export async function updateSurvivingTree(
     const kept = configurations.find(({ chain }) => chain === config.chain)
     if (kept !== undefined && kept.epoch >= config.epoch) continue
     const reason = 'recovered from the data servers'
-    tree.write(chainPath(config.chain), JSON.stringify({ ...config, clusterId: options.clusterId, reason }))
-    if (kept === undefined) tree.write(reportsParentPath(config.chain), '')
+    tree.write(
+      chainConfigPath(config.chain),
+      JSON.stringify({ ...config, clusterId: options.clusterId, reason }),
+    )
+    if (kept === undefined) tree.write(replicaReportsParentPath(config.chain), '')
   }
-  tree.write(PATHS.cluster, JSON.stringify(recovered.options))
+  tree.write(CLUSTER_ZNODE_PATHS.cluster, JSON.stringify(recovered.options))
 }

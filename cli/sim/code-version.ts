@@ -7,7 +7,7 @@ import { packageVersion } from '../../runtime/package-version.ts'
  * Returns the git commit of the running code, followed by "and changes" if there are uncommitted changes.
  * Without git, returns the package version.
  */
-export function codeVersion(): string {
+export function describeCodeRevision(): string {
   const git = (...words: string[]) =>
     execFileSync('git', ['-C', dirname(fileURLToPath(import.meta.url)), ...words], {
       encoding: 'utf8',

@@ -1,8 +1,8 @@
 import { SoakRunner } from '../../sim/soak/soak.ts'
 import { SoakTotals } from '../../sim/soak/tally.ts'
-import type { SeedReport } from '../../sim/soak/task.ts'
+import type { SoakRunReport } from '../../sim/soak/task.ts'
 import { printJson, printToStderr, printToStdout, waitForInterrupt } from '../output/print.ts'
-import { codeVersion } from './code-version.ts'
+import { describeCodeRevision } from './code-version.ts'
 import type { SimCommandOptions } from './one-seed.ts'
 import { formatSimulationFailure, replayCommandLine } from './replay-command.ts'
 
@@ -52,11 +52,11 @@ export async function simulateManySeeds(
   finish(tally, performance.now() - began, choice)
 }
 
-function tell(report: SeedReport, { options }: SimCommandOptions): void {
+function tell(report: SoakRunReport, { options }: SimCommandOptions): void {
   const { failure, seed } = report
   if (failure === null) return
   printToStdout(`seed ${seed} FAILED: ${formatSimulationFailure(failure)}`)
-  printToStdout(`commit: ${codeVersion()}`)
+  printToStdout(`commit: ${describeCodeRevision()}`)
   printToStdout(`again:  ${replayCommandLine(seed, options)}`)
 }
 
@@ -64,7 +64,7 @@ function finish(tally: SoakTotals, elapsedMs: number, choice: SimCommandOptions)
   if (tally.failures.length > 0) process.exitCode = 1
   if (choice.json) {
     const { failures, ...numbers } = tally
-    printJson({ ...numbers, speed: tally.speed, elapsedMs, failures, commit: codeVersion() })
+    printJson({ ...numbers, speed: tally.speed, elapsedMs, failures, commit: describeCodeRevision() })
     return
   }
   const perSecond = ((tally.seeds / elapsedMs) * 1000).toFixed(1)

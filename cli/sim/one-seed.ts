@@ -1,15 +1,15 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { cutLongWords } from '../../sim/checker/explain/text.ts'
+import { truncateLongWords } from '../../sim/checker/explain/text.ts'
 import { describeScheduledFault, type FaultPlan } from '../../sim/faults/plan.ts'
 import { planToJson } from '../../sim/faults/plan-json.ts'
 import { shrinkFaultPlan } from '../../sim/faults/shrink.ts'
 import type { SimulationResult } from '../../sim/result.ts'
 import { type SimulationOptions, simulate } from '../../sim/simulate.ts'
-import { renderPage } from '../../sim/verdict-page/render.ts'
+import { renderVerdictPage } from '../../sim/verdict-page/render.ts'
 import { writeHistory } from '../../sim/write-history.ts'
 import { printJson, printToStderr, printToStdout } from '../output/print.ts'
-import { codeVersion } from './code-version.ts'
+import { describeCodeRevision } from './code-version.ts'
 import { formatSimulationFailure, replayCommandLine } from './replay-command.ts'
 
 export interface SimCommandOptions {
@@ -27,20 +27,25 @@ export interface SimCommandOptions {
 export async function simulateOneSeed(seed: number, choice: SimCommandOptions): Promise<void> {
   const began = performance.now()
   const reader = (atUs: number, who: string, what: string) =>
-    printToStdout(`${(atUs / 1e6).toFixed(6)} ${who.padEnd(14)} ${cutLongWords(what)}`)
+    printToStdout(`${(atUs / 1e6).toFixed(6)} ${who.padEnd(14)} ${truncateLongWords(what)}`)
   let result = await simulate({ ...choice.options, seed, ...(choice.trace ? { trace: reader } : {}) })
   if (result.failure !== null && choice.shrink) result = await fewestFaults(result, choice)
   const seconds = (performance.now() - began) / 1000
   if (result.failure !== null) process.exitCode = 1
   if (choice.out !== null && result.failure !== null) writeFailure(choice.out, result)
   if (choice.json)
-    return printJson({ ...result, history: undefined, znodeHistory: undefined, commit: codeVersion() })
+    return printJson({
+      ...result,
+      history: undefined,
+      znodeHistory: undefined,
+      commit: describeCodeRevision(),
+    })
   if (choice.trace) printToStdout('')
   describe(result, seconds)
   if (result.failure === null) return
   printToStdout('')
-  printToStdout(`commit: ${codeVersion()}`)
-  printToStdout(`again:  ${replayCommandWithShrinking(seed, choice)}`)
+  printToStdout(`commit: ${describeCodeRevision()}`)
+  printToStdout(`again:  ${replayCommandLineForShrunkRun(seed, choice)}`)
   if (choice.out !== null) printToStdout(`more:   ${choice.out}`)
 }
 
@@ -48,7 +53,7 @@ export async function simulateOneSeed(seed: number, choice: SimCommandOptions): 
  * Returns the command line that repeats this simulation run. If its list of faults was reduced to a minimal
  * one (shrunk) but not saved, the command shrinks the list again and saves it.
  */
-export function replayCommandWithShrinking(
+export function replayCommandLineForShrunkRun(
   seed: number,
   { options, planFile, shrink, out }: Pick<SimCommandOptions, 'options' | 'planFile' | 'shrink' | 'out'>,
 ): string {
@@ -113,5 +118,5 @@ function writeFailure(folder: string, result: SimulationResult): void {
   writeHistory(join(folder, 'history.ndjson'), history, { seed })
   writeHistory(join(folder, 'znodes.ndjson'), znodeHistory, { seed }, 'znodes')
   write('plan.json', planToJson(plan))
-  if (failure?.verdict) write('history.html', renderPage(failure.verdict, { title: `Seed ${seed}` }))
+  if (failure?.verdict) write('history.html', renderVerdictPage(failure.verdict, { title: `Seed ${seed}` }))
 }

@@ -1,5 +1,5 @@
 import { basename, relative } from 'node:path'
-import { cutLongWords } from '../../sim/checker/explain/text.ts'
+import { truncateLongWords } from '../../sim/checker/explain/text.ts'
 import type { SimulationFailure } from '../../sim/result.ts'
 import type { SimulationOptions } from '../../sim/simulate.ts'
 
@@ -12,7 +12,7 @@ export function replayCommandLine(
   options: Omit<SimulationOptions, 'seed' | 'trace'>,
   planFile: string | null = null,
 ): string {
-  const words = [`${programInvocation(process.argv[1])} sim --seed ${seed}`]
+  const words = [`${cliInvocationCommand(process.argv[1])} sim --seed ${seed}`]
   if (options.faults !== undefined) words.push(`--faults ${options.faults.join(',') || 'none'}`)
   if (options.servers !== undefined) words.push(`--servers ${options.servers}`)
   if (options.clients !== undefined) words.push(`--clients ${options.clients}`)
@@ -28,7 +28,7 @@ export function replayCommandLine(
  * Returns the shell command that starts this program again. A build in another directory, such as one with a
  * deliberate bug for mutation testing, must be started by its path.
  */
-export function programInvocation(script = 'catenary'): string {
+export function cliInvocationCommand(script = 'catenary'): string {
   if (basename(script) !== 'main.js') return 'npx catenary'
   const path = relative('', script)
   return `node ${shellWord(path.startsWith('..') ? script : path)}`
@@ -45,5 +45,5 @@ export function formatSimulationFailure({
   atSeconds,
 }: Omit<SimulationFailure, 'verdict'>): string {
   const when = atSeconds === null ? '' : ` at ${atSeconds.toFixed(6)} s of virtual time`
-  return cutLongWords(`${kind}${when}: ${what}${details === '' ? '' : `\n${details}`}`)
+  return truncateLongWords(`${kind}${when}: ${what}${details === '' ? '' : `\n${details}`}`)
 }

@@ -2,25 +2,28 @@
 
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import { type CoordinatorErrorCode, isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { TICKET_SCHEME } from '../../protocol/access.ts'
+import { ADMIN_TICKET_AUTH_SCHEME } from '../../protocol/access.ts'
 import type { AdminTicket } from '../../protocol/ticket.ts'
-import { clusterOptionsFromJson, PATHS } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS, clusterOptionsFromJson } from '../../runtime/cluster-znodes.ts'
 import {
-  CERTIFICATE_ZNODE_ACCESS,
-  CERTIFIED_MEMBER_ID,
+  CERTIFICATE_AUTH_AND_ACL,
   clusterOnlyAcl,
-  deriveZnodeAccess,
-  type ZnodeAccess,
+  deriveZnodeAuthAndAcl,
+  MEMBER_CERTIFICATE_ACL_ID,
+  type ZnodeAuthAndAcl,
 } from '../../runtime/security/znode-access.ts'
 import { MEMBER_CERTIFICATE_OU } from '../../transport/certificates.ts'
 import { UsageError } from '../options/parse-values.ts'
-import { type DiscoveredTarget, discoverCluster } from './discover-cluster.ts'
-import { namedCoordinatorsOption, type TargetArguments, targetOptions } from './options.ts'
+import { type DiscoveredClusterTarget, discoverCluster } from './discover-cluster.ts'
+import { type ClusterTargetArguments, clusterTargetOptions, coordinatorAddressesOption } from './options.ts'
 import { resolveClusterTarget } from './target.ts'
 
-export const ensembleOptions = { ...targetOptions, ...namedCoordinatorsOption } as const
+export const coordinatorConnectionOptions = {
+  ...clusterTargetOptions,
+  ...coordinatorAddressesOption,
+} as const
 
-export interface SessionOptions {
+export interface CoordinatorSessionOptions {
   /** Additional logins, each as `scheme:credentials`. */
   readonly auth?: readonly string[] | undefined
   /**
@@ -29,25 +32,27 @@ export interface SessionOptions {
   readonly endless?: boolean
 }
 
-export type EnsembleArguments = TargetArguments & SessionOptions
+export type CoordinatorConnectionArguments = ClusterTargetArguments & CoordinatorSessionOptions
 
-type Work<Result> = (client: CoordinatorClient, target: DiscoveredTarget) => Promise<Result>
+type Work<Result> = (client: CoordinatorClient, target: DiscoveredClusterTarget) => Promise<Result>
 
 const SESSION_MS = 6_000
 
 /** Finds the coordinators, opens a session, calls `work`, and closes the session in any case. */
-export const withEnsemble = async <Result>(args: EnsembleArguments, work: Work<Result>): Promise<Result> =>
-  withCoordinatorSession(await discoverCluster(resolveClusterTarget(args)), args, work)
+export const withDiscoveredCoordinatorSession = async <Result>(
+  args: CoordinatorConnectionArguments,
+  work: Work<Result>,
+): Promise<Result> => withCoordinatorSession(await discoverCluster(resolveClusterTarget(args)), args, work)
 
-/** Does what `withEnsemble` does, for a target whose coordinators were looked for already. */
+/** Does what `withDiscoveredCoordinatorSession` does, for a target whose coordinators were looked for already. */
 export async function withCoordinatorSession<Result>(
-  target: DiscoveredTarget,
-  { auth, endless = false }: SessionOptions,
+  target: DiscoveredClusterTarget,
+  { auth, endless = false }: CoordinatorSessionOptions,
   work: Work<Result>,
 ): Promise<Result> {
   const { timeoutMs, tls, silence } = target
   const addresses = requireCoordinatorAddresses(target)
-  const access = chooseCoordinatorAccess(target)
+  const access = chooseCoordinatorLoginAndAcl(target)
   const client = coordinator({
     servers: addresses,
     sessionTimeoutMs: SESSION_MS,
@@ -74,7 +79,7 @@ Besides, ${silence}`),
     )
     const working = showTicket(client, target.ticket)
       .then(() => introduced(client, auth))
-      .then(() => (access === CERTIFICATE_ZNODE_ACCESS ? checkTaken(client) : undefined))
+      .then(() => (access === CERTIFICATE_AUTH_AND_ACL ? checkTaken(client) : undefined))
       .then(() => checkCluster(client, target))
       .then(() => work(client, target))
     if (endless) return await working
@@ -92,7 +97,7 @@ Besides, ${silence}`),
 }
 
 /** Returns the addresses of the coordinators, comma-separated. @throws if none were found. */
-export function requireCoordinatorAddresses({ coordinators, silence }: DiscoveredTarget): string {
+export function requireCoordinatorAddresses({ coordinators, silence }: DiscoveredClusterTarget): string {
   if (coordinators.length > 0) return coordinators.join(',')
   throw new Error(silence ?? 'no data server has named the coordinators: name them with --coordinator')
 }
@@ -102,21 +107,27 @@ export function requireCoordinatorAddresses({ coordinators, silence }: Discovere
  * cluster's secret, the certificate of a cluster process or the ticket of an admin, only the cluster may
  * access these znodes. Otherwise everybody may.
  */
-export function chooseCoordinatorAccess({ tls, secret, ticket }: DiscoveredTarget): ZnodeAccess {
-  if (tls?.unit === MEMBER_CERTIFICATE_OU) return CERTIFICATE_ZNODE_ACCESS
-  return ticket?.treeId ? { acl: clusterOnlyAcl(ticket.treeId) } : deriveZnodeAccess(secret)
+export function chooseCoordinatorLoginAndAcl({
+  tls,
+  secret,
+  ticket,
+}: DiscoveredClusterTarget): ZnodeAuthAndAcl {
+  if (tls?.unit === MEMBER_CERTIFICATE_OU) return CERTIFICATE_AUTH_AND_ACL
+  return ticket?.treeId ? { acl: clusterOnlyAcl(ticket.treeId) } : deriveZnodeAuthAndAcl(secret)
 }
 
 /** Logs in with the ticket of an admin. The ticket of another user opens nothing here, and is not sent. */
 async function showTicket(client: CoordinatorClient, ticket: AdminTicket | null): Promise<void> {
   if (!ticket?.treeId) return
-  await client.addAuth(TICKET_SCHEME, `${ticket.user}:${ticket.password}`).catch((error: unknown) => {
-    if (!isCoordinatorError(error, 'AUTH_FAILED')) throw error
-    throw new Error(
-      `the coordinators do not accept the user ${ticket.user}. If the password or the grants have changed, log in again. Apache ZooKeeper knows no users, and needs --secret-file`,
-      { cause: error },
-    )
-  })
+  await client
+    .addAuth(ADMIN_TICKET_AUTH_SCHEME, `${ticket.user}:${ticket.password}`)
+    .catch((error: unknown) => {
+      if (!isCoordinatorError(error, 'AUTH_FAILED')) throw error
+      throw new Error(
+        `the coordinators do not accept the user ${ticket.user}. If the password or the grants have changed, log in again. Apache ZooKeeper knows no users, and needs --secret-file`,
+        { cause: error },
+      )
+    })
 }
 
 /**
@@ -125,10 +136,10 @@ async function showTicket(client: CoordinatorClient, ticket: AdminTicket | null)
  */
 async function checkCluster(
   client: CoordinatorClient,
-  { clusterId, coordinators }: DiscoveredTarget,
+  { clusterId, coordinators }: DiscoveredClusterTarget,
 ): Promise<void> {
   if (clusterId === undefined) return
-  const znode = await client.getData(PATHS.cluster).catch((error: unknown) => {
+  const znode = await client.getData(CLUSTER_ZNODE_PATHS.cluster).catch((error: unknown) => {
     if (isCoordinatorError(error, 'NO_NODE') || isCoordinatorError(error, 'NO_AUTH')) return null
     throw error
   })
@@ -147,7 +158,8 @@ async function checkTaken(client: CoordinatorClient): Promise<void> {
   const identities = await client.whoAmI()
   if (
     identities.some(
-      ({ scheme, user }) => scheme === CERTIFIED_MEMBER_ID.scheme && user === CERTIFIED_MEMBER_ID.id,
+      ({ scheme, user }) =>
+        scheme === MEMBER_CERTIFICATE_ACL_ID.scheme && user === MEMBER_CERTIFICATE_ACL_ID.id,
     )
   )
     return

@@ -3,10 +3,10 @@
 import { type Client, connect, type StoreError } from '../../client/index.ts'
 import { flagOption } from '../options/option-kinds.ts'
 import { discoverCluster, noServerAnsweredMessage } from './discover-cluster.ts'
-import { type TargetArguments, targetOptions } from './options.ts'
+import { type ClusterTargetArguments, clusterTargetOptions } from './options.ts'
 import { type ClusterTarget, nativePortCredentials, RefusedError, resolveClusterTarget } from './target.ts'
 
-export const storeOptions = targetOptions
+export const storeConnectionOptions = clusterTargetOptions
 
 export const jsonOption = {
   json: flagOption('Print JSON, for other programs'),
@@ -17,12 +17,12 @@ const CONNECT_MS = 5_000
 
 /** Connects, calls `work`, and closes the connections in any case. */
 export const withStoreClient = async <Result>(
-  args: TargetArguments,
+  args: ClusterTargetArguments,
   work: (client: Client) => Promise<Result>,
-): Promise<Result> => withClientForTarget(resolveClusterTarget(args), work)
+): Promise<Result> => withStoreClientForTarget(resolveClusterTarget(args), work)
 
 /** Does what `withStoreClient` does, for a target that is known already. */
-export async function withClientForTarget<Result>(
+export async function withStoreClientForTarget<Result>(
   target: ClusterTarget,
   work: (client: Client) => Promise<Result>,
 ): Promise<Result> {

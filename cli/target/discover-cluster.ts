@@ -1,17 +1,17 @@
 /** Finds the other processes of a cluster by asking one of its data servers. */
-import { parseServers } from '../../client/coordinator/addresses.ts'
+import { parseCoordinatorAddresses } from '../../client/coordinator/addresses.ts'
 import { classifyHost } from '../../launcher/node/dial-back.ts'
 import { parseHostPort } from '../../protocol/address.ts'
 import type { AdminTicket } from '../../protocol/ticket.ts'
-import { basicAuthorization, memberAuthorization } from '../../transport/basic-authorization.ts'
+import { buildBasicAuthHeader, buildClusterMemberAuthHeader } from '../../transport/basic-authorization.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import { probeCoordinators } from '../coordinators/member-states.ts'
-import { probeServers, type ServerProbeResult, serverAddressesInMap } from './probe-servers.ts'
-import { refreshProfile } from './profile.ts'
+import { probeServers, type ServerProbeResult, serverAddressesInClusterMap } from './probe-servers.ts'
+import { updateSavedLoginProfile } from './profile.ts'
 import { type ClusterTarget, describeTargetServers, NO_SERVER_HINT, RefusedError } from './target.ts'
 
 /** A target, with what is known about its other processes. */
-export interface DiscoveredTarget extends ClusterTarget {
+export interface DiscoveredClusterTarget extends ClusterTarget {
   /** The user's login for the coordinators and the http listeners. Null if there is no user. */
   readonly ticket: AdminTicket | null
   /** Why no data server has answered, with advice. Null if one has answered, or none was needed. */
@@ -27,14 +27,14 @@ const PATIENCE_MS = 3000
  *
  * @throws {RefusedError} a data server does not accept the login.
  */
-export async function discoverCluster(target: ClusterTarget): Promise<DiscoveredTarget> {
+export async function discoverCluster(target: ClusterTarget): Promise<DiscoveredClusterTarget> {
   const needsServer = target.coordinators.length === 0 || needsTicket(target)
   if (!needsServer || target.servers.length === 0) return { ...target, ticket: null, silence: null }
   return discoverClusterViaServer(target)
 }
 
 /** Locates a target like `discoverCluster`, but always asks a data server. */
-export async function discoverClusterViaServer(target: ClusterTarget): Promise<DiscoveredTarget> {
+export async function discoverClusterViaServer(target: ClusterTarget): Promise<DiscoveredClusterTarget> {
   const { profile, user } = target
   const known = target.coordinators.length > 0 ? target.coordinators : target.likelyCoordinators
   const timeoutMs = known.length > 0 ? Math.min(target.timeoutMs, PATIENCE_MS) : target.timeoutMs
@@ -64,12 +64,12 @@ export async function discoverClusterViaServer(target: ClusterTarget): Promise<D
       silence: noServerAnsweredMessage(target, asked),
     }
   }
-  const servers = serverAddressesInMap(map, target.transport === 'tcp').sort()
+  const servers = serverAddressesInClusterMap(map, target.transport === 'tcp').sort()
   const told = await usableHere(status.coordinators ?? known, address)
   // A server without coordinators may have just started, and know few other servers.
   if (profile !== null && status.hearsCoordinators) {
     const own = ticket !== null && ticket.user === profile.ticket?.user ? ticket : profile.ticket
-    refreshProfile({ ...profile, servers, coordinators: told, ticket: own })
+    updateSavedLoginProfile({ ...profile, servers, coordinators: told, ticket: own })
   }
   return {
     ...target,
@@ -94,7 +94,9 @@ async function usableHere(coordinators: readonly string[], server: string): Prom
 }
 
 const isAnybodyAt = async (coordinators: readonly string[], { tls }: ClusterTarget): Promise<boolean> =>
-  (await probeCoordinators(parseServers(coordinators).addresses, tls)).some(({ answers }) => answers)
+  (await probeCoordinators(parseCoordinatorAddresses(coordinators).addresses, tls)).some(
+    ({ answers }) => answers,
+  )
 
 const needsTicket = ({ user, secret }: ClusterTarget): boolean => user !== null && secret === null
 
@@ -112,7 +114,8 @@ export interface HttpCredentials {
   readonly tls: TlsOptions | null
 }
 
-export const toHttpCredentials = ({ secret, ticket, tls }: DiscoveredTarget): HttpCredentials => ({
-  authorization: secret !== null ? memberAuthorization(secret) : ticket && basicAuthorization(ticket),
+export const toHttpCredentials = ({ secret, ticket, tls }: DiscoveredClusterTarget): HttpCredentials => ({
+  authorization:
+    secret !== null ? buildClusterMemberAuthHeader(secret) : ticket && buildBasicAuthHeader(ticket),
   tls,
 })

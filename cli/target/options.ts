@@ -3,10 +3,10 @@ import { DEFAULT_URL } from '../../client/url.ts'
 import { CONNECTION_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
 import { stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { type SecretArguments, secretOption } from '../options/secret-option.ts'
-import { clusterOption, transportOption } from '../options/shared-options.ts'
+import { clusterNameOption, transportOption } from '../options/shared-options.ts'
 import { clientTlsOptions, type TlsArguments } from '../options/tls-options.ts'
 
-export const targetOptions = inHelpGroup(CONNECTION_OPTION_GROUP, {
+export const clusterTargetOptions = inHelpGroup(CONNECTION_OPTION_GROUP, {
   url: {
     ...stringOption('Address of the store: catenary://[user:password@]host[:port]. One server is enough'),
     defaultDescription: `CATENARY_URL, else that of \`catenary login\`, else ${DEFAULT_URL}`,
@@ -15,7 +15,7 @@ export const targetOptions = inHelpGroup(CONNECTION_OPTION_GROUP, {
     'Instead of a URL: some data servers, comma-separated. Over nats: ids; default n1,n2,n3',
   ),
   ...transportOption,
-  ...clusterOption,
+  ...clusterNameOption,
   'cluster-id': stringOption('Only use the cluster with this id; `catenary status --json` shows it'),
   ...secretOption,
   user: stringOption('User name, if the cluster has users and the URL names none'),
@@ -24,14 +24,14 @@ export const targetOptions = inHelpGroup(CONNECTION_OPTION_GROUP, {
   timeout: stringOptionWithDefault('10s', 'Time limit, for example 500ms or 30s'),
 })
 
-export const namedCoordinatorsOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
+export const coordinatorAddressesOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
   coordinator: {
     ...stringOption('Client addresses of coordinators or of any ZooKeeper, comma-separated'),
     defaultDescription: 'those that a data server names',
   },
 })
 
-export interface TargetArguments extends SecretArguments, TlsArguments {
+export interface ClusterTargetArguments extends SecretArguments, TlsArguments {
   readonly url?: string | undefined
   readonly servers?: string | undefined
   readonly coordinator?: string | undefined

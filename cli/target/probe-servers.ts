@@ -3,12 +3,12 @@
 import { randomBytes } from 'node:crypto'
 import { toServerStatus } from '../../client/results.ts'
 import { formatAddress } from '../../protocol/address.ts'
-import type { ServerMessage } from '../../protocol/client-messages.ts'
+import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import type { ClusterMap } from '../../protocol/cluster.ts'
 import { decodeServerBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { parseJson } from '../../protocol/json.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
-import { type AdminTicket, ticketSchema } from '../../protocol/ticket.ts'
+import { type AdminTicket, adminTicketSchema } from '../../protocol/ticket.ts'
 import type { Transport } from '../../protocol/transport.ts'
 import { openClientTransport } from '../../transport/open-client.ts'
 import { UsageError } from '../options/parse-values.ts'
@@ -69,7 +69,8 @@ export async function probeServers(
   })
   const onNews = () => {
     if (options.isEnough?.([...asked.values()])) return end()
-    for (const { map } of [...asked.values()]) if (map !== null) serverAddressesInMap(map, isTcp).forEach(add)
+    for (const { map } of [...asked.values()])
+      if (map !== null) serverAddressesInClusterMap(map, isTcp).forEach(add)
     if (![...asked.values()].some(isOpen)) end()
   }
   const deadline = setTimeout(end, target.timeoutMs)
@@ -89,7 +90,7 @@ export async function probeServers(
 }
 
 /** Returns the addresses of all servers in a map, or their ids over nats. */
-export const serverAddressesInMap = ({ addresses }: ClusterMap, isTcp: boolean): string[] =>
+export const serverAddressesInClusterMap = ({ addresses }: ClusterMap, isTcp: boolean): string[] =>
   isTcp ? Object.values(addresses).map(formatAddress) : Object.keys(addresses)
 
 function toAddress(address: string) {
@@ -138,14 +139,14 @@ function open(
   })
 }
 
-function onMessage({ clusterId }: ClusterTarget, one: Pending, message: ServerMessage): void {
+function onMessage({ clusterId }: ClusterTarget, one: Pending, message: ServerToClientMessage): void {
   if (message.type === 'map-reply' && one.status !== null) {
     one.map = message.map
     one.state = 'answered'
   }
   if (message.type !== 'status-reply') return
   if (message.call === CALLS.ticket) {
-    one.ticket = parseJson(ticketSchema, message.json)
+    one.ticket = parseJson(adminTicketSchema, message.json)
     return
   }
   const { status, error } = toServerStatus(one.address, { type: 'status', json: message.json })

@@ -5,10 +5,10 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node
 import { homedir } from 'node:os'
 import { dirname, isAbsolute, join } from 'node:path'
 import * as v from 'valibot'
-import { type Parsed, parseJson } from '../../protocol/json.ts'
-import { ticketSchema } from '../../protocol/ticket.ts'
+import { parseJson, type SchemaOutput } from '../../protocol/json.ts'
+import { adminTicketSchema } from '../../protocol/ticket.ts'
 
-export type LoginProfile = Parsed<typeof profileSchema>
+export type LoginProfile = SchemaOutput<typeof profileSchema>
 const profileSchema = v.object({
   /** The URL with the password, the cluster's id, and absolute paths. */
   url: v.string(),
@@ -17,18 +17,18 @@ const profileSchema = v.object({
   // down.
   servers: v.array(v.string()),
   coordinators: v.array(v.string()),
-  ticket: v.nullable(ticketSchema),
+  ticket: v.nullable(adminTicketSchema),
 })
 
 /** Returns the path of the profile, by the XDG Base Directory Specification. */
-export function profilePath(): string {
+export function loginProfilePath(): string {
   const named = process.env['XDG_CONFIG_HOME'] ?? ''
   return join(isAbsolute(named) ? named : join(homedir(), '.config'), 'catenary', 'profile.json')
 }
 
 /** @returns null if there is no profile. @throws if it cannot be read: its cluster must not be mistaken. */
 export function readProfile(): LoginProfile | null {
-  const path = profilePath()
+  const path = loginProfilePath()
   let json: string
   try {
     json = readFileSync(path, 'utf8')
@@ -48,7 +48,7 @@ export function readProfile(): LoginProfile | null {
  * Replaces the profile atomically. Several commands may do that at once, so each has its own temporary file.
  */
 export function writeProfile(profile: LoginProfile): void {
-  const path = profilePath()
+  const path = loginProfilePath()
   const temporary = `${path}.${process.pid}`
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
   try {
@@ -60,7 +60,7 @@ export function writeProfile(profile: LoginProfile): void {
 }
 
 /** Saves what a command has learnt, unless somebody has logged in or out since the command began. */
-export function refreshProfile(fresh: LoginProfile): void {
+export function updateSavedLoginProfile(fresh: LoginProfile): void {
   try {
     const saved = readProfile()
     if (saved?.url === fresh.url && JSON.stringify(saved) !== JSON.stringify(fresh)) writeProfile(fresh)

@@ -8,12 +8,12 @@
 
 import { readFileSync } from 'node:fs'
 import { DEFAULT_URL, parseStoreUrl, type StoreUrl } from '../../client/url.ts'
-import { readOptionFile, UsageError } from '../options/parse-values.ts'
-import { clusterOption, splitCommaList } from '../options/shared-options.ts'
+import { readFileNamedByOption, UsageError } from '../options/parse-values.ts'
+import { clusterNameOption, splitCommaList } from '../options/shared-options.ts'
 import { checkCertAndKeyGivenTogether } from '../options/tls-options.ts'
 import { optionsOnCommandLine } from '../options/unused-options.ts'
-import type { TargetArguments } from './options.ts'
-import { type LoginProfile, profilePath, readProfile } from './profile.ts'
+import type { ClusterTargetArguments } from './options.ts'
+import { type LoginProfile, loginProfilePath, readProfile } from './profile.ts'
 
 /** The result: the parts of a URL, and what a URL cannot express. Files are still named by their paths. */
 export interface ConnectionSettings extends StoreUrl {
@@ -32,14 +32,17 @@ export interface ConnectionSettings extends StoreUrl {
 
 const RANKS = { default: 0, profile: 1, file: 2, environment: 3, flag: 4 } as const
 
-type Name = Exclude<keyof TargetArguments, 'timeout'>
+type Name = Exclude<keyof ClusterTargetArguments, 'timeout'>
 
-const DEFAULTS: Partial<Record<Name, string>> = { cluster: clusterOption.cluster.default, transport: 'tcp' }
+const DEFAULTS: Partial<Record<Name, string>> = {
+  cluster: clusterNameOption.cluster.default,
+  transport: 'tcp',
+}
 const DEFAULT_IDS = ['n1', 'n2', 'n3']
 const DEFAULT_COORDINATORS = ['127.0.0.1:2181']
 
 /** @throws {UsageError} if the options contradict each other. */
-export function resolveConnectionSettings(args: TargetArguments): ConnectionSettings {
+export function resolveConnectionSettings(args: ClusterTargetArguments): ConnectionSettings {
   const overNats = (args.transport ?? 'tcp') !== 'tcp'
   const names: Name[] = ['url', 'servers', ...(overNats ? ['transport' as const] : []), 'coordinator']
   const rank = Math.max(...names.map((name) => rankOf(args, name)))
@@ -67,16 +70,16 @@ export function resolveConnectionSettings(args: TargetArguments): ConnectionSett
 }
 
 /** Returns the settings for a URL that is an argument of the command. */
-export const connectionSettingsFromUrl = (args: TargetArguments, url: string): ConnectionSettings =>
+export const connectionSettingsFromUrl = (args: ClusterTargetArguments, url: string): ConnectionSettings =>
   combined(args, parseStoreUrl(url, 'the URL'), { origin: 'the command line', rank: RANKS.flag })
 
-function unnamedSettings(args: TargetArguments): ConnectionSettings {
+function unnamedSettings(args: ClusterTargetArguments): ConnectionSettings {
   const profile = readProfile()
   if (profile === null) {
     const source = { origin: 'the default', rank: RANKS.default }
     return { ...combined(args, parseStoreUrl(DEFAULT_URL), source), likelyCoordinators: DEFAULT_COORDINATORS }
   }
-  const origin = `the profile ${profilePath()}`
+  const origin = `the profile ${loginProfilePath()}`
   const settings = combined(args, parseStoreUrl(profile.url, origin), { origin, rank: RANKS.profile })
   return {
     ...settings,
@@ -93,7 +96,7 @@ interface Source {
 }
 
 /** Completes a URL with the other options. Where both say something, the stronger source wins. */
-function combined(args: TargetArguments, url: StoreUrl, source: Source): ConnectionSettings {
+function combined(args: ClusterTargetArguments, url: StoreUrl, source: Source): ConnectionSettings {
   const choose = (name: Name, inUrl: string | undefined) => {
     const rank = rankOf(args, name)
     if (inUrl === undefined || rank > source.rank) return args[name]
@@ -113,7 +116,7 @@ function combined(args: TargetArguments, url: StoreUrl, source: Source): Connect
   return {
     origin: source.origin,
     servers: url.servers,
-    cluster: choose('cluster', url.cluster) ?? clusterOption.cluster.default,
+    cluster: choose('cluster', url.cluster) ?? clusterNameOption.cluster.default,
     ...(clusterId !== undefined && { clusterId }),
     ...((url.tls !== undefined || files.length > 0) && { tls: { ...url.tls, ...Object.fromEntries(files) } }),
     ...loginOf(args, url, source, choose('user', url.user)),
@@ -126,7 +129,7 @@ function combined(args: TargetArguments, url: StoreUrl, source: Source): Connect
 
 /** Chooses between the URL's login, `--user` and `--secret-file`. */
 function loginOf(
-  args: TargetArguments,
+  args: ClusterTargetArguments,
   url: StoreUrl,
   source: Source,
   user: string | undefined,
@@ -150,13 +153,16 @@ function loginOf(
 
 const STDIN = 0
 const readPassword = (file: string) =>
-  (file === '-' ? readFileSync(STDIN, 'utf8') : readOptionFile('--password-file', file)).replace(/\r?\n$/, '')
+  (file === '-' ? readFileSync(STDIN, 'utf8') : readFileNamedByOption('--password-file', file)).replace(
+    /\r?\n$/,
+    '',
+  )
 
-const contradiction = (args: TargetArguments, name: Name, { origin }: Source) =>
+const contradiction = (args: ClusterTargetArguments, name: Name, { origin }: Source) =>
   new UsageError(`${originOf(args, name)} contradicts the URL from ${origin}: give one of them`)
 
 /** Returns the strength of an option's source. yargs has merged flags, environment and `--config` already. */
-function rankOf(args: TargetArguments, name: Name): number {
+function rankOf(args: ClusterTargetArguments, name: Name): number {
   const value = args[name]
   if (value === undefined) return RANKS.default
   if (optionsOnCommandLine().includes(name)) return RANKS.flag
@@ -166,5 +172,5 @@ function rankOf(args: TargetArguments, name: Name): number {
 
 const variableOf = (name: Name) => `CATENARY_${name.toUpperCase().replaceAll('-', '_')}`
 
-const originOf = (args: TargetArguments, name: Name) =>
+const originOf = (args: ClusterTargetArguments, name: Name) =>
   rankOf(args, name) === RANKS.environment ? variableOf(name) : `--${name}`

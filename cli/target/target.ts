@@ -1,11 +1,11 @@
 /** The cluster that a command works on, with its login. */
-import { memberCredentials } from '../../runtime/security/link-authentication.ts'
+import { clusterMemberCredentials } from '../../runtime/security/link-authentication.ts'
 import { type ClusterSecret, readSecretFile } from '../../runtime/security/secret.ts'
 import type { Credentials } from '../../transport/node-scram.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import { parseDurationMs, UsageError } from '../options/parse-values.ts'
 import { loadClientTls } from '../options/tls-options.ts'
-import type { TargetArguments } from './options.ts'
+import type { ClusterTargetArguments } from './options.ts'
 import { type ConnectionSettings, resolveConnectionSettings } from './settings.ts'
 
 /** The settings of a command, after their files have been read. */
@@ -18,7 +18,7 @@ export interface ClusterTarget extends Omit<ConnectionSettings, 'user' | 'passwo
 
 /** @throws if the options contradict each other, or a file cannot be read. */
 export function resolveClusterTarget(
-  args: TargetArguments,
+  args: ClusterTargetArguments,
   settings = resolveConnectionSettings(args),
 ): ClusterTarget {
   const { user, password, secretFile, tls, ...rest } = settings
@@ -37,7 +37,7 @@ export function resolveClusterTarget(
 
 /** Returns the login for the native port. Over nats the secret is not used, because the broker decides. */
 export const nativePortCredentials = ({ user, secret, transport }: ClusterTarget): Credentials | null =>
-  user ?? (secret === null || transport !== 'tcp' ? null : memberCredentials(secret))
+  user ?? (secret === null || transport !== 'tcp' ? null : clusterMemberCredentials(secret))
 
 /** Names the data servers of a target for a message, and says where their addresses come from. */
 export const describeTargetServers = ({ servers, origin }: ClusterTarget): string =>

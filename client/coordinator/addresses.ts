@@ -9,7 +9,7 @@ const PORT_DEFAULT = 2181
  * `host:port` or `[::1]:port`. The last one may be followed by a chroot (a prefix for all paths), such as
  * `/app`.
  */
-export function parseServers(servers: string | readonly string[]): {
+export function parseCoordinatorAddresses(servers: string | readonly string[]): {
   readonly addresses: readonly Address[]
   readonly chroot: string
 } {

@@ -1,8 +1,8 @@
-import type { RequestOf } from '../../protocol/zookeeper/ops.ts'
+import type { ZkRequestOfOp } from '../../protocol/zookeeper/ops.ts'
 import { type CoordinatorError, errorFromCode } from './errors.ts'
 
 interface Entry {
-  readonly request: RequestOf<'auth'>
+  readonly request: ZkRequestOfOp<'auth'>
   readonly onDone: () => void
   readonly onFail: (error: CoordinatorError) => void
 }
@@ -12,7 +12,7 @@ interface Entry {
  * new connection. Replies to auth requests come in their own order, and may overtake replies to other
  * requests.
  */
-export class AuthList {
+export class SessionCredentialList {
   #entries: Entry[] = []
   /** Auth requests sent on this connection that are not answered yet. */
   #sent: Entry[] = []
@@ -26,7 +26,7 @@ export class AuthList {
   add(
     shown: { readonly scheme: string; readonly auth: Uint8Array },
     isOpen: boolean,
-  ): { readonly request: RequestOf<'auth'>; readonly done: Promise<void> } {
+  ): { readonly request: ZkRequestOfOp<'auth'>; readonly done: Promise<void> } {
     const request = { type: 'auth', authType: 0, ...shown } as const
     const done = new Promise<void>((onDone, onFail) => {
       const entry: Entry = { request, onDone, onFail }
@@ -37,7 +37,7 @@ export class AuthList {
   }
 
   /** Returns an auth request for each of the client's logins, to be sent on a new connection. */
-  requests(): readonly RequestOf<'auth'>[] {
+  requests(): readonly ZkRequestOfOp<'auth'>[] {
     this.#sent = []
     return this.rest()
   }
@@ -46,7 +46,7 @@ export class AuthList {
    * Returns the auth requests that this connection has not sent yet. They are for logins that were added
    * after `requests` was called, while the connection was still opening.
    */
-  rest(): readonly RequestOf<'auth'>[] {
+  rest(): readonly ZkRequestOfOp<'auth'>[] {
     const rest = this.#entries.filter((entry) => !this.#sent.includes(entry))
     this.#sent.push(...rest)
     return rest.map(({ request }) => request)

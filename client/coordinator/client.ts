@@ -1,7 +1,11 @@
-import { TLS_FIELDS } from '../fields.ts'
+import { TLS_OPTION_FIELDS } from '../fields.ts'
 import type { CoordinatorClient, CoordinatorOptions } from './api.ts'
-import { createNodePlatform } from './node-platform.ts'
-import { COORDINATOR_FIELDS, checkCoordinatorFields, LOGIN_FIELDS } from './option-fields.ts'
+import { createNodeSocketsAndClock } from './node-platform.ts'
+import {
+  COORDINATOR_OPTION_FIELDS,
+  checkCoordinatorOptionFields,
+  LOGIN_OPTION_FIELDS,
+} from './option-fields.ts'
 import { openCoordinatorClient } from './session-client.ts'
 
 export type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
@@ -40,8 +44,10 @@ export { CoordinatorError, type CoordinatorErrorCode, isCoordinatorError } from 
  * await zk.close()
  */
 export function coordinator(options: CoordinatorOptions): CoordinatorClient {
-  checkCoordinatorFields('coordinator', options, COORDINATOR_FIELDS)
-  if (typeof options.tls === 'object') checkCoordinatorFields('coordinator: tls', options.tls, TLS_FIELDS)
-  for (const login of options.auth ?? []) checkCoordinatorFields('coordinator: auth', login, LOGIN_FIELDS)
-  return openCoordinatorClient(options, createNodePlatform(options.tls ?? null))
+  checkCoordinatorOptionFields('coordinator', options, COORDINATOR_OPTION_FIELDS)
+  if (typeof options.tls === 'object')
+    checkCoordinatorOptionFields('coordinator: tls', options.tls, TLS_OPTION_FIELDS)
+  for (const login of options.auth ?? [])
+    checkCoordinatorOptionFields('coordinator: auth', login, LOGIN_OPTION_FIELDS)
+  return openCoordinatorClient(options, createNodeSocketsAndClock(options.tls ?? null))
 }

@@ -1,11 +1,11 @@
-import type { Timer, Timers } from '../../protocol/timers.ts'
+import type { TimerHandle, Timers } from '../../protocol/timers.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { PacketSplitter } from '../../protocol/zookeeper/frames.ts'
 import { decodeConnectResponse, encodeConnectRequest } from '../../protocol/zookeeper/packets.ts'
 import type { ConnectRequest, ConnectResponse } from '../../protocol/zookeeper/records.ts'
-import type { CoordinatorSocket, SessionPlatform } from './platform.ts'
+import type { CoordinatorSocket, SessionSocketsAndClock } from './platform.ts'
 
-export interface ConnectionEvents {
+export interface CoordinatorConnectionEvents {
   /**
    * The coordinator has answered the ConnectRequest. A `timeoutMs` of 0 or less means that the session has
    * expired.
@@ -20,12 +20,12 @@ export interface ConnectionEvents {
 const REPLY_BYTES_MAX = 64 * 1024 * 1024
 
 /** One connection to one coordinator, from connecting to closing. A malformed packet closes it. */
-export class MemberConnection {
+export class CoordinatorConnection {
   readonly #link: CoordinatorSocket
   readonly #timers: Timers
-  readonly #events: ConnectionEvents
+  readonly #events: CoordinatorConnectionEvents
   readonly #splitter = new PacketSplitter(REPLY_BYTES_MAX)
-  readonly #deadline: Timer
+  readonly #deadline: TimerHandle
   #open = false
   #closed = false
   /** When the last packet was received, and when the last one was sent. */
@@ -33,7 +33,7 @@ export class MemberConnection {
   sentAtMs: number
 
   constructor(options: {
-    readonly platform: SessionPlatform
+    readonly platform: SessionSocketsAndClock
     readonly address: Address
     readonly request: ConnectRequest
     /**
@@ -43,7 +43,7 @@ export class MemberConnection {
     readonly introduction: () => readonly Uint8Array[]
     /** Timeout for connecting and for receiving the reply to the ConnectRequest, together. */
     readonly openTimeoutMs: number
-    readonly events: ConnectionEvents
+    readonly events: CoordinatorConnectionEvents
   }) {
     const { platform, address, request, introduction, openTimeoutMs, events } = options
     this.#timers = platform.timers

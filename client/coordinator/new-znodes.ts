@@ -1,11 +1,13 @@
 import type { MultiOp } from '../../protocol/zookeeper/multi.ts'
-import { CREATE_FLAGS, PERMS } from '../../protocol/zookeeper/ops.ts'
+import { ACL_PERMISSION_BITS, CREATE_FLAGS } from '../../protocol/zookeeper/ops.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import type { CreateOptions } from './api.ts'
 import { CoordinatorError } from './errors.ts'
 
 /** The access list that lets everybody do everything. ZooKeeper calls it OPEN_ACL_UNSAFE. */
-export const OPEN_ACL_UNSAFE: readonly Acl[] = [{ perms: PERMS.all, id: { scheme: 'world', id: 'anyone' } }]
+export const OPEN_ACL_UNSAFE: readonly Acl[] = [
+  { perms: ACL_PERMISSION_BITS.all, id: { scheme: 'world', id: 'anyone' } },
+]
 
 type CreateOp = Extract<MultiOp, { readonly type: 'create' | 'createContainer' | 'createTTL' }>
 

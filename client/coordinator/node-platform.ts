@@ -1,17 +1,17 @@
 import type { Address } from '../../protocol/transport.ts'
-import { connectEventName, dialSocket } from '../../transport/dial-socket.ts'
-import { inMicrotask } from '../../transport/microtask.ts'
+import { dialSocket, socketConnectEventName } from '../../transport/dial-socket.ts'
+import { runInMicrotask } from '../../transport/microtask.ts'
 import { detectUnexpectedTls, tlsFailureText } from '../../transport/tls-mistakes.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { crashOnBug } from '../crash-on-bug.ts'
 import { nodeTimers } from '../node-timers.ts'
-import type { CoordinatorSocket, CoordinatorSocketEvents, SessionPlatform } from './platform.ts'
+import type { CoordinatorSocket, CoordinatorSocketEvents, SessionSocketsAndClock } from './platform.ts'
 
 /**
  * The session platform for Node.js, with real sockets and timers.
  * @param tls - the TLS settings, or null for plain TCP.
  */
-export const createNodePlatform = (tls: TlsSource | null): SessionPlatform => ({
+export const createNodeSocketsAndClock = (tls: TlsSource | null): SessionSocketsAndClock => ({
   timers: nodeTimers,
   random: () => Math.random(),
   uniqueId: () => crypto.randomUUID(),
@@ -22,7 +22,7 @@ export const createNodePlatform = (tls: TlsSource | null): SessionPlatform => ({
 function dial(address: Address, tls: TlsSource | null, events: CoordinatorSocketEvents): CoordinatorSocket {
   const socket = dialSocket(address, tls)
   let corked = false
-  socket.on(connectEventName(tls), () => events.onConnect())
+  socket.on(socketConnectEventName(tls), () => events.onConnect())
   let reason = 'the member closed the connection'
   let isFirst = true
   socket.on('data', (chunk) => {
@@ -42,7 +42,7 @@ function dial(address: Address, tls: TlsSource | null, events: CoordinatorSocket
       if (!corked) {
         corked = true
         socket.cork()
-        inMicrotask(() => {
+        runInMicrotask(() => {
           corked = false
           socket.uncork()
         })

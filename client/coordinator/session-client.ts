@@ -2,7 +2,7 @@ import { isBytes } from '../../protocol/is-bytes.ts'
 import type { MultiOp, MultiResult } from '../../protocol/zookeeper/multi.ts'
 import { ADD_WATCH_MODES, WATCHER_TYPES } from '../../protocol/zookeeper/ops.ts'
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
-import { normalizedChroot, parseServers } from './addresses.ts'
+import { normalizedChroot, parseCoordinatorAddresses } from './addresses.ts'
 import type {
   AddWatchOptions,
   CallOptions,
@@ -25,17 +25,17 @@ import type {
 import { CoordinatorError, errorFromCode, isCoordinatorError } from './errors.ts'
 import { buildCreateOp, OPEN_ACL_UNSAFE } from './new-znodes.ts'
 import {
-  ADD_WATCH_FIELDS,
-  CREATE_FIELDS,
-  checkCoordinatorFields,
-  checkMultiStep,
+  ADD_WATCH_OPTION_FIELDS,
+  checkCoordinatorOptionFields,
+  checkMultiTransactionStep,
   RECONFIG_FIELDS,
-  ZNODE_CALL_FIELDS,
-  ZNODE_WATCH_FIELDS,
+  ZNODE_CALL_OPTION_FIELDS,
+  ZNODE_CREATE_OPTION_FIELDS,
+  ZNODE_WATCH_OPTION_FIELDS,
 } from './option-fields.ts'
-import type { SessionPlatform } from './platform.ts'
+import type { SessionSocketsAndClock } from './platform.ts'
 import { readOnEveryChange } from './read-on-change.ts'
-import { type CallContext, CoordinatorSession } from './session.ts'
+import { type CallNameAndSignal, CoordinatorSession } from './session.ts'
 import type { OneShotWatchKind, PersistentWatchKind } from './watch-table.ts'
 
 const SESSION_TIMEOUT_MS = 6_000
@@ -51,10 +51,10 @@ const encoder = new TextEncoder()
  */
 export function openCoordinatorClient(
   options: CoordinatorOptions,
-  platform: SessionPlatform,
+  platform: SessionSocketsAndClock,
 ): CoordinatorClient {
   const { servers } = options
-  const parsed = () => parseServers(typeof servers === 'function' ? servers() : servers)
+  const parsed = () => parseCoordinatorAddresses(typeof servers === 'function' ? servers() : servers)
   const { chroot } = parsed()
   const prefix = options.chroot === undefined ? chroot : normalizedChroot(options.chroot)
   const session = new CoordinatorSession({
@@ -75,13 +75,13 @@ class SessionClient implements CoordinatorClient {
   readonly #session: CoordinatorSession
   readonly #chroot: string
   readonly #acl: readonly Acl[]
-  readonly platform: SessionPlatform
+  readonly platform: SessionSocketsAndClock
 
   constructor(options: {
     readonly session: CoordinatorSession
     readonly chroot: string
     readonly acl: readonly Acl[]
-    readonly platform: SessionPlatform
+    readonly platform: SessionSocketsAndClock
   }) {
     this.#session = options.session
     this.#chroot = options.chroot
@@ -119,7 +119,10 @@ class SessionClient implements CoordinatorClient {
    */
   create(path: string, data: ZnodeData, options: CreateOptions & CallOptions = {}): Promise<string> {
     try {
-      const call = callOf(`create ${path}`, options, { ...CREATE_FIELDS, ...ZNODE_CALL_FIELDS })
+      const call = callOf(`create ${path}`, options, {
+        ...ZNODE_CREATE_OPTION_FIELDS,
+        ...ZNODE_CALL_OPTION_FIELDS,
+      })
       const { type, ...request } = this.#newZnode(path, data, options)
       return this.#session.ask(type, request, call, (response) => this.#clientPath(response.path))
     } catch (error) {
@@ -128,7 +131,7 @@ class SessionClient implements CoordinatorClient {
   }
 
   async ensurePath(path: string, options: CallOptions = {}): Promise<void> {
-    checkCoordinatorFields('ensurePath', options, ZNODE_CALL_FIELDS)
+    checkCoordinatorOptionFields('ensurePath', options, ZNODE_CALL_OPTION_FIELDS)
     const names = path.split('/').filter((name) => name !== '')
     for (const i of names.keys()) {
       const part = `/${names.slice(0, i + 1).join('/')}`
@@ -187,7 +190,7 @@ class SessionClient implements CoordinatorClient {
    * gets an event.
    */
   #watching(path: string, options: WatchOption) {
-    checkCoordinatorFields(`reading ${path}`, options, ZNODE_WATCH_FIELDS)
+    checkCoordinatorOptionFields(`reading ${path}`, options, ZNODE_WATCH_OPTION_FIELDS)
     const { watch, signal } = options
     const { watches } = this.#session
     const atServer = watch !== undefined && !watches.isCovered(path)
@@ -222,7 +225,7 @@ class SessionClient implements CoordinatorClient {
   }
 
   reconfig(change: Reconfiguration, options: CallOptions = {}): Promise<Znode> {
-    checkCoordinatorFields('reconfig', change, RECONFIG_FIELDS)
+    checkCoordinatorOptionFields('reconfig', change, RECONFIG_FIELDS)
     const { joining = '', leaving = '', version = ANY_VERSION } = change
     const request = { joining, leaving, newMembers: '', currentConfigId: version }
     return this.#session.ask('reconfig', request, callOf('reconfig', options), ({ data, stat }) => ({
@@ -246,7 +249,7 @@ class SessionClient implements CoordinatorClient {
   }
 
   async addWatch(path: string, deliver: WatchCallback, options: AddWatchOptions = {}): Promise<Stop> {
-    checkCoordinatorFields('addWatch', options, ADD_WATCH_FIELDS)
+    checkCoordinatorOptionFields('addWatch', options, ADD_WATCH_OPTION_FIELDS)
     const full = this.#serverPath(path)
     const kind = options.recursive ? 'persistentRecursive' : 'persistent'
     const { watches } = this.#session
@@ -398,7 +401,7 @@ class SessionClient implements CoordinatorClient {
   }
 
   #multiOp(step: MultiStep): MultiOp {
-    checkMultiStep(step)
+    checkMultiTransactionStep(step)
     const path = this.#serverPath(step.path)
     switch (step.type) {
       case 'create':
@@ -424,8 +427,8 @@ class SessionClient implements CoordinatorClient {
 }
 
 /** Checks the options of a call, and returns what the session needs of them. */
-function callOf(what: string, options: CallOptions, fields = ZNODE_CALL_FIELDS): CallContext {
-  checkCoordinatorFields(what, options, fields)
+function callOf(what: string, options: CallOptions, fields = ZNODE_CALL_OPTION_FIELDS): CallNameAndSignal {
+  checkCoordinatorOptionFields(what, options, fields)
   return { what, signal: options.signal }
 }
 

@@ -5,34 +5,34 @@
  */
 
 import { formatAddress } from '../../protocol/address.ts'
-import type { Timer } from '../../protocol/timers.ts'
+import type { TimerHandle } from '../../protocol/timers.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { JuteError, type JuteReader } from '../../protocol/zookeeper/jute.ts'
 import {
   type OpName,
-  type RequestOf,
-  type ResponseOf,
-  XIDS,
+  RESERVED_XIDS,
   type ZkRequest,
+  type ZkRequestOfOp,
+  type ZkResponseOfOp,
 } from '../../protocol/zookeeper/ops.ts'
 import {
-  decodeNotification,
-  decodeResponse,
+  decodeResponseBody,
+  decodeWatchNotification,
   encodeRequest,
-  readReply,
+  splitReplyHeaderAndBody,
 } from '../../protocol/zookeeper/packets.ts'
 import type { ConnectResponse } from '../../protocol/zookeeper/records.ts'
 import { backoffMs } from '../../transport/backoff.ts'
 import { onAbort } from '../abort.ts'
 import type { CoordinatorState, SessionInfo, Stop } from './api.ts'
-import { AuthList } from './auth-list.ts'
-import { MemberConnection } from './connection.ts'
+import { SessionCredentialList } from './auth-list.ts'
+import { CoordinatorConnection } from './connection.ts'
 import { abortedCallError, CoordinatorError, type CoordinatorErrorCode, errorFromCode } from './errors.ts'
-import type { SessionPlatform } from './platform.ts'
+import type { SessionSocketsAndClock } from './platform.ts'
 import { ClientWatchTable, type WatchPathsByKind } from './watch-table.ts'
 
 /** A call of the application. `what` names it in errors. */
-export interface CallContext {
+export interface CallNameAndSignal {
   readonly what: string
   readonly signal?: AbortSignal | undefined
 }
@@ -55,19 +55,19 @@ const EXCHANGES_MAX = 100_000
 
 export class CoordinatorSession {
   readonly watches: ClientWatchTable
-  readonly #auths = new AuthList()
-  readonly #platform: SessionPlatform
+  readonly #auths = new SessionCredentialList()
+  readonly #platform: SessionSocketsAndClock
   readonly #addresses: () => readonly Address[]
   readonly #askedTimeoutMs: number
   readonly #renewExpired: boolean
   readonly #listeners = new Set<(state: CoordinatorState) => void>()
   #state: CoordinatorState = 'connecting'
-  #connection: MemberConnection | null = null
+  #connection: CoordinatorConnection | null = null
   #isOpen = false
   #nextAddress: number
   #failures = 0
-  #redial: Timer | null = null
-  #heartbeat: Timer | null = null
+  #redial: TimerHandle | null = null
+  #heartbeat: TimerHandle | null = null
   #xid = 0
   /** Requests without an answer, in order. */
   #sent: Exchange[] = []
@@ -81,7 +81,7 @@ export class CoordinatorSession {
   #lastZxid = 0
 
   constructor(options: {
-    readonly platform: SessionPlatform
+    readonly platform: SessionSocketsAndClock
     readonly addresses: () => readonly Address[]
     readonly sessionTimeoutMs: number
     readonly renewExpired: boolean
@@ -120,9 +120,9 @@ export class CoordinatorSession {
    */
   ask<N extends OpName, Result>(
     name: N,
-    request: Omit<RequestOf<N>, 'type'>,
-    { what, signal }: CallContext,
-    onResult: (response: ResponseOf<N>) => Result,
+    request: Omit<ZkRequestOfOp<N>, 'type'>,
+    { what, signal }: CallNameAndSignal,
+    onResult: (response: ZkResponseOfOp<N>) => Result,
     onError: (error: CoordinatorError) => Result = rethrow,
   ): Promise<Result> {
     return new Promise<Result>((resolve, reject) => {
@@ -148,7 +148,7 @@ export class CoordinatorSession {
         request: { type: name, ...request } as unknown as ZkRequest,
         onReply: (err, body) =>
           finish(() =>
-            err === 0 ? onResult(decodeResponse(name, body)) : onError(errorFromCode(err, what)),
+            err === 0 ? onResult(decodeResponseBody(name, body)) : onError(errorFromCode(err, what)),
           ),
         onFail: (error) => {
           stopListening()
@@ -164,7 +164,7 @@ export class CoordinatorSession {
     if (this.#state === 'closed')
       return Promise.reject(new CoordinatorError('CLOSED', `addAuth ${scheme}: the client was closed`))
     const { request, done } = this.#auths.add({ scheme, auth }, this.#isOpen)
-    if (this.#isOpen) this.#connection?.send(encodeRequest(XIDS.auth, request))
+    if (this.#isOpen) this.#connection?.send(encodeRequest(RESERVED_XIDS.auth, request))
     return done
   }
 
@@ -230,7 +230,7 @@ export class CoordinatorSession {
     this.#nextAddress += 1
     if (!address || this.#state === 'closed') return
     const dialledAtMs = this.#platform.timers.nowMs()
-    const connection = new MemberConnection({
+    const connection = new CoordinatorConnection({
       platform: this.#platform,
       address,
       openTimeoutMs: this.#openTimeoutMs,
@@ -244,7 +244,7 @@ export class CoordinatorSession {
       },
       // Send the credentials together with the connect request. A coordinator that has reached its connection
       // limit accepts a new connection only from a client that logs in as one of the cluster's own processes.
-      introduction: () => this.#auths.requests().map((request) => encodeRequest(XIDS.auth, request)),
+      introduction: () => this.#auths.requests().map((request) => encodeRequest(RESERVED_XIDS.auth, request)),
       events: {
         onOpen: (response) => {
           this.#openedInMs = Math.ceil(this.#platform.timers.nowMs() - dialledAtMs)
@@ -285,7 +285,8 @@ export class CoordinatorSession {
     this.#timeoutMs = response.timeoutMs
     this.#heartbeat?.cancel()
     this.#heartbeat = this.#platform.timers.every(Math.max(5, this.#timeoutMs / 12), () => this.#beat())
-    for (const request of this.#auths.rest()) this.#connection?.send(encodeRequest(XIDS.auth, request))
+    for (const request of this.#auths.rest())
+      this.#connection?.send(encodeRequest(RESERVED_XIDS.auth, request))
     // Register the watches on the new connection before the waiting requests are sent. ZooKeeper promises
     // that a client gets a watch's event before any reply that shows the change.
     for (const portion of this.watches.portions(SET_WATCHES_BYTES_MAX)) this.#setWatches(portion)
@@ -302,7 +303,7 @@ export class CoordinatorSession {
     const stays = portion.persistent.length + portion.persistentRecursive.length > 0
     const type = stays ? 'setWatches2' : 'setWatches'
     const request = { type, relativeZxid: this.#lastZxid, ...portion } as const
-    this.#connection?.send(encodeRequest(XIDS.setWatches, request))
+    this.#connection?.send(encodeRequest(RESERVED_XIDS.setWatches, request))
   }
 
   /**
@@ -314,7 +315,7 @@ export class CoordinatorSession {
     if (portion !== null) this.#setWatches(portion)
   }
 
-  #onClose(connection: MemberConnection, reason: string): void {
+  #onClose(connection: CoordinatorConnection, reason: string): void {
     if (connection !== this.#connection) return
     const wasOpen = this.#isOpen
     this.#connection = null
@@ -384,7 +385,7 @@ export class CoordinatorSession {
     } else if (nowMs - connection.sentAtMs >= this.#timeoutMs / 4) {
       // Send a ping if nothing was sent for a quarter of the session timeout. This check runs 12 times per
       // timeout, so pings are at most 1/4 + 1/12 = 1/3 of the timeout apart.
-      connection.send(encodeRequest(XIDS.ping, { type: 'ping' }))
+      connection.send(encodeRequest(RESERVED_XIDS.ping, { type: 'ping' }))
     }
   }
 
@@ -400,19 +401,19 @@ export class CoordinatorSession {
   }
 
   #onReply(packet: Uint8Array): void {
-    const { header, body } = readReply(packet)
-    if (header.xid === XIDS.notification) {
-      this.watches.fire(decodeNotification(body))
+    const { header, body } = splitReplyHeaderAndBody(packet)
+    if (header.xid === RESERVED_XIDS.notification) {
+      this.watches.fire(decodeWatchNotification(body))
       return
     }
     if (header.zxid > this.#lastZxid) this.#lastZxid = header.zxid
     this.#failures = 0
-    if (header.xid === XIDS.ping) return
-    if (header.xid === XIDS.auth) {
+    if (header.xid === RESERVED_XIDS.ping) return
+    if (header.xid === RESERVED_XIDS.auth) {
       this.#auths.onReply(header.err)
       return
     }
-    if (header.xid === XIDS.setWatches) {
+    if (header.xid === RESERVED_XIDS.setWatches) {
       if (header.err !== 0) this.#connection?.close(`setWatches was refused: ${header.err}`)
       return
     }

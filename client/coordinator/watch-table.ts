@@ -1,4 +1,4 @@
-import { EVENT_TYPES } from '../../protocol/zookeeper/ops.ts'
+import { WATCH_EVENT_TYPES } from '../../protocol/zookeeper/ops.ts'
 import type { WatcherEvent } from '../../protocol/zookeeper/records.ts'
 import type { WatchCallback, WatchEvent } from './api.ts'
 
@@ -21,10 +21,10 @@ const KINDS = ['data', 'exist', 'child', 'persistent', 'persistentRecursive'] as
 export type WatchPathsByKind = Record<OneShotWatchKind | PersistentWatchKind, string[]>
 
 const TYPE_NAMES: Record<number, WatchEvent['type']> = {
-  [EVENT_TYPES.created]: 'created',
-  [EVENT_TYPES.deleted]: 'deleted',
-  [EVENT_TYPES.dataChanged]: 'data-changed',
-  [EVENT_TYPES.childrenChanged]: 'children-changed',
+  [WATCH_EVENT_TYPES.created]: 'created',
+  [WATCH_EVENT_TYPES.deleted]: 'deleted',
+  [WATCH_EVENT_TYPES.dataChanged]: 'data-changed',
+  [WATCH_EVENT_TYPES.childrenChanged]: 'children-changed',
 }
 const FIRED_BY: Record<WatchEvent['type'], readonly OneShotWatchKind[]> = {
   created: ['data', 'exist'],

@@ -2,35 +2,35 @@
  * Makes one attempt (a "try") of a request: chooses the server, builds the message, and schedules the next
  * attempt.
  */
-import type { ClientMessage } from '../../protocol/client-messages.ts'
+import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
-import { STRONG_READ, type WriteCommand } from '../../protocol/commands.ts'
+import { STRONG_READ_OPTIONS, type WriteCommand } from '../../protocol/commands.ts'
 import { type ErrorCode, StoreError } from '../../protocol/errors.ts'
 import { asSeq, asSessionId, type ChainId, type RequestId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 import { chooseMemberForWrite } from './any-writer.ts'
-import type { ChainSession } from './chain-session.ts'
-import { wantsDelegation } from './delegated-reads.ts'
-import { operationSummary } from './describe.ts'
+import type { ChainWriteSession } from './chain-session.ts'
+import { shouldRequestDelegation } from './delegated-reads.ts'
+import { describeOperationForError } from './describe.ts'
 import type { ClientOutbox, OperationResult, ReadOperation, WriteOperation } from './events.ts'
-import { requestMapIfDue } from './map-refresh.ts'
+import { requestClusterMapIfDue } from './map-refresh.ts'
 import {
   type ClientState,
   createRequest,
-  getChainSession,
-  mayHaveHappened,
+  getChainWriteSession,
+  mayWriteHaveBeenApplied,
   type PendingRequest,
-  usesSessions,
+  usesWriteSessions,
 } from './state.ts'
 import {
-  everyPrecedingWrite,
-  getsNumberFirst,
+  buildWriteRequestIdentity,
+  hasLowerRequestNumber,
   holdBehindEarlierWrite,
-  isEarlierInFlight,
-  isNumberedBefore,
-  requestIdentity,
+  holdsForAllPrecedingWrites,
+  isEarlierWriteInFlight,
   unblockNextWrites,
+  willHaveLowerRequestNumber,
 } from './write-order.ts'
 
 /** The id of the client's internal requests, which no caller waits for. */
@@ -39,11 +39,11 @@ const NOBODY = 0 as RequestId
 /**
  * Sends a request to the server that the newest map names. If that is not possible yet, the request waits.
  */
-export function dispatch(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
+export function dispatchRequest(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
   const { operation } = request
   switch (operation.type) {
     case 'status':
-      sendAttempt(state, request, operation.server, out)
+      sendRequestAttempt(state, request, operation.server, out)
       break
     case 'read':
       if (findChain(state, request, operation, out)) dispatchRead(state, request, operation, out)
@@ -66,7 +66,7 @@ function findChain(
   const { destination: at } = operation
   const chain = at.type === 'chain' ? at.chain : state.routing.chainOfSlot(at.slot)
   if (chain === null || state.routing.route(chain) === null) {
-    backOff(state, request, { refresh: true }, out)
+    backOffBeforeRetry(state, request, { refresh: true }, out)
     return false
   }
   if (at.type === 'chain' && (state.routing.endOf(chain) !== null || isOutdated(state, operation, chain))) {
@@ -79,7 +79,7 @@ function findChain(
   // chain does not know that attempt, so it could apply the write a second time. So first send a `settle`
   // command, which asks the old chain whether it has applied the write.
   // Mutant: retry-elsewhere
-  request.settles = isMoved && request.sessionId !== null && mayHaveHappened(request)
+  request.settles = isMoved && request.sessionId !== null && mayWriteHaveBeenApplied(request)
   if (request.settles && state.routing.endOf(request.chain) !== null) {
     const message = `${request.chain} has been removed, and with it what became of an earlier try`
     failRequest(state, request, { code: 'SESSION_EXPIRED', message }, out)
@@ -102,7 +102,7 @@ function findChain(
 function assignToChain(state: ClientState, request: PendingRequest, chain: ChainId): void {
   releaseRequestNumber(state, request)
   request.chain = chain
-  request.session = getChainSession(state, chain)
+  request.session = getChainWriteSession(state, chain)
 }
 
 /**
@@ -137,9 +137,9 @@ function dispatchRead(
   const avoid = request.lastFailure === null ? null : request.server
   state.routing.nextRead(state)
   const server = route === null ? null : state.routing.reader(route, operation.policy, state.health, avoid)
-  if (route === null || server === null) return backOff(state, request, { refresh: true }, out)
+  if (route === null || server === null) return backOffBeforeRetry(state, request, { refresh: true }, out)
   request.epoch = route.config.epoch
-  sendAttempt(state, request, server, out)
+  sendRequestAttempt(state, request, server, out)
 }
 
 /**
@@ -151,31 +151,32 @@ function dispatchWrite(state: ClientState, request: PendingRequest, out: ClientO
   const { chain, session } = request
   const route = chain === null ? null : state.routing.route(chain)
   if (route === null || session === null || chain === null)
-    return backOff(state, request, { refresh: true }, out)
+    return backOffBeforeRetry(state, request, { refresh: true }, out)
 
   // 1. Give up a number that has become too low. If an attempt with that number may have been applied, a new
   //    number could apply the write twice. Then only ask the chain what became of that attempt.
   if (hasOutdatedNumber(request, session)) {
-    if (mayHaveHappened(request)) request.settles = true
+    if (mayWriteHaveBeenApplied(request)) request.settles = true
     else releaseRequestNumber(state, request)
   }
 
   // 2. Take a number, after the earlier writes have taken theirs.
   if (needsNumber(state, request, session)) {
-    if (!everyPrecedingWrite(request, getsNumberFirst)) return holdBehindEarlierWrite(state, request)
+    if (!holdsForAllPrecedingWrites(request, willHaveLowerRequestNumber))
+      return holdBehindEarlierWrite(state, request)
     if (session.mustQueue) return queueForNumber(state, request, session, chain, out)
     assignNumber(request, session)
   }
 
   // 3. Wait until the earlier writes are in flight, or the head would refuse this one.
-  if (namesEarlierWrites(request) && !everyPrecedingWrite(request, isEarlierInFlight))
+  if (namesEarlierWrites(request) && !holdsForAllPrecedingWrites(request, isEarlierWriteInFlight))
     return holdBehindEarlierWrite(state, request)
 
   // 4. Send the write, and let the writes behind it follow.
   const server = route.isLeaderless ? chooseMemberForWrite(state, request, route, out) : route.head
-  if (server === null) return backOff(state, request, { refresh: true }, out)
+  if (server === null) return backOffBeforeRetry(state, request, { refresh: true }, out)
   request.epoch = route.config.epoch
-  sendAttempt(state, request, server, out)
+  sendRequestAttempt(state, request, server, out)
   unblockNextWrites(state, request)
 }
 
@@ -192,9 +193,11 @@ const namesEarlierWrites = (request: PendingRequest): boolean =>
  * - The write has waited so long that it would soon block all new writes. A session may use only a limited
  *   range of numbers above its lowest unanswered one.
  */
-function hasOutdatedNumber(request: PendingRequest, session: ChainSession<PendingRequest>): boolean {
+function hasOutdatedNumber(request: PendingRequest, session: ChainWriteSession<PendingRequest>): boolean {
   if (request.requestNumber === null || request.settles) return false
-  return !everyPrecedingWrite(request, isNumberedBefore) || session.isHeldUpBy(request.requestNumber)
+  return (
+    !holdsForAllPrecedingWrites(request, hasLowerRequestNumber) || session.isHeldUpBy(request.requestNumber)
+  )
 }
 
 /**
@@ -205,9 +208,9 @@ function hasOutdatedNumber(request: PendingRequest, session: ChainSession<Pendin
 const needsNumber = (
   state: ClientState,
   request: PendingRequest,
-  session: ChainSession<PendingRequest>,
+  session: ChainWriteSession<PendingRequest>,
 ): boolean =>
-  usesSessions(state) &&
+  usesWriteSessions(state) &&
   request.opens === null &&
   request.requestNumber === null &&
   (session.mayOpen || !onlyReads(request))
@@ -217,7 +220,7 @@ const onlyReads = ({ operation }: PendingRequest): boolean =>
   operation.command.type === 'transaction' &&
   operation.command.writes.length === 0
 
-function assignNumber(request: PendingRequest, session: ChainSession<PendingRequest>): void {
+function assignNumber(request: PendingRequest, session: ChainWriteSession<PendingRequest>): void {
   request.sessionId = session.id
   request.requestNumber = session.takeNumber()
 }
@@ -226,7 +229,7 @@ function assignNumber(request: PendingRequest, session: ChainSession<PendingRequ
 function queueForNumber(
   state: ClientState,
   request: PendingRequest,
-  session: ChainSession<PendingRequest>,
+  session: ChainWriteSession<PendingRequest>,
   chain: ChainId,
   out: ClientOutbox,
 ): void {
@@ -247,7 +250,7 @@ function openSession(
     session,
     chain,
     deadlineMs,
-  }: { session: ChainSession<PendingRequest>; chain: ChainId; deadlineMs: number },
+  }: { session: ChainWriteSession<PendingRequest>; chain: ChainId; deadlineMs: number },
   out: ClientOutbox,
 ): void {
   const timeoutMs = deadlineMs - state.nowMs
@@ -265,7 +268,7 @@ function openSession(
     bytes: 0,
   }
   session.opening = createRequest(state, operation, session)
-  dispatch(state, session.opening, out)
+  dispatchRequest(state, session.opening, out)
 }
 
 /**
@@ -277,7 +280,7 @@ export function dispatchUnblockedWrites(state: ClientState, out: ClientOutbox): 
   while (released.length > 0 || draining.length > 0) {
     const request = released.pop()
     const session = request === undefined ? draining.pop() : undefined
-    if (request?.phase === 'held' && state.waiting.has(request)) dispatch(state, request, out)
+    if (request?.phase === 'held' && state.waiting.has(request)) dispatchRequest(state, request, out)
     if (session !== undefined) drainQueue(state, session, out)
   }
 }
@@ -286,16 +289,16 @@ export function dispatchUnblockedWrites(state: ClientState, out: ClientOutbox): 
  * Gives request numbers to the session's queued writes and sends them, for as long as the session has free
  * numbers.
  */
-function drainQueue(state: ClientState, session: ChainSession<PendingRequest>, out: ClientOutbox): void {
+function drainQueue(state: ClientState, session: ChainWriteSession<PendingRequest>, out: ClientOutbox): void {
   while (session.id !== null && session.queue.length > 0 && session.hasRoom) {
     const request = session.queue.shift()
     if (request === undefined || !state.waiting.has(request)) continue // the write has failed meanwhile
     assignNumber(request, session)
-    dispatch(state, request, out)
+    dispatchRequest(state, request, out)
   }
 }
 
-export function sendAttempt(
+export function sendRequestAttempt(
   state: ClientState,
   request: PendingRequest,
   server: string,
@@ -330,29 +333,29 @@ export function sendAttempt(
 export const isRetriable = (state: ClientState, request: PendingRequest): boolean =>
   request.operation.type === 'read' ||
   request.opens !== null ||
-  (request.operation.type === 'write' && usesSessions(state))
+  (request.operation.type === 'write' && usesWriteSessions(state))
 
-function messageOf(state: ClientState, request: PendingRequest, call: number): ClientMessage {
+function messageOf(state: ClientState, request: PendingRequest, call: number): ClientToServerMessage {
   const { operation, chain, session } = request
   if (operation.type === 'status') return { type: 'status-request', call }
   if (chain === null || session === null) throw new Error('a request was sent before it had a chain')
   if (operation.type === 'write') {
     const command: WriteCommand = request.settles ? { type: 'settle' } : operation.command
-    return { type: 'write', call, chain, identity: requestIdentity(request), command }
+    return { type: 'write', call, chain, identity: buildWriteRequestIdentity(request), command }
   }
   const { command, consistency } = operation
   if (command.type === 'changes') return { type: 'changes', call, chain, command }
   const options =
-    consistency.type === 'strong' ? STRONG_READ : { consistency, atLeast: asSeq(session.atLeast) }
+    consistency.type === 'strong' ? STRONG_READ_OPTIONS : { consistency, atLeast: asSeq(session.atLeast) }
   const read = { type: 'read', call, chain, command, options } as const
-  return wantsDelegation(state, operation) ? { delegate: true, ...read } : read
+  return shouldRequestDelegation(state, operation) ? { delegate: true, ...read } : read
 }
 
 /**
  * Backs off: the request waits for a pause to end or for a newer configuration of its chain, whichever comes
  * first.
  */
-export function backOff(
+export function backOffBeforeRetry(
   state: ClientState,
   request: PendingRequest,
   { refresh }: { refresh: boolean },
@@ -364,14 +367,14 @@ export function backOff(
   request.hops = 0
   request.wakeAtMs = Math.min(request.deadlineMs, state.nowMs + full * (0.5 + state.rng.next() / 2))
   state.waiting.add(request)
-  if (refresh) requestMapIfDue(state, out)
+  if (refresh) requestClusterMapIfDue(state, out)
 }
 
 /**
  * Ends the attempt in flight.
  * @param mayBeAnswered - whether an answer to it may still arrive. Such an answer is accepted.
  */
-export function endAttempt(
+export function endRequestAttempt(
   request: PendingRequest,
   { mayBeAnswered }: { readonly mayBeAnswered: boolean },
 ): void {
@@ -388,12 +391,12 @@ export function endAttempt(
 export function restartAsNewWrite(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
   for (const call of [request.call, ...(request.unanswered ?? [])]) state.calls.delete(call)
   state.waiting.delete(request)
-  endAttempt(request, { mayBeAnswered: false })
+  endRequestAttempt(request, { mayBeAnswered: false })
   request.unanswered = null
   request.inDoubt = false
   request.lastFailure = { code: 'WRONG_CHAIN', message: 'its slot has moved to another chain' }
   releaseRequestNumber(state, request)
-  dispatch(state, request, out)
+  dispatchRequest(state, request, out)
 }
 
 export function releaseRequestNumber(state: ClientState, request: PendingRequest): void {
@@ -431,12 +434,12 @@ export function failRequest(
   failure: { readonly code: ErrorCode; readonly message: string; readonly cause?: unknown },
   out: ClientOutbox,
 ): void {
-  const doubt = mayHaveHappened(request)
+  const doubt = mayWriteHaveBeenApplied(request)
   forget(state, request)
   if (request.opens !== null) failQueue(state, request.opens, failure, out)
   else {
     const end = doubt ? '; the write may have happened' : ''
-    const message = `${operationSummary(request.operation)}: ${failure.message}${end}`
+    const message = `${describeOperationForError(request.operation)}: ${failure.message}${end}`
     const isWrite = request.operation.type === 'write'
     const outcome = isWrite ? { outcome: doubt ? ('indefinite' as const) : ('definite' as const) } : {}
     out.fail(
@@ -452,7 +455,7 @@ export function failRequest(
  */
 function failQueue(
   state: ClientState,
-  session: ChainSession<PendingRequest>,
+  session: ChainWriteSession<PendingRequest>,
   failure: { readonly code: ErrorCode; readonly message: string },
   out: ClientOutbox,
 ): void {
@@ -462,7 +465,7 @@ function failQueue(
     if (!state.waiting.has(request)) continue
     const goesElsewhere = state.routing.endOf(request.chain) !== null
     if (!goesElsewhere && needsNumber(state, request, session)) failRequest(state, request, failure, out)
-    else dispatch(state, request, out)
+    else dispatchRequest(state, request, out)
   }
 }
 

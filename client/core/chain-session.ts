@@ -1,11 +1,11 @@
-import type { RequestIdentity } from '../../protocol/client-messages.ts'
+import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
 import {
-  asRequestNumber,
   asSeq,
+  asSessionRequestNumber,
   NO_SEQ,
-  type RequestNumber,
   type Seq,
   type SessionId,
+  type SessionRequestNumber,
 } from '../../protocol/ids.ts'
 
 /**
@@ -15,7 +15,7 @@ import {
  * - The newest seq that the client has seen. Reads that are not strong send it, so that they never return an
  *   older state (docs/architecture/chain.md).
  */
-export class ChainSession<Request> {
+export class ChainWriteSession<Request> {
   /**
    * The id of the open session, or null. A write opens a session if there is none, or if the last one has
    * expired.
@@ -70,12 +70,12 @@ export class ChainSession<Request> {
    * numbers above its lowest unanswered one. The method returns true if over half of these numbers are used,
    * and many later writes have already been answered.
    */
-  isHeldUpBy(requestNumber: RequestNumber): boolean {
+  isHeldUpBy(requestNumber: SessionRequestNumber): boolean {
     return this.#next - requestNumber > this.#windowMax / 2 && this.#answered.size > this.#windowMax / 4
   }
 
-  takeNumber(): RequestNumber {
-    return asRequestNumber(this.#next++)
+  takeNumber(): SessionRequestNumber {
+    return asSessionRequestNumber(this.#next++)
   }
 
   /**
@@ -84,10 +84,10 @@ export class ChainSession<Request> {
    */
   identity(
     session: SessionId,
-    requestNumber: RequestNumber,
-    after: readonly RequestNumber[] | null,
-  ): RequestIdentity {
-    const answeredBelow = asRequestNumber(this.#answeredBelow)
+    requestNumber: SessionRequestNumber,
+    after: readonly SessionRequestNumber[] | null,
+  ): ExactlyOnceWriteId {
+    const answeredBelow = asSessionRequestNumber(this.#answeredBelow)
     if (after === null) return { session, requestNumber, answeredBelow }
     return { session, requestNumber, answeredBelow, after }
   }
@@ -96,7 +96,7 @@ export class ChainSession<Request> {
    * Records that the write with this request number is finished: it was answered or given up, and will not be
    * sent again.
    */
-  retire(session: SessionId, requestNumber: RequestNumber): void {
+  retire(session: SessionId, requestNumber: SessionRequestNumber): void {
     if (session !== this.id) return // the write belongs to an earlier session, which has expired
     if (requestNumber === this.#answeredBelow) this.#answeredBelow++
     else this.#answered.add(requestNumber)

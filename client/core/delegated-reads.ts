@@ -3,16 +3,16 @@
  * delegation, which is a short lease on the key. No write of the key commits until the delegation expires or
  * the client returns it. So the cached value is the newest committed one, and a cached read is linearizable.
  *
- * The client counts the delegation's time from when it sent the read, and subtracts a tenth (`DRIFT_BOUND`),
+ * The client counts the delegation's time from when it sent the read, and subtracts a tenth (`CLOCK_DRIFT_FRACTION_MAX`),
  * because its clock may be slow. The replica counts the whole time, from a later moment.
  */
-import type { ServerMessage } from '../../protocol/client-messages.ts'
+import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
-import { STRONG_READ } from '../../protocol/commands.ts'
+import { STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
 import type { ChainId, Key, Millis } from '../../protocol/ids.ts'
-import { UNDETECTED_SUSPEND_MS } from '../../protocol/suspend-detector.ts'
-import { DRIFT_BOUND } from '../../protocol/timers.ts'
-import type { ClientOutbox, Operation, OperationResult } from './events.ts'
+import { UNDETECTED_SUSPEND_MS_MAX } from '../../protocol/suspend-detector.ts'
+import { CLOCK_DRIFT_FRACTION_MAX } from '../../protocol/timers.ts'
+import type { ClientOutbox, OperationResult, SubmittedOperation } from './events.ts'
 import type { CachedRead, DelegationExpiry } from './read-cache.ts'
 import type { ClientState, PendingRequest } from './state.ts'
 
@@ -20,7 +20,7 @@ import type { ClientState, PendingRequest } from './state.ts'
  * Returns the key if this is a strong read of one key, the only kind of read that the client may cache.
  * Otherwise returns null.
  */
-function keyToDelegate(operation: Operation): Key | null {
+function keyToDelegate(operation: SubmittedOperation): Key | null {
   if (operation.type !== 'read' || operation.consistency.type !== 'strong') return null
   const { command } = operation
   return command.type === 'get' && command.keys.length === 1 ? (command.keys[0] ?? null) : null
@@ -30,11 +30,17 @@ function keyToDelegate(operation: Operation): Key | null {
  * Whether this read should ask the replica for a delegation: a short lease that lets the client cache the
  * value.
  */
-export const wantsDelegation = ({ cache, routing }: ClientState, operation: Operation): boolean =>
-  cache !== null && routing.delegates && keyToDelegate(operation) !== null
+export const shouldRequestDelegation = (
+  { cache, routing }: ClientState,
+  operation: SubmittedOperation,
+): boolean => cache !== null && routing.delegates && keyToDelegate(operation) !== null
 
 /** Answers a read from the cache if possible. Returns false if the operation must be sent to a server. */
-export function tryAnswerFromCache(state: ClientState, operation: Operation, out: ClientOutbox): boolean {
+export function tryAnswerFromCache(
+  state: ClientState,
+  operation: SubmittedOperation,
+  out: ClientOutbox,
+): boolean {
   const { cache } = state
   if (cache === null) return false
   if (operation.type === 'write') {
@@ -44,13 +50,13 @@ export function tryAnswerFromCache(state: ClientState, operation: Operation, out
     return false
   }
   const key = keyToDelegate(operation)
-  const result = key === null ? null : cachedAnswer(state, key, state.nowMs, out)
+  const result = key === null ? null : lookUpCachedRead(state, key, state.nowMs, out)
   if (result !== null) out.complete(operation.id, result)
   return result !== null
 }
 
 /** Returns the cached answer to a strong read of one key, or null if a replica must be asked. */
-export function cachedAnswer(
+export function lookUpCachedRead(
   state: ClientState,
   key: Key,
   nowMs: Millis,
@@ -91,7 +97,7 @@ function refresh(
   const call = state.nextCall++
   time.refresh = { call, sentAtMs: nowMs }
   const command = { type: 'get', keys: [key] } as const
-  out.send(server, { type: 'read', call, chain, command, options: STRONG_READ, delegate: true })
+  out.send(server, { type: 'read', call, chain, command, options: STRONG_READ_OPTIONS, delegate: true })
 }
 
 const nameOf = (server: string, chain: ChainId) => `${server} ${chain}`
@@ -136,7 +142,7 @@ export function cacheDelegatedRead(
     giveBack(state, key, state.cache.take(key), out)
     return out.send(from, { type: 'returned', call, chain, key })
   }
-  const keyUntilMs = sentAtMs + (result.delegation.keyMs ?? Infinity) * (1 - DRIFT_BOUND)
+  const keyUntilMs = sentAtMs + (result.delegation.keyMs ?? Infinity) * (1 - CLOCK_DRIFT_FRACTION_MAX)
   const read = { result, time, call, sentAtMs, keyUntilMs }
   for (const [other, gone] of state.cache.keep(key, read)) giveBack(state, other, gone, out)
 }
@@ -158,7 +164,7 @@ function prolong(
   const { delegations, nowMs, sleptAtMs } = state
   if (result.type !== 'values' || result.delegation === undefined) return null
   const { ms, recalls } = result.delegation
-  const untilMs = sentAtMs + ms * (1 - DRIFT_BOUND) - UNDETECTED_SUSPEND_MS
+  const untilMs = sentAtMs + ms * (1 - CLOCK_DRIFT_FRACTION_MAX) - UNDETECTED_SUSPEND_MS_MAX
   if (untilMs <= nowMs || sentAtMs <= sleptAtMs) return null
   const known = delegations.get(nameOf(server, chain))
   // Mutant: lost-recall-forgotten
@@ -177,10 +183,10 @@ function prolong(
  * Handles a replica's request to stop caching a key, because a write of the key is waiting. Drops the key
  * from the cache, and confirms that. The confirmation is sent even if the key is no longer cached.
  */
-export function onRecall(
+export function onDelegationRecall(
   state: ClientState,
   from: string,
-  { call, chain, key }: ServerMessage & { type: 'recall' },
+  { call, chain, key }: ServerToClientMessage & { type: 'recall' },
   out: ClientOutbox,
 ): void {
   const time = state.delegations.get(nameOf(from, chain))

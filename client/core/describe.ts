@@ -1,12 +1,12 @@
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import type { Operation } from './events.ts'
+import type { SubmittedOperation } from './events.ts'
 
 const SHOWN = 60
 
 /** Names an operation for error messages: `put "user:42"`. */
-export function operationSummary(operation: Operation): string {
+export function describeOperationForError(operation: SubmittedOperation): string {
   switch (operation.type) {
     case 'status':
       return `status of ${operation.server}`

@@ -2,10 +2,10 @@
  * The inputs and outputs of the client's core, which is a state machine without I/O. Events go in, and
  * effects such as messages to send come out (docs/architecture/chain.md).
  */
-import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
 import type {
-  ChangesCommand,
-  ChangesResult,
+  ChangefeedCommand,
+  ChangefeedPage,
   Consistency,
   ReadCommand,
   ReadResult,
@@ -35,7 +35,7 @@ export type ReadPolicy = (typeof READ_POLICIES)[number]
  * Where a request goes: to the chain that owns a slot (the hash bucket of the request's key), or to a named
  * chain, as for scans.
  */
-export type Destination =
+export type RequestDestination =
   | { readonly type: 'slot'; readonly slot: number }
   | { readonly type: 'chain'; readonly chain: ChainId }
 
@@ -51,15 +51,15 @@ interface OperationBase {
 
 export interface ReadOperation extends OperationBase {
   readonly type: 'read'
-  readonly destination: Destination
-  readonly command: ReadCommand | ChangesCommand
+  readonly destination: RequestDestination
+  readonly command: ReadCommand | ChangefeedCommand
   readonly consistency: Consistency
   readonly policy: ReadPolicy
 }
 
 export interface WriteOperation extends OperationBase {
   readonly type: 'write'
-  readonly destination: Destination
+  readonly destination: RequestDestination
   readonly command: WriteCommand
   /**
    * The lanes of this write, by number. A lane is a queue of writes that are applied in order, so this write
@@ -76,16 +76,16 @@ interface StatusOperation extends OperationBase {
   readonly server: ServerId
 }
 
-export type Operation = ReadOperation | WriteOperation | StatusOperation
+export type SubmittedOperation = ReadOperation | WriteOperation | StatusOperation
 
 /** All events that the client's state machine handles. Their times come from a monotonic clock. */
-export type ClientEvent =
+export type ClientStateMachineEvent =
   /** The client starts, and requests its first cluster map. */
   | { readonly type: 'start'; readonly nowMs: Millis }
   | {
       readonly type: 'submit'
       readonly nowMs: Millis
-      readonly operation: Operation
+      readonly operation: SubmittedOperation
       /** Whether an `abort` event may name this operation. Default: false. */
       readonly isAbortable?: boolean
     }
@@ -100,7 +100,7 @@ export type ClientEvent =
       readonly type: 'message'
       readonly nowMs: Millis
       readonly from: string
-      readonly message: ServerMessage
+      readonly message: ServerToClientMessage
     }
   /** The link to this peer broke, so messages in flight may be lost. */
   | { readonly type: 'down'; readonly nowMs: Millis; readonly peer: string; readonly reason: string }
@@ -118,14 +118,14 @@ interface StatusResult {
   readonly json: string
 }
 
-export type OperationResult = ReadResult | ChangesResult | WriteResult | StatusResult
+export type OperationResult = ReadResult | ChangefeedPage | WriteResult | StatusResult
 
 /**
  * The actions that the client's state machine asks its caller to carry out, in order, such as sending a
  * message.
  */
 export interface ClientOutbox {
-  send(to: string, message: ClientMessage): void
+  send(to: string, message: ClientToServerMessage): void
   /** Removes a request that was passed to `send` but has not left yet. Returns false if it is too late. */
   unsend?(to: string, call: number): boolean
   /** Sets the address at which a server is dialled from now on. Null means that the server is gone. */

@@ -4,37 +4,37 @@
  * slots is in several lanes.
  */
 import { keysOfCommand } from '../../protocol/command-keys.ts'
-import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
+import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import type { WriteOperation } from './events.ts'
 
 /** One write's node in the linked list of a lane (a queue of writes that must be applied in order). */
-export interface LaneListNode<Write> {
+export interface WriteOrderQueueNode<Write> {
   readonly lane: number
   readonly write: Write
   /** The unfinished write just before this one in the same queue, or null if there is none. */
-  previous: LaneListNode<Write> | null
-  next: LaneListNode<Write> | null
+  previous: WriteOrderQueueNode<Write> | null
+  next: WriteOrderQueueNode<Write> | null
 }
 
-export class WriteOrderLanes<Write> {
+export class WriteOrderQueues<Write> {
   /**
    * The newest unfinished write of each hash slot, or null. This is an array because every write accesses it
    * twice, and a map is slower.
    */
-  readonly #lastOfSlot = new Array<LaneListNode<Write> | null>(SLOT_COUNT).fill(null)
+  readonly #lastOfSlot = new Array<WriteOrderQueueNode<Write> | null>(SLOT_COUNT).fill(null)
   /**
    * The newest write in each lane (queue of ordered writes) that a caller has defined. The default lanes, one
    * per hash slot, are in `#lastOfSlot`. Empty lanes have no entry.
    */
-  readonly #lastOfOther = new ShortLivedMap<number, LaneListNode<Write>>()
+  readonly #lastOfOther = new ShortLivedEntryMap<number, WriteOrderQueueNode<Write>>()
 
   /**
    * Appends a write to its lanes (queues of ordered writes). By default there is one lane for each hash slot
    * of its keys. One lane per key would not be enough, because a script may also write undeclared keys in the
    * same slots.
    */
-  join({ lanes, command, destination }: WriteOperation, write: Write): LaneListNode<Write>[] {
+  join({ lanes, command, destination }: WriteOperation, write: Write): WriteOrderQueueNode<Write>[] {
     if (lanes === undefined && 'key' in command && destination.type === 'slot')
       return [this.#append(destination.slot, write)]
     return (lanes ?? [...new Set(keysOfCommand(command).map(slotOfKey))]).map((lane) =>
@@ -42,9 +42,9 @@ export class WriteOrderLanes<Write> {
     )
   }
 
-  #append(lane: number, write: Write): LaneListNode<Write> {
+  #append(lane: number, write: Write): WriteOrderQueueNode<Write> {
     const previous = (lane < SLOT_COUNT ? this.#lastOfSlot[lane] : this.#lastOfOther.get(lane)) ?? null
-    const position: LaneListNode<Write> = { lane, write, previous, next: null }
+    const position: WriteOrderQueueNode<Write> = { lane, write, previous, next: null }
     if (previous !== null) previous.next = position
     this.#setLast(lane, position)
     return position
@@ -53,13 +53,13 @@ export class WriteOrderLanes<Write> {
   /**
    * Removes a finished write from one lane (a linked list of ordered writes), and links its two neighbours.
    */
-  leave({ lane, previous, next }: LaneListNode<Write>): void {
+  leave({ lane, previous, next }: WriteOrderQueueNode<Write>): void {
     if (previous !== null) previous.next = next
     if (next !== null) next.previous = previous
     else this.#setLast(lane, previous)
   }
 
-  #setLast(lane: number, position: LaneListNode<Write> | null): void {
+  #setLast(lane: number, position: WriteOrderQueueNode<Write> | null): void {
     if (lane < SLOT_COUNT) this.#lastOfSlot[lane] = position
     else if (position === null) this.#lastOfOther.delete(lane)
     else this.#lastOfOther.set(lane, position)

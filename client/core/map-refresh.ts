@@ -11,9 +11,9 @@ import type { ClientOutbox } from './events.ts'
 import type { ClientState } from './state.ts'
 
 /** Requests a newer map, unless a request is pending or a map has just arrived. */
-export function requestMapIfDue(state: ClientState, out: ClientOutbox): void {
+export function requestClusterMapIfDue(state: ClientState, out: ClientOutbox): void {
   state.mapWanted = true
-  sendMapRequest(state, out)
+  sendClusterMapRequest(state, out)
 }
 
 /**
@@ -27,17 +27,17 @@ const IDLE_TRY_MS = 3_000
  * Runs on the slow timer. Requests a cluster map if ours is old, or if we have lost the connection to the
  * server that sends us updates.
  */
-export function refreshStaleMap(state: ClientState, out: ClientOutbox): void {
+export function refreshStaleClusterMap(state: ClientState, out: ClientOutbox): void {
   const { refresh, nowMs, limits } = state
   if (state.closed || (refresh !== null && nowMs < refresh.sentAtMs + IDLE_TRY_MS)) return
   // If no server answers or accepts our password, slow down instead of asking every second for ever.
   const hasAskedAll = state.mapFailures > 2 * (state.routing.servers.length + state.bootstrap.length)
   if (hasAskedAll && nowMs < state.mapNotBeforeMs + limits.mapAgeMaxMs) return
   if (state.mapFrom === null || nowMs - state.mapAtMs > limits.mapAgeMaxMs) state.mapWanted = true
-  sendMapRequest(state, out)
+  sendClusterMapRequest(state, out)
 }
 
-export function sendMapRequest(state: ClientState, out: ClientOutbox): void {
+export function sendClusterMapRequest(state: ClientState, out: ClientOutbox): void {
   const { refresh, nowMs, limits } = state
   if (refresh !== null && nowMs < refresh.sentAtMs + limits.tryTimeoutMs) return
   giveUpRefresh(state)
@@ -70,11 +70,11 @@ function choosePeer(state: ClientState): string | null {
 }
 
 /** Handles a failed request for the cluster map: asks the next server. */
-export function onMapRequestLost(state: ClientState, out: ClientOutbox): void {
+export function onClusterMapRequestLost(state: ClientState, out: ClientOutbox): void {
   giveUpRefresh(state)
   // Do not ask a thousand times a second while no server of the cluster listens.
   state.mapNotBeforeMs = Math.max(state.mapNotBeforeMs, state.nowMs + state.limits.mapPauseMs / 2)
-  sendMapRequest(state, out)
+  sendClusterMapRequest(state, out)
 }
 
 /**
@@ -89,7 +89,7 @@ export function mergeClusterMap(state: ClientState, map: ClusterMap, out: Client
   })
 }
 
-export function onMapArrived(state: ClientState, out: ClientOutbox): void {
+export function onClusterMapArrived(state: ClientState, out: ClientOutbox): void {
   const { refresh, nowMs, limits } = state
   state.refresh = null
   state.mapAtMs = nowMs

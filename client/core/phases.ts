@@ -1,5 +1,5 @@
 /**
- * The phases of a request, and what each event does in each phase. Together with `mayHaveHappened`, this
+ * The phases of a request, and what each event does in each phase. Together with `mayWriteHaveBeenApplied`, this
  * table shows that a write cannot be applied twice:
  *
  * 1. A write is sent again only by `send`, `retry` and `retry-if-harmless`.
@@ -46,7 +46,7 @@ type Next =
    */
   | 'retry-if-harmless'
 
-export const PHASE_TRANSITIONS: Readonly<Record<RequestPhase, Readonly<Record<PhaseEvent, Next>>>> = {
+export const REQUEST_PHASE_TRANSITIONS: Readonly<Record<RequestPhase, Readonly<Record<PhaseEvent, Next>>>> = {
   queued: { refused: 'stay', lost: 'stay', 'newer-map': 'stay', woken: 'stay' },
   held: { refused: 'stay', lost: 'stay', 'newer-map': 'stay', woken: 'stay' },
   'in-flight': {

@@ -1,8 +1,8 @@
-import { type ChainConfig, lastMoveNumber } from '../../protocol/chain-config.ts'
+import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import type { ClusterMap, ServerAddress } from '../../protocol/cluster.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import { asServerId } from '../../protocol/ids.ts'
-import type { ReadableMembers } from '../../protocol/replication.ts'
+import type { MembersServingStrongReads } from '../../protocol/replication.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import type { Address } from '../../protocol/transport.ts'
 import type { ReadPolicy, Rng } from './events.ts'
@@ -24,7 +24,7 @@ export interface ChainRoute {
 }
 
 /** How many replicas a read may try before it pauses. A site or a zone is only a preference. */
-export const readerCount = (route: ChainRoute, policy: ReadPolicy): number =>
+export const countReadCandidates = (route: ChainRoute, policy: ReadPolicy): number =>
   (policy === 'spread' || policy === 'nearest' || route.isLeaderless
     ? route.allReaders
     : route.readers[policy]
@@ -55,7 +55,7 @@ const STAY_MS = 20
 /**
  * Decides where a request goes. It holds the newest configuration of every chain, and the servers' addresses.
  */
-export class Routing {
+export class RequestRouter {
   readonly #zone: string | null
   readonly #site: string | undefined
   readonly #rng: Rng
@@ -74,7 +74,7 @@ export class Routing {
    * Which replicas answer strong reads in this cluster: any, only the head, or only the tail. This overrides
    * the client's read policy.
    */
-  #readers: ReadableMembers = 'any'
+  #readers: MembersServingStrongReads = 'any'
   /** Whether the replicas of this cluster grant delegations: leases that let a client cache a key. */
   delegates = false
   /** Whether every member accepts writes (see `any-writer.ts`). */
@@ -124,7 +124,7 @@ export class Routing {
    */
   lastMoveOf(chain: ChainId): number {
     const route = this.#chains.get(chain)
-    return route === undefined ? 0 : lastMoveNumber(route.config)
+    return route === undefined ? 0 : lastSlotMoveNumber(route.config)
   }
 
   /**

@@ -6,22 +6,22 @@ import {
   type Millis,
   NO_EPOCH,
   type RequestId,
-  type RequestNumber,
   type SessionId,
+  type SessionRequestNumber,
 } from '../../protocol/ids.ts'
-import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
-import { ChainSession } from './chain-session.ts'
-import type { Operation, Rng } from './events.ts'
+import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
+import { ChainWriteSession } from './chain-session.ts'
+import type { Rng, SubmittedOperation } from './events.ts'
 import { ServerHealthTracker } from './health.ts'
-import { type LaneListNode, WriteOrderLanes } from './lanes.ts'
+import { type WriteOrderQueueNode, WriteOrderQueues } from './lanes.ts'
 import { type ClientLimits, checkClientLimits } from './limits.ts'
 import type { RequestPhase } from './phases.ts'
 import { type CacheLimits, type DelegationExpiry, ReadCache } from './read-cache.ts'
-import { Routing } from './routing.ts'
+import { RequestRouter } from './routing.ts'
 
 /** The state of one operation, from its submission until it completes or fails. */
 export interface PendingRequest {
-  readonly operation: Operation
+  readonly operation: SubmittedOperation
   phase: RequestPhase
   deadlineMs: number
   /** When the request's current wait ends, for example the wait for a reply or for the end of a backoff. */
@@ -61,17 +61,17 @@ export interface PendingRequest {
    * asks for.
    */
   lostAt: readonly string[]
-  session: ChainSession<PendingRequest> | null
+  session: ChainWriteSession<PendingRequest> | null
   sessionId: SessionId | null
-  requestNumber: RequestNumber | null
+  requestNumber: SessionRequestNumber | null
   /**
    * The write's position in each of its lanes (queues of writes that must be applied in order). Empty for a
    * request that is not ordered, such as a read.
    */
-  positions: readonly LaneListNode<PendingRequest>[]
+  positions: readonly WriteOrderQueueNode<PendingRequest>[]
   lastFailure: { readonly code: ErrorCode; readonly message: string } | null
   /** For an internal `open-session` request: the session that it opens. Null for an application's request. */
-  readonly opens: ChainSession<PendingRequest> | null
+  readonly opens: ChainWriteSession<PendingRequest> | null
 }
 
 interface HedgedTry {
@@ -99,20 +99,20 @@ export interface ClientState {
    * known, or no known server answers.
    */
   readonly bootstrap: readonly string[]
-  readonly routing: Routing
+  readonly routing: RequestRouter
   readonly health: ServerHealthTracker
   /** Servers that have answered that they belong to another cluster. */
   readonly inOtherCluster: Set<string>
-  readonly sessions: Map<ChainId, ChainSession<PendingRequest>>
+  readonly sessions: Map<ChainId, ChainWriteSession<PendingRequest>>
   /**
    * The request of each attempt that may still be answered, by the attempt's id. A reply repeats that id as
    * `call`.
    */
-  readonly calls: ShortLivedMap<number, PendingRequest>
+  readonly calls: ShortLivedEntryMap<number, PendingRequest>
   readonly waiting: Set<PendingRequest>
   /** The unfinished requests that their callers may abort. */
   readonly abortable: Map<RequestId, PendingRequest>
-  readonly lanes: WriteOrderLanes<PendingRequest>
+  readonly lanes: WriteOrderQueues<PendingRequest>
   /**
    * Writes that waited for an earlier write, and may now be able to proceed. They are dispatched again once
    * the current event has been handled.
@@ -122,7 +122,7 @@ export interface ClientState {
    * Sessions in which a request number has become free. Their queued writes are numbered and sent once the
    * current event has been handled.
    */
-  readonly draining: ChainSession<PendingRequest>[]
+  readonly draining: ChainWriteSession<PendingRequest>[]
   /** The read cache, or null if caching is off. */
   readonly cache: ReadCache | null
   /**
@@ -176,14 +176,14 @@ export function createClientState(options: ClientOptions): ClientState {
     rng,
     exactlyOnce,
     bootstrap,
-    routing: new Routing({ zone, site, rng, clusterId: options.clusterId ?? null }),
+    routing: new RequestRouter({ zone, site, rng, clusterId: options.clusterId ?? null }),
     health: new ServerHealthTracker(limits.suspectMs),
     inOtherCluster: new Set(),
     sessions: new Map(),
-    calls: new ShortLivedMap(),
+    calls: new ShortLivedEntryMap(),
     waiting: new Set(),
     abortable: new Map(),
-    lanes: new WriteOrderLanes(),
+    lanes: new WriteOrderQueues(),
     released: [],
     draining: [],
     cache: options.cache ? new ReadCache(options.cache) : null,
@@ -210,12 +210,12 @@ export function createClientState(options: ClientOptions): ClientState {
 
 const NOBODY: readonly string[] = []
 const NO_TRIES: readonly HedgedTry[] = []
-const NO_POSITIONS: readonly LaneListNode<PendingRequest>[] = []
+const NO_POSITIONS: readonly WriteOrderQueueNode<PendingRequest>[] = []
 
 export const createRequest = (
   state: ClientState,
-  operation: Operation,
-  opens: ChainSession<PendingRequest> | null,
+  operation: SubmittedOperation,
+  opens: ChainWriteSession<PendingRequest> | null,
 ): PendingRequest => ({
   operation,
   phase: 'backing-off',
@@ -243,13 +243,13 @@ export const createRequest = (
 })
 
 /** Whether writes carry an identity, keep their order, and may be retried. That needs a leader. */
-export const usesSessions = ({ exactlyOnce, routing }: ClientState): boolean =>
+export const usesWriteSessions = ({ exactlyOnce, routing }: ClientState): boolean =>
   exactlyOnce && !routing.isLeaderless
 
-export function getChainSession(state: ClientState, chain: ChainId): ChainSession<PendingRequest> {
+export function getChainWriteSession(state: ClientState, chain: ChainId): ChainWriteSession<PendingRequest> {
   let session = state.sessions.get(chain)
   if (session === undefined) {
-    session = new ChainSession(state.limits.sessionWindowMax)
+    session = new ChainWriteSession(state.limits.sessionWindowMax)
     state.sessions.set(chain, session)
   }
   return session
@@ -259,6 +259,6 @@ export function getChainSession(state: ClientState, chain: ChainId): ChainSessio
  * Whether a write may have been applied: an attempt is in flight, was never answered, or failed with an
  * unknown outcome.
  */
-export const mayHaveHappened = (request: PendingRequest): boolean =>
+export const mayWriteHaveBeenApplied = (request: PendingRequest): boolean =>
   request.operation.type === 'write' &&
   (request.inDoubt || request.phase === 'in-flight' || request.unanswered !== null)

@@ -9,7 +9,7 @@
  * indefinite.
  */
 
-import type { ServerMessage } from '../../protocol/client-messages.ts'
+import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import type { ClusterMap } from '../../protocol/cluster.ts'
 import type { Failure } from '../../protocol/commands.ts'
 import { ERRORS, StoreError } from '../../protocol/errors.ts'
@@ -18,55 +18,55 @@ import { asMillis, type Millis } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import {
-  backOff,
+  backOffBeforeRetry,
   completeRequest,
-  dispatch,
+  dispatchRequest,
   dispatchUnblockedWrites,
-  endAttempt,
+  endRequestAttempt,
   failRequest,
   isRetriable,
   releaseRequestNumber,
   restartAsNewWrite,
-  sendAttempt,
+  sendRequestAttempt,
 } from './attempts.ts'
 import {
   cacheDelegatedRead,
+  onDelegationRecall,
   onDelegationsRefreshed,
-  onRecall,
   returnAllDelegations,
   tryAnswerFromCache,
 } from './delegated-reads.ts'
-import { operationSummary } from './describe.ts'
-import type { ClientEvent, ClientOutbox, OperationResult } from './events.ts'
+import { describeOperationForError } from './describe.ts'
+import type { ClientOutbox, ClientStateMachineEvent, OperationResult } from './events.ts'
 import {
   mergeClusterMap,
-  onMapArrived,
-  onMapRequestLost,
-  refreshStaleMap,
-  requestMapIfDue,
-  sendMapRequest,
+  onClusterMapArrived,
+  onClusterMapRequestLost,
+  refreshStaleClusterMap,
+  requestClusterMapIfDue,
+  sendClusterMapRequest,
 } from './map-refresh.ts'
-import { PHASE_TRANSITIONS } from './phases.ts'
-import { readerCount } from './routing.ts'
+import { REQUEST_PHASE_TRANSITIONS } from './phases.ts'
+import { countReadCandidates } from './routing.ts'
 import {
   type ClientState,
   createRequest,
-  mayHaveHappened,
+  mayWriteHaveBeenApplied,
   type PendingRequest,
-  usesSessions,
+  usesWriteSessions,
 } from './state.ts'
-import { checkUnansweredAttempt, recordHedgeWinner } from './unanswered-attempts.ts'
-import { everyPrecedingWrite, holdBehindEarlierWrite, isNumberedBefore } from './write-order.ts'
+import { checkUnansweredAttempt, recordHedgedReadWinner } from './unanswered-attempts.ts'
+import { hasLowerRequestNumber, holdBehindEarlierWrite, holdsForAllPrecedingWrites } from './write-order.ts'
 
 /**
  * Applies one event. The same state and event always give the same effects. Mutates only `state` and `out`.
  */
-export function step(state: ClientState, event: ClientEvent, out: ClientOutbox): void {
+export function step(state: ClientState, event: ClientStateMachineEvent, out: ClientOutbox): void {
   state.nowMs = event.nowMs
   state.health.setNow(event.nowMs)
   switch (event.type) {
     case 'start':
-      requestMapIfDue(state, out)
+      requestClusterMapIfDue(state, out)
       break
     case 'submit':
       onSubmit(state, event, out)
@@ -84,7 +84,7 @@ export function step(state: ClientState, event: ClientEvent, out: ClientOutbox):
       onTick(state, out)
       break
     case 'slow-tick':
-      refreshStaleMap(state, out)
+      refreshStaleClusterMap(state, out)
       break
     case 'slept':
       state.sleptAtMs = event.nowMs
@@ -101,13 +101,17 @@ export function step(state: ClientState, event: ClientEvent, out: ClientOutbox):
   dispatchUnblockedWrites(state, out)
 }
 
-function onSubmit(state: ClientState, event: ClientEvent & { type: 'submit' }, out: ClientOutbox): void {
+function onSubmit(
+  state: ClientState,
+  event: ClientStateMachineEvent & { type: 'submit' },
+  out: ClientOutbox,
+): void {
   const { operation } = event
   const { limits, outstandingCount, outstandingBytes } = state
   const refuse = (code: 'CLOSED' | 'OVERLOADED', why: string) =>
     out.fail(
       operation.id,
-      new StoreError(code, `${operationSummary(operation)}: ${why}`, { outcome: 'definite' }),
+      new StoreError(code, `${describeOperationForError(operation)}: ${why}`, { outcome: 'definite' }),
     )
   if (state.closed) return refuse('CLOSED', 'the client is closed')
   if (tryAnswerFromCache(state, operation, out)) return
@@ -125,12 +129,12 @@ function onSubmit(state: ClientState, event: ClientEvent & { type: 'submit' }, o
   }
   state.outstandingCount++
   state.outstandingBytes += operation.bytes
-  if (state.nowMs - state.mapAtMs > limits.mapAgeMaxMs) requestMapIfDue(state, out)
+  if (state.nowMs - state.mapAtMs > limits.mapAgeMaxMs) requestClusterMapIfDue(state, out)
   const request = createRequest(state, operation, null)
-  if (operation.type === 'write' && usesSessions(state))
+  if (operation.type === 'write' && usesWriteSessions(state))
     request.positions = state.lanes.join(operation, request)
   if (event.isAbortable) state.abortable.set(operation.id, request)
-  dispatch(state, request, out)
+  dispatchRequest(state, request, out)
 }
 
 /**
@@ -140,7 +144,7 @@ function onSubmit(state: ClientState, event: ClientEvent & { type: 'submit' }, o
  */
 function onAbort(
   state: ClientState,
-  { ids, reason }: ClientEvent & { type: 'abort' },
+  { ids, reason }: ClientStateMachineEvent & { type: 'abort' },
   out: ClientOutbox,
 ): void {
   for (const id of ids) {
@@ -149,13 +153,18 @@ function onAbort(
     const { phase, server, call } = request
     if (phase === 'in-flight' && server !== null && out.unsend?.(server, call)) {
       state.calls.delete(call)
-      endAttempt(request, { mayBeAnswered: false })
+      endRequestAttempt(request, { mayBeAnswered: false })
     }
     failRequest(state, request, { code: 'ABORTED', message: 'the call was aborted', cause: reason }, out)
   }
 }
 
-function onMessage(state: ClientState, from: string, message: ServerMessage, out: ClientOutbox): void {
+function onMessage(
+  state: ClientState,
+  from: string,
+  message: ServerToClientMessage,
+  out: ClientOutbox,
+): void {
   if (state.inOtherCluster.size > 0) state.inOtherCluster.delete(from)
   switch (message.type) {
     case 'read-reply':
@@ -171,11 +180,11 @@ function onMessage(state: ClientState, from: string, message: ServerMessage, out
       onResult(state, from, message.call, { type: 'status', json: message.json }, out)
       break
     case 'recall':
-      onRecall(state, from, message, out)
+      onDelegationRecall(state, from, message, out)
       break
     case 'map-reply':
       onMap(state, message.map, out)
-      if (message.call === state.refresh?.call) onMapArrived(state, out)
+      if (message.call === state.refresh?.call) onClusterMapArrived(state, out)
       if (state.routing.isLeaderless) onReached(state, from, out)
       break
     case 'failed':
@@ -184,7 +193,7 @@ function onMessage(state: ClientState, from: string, message: ServerMessage, out
         state.health.suspect(from)
       } else state.health.heard(from)
       if (message.map !== null) onMap(state, message.map, out)
-      if (message.call === state.refresh?.call) onMapRequestLost(state, out)
+      if (message.call === state.refresh?.call) onClusterMapRequestLost(state, out)
       else onFailed(state, message.call, message.failure, out)
       break
     default:
@@ -198,7 +207,7 @@ function onReached(state: ClientState, server: string, out: ClientOutbox): void 
   state.health.reached(server)
   if (wasConnected) return
   for (const request of [...state.waiting])
-    if (request.operation.type === 'write' && request.server === null) dispatch(state, request, out)
+    if (request.operation.type === 'write' && request.server === null) dispatchRequest(state, request, out)
 }
 
 const READ_RESULTS: ReadonlySet<OperationResult['type']> = new Set(['values', 'page', 'changes'])
@@ -228,7 +237,7 @@ function onResult(
   const timed = kind === 'read' && result.type !== 'changes' && call === request.call
   if (timed) state.health.answered(from, state.nowMs - request.sentAtMs)
   else state.health.heard(from)
-  if (request.hedged.length > 0) recordHedgeWinner(state, request, call)
+  if (request.hedged.length > 0) recordHedgedReadWinner(state, request, call)
   if (result.type === 'refused' && result.code === 'WRONG_CHAIN')
     return restartAsNewWrite(state, request, out)
   // Without a leader there is no common log, and a version is not a position in one.
@@ -278,16 +287,17 @@ function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
   // End all these attempts before any is repeated. A write is then held until the one before it was resent.
   for (const [call, request] of [...state.calls]) {
     if (request.call !== call || !newer.has(request.chain) || !isAtFormerServer(state, request)) continue
-    endAttempt(request, { mayBeAnswered: true })
+    endRequestAttempt(request, { mayBeAnswered: true })
     request.lastFailure = { code: 'TIMEOUT', message: `no reply from ${request.server}, which was replaced` }
     state.waiting.add(request)
   }
   for (const request of [...state.waiting]) {
-    if (!state.waiting.has(request) || PHASE_TRANSITIONS[request.phase]['newer-map'] !== 'send') continue
+    if (!state.waiting.has(request) || REQUEST_PHASE_TRANSITIONS[request.phase]['newer-map'] !== 'send')
+      continue
     if (request.lastFailure?.code === 'OVERLOADED') continue
     if (wasKnown && !newer.has(request.chain) && request.chain !== null) continue
     request.backoffs = 0 // the new head may get the configuration a moment after this client
-    dispatch(state, request, out)
+    dispatchRequest(state, request, out)
   }
 }
 
@@ -315,7 +325,7 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
     request.unanswered = others.length > 0 ? others : null
     return
   }
-  endAttempt(request, { mayBeAnswered: false })
+  endRequestAttempt(request, { mayBeAnswered: false })
   if (code !== 'OUT_OF_ORDER') request.lastFailure = failure
   if (code === 'OTHER_CLUSTER') return onOtherCluster(state, request, failure, out)
   if (code === 'SESSION_EXPIRED') return onSessionExpired(state, request, out)
@@ -324,16 +334,16 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
     case 'never':
       return failRequest(state, request, failure, out)
     case 'after-backoff':
-      return backOff(state, request, { refresh: false }, out)
+      return backOffBeforeRetry(state, request, { refresh: false }, out)
     case 'after-earlier':
       // The head has refused this write because an earlier write had not arrived. Normally this write now
       // waits until the earlier writes are resent. But they may all have finished, or have been resent
       // already after this write was sent. Then the wait would never end, so resend this write immediately.
       // An earlier write may also have given up its request number meanwhile. This write must then give up
       // its own, which could otherwise keep the session from having a free number for the earlier write.
-      return everyPrecedingWrite(request, (earlier) => earlier.call > call) ||
-        !everyPrecedingWrite(request, isNumberedBefore)
-        ? dispatch(state, request, out)
+      return holdsForAllPrecedingWrites(request, (earlier) => earlier.call > call) ||
+        !holdsForAllPrecedingWrites(request, hasLowerRequestNumber)
+        ? dispatchRequest(state, request, out)
         : holdBehindEarlierWrite(state, request)
     case 'after-refresh':
     case 'if-idempotent':
@@ -365,12 +375,12 @@ function onOtherCluster(
 function onSessionExpired(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
   const { session, sessionId } = request
   if (session !== null && session.id === sessionId) session.id = null
-  if (mayHaveHappened(request)) {
+  if (mayWriteHaveBeenApplied(request)) {
     const message = 'its session has expired, and with it what became of an earlier try'
     return failRequest(state, request, { code: 'SESSION_EXPIRED', message }, out)
   }
   releaseRequestNumber(state, request)
-  dispatch(state, request, out)
+  dispatchRequest(state, request, out)
 }
 
 /**
@@ -389,7 +399,7 @@ function onPositionLost(
   const route = chain === null ? null : state.routing.route(chain)
   const other = route?.allReaders.find((name) => !request.lostAt.includes(name))
   if (other === undefined) return failRequest(state, request, failure, out)
-  sendAttempt(state, request, other, out)
+  sendRequestAttempt(state, request, other, out)
 }
 
 const NO_ANSWER = { code: 'CONNECTION_LOST', message: 'no answer' } as const
@@ -405,11 +415,12 @@ function retryElsewhere(state: ClientState, request: PendingRequest, out: Client
   const moved =
     operation.destination.type === 'slot' && state.routing.chainOfSlot(operation.destination.slot) !== chain
   const hasChoice = route !== null && (operation.type === 'read' || route.isLeaderless)
-  const others = hasChoice ? readerCount(route, operation.policy ?? 'spread') - 1 : 0
-  if (!newer && !moved && request.hops >= others) return backOff(state, request, { refresh: true }, out)
-  if (!newer) requestMapIfDue(state, out)
+  const others = hasChoice ? countReadCandidates(route, operation.policy ?? 'spread') - 1 : 0
+  if (!newer && !moved && request.hops >= others)
+    return backOffBeforeRetry(state, request, { refresh: true }, out)
+  if (!newer) requestClusterMapIfDue(state, out)
   request.hops++
-  dispatch(state, request, out)
+  dispatchRequest(state, request, out)
 }
 
 /** Retries or fails a request whose attempt has failed. `lastFailure` holds the reason. */
@@ -419,7 +430,7 @@ function onTryEnded(
   how: 'refused' | 'lost',
   out: ClientOutbox,
 ): void {
-  const mayRetry = PHASE_TRANSITIONS['in-flight'][how] === 'retry' || isRetriable(state, request)
+  const mayRetry = REQUEST_PHASE_TRANSITIONS['in-flight'][how] === 'retry' || isRetriable(state, request)
   if (mayRetry) retryElsewhere(state, request, out)
   else failRequest(state, request, request.lastFailure ?? NO_ANSWER, out)
 }
@@ -431,7 +442,7 @@ function onTryLost(
   failure: Omit<Failure, 'type'>,
   out: ClientOutbox,
 ): void {
-  endAttempt(request, { mayBeAnswered: true })
+  endRequestAttempt(request, { mayBeAnswered: true })
   request.lastFailure = failure
   onTryEnded(state, request, 'lost', out)
 }
@@ -439,7 +450,7 @@ function onTryLost(
 function onDown(state: ClientState, peer: string, reason: string, out: ClientOutbox): void {
   state.health.disconnected(peer)
   if (state.mapFrom === peer) state.mapFrom = null
-  if (state.refresh?.peer === peer) onMapRequestLost(state, out)
+  if (state.refresh?.peer === peer) onClusterMapRequestLost(state, out)
   for (const [call, request] of [...state.calls]) {
     if (state.calls.get(call) !== request || request.call !== call || request.server !== peer) continue
     onTryLost(
@@ -463,7 +474,7 @@ function onTick(state: ClientState, out: ClientOutbox): void {
     if (!isOver) onDue(state, request, out)
   }
   if (state.outstandingCount > 0 && nowMs - state.mapAtMs > state.limits.mapAgeMaxMs) state.mapWanted = true
-  sendMapRequest(state, out)
+  sendClusterMapRequest(state, out)
   state.tickedAtMs = nowMs
 }
 
@@ -471,8 +482,8 @@ function onDue(state: ClientState, request: PendingRequest, out: ClientOutbox): 
   const { nowMs } = state
   if (request.wakeAtMs > nowMs) return // the request was already resent during this tick
   if (request.deadlineMs <= nowMs) return onDeadline(state, request, out)
-  const next = PHASE_TRANSITIONS[request.phase].woken
-  if (next === 'send') return dispatch(state, request, out)
+  const next = REQUEST_PHASE_TRANSITIONS[request.phase].woken
+  if (next === 'send') return dispatchRequest(state, request, out)
   if (next === 'stay') return
   if (nowMs < request.tryUntilMs) return checkUnansweredAttempt(state, request, out)
   const { server, session, operation } = request
@@ -525,7 +536,11 @@ function onClose(state: ClientState, out: ClientOutbox): void {
 }
 
 /** Returns the monotonic time. If the machine was suspended, this first empties the read cache. */
-export function readClock(state: ClientState, clock: SuspendDetector, out: ClientOutbox): Millis {
+export function readClockAndDetectSuspend(
+  state: ClientState,
+  clock: SuspendDetector,
+  out: ClientOutbox,
+): Millis {
   const nowMs = asMillis(clock.nowMs())
   // Mutant: cache-survives-suspension
   if (clock.wokeAtMs > state.sleptAtMs) step(state, { type: 'slept', nowMs }, out)

@@ -11,7 +11,7 @@
  * Without a leader, the write must go on waiting, but later writes avoid the silent member.
  */
 
-import { endAttempt, sendAttempt } from './attempts.ts'
+import { endRequestAttempt, sendRequestAttempt } from './attempts.ts'
 import type { ClientOutbox, ReadOperation } from './events.ts'
 import { type ChainRoute, mustReadFromTail } from './routing.ts'
 import type { ClientState, PendingRequest } from './state.ts'
@@ -58,15 +58,15 @@ function hedge(
   if (other === undefined) return
   request.hedged = [...hedged, { call, server, sentAtMs }]
   request.epoch = route.config.epoch
-  endAttempt(request, { mayBeAnswered: true })
-  sendAttempt(state, request, other, out)
+  endRequestAttempt(request, { mayBeAnswered: true })
+  sendRequestAttempt(state, request, other, out)
 }
 
 /**
  * Learns from the first answer to a hedged read. The replicas that were asked before the winner are slow. If
  * the winner is one of those attempts, the hedge was wasted, and its latency makes the next read wait longer.
  */
-export function recordHedgeWinner(state: ClientState, { hedged }: PendingRequest, winner: number): void {
+export function recordHedgedReadWinner(state: ClientState, { hedged }: PendingRequest, winner: number): void {
   for (const { call, server, sentAtMs } of hedged) {
     if (call < winner) state.health.wasSlow(server)
     else if (call === winner) state.health.answered(server, state.nowMs - sentAtMs)

@@ -6,8 +6,8 @@
  * before it in its lanes. The head refuses the write unless it has executed those. A write that cannot list
  * them is not sent. The rest of this file only avoids attempts that the head would refuse.
  */
-import type { RequestIdentity } from '../../protocol/client-messages.ts'
-import type { RequestNumber } from '../../protocol/ids.ts'
+import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
+import type { SessionRequestNumber } from '../../protocol/ids.ts'
 import { invariant } from '../../protocol/invariants.ts'
 import type { ClientState, PendingRequest } from './state.ts'
 
@@ -15,7 +15,7 @@ import type { ClientState, PendingRequest } from './state.ts'
  * Returns the session id and request number for the next attempt of a write, with the numbers of the writes
  * that must precede it. Returns null if the write has no request number.
  */
-export function requestIdentity(request: PendingRequest): RequestIdentity | null {
+export function buildWriteRequestIdentity(request: PendingRequest): ExactlyOnceWriteId | null {
   const { session, sessionId, requestNumber } = request
   if (session === null || sessionId === null || requestNumber === null) return null
   // A `settle` command only asks whether an earlier attempt of this write was applied. It changes no key, so
@@ -27,14 +27,14 @@ export function requestIdentity(request: PendingRequest): RequestIdentity | null
  * Returns the request numbers of the writes that the head must execute before this one: the previous write in
  * each of its lanes (queues of ordered writes). Null if there are none.
  */
-function numbersBefore(request: PendingRequest): RequestNumber[] | null {
-  let numbers: RequestNumber[] | null = null
+function numbersBefore(request: PendingRequest): SessionRequestNumber[] | null {
+  let numbers: SessionRequestNumber[] | null = null
   for (const { previous } of request.positions) {
     if (previous === null) continue
     const earlier = previous.write
     invariant(
       'WriteOrder',
-      earlier.requestNumber !== null && isNumberedBefore(earlier, request),
+      earlier.requestNumber !== null && hasLowerRequestNumber(earlier, request),
       () => `request ${request.requestNumber} is sent, and cannot name the write before it`,
     )
     if (numbers === null) numbers = [earlier.requestNumber]
@@ -49,7 +49,7 @@ type Relation = (earlier: PendingRequest, later: PendingRequest) => boolean
  * Whether `holds(earlier, request)` is true for every write that directly precedes `request`. There is at
  * most one such write in each of its lanes (queues of ordered writes).
  */
-export function everyPrecedingWrite(request: PendingRequest, holds: Relation): boolean {
+export function holdsForAllPrecedingWrites(request: PendingRequest, holds: Relation): boolean {
   for (const { previous } of request.positions)
     if (previous !== null && !holds(previous.write, request)) return false
   return true
@@ -60,7 +60,7 @@ export function everyPrecedingWrite(request: PendingRequest, holds: Relation): b
  * the later write name the earlier one as a write that the head must execute first. Otherwise the two could
  * deadlock, because a session that has no free numbers accepts only the write with the lowest number.
  */
-export const isNumberedBefore: Relation = (earlier, later) =>
+export const hasLowerRequestNumber: Relation = (earlier, later) =>
   earlier.session === later.session &&
   earlier.sessionId === later.sessionId &&
   (earlier.requestNumber ?? Number.POSITIVE_INFINITY) < (later.requestNumber ?? 0)
@@ -70,7 +70,7 @@ export const isNumberedBefore: Relation = (earlier, later) =>
  * for its number now. That is so if the earlier write already has a number in the same session, or is queued
  * for one.
  */
-export const getsNumberFirst: Relation = (earlier, { session }) =>
+export const willHaveLowerRequestNumber: Relation = (earlier, { session }) =>
   earlier.session === session &&
   (earlier.phase === 'queued' || (earlier.sessionId !== null && earlier.sessionId === session?.id))
 
@@ -78,7 +78,7 @@ export const getsNumberFirst: Relation = (earlier, { session }) =>
  * Whether the earlier write is in flight, so that it will probably reach the head before a write that is sent
  * now.
  */
-export const isEarlierInFlight: Relation = (earlier) => earlier.phase === 'in-flight' && !earlier.settles
+export const isEarlierWriteInFlight: Relation = (earlier) => earlier.phase === 'in-flight' && !earlier.settles
 
 /**
  * Holds a write back, because an earlier write must be applied first. The held write is tried again when the

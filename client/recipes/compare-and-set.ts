@@ -1,7 +1,7 @@
-import { unlessAborted } from '../abort.ts'
+import { awaitUnlessAborted } from '../abort.ts'
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { checkedAbortSignal, type RecipeOptions, retryOnConnectionLoss } from './retry-and-wait.ts'
+import { checkOptionsAndGetSignal, type RecipeOptions, retryOnConnectionLoss } from './retry-and-wait.ts'
 
 /**
  * Updates a znode from its current content, safely under concurrent updates: read, compute, write if the
@@ -24,13 +24,13 @@ export async function update(
   change: (data: Uint8Array | null) => ZnodeData,
   options: RecipeOptions = {},
 ): Promise<Uint8Array | null> {
-  const signal = checkedAbortSignal('update', options)
+  const signal = checkOptionsAndGetSignal('update', options)
   for (;;) {
     const before = await retryOnConnectionLoss(() => read(client, path), signal)
     const next = bytesOf(change(before?.data ?? null))
     if (next === null) return null
     signal?.throwIfAborted()
-    if (await unlessAborted(tryWrite(client, path, next, before?.version ?? null), signal)) return next
+    if (await awaitUnlessAborted(tryWrite(client, path, next, before?.version ?? null), signal)) return next
   }
 }
 

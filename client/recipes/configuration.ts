@@ -11,15 +11,15 @@
  * parent. A reader that finds the same version before and after has read one configuration.
  */
 
-import { unlessAborted } from '../abort.ts'
+import { awaitUnlessAborted } from '../abort.ts'
 import type { CoordinatorClient, MultiStep, Stop, WatchCallback, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { checkCoordinatorFields } from '../coordinator/option-fields.ts'
+import { checkCoordinatorOptionFields } from '../coordinator/option-fields.ts'
 import {
-  checkedAbortSignal,
+  checkOptionsAndGetSignal,
   type RecipeOptions,
   retryOnConnectionLoss,
-  WAIT_FIELDS,
+  WAIT_OPTION_FIELDS,
   type WaitOptions,
   waitForWatch,
 } from './retry-and-wait.ts'
@@ -46,7 +46,7 @@ export async function publishWithReady(
   parts: Parts,
   options: RecipeOptions = {},
 ): Promise<void> {
-  const signal = checkedAbortSignal('publishWithReady', options)
+  const signal = checkOptionsAndGetSignal('publishWithReady', options)
   const ready = `${path}/${READY}`
   await retryOnConnectionLoss(() => client.ensurePath(path), signal)
   await retryOnConnectionLoss(async () => {
@@ -83,7 +83,7 @@ export async function readWithReady(
   path: string,
   options: WaitOptions = {},
 ): Promise<Configuration> {
-  checkCoordinatorFields('readWithReady', options, WAIT_FIELDS)
+  checkCoordinatorOptionFields('readWithReady', options, WAIT_OPTION_FIELDS)
   for (;;) {
     const found = await retryOnConnectionLoss(() => tryReadWithReady(client, path), options.signal)
     if (found !== null) return found
@@ -159,7 +159,7 @@ export async function publishAtOnce(
   parts: Parts,
   options: RecipeOptions = {},
 ): Promise<void> {
-  const signal = checkedAbortSignal('publishAtOnce', options)
+  const signal = checkOptionsAndGetSignal('publishAtOnce', options)
   await retryOnConnectionLoss(() => client.ensurePath(path), signal)
   for (;;) {
     const stat = await retryOnConnectionLoss(async () => {
@@ -174,7 +174,7 @@ export async function publishAtOnce(
     }
     for (const name of present) steps.push({ type: 'delete', path: `${path}/${name}` })
     try {
-      await unlessAborted(client.multi(steps), signal)
+      await awaitUnlessAborted(client.multi(steps), signal)
       return
     } catch (error) {
       // These errors mean that another writer changed the configuration after we read it. Read it again, and
@@ -204,7 +204,7 @@ export function readAtOnce(
           return configuration
       }
     },
-    checkedAbortSignal('readAtOnce', options),
+    checkOptionsAndGetSignal('readAtOnce', options),
   )
 }
 

@@ -13,12 +13,18 @@
 
 import type { CoordinatorClient, MultiStep } from '../coordinator/api.ts'
 import { CoordinatorError, isCoordinatorError } from '../coordinator/errors.ts'
-import { checkCoordinatorFields } from '../coordinator/option-fields.ts'
+import { checkCoordinatorOptionFields } from '../coordinator/option-fields.ts'
 import { sortBySequenceNumber } from './held-znode.ts'
-import { deleteOwnZnode, findByPrefix, uniquePrefix, withOwnZnode, type ZnodeCreator } from './own-znode.ts'
+import {
+  buildUniqueZnodePrefix,
+  createZnodeOnceAndUse,
+  deleteOwnZnode,
+  findOwnZnodeByPrefix,
+  type ZnodeCreator,
+} from './own-znode.ts'
 import {
   retryOnConnectionLoss,
-  WAIT_FIELDS,
+  WAIT_OPTION_FIELDS,
   type WaitOptions,
   waitForWatch,
   waitUntilDeleted,
@@ -57,7 +63,7 @@ export async function enterBarrier(
   count: number,
   options: WaitOptions = {},
 ): Promise<Inside> {
-  checkCoordinatorFields('enterBarrier', options, WAIT_FIELDS)
+  checkCoordinatorOptionFields('enterBarrier', options, WAIT_OPTION_FIELDS)
   await retryOnConnectionLoss(() => client.ensurePath(path), options.signal)
   for (;;) {
     const round = await openRound(client, path, options)
@@ -65,7 +71,12 @@ export async function enterBarrier(
       await untilReady(client, { path, round, count }, options)
       return new Participant(client, { path, round, own })
     }
-    const inside = await withOwnZnode(client, registration(client, path, round), enter, options.signal)
+    const inside = await createZnodeOnceAndUse(
+      client,
+      registration(client, path, round),
+      enter,
+      options.signal,
+    )
     if (inside !== null) return inside // null: the round ended before we registered, so try the next
   }
 }
@@ -103,9 +114,9 @@ async function look(
 
 /** Registers this process for a round. `create` returns null if that round is over. */
 function registration(client: CoordinatorClient, path: string, round: number): ZnodeCreator<string | null> {
-  const prefix = uniquePrefix(client, path, 'process')
+  const prefix = buildUniqueZnodePrefix(client, path, 'process')
   return {
-    find: () => findByPrefix(client, path, prefix),
+    find: () => findOwnZnodeByPrefix(client, path, prefix),
     async create() {
       const own: MultiStep = { type: 'create', path: prefix, data: null, ephemeral: true, sequential: true }
       try {

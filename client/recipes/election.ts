@@ -1,15 +1,15 @@
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { checkCoordinatorFields, ZNODE_DATA_KINDS } from '../coordinator/option-fields.ts'
+import { checkCoordinatorOptionFields, ZNODE_DATA_ALLOWED_TYPES } from '../coordinator/option-fields.ts'
 import {
   enqueueAndAwaitTurn,
   type HeldZnode,
-  HOLD_FIELDS,
+  HOLD_OPTION_FIELDS,
   type HoldOptions,
   precedingZnode,
   sortBySequenceNumber,
 } from './held-znode.ts'
-import { checkedAbortSignal, type RecipeOptions, retryOnConnectionLoss } from './retry-and-wait.ts'
+import { checkOptionsAndGetSignal, type RecipeOptions, retryOnConnectionLoss } from './retry-and-wait.ts'
 
 /**
  * Becomes a candidate, and resolves when elected. This is the lock without herd effect, plus data about the
@@ -28,7 +28,10 @@ export async function becomeLeader(
   path: string,
   options: { readonly data?: ZnodeData } & HoldOptions = {},
 ): Promise<HeldZnode> {
-  checkCoordinatorFields('becomeLeader', options, { ...HOLD_FIELDS, data: ZNODE_DATA_KINDS })
+  checkCoordinatorOptionFields('becomeLeader', options, {
+    ...HOLD_OPTION_FIELDS,
+    data: ZNODE_DATA_ALLOWED_TYPES,
+  })
   return enqueueAndAwaitTurn(client, {
     ...options,
     parent: path,
@@ -60,6 +63,6 @@ export function leaderOf(
         }
       }
     },
-    checkedAbortSignal('leaderOf', options),
+    checkOptionsAndGetSignal('leaderOf', options),
   )
 }

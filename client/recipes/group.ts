@@ -1,7 +1,7 @@
 import type { CoordinatorClient, Stop, ZnodeData } from '../coordinator/api.ts'
-import { checkCoordinatorFields, ZNODE_DATA_KINDS } from '../coordinator/option-fields.ts'
-import { HeldZnode, HOLD_FIELDS, type HoldOptions } from './held-znode.ts'
-import { sequentialZnodeCreator, withOwnZnode } from './own-znode.ts'
+import { checkCoordinatorOptionFields, ZNODE_DATA_ALLOWED_TYPES } from '../coordinator/option-fields.ts'
+import { HeldZnode, HOLD_OPTION_FIELDS, type HoldOptions } from './held-znode.ts'
+import { createZnodeOnceAndUse, sequentialZnodeCreator } from './own-znode.ts'
 
 /**
  * Joins a group: its members are the ephemeral children of one znode (ZooKeeper §2.4, *Group Membership*). A
@@ -21,10 +21,14 @@ export async function joinGroup(
   path: string,
   options: { readonly name?: string; readonly data?: ZnodeData } & HoldOptions = {},
 ): Promise<HeldZnode> {
-  checkCoordinatorFields('joinGroup', options, { ...HOLD_FIELDS, name: ['string'], data: ZNODE_DATA_KINDS })
+  checkCoordinatorOptionFields('joinGroup', options, {
+    ...HOLD_OPTION_FIELDS,
+    name: ['string'],
+    data: ZNODE_DATA_ALLOWED_TYPES,
+  })
   const { name = 'member', data = null, signal } = options
   const making = sequentialZnodeCreator(client, { parent: path, label: name, data, ephemeral: true })
-  return withOwnZnode(client, making, (own) => HeldZnode.of(client, own, options), signal)
+  return createZnodeOnceAndUse(client, making, (own) => HeldZnode.of(client, own, options), signal)
 }
 
 /**

@@ -5,9 +5,14 @@
 
 import type { CoordinatorClient, Stop, ZnodeData } from '../coordinator/api.ts'
 import { CoordinatorError } from '../coordinator/errors.ts'
-import type { FieldSchema } from '../fields.ts'
-import { deleteOwnZnode, sequentialZnodeCreator, waitAtMost, withOwnZnode } from './own-znode.ts'
-import { retryOnConnectionLoss, WAIT_FIELDS, type WaitOptions, waitUntilDeleted } from './retry-and-wait.ts'
+import type { OptionsSchema } from '../fields.ts'
+import { createZnodeOnceAndUse, deleteOwnZnode, sequentialZnodeCreator, waitAtMost } from './own-znode.ts'
+import {
+  retryOnConnectionLoss,
+  WAIT_OPTION_FIELDS,
+  type WaitOptions,
+  waitUntilDeleted,
+} from './retry-and-wait.ts'
 
 /** Returns the sequence number that the coordinator appended to a name. It gives the order of creation. */
 export const parseSequenceNumber = (name: string): number => Number(name.slice(-10))
@@ -29,7 +34,10 @@ export interface HoldOptions extends WaitOptions {
   readonly keepWhileCutOff?: boolean
 }
 
-export const HOLD_FIELDS: FieldSchema<HoldOptions> = { ...WAIT_FIELDS, keepWhileCutOff: ['boolean'] }
+export const HOLD_OPTION_FIELDS: OptionsSchema<HoldOptions> = {
+  ...WAIT_OPTION_FIELDS,
+  keepWhileCutOff: ['boolean'],
+}
 
 /** A lock, a leadership or a group membership, held through an ephemeral znode. */
 export class HeldZnode implements AsyncDisposable {
@@ -160,7 +168,7 @@ export async function enqueueAndAwaitTurn(
       await waitUntilDeleted(client, `${parent}/${before}`, options)
     }
   }
-  return withOwnZnode(
+  return createZnodeOnceAndUse(
     client,
     sequentialZnodeCreator(client, { parent, label, data, ephemeral: true }),
     waitInQueue,

@@ -1,14 +1,14 @@
 import type { CoordinatorClient } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { checkCoordinatorFields } from '../coordinator/option-fields.ts'
+import { checkCoordinatorOptionFields } from '../coordinator/option-fields.ts'
 import {
   enqueueAndAwaitTurn,
   HeldZnode,
-  HOLD_FIELDS,
+  HOLD_OPTION_FIELDS,
   type HoldOptions,
   precedingZnode,
 } from './held-znode.ts'
-import { findByData, withOwnZnode } from './own-znode.ts'
+import { createZnodeOnceAndUse, findOwnZnodeByData } from './own-znode.ts'
 import { waitUntilDeleted } from './retry-and-wait.ts'
 
 /**
@@ -30,7 +30,7 @@ export async function acquireLock(
   path: string,
   options: HoldOptions = {},
 ): Promise<HeldZnode> {
-  checkCoordinatorFields('acquireLock', options, HOLD_FIELDS)
+  checkCoordinatorOptionFields('acquireLock', options, HOLD_OPTION_FIELDS)
   return enqueueAndAwaitTurn(client, { ...options, parent: path, label: 'lock', blockedBy: precedingZnode })
 }
 
@@ -46,15 +46,20 @@ export async function acquireSimpleLock(
   path: string,
   options: HoldOptions = {},
 ): Promise<HeldZnode> {
-  checkCoordinatorFields('acquireSimpleLock', options, HOLD_FIELDS)
+  checkCoordinatorOptionFields('acquireSimpleLock', options, HOLD_OPTION_FIELDS)
   const { signal } = options
   for (;;) {
     const id = client.platform.uniqueId()
     const making = {
-      find: () => findByData(client, path, id),
+      find: () => findOwnZnodeByData(client, path, id),
       create: () => tryCreate(client, path, id),
     }
-    const held = await withOwnZnode(client, making, () => HeldZnode.of(client, path, options), signal)
+    const held = await createZnodeOnceAndUse(
+      client,
+      making,
+      () => HeldZnode.of(client, path, options),
+      signal,
+    )
     if (held !== null) return held
     await waitUntilDeleted(client, path, options)
   }

@@ -38,7 +38,7 @@ const TIDY_MS = 250
  *
  * @returns the result of `use`; null if `create` returned null.
  */
-export async function withOwnZnode<Result, Path extends string | null>(
+export async function createZnodeOnceAndUse<Result, Path extends string | null>(
   client: CoordinatorClient,
   { create, find }: ZnodeCreator<Path>,
   use: (path: string) => Promise<Result>,
@@ -112,9 +112,9 @@ export function sequentialZnodeCreator(
   },
 ): ZnodeCreator<string> {
   const { parent, label, data = null, ephemeral } = options
-  const prefix = uniquePrefix(client, parent, label)
+  const prefix = buildUniqueZnodePrefix(client, parent, label)
   return {
-    find: () => findByPrefix(client, parent, prefix),
+    find: () => findOwnZnodeByPrefix(client, parent, prefix),
     async create() {
       for (;;) {
         try {
@@ -129,10 +129,10 @@ export function sequentialZnodeCreator(
 }
 
 /** Returns the path of a sequential znode without its sequence number, such as `/locks/a/lock-<guid>-`. */
-export const uniquePrefix = (client: CoordinatorClient, parent: string, label: string): string =>
+export const buildUniqueZnodePrefix = (client: CoordinatorClient, parent: string, label: string): string =>
   `${parent}/${label}-${client.platform.uniqueId()}-`
 
-export function findByPrefix(
+export function findOwnZnodeByPrefix(
   client: CoordinatorClient,
   parent: string,
   prefix: string,
@@ -146,7 +146,11 @@ export function findByPrefix(
 }
 
 /** Finds a znode by the unique id in its data, because others may use the same name. */
-export function findByData(client: CoordinatorClient, path: string, id: string): Promise<OwnZnode | null> {
+export function findOwnZnodeByData(
+  client: CoordinatorClient,
+  path: string,
+  id: string,
+): Promise<OwnZnode | null> {
   return unlessMissing(async () => {
     await client.sync(path)
     const { data, stat } = await client.getData(path)

@@ -11,14 +11,19 @@
 
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { checkCoordinatorFields } from '../coordinator/option-fields.ts'
+import { checkCoordinatorOptionFields } from '../coordinator/option-fields.ts'
 import { sortBySequenceNumber } from './held-znode.ts'
-import { deleteOwnZnode, findByData, sequentialZnodeCreator, withOwnZnode } from './own-znode.ts'
 import {
-  checkedAbortSignal,
+  createZnodeOnceAndUse,
+  deleteOwnZnode,
+  findOwnZnodeByData,
+  sequentialZnodeCreator,
+} from './own-znode.ts'
+import {
+  checkOptionsAndGetSignal,
   type RecipeOptions,
   retryOnConnectionLoss,
-  WAIT_FIELDS,
+  WAIT_OPTION_FIELDS,
   type WaitOptions,
   waitForWatch,
 } from './retry-and-wait.ts'
@@ -50,7 +55,7 @@ export async function enqueue(
     data,
     ephemeral: false,
   })
-  await withOwnZnode(client, making, async () => {}, checkedAbortSignal('enqueue', options))
+  await createZnodeOnceAndUse(client, making, async () => {}, checkOptionsAndGetSignal('enqueue', options))
 }
 
 /**
@@ -63,7 +68,7 @@ export async function dequeue(
   path: string,
   options: WaitOptions = {},
 ): Promise<QueueItem> {
-  checkCoordinatorFields('dequeue', options, WAIT_FIELDS)
+  checkCoordinatorOptionFields('dequeue', options, WAIT_OPTION_FIELDS)
   for (const below of ['items', 'claims'])
     await retryOnConnectionLoss(() => client.ensurePath(`${path}/${below}`), options.signal)
   for (;;) {
@@ -124,8 +129,8 @@ async function claimOne(
     const found = { item, claim, claimZxid: claimStat.czxid, data: znode.data, token: znode.stat.czxid }
     return new Claimed(client, found)
   }
-  const making = { find: () => findByData(client, claim, id), create }
-  return unlessTaken(() => withOwnZnode(client, making, read, signal))
+  const making = { find: () => findOwnZnodeByData(client, claim, id), create }
+  return unlessTaken(() => createZnodeOnceAndUse(client, making, read, signal))
 }
 
 /** Runs `work`. Returns null if the item is already done, or another consumer has claimed it. */

@@ -1,9 +1,9 @@
 import type { CoordinatorClient } from '../coordinator/api.ts'
-import { checkCoordinatorFields } from '../coordinator/option-fields.ts'
+import { checkCoordinatorOptionFields } from '../coordinator/option-fields.ts'
 import {
   enqueueAndAwaitTurn,
   type HeldZnode,
-  HOLD_FIELDS,
+  HOLD_OPTION_FIELDS,
   type HoldOptions,
   hasSequentialName,
   precedingZnode,
@@ -20,7 +20,7 @@ export async function acquireWriteLock(
   path: string,
   options: HoldOptions = {},
 ): Promise<HeldZnode> {
-  checkCoordinatorFields('acquireWriteLock', options, HOLD_FIELDS)
+  checkCoordinatorOptionFields('acquireWriteLock', options, HOLD_OPTION_FIELDS)
   return enqueueAndAwaitTurn(client, { ...options, parent: path, label: 'write', blockedBy: precedingZnode })
 }
 
@@ -40,7 +40,7 @@ export async function acquireReadLock(
   path: string,
   options: HoldOptions = {},
 ): Promise<HeldZnode> {
-  checkCoordinatorFields('acquireReadLock', options, HOLD_FIELDS)
+  checkCoordinatorOptionFields('acquireReadLock', options, HOLD_OPTION_FIELDS)
   return enqueueAndAwaitTurn(client, { ...options, parent: path, label: 'read', blockedBy: writerBefore })
 }
 

@@ -1,11 +1,11 @@
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { checkCoordinatorFields, ZNODE_CALL_FIELDS } from '../coordinator/option-fields.ts'
+import { checkCoordinatorOptionFields, ZNODE_CALL_OPTION_FIELDS } from '../coordinator/option-fields.ts'
 import {
-  checkedAbortSignal,
+  checkOptionsAndGetSignal,
   type RecipeOptions,
   retryOnConnectionLoss,
-  WAIT_FIELDS,
+  WAIT_OPTION_FIELDS,
   type WaitOptions,
   waitForWatch,
 } from './retry-and-wait.ts'
@@ -22,7 +22,10 @@ export async function openRendezvous(
   path: string,
   options: { readonly ephemeral?: boolean } & RecipeOptions = {},
 ): Promise<void> {
-  checkCoordinatorFields('openRendezvous', options, { ephemeral: ['boolean'], ...ZNODE_CALL_FIELDS })
+  checkCoordinatorOptionFields('openRendezvous', options, {
+    ephemeral: ['boolean'],
+    ...ZNODE_CALL_OPTION_FIELDS,
+  })
   const { ephemeral = false, signal } = options
   await retryOnConnectionLoss(async () => {
     try {
@@ -40,7 +43,10 @@ export async function announce(
   where: ZnodeData,
   options: RecipeOptions = {},
 ): Promise<void> {
-  await retryOnConnectionLoss(() => client.setData(path, where), checkedAbortSignal('announce', options))
+  await retryOnConnectionLoss(
+    () => client.setData(path, where),
+    checkOptionsAndGetSignal('announce', options),
+  )
 }
 
 /**
@@ -54,7 +60,7 @@ export async function meet(
   path: string,
   options: WaitOptions = {},
 ): Promise<Uint8Array> {
-  checkCoordinatorFields('meet', options, WAIT_FIELDS)
+  checkCoordinatorOptionFields('meet', options, WAIT_OPTION_FIELDS)
   let data: Uint8Array = new Uint8Array(0)
   while (data.length === 0) {
     await waitForWatch(

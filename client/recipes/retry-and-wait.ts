@@ -1,8 +1,8 @@
-import { onAbort, unlessAborted } from '../abort.ts'
+import { awaitUnlessAborted, onAbort } from '../abort.ts'
 import type { CoordinatorClient } from '../coordinator/api.ts'
 import { CoordinatorError, isCoordinatorError } from '../coordinator/errors.ts'
-import { checkCoordinatorFields, ZNODE_CALL_FIELDS } from '../coordinator/option-fields.ts'
-import type { FieldSchema } from '../fields.ts'
+import { checkCoordinatorOptionFields, ZNODE_CALL_OPTION_FIELDS } from '../coordinator/option-fields.ts'
+import type { OptionsSchema } from '../fields.ts'
 
 /** Options of every recipe that only reads or writes. */
 export interface RecipeOptions {
@@ -28,11 +28,14 @@ export interface WaitOptions {
   readonly onWakeUp?: () => void
 }
 
-export const WAIT_FIELDS: FieldSchema<WaitOptions> = { signal: ['AbortSignal'], onWakeUp: ['function'] }
+export const WAIT_OPTION_FIELDS: OptionsSchema<WaitOptions> = {
+  signal: ['AbortSignal'],
+  onWakeUp: ['function'],
+}
 
 /** Checks the options of a recipe that only reads or writes, and returns its signal. */
-export function checkedAbortSignal(recipe: string, options: RecipeOptions): AbortSignal | undefined {
-  checkCoordinatorFields(recipe, options, ZNODE_CALL_FIELDS)
+export function checkOptionsAndGetSignal(recipe: string, options: RecipeOptions): AbortSignal | undefined {
+  checkCoordinatorOptionFields(recipe, options, ZNODE_CALL_OPTION_FIELDS)
   return options.signal
 }
 
@@ -50,7 +53,7 @@ export async function retryOnConnectionLoss<Result>(
   for (;;) {
     signal?.throwIfAborted()
     try {
-      return await unlessAborted(act(), signal)
+      return await awaitUnlessAborted(act(), signal)
     } catch (error) {
       // This retry needs no pause, and is still not a busy loop. The client queues the next request until a
       // coordinator answers, or until it has tried all coordinators.

@@ -4,13 +4,13 @@
  */
 import {
   isLinearizable,
-  PROTOCOLS,
-  REPLICATION_NAMES,
-  type ReadableMembers,
-  type ReplicationName,
+  type MembersServingStrongReads,
+  REPLICATION_PROTOCOL_NAMES,
+  REPLICATION_PROTOCOLS,
+  type ReplicationProtocolName,
 } from '../../protocol/replication.ts'
 
-export type Contender = CatenaryContender | ForeignContender
+export type ComparedProtocolOrStore = ComparedCatenaryProtocol | ComparedThirdPartyStore
 
 interface Named {
   readonly name: string
@@ -20,11 +20,11 @@ interface Named {
 }
 
 /** A protocol on Catenary's servers. */
-export interface CatenaryContender extends Named {
+export interface ComparedCatenaryProtocol extends Named {
   readonly kind: 'catenary'
-  readonly replication: ReplicationName
+  readonly replication: ReplicationProtocolName
   /** Where clients send reads. With `any`, the experiment's `route` chooses. */
-  readonly readsAt: ReadableMembers
+  readonly readsAt: MembersServingStrongReads
   readonly consistency: 'strong' | 'eventual'
   /**
    * The store as it is deployed, with all defaults, and how clients reach it. Absent for a protocol, which
@@ -34,7 +34,7 @@ export interface CatenaryContender extends Named {
 }
 
 /** Another project's store. */
-export interface ForeignContender extends Named {
+export interface ComparedThirdPartyStore extends Named {
   readonly kind: 'peer'
 }
 
@@ -50,28 +50,31 @@ const TITLES: Readonly<Record<string, string>> = {
   'abd-no-write-back': 'ABD without write-back',
 }
 
-function protocol(replication: ReplicationName, changes: Partial<CatenaryContender> = {}): CatenaryContender {
+function protocol(
+  replication: ReplicationProtocolName,
+  changes: Partial<ComparedCatenaryProtocol> = {},
+): ComparedCatenaryProtocol {
   return {
     kind: 'catenary',
     name: replication,
     title: TITLES[replication] ?? replication,
     isLinearizable: isLinearizable(replication),
     replication,
-    readsAt: replication.startsWith('raft') ? 'head' : PROTOCOLS[replication].readers,
+    readsAt: replication.startsWith('raft') ? 'head' : REPLICATION_PROTOCOLS[replication].readers,
     consistency: 'strong',
     ...changes,
   }
 }
 
-const peer = (name: string, title: string, reads: 'linearizable' | 'stale'): ForeignContender => ({
+const peer = (name: string, title: string, reads: 'linearizable' | 'stale'): ComparedThirdPartyStore => ({
   kind: 'peer',
   name,
   title,
   isLinearizable: reads === 'linearizable',
 })
 
-export const CONTENDERS: readonly Contender[] = [
-  ...REPLICATION_NAMES.map((replication) => protocol(replication)),
+export const COMPARED_PROTOCOLS_AND_STORES: readonly ComparedProtocolOrStore[] = [
+  ...REPLICATION_PROTOCOL_NAMES.map((replication) => protocol(replication)),
   protocol('raft-lease', { name: 'raft-followers', title: 'Raft, follower reads', readsAt: 'any' }),
   protocol('craq', {
     name: 'craq-eventual',

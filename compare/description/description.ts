@@ -3,16 +3,21 @@
  * name of its field. docs/EXPERIMENTS.md explains every field.
  */
 import * as v from 'valibot'
-import { nonArrayObject, type Parsed, parseOrThrow, recordSchema } from '../../protocol/json.ts'
-import { YCSB_LETTERS } from '../workload/workloads.ts'
-import { costsSchema } from './costs.ts'
+import {
+  nonArrayObjectSchema,
+  parseWithSchemaOrThrow,
+  recordSchema,
+  type SchemaOutput,
+} from '../../protocol/json.ts'
+import { YCSB_WORKLOAD_LETTERS } from '../workload/workloads.ts'
+import { simulatedCostsSchema } from './costs.ts'
 import { ExperimentError } from './experiment-error.ts'
 import { METRIC_NAMES } from './metrics.ts'
-import { PARAMETER_NAMES } from './parameters.ts'
+import { SWEEP_PARAMETER_NAMES } from './parameters.ts'
 
-export const DURABILITIES = ['durable', 'relaxed', 'memory'] as const
+export const DURABILITY_LEVELS = ['durable', 'relaxed', 'memory'] as const
 export const KEY_DISTRIBUTIONS = ['uniform', 'zipfian', 'latest'] as const
-export const REQUEST_ROUTINGS = ['spread', 'nearest', 'own'] as const
+export const REQUEST_ROUTING_POLICIES = ['spread', 'nearest', 'own'] as const
 
 const numberOrText = v.union([v.number(), v.string()])
 const numbers = v.optional(
@@ -27,11 +32,11 @@ const wholeWithin = (min: number, max: number) => v.pipe(within(min, max), v.int
 const SETTINGS = {
   replicas: numbers,
   chains: numbers,
-  durability: v.optional(v.picklist(DURABILITIES)),
+  durability: v.optional(v.picklist(DURABILITY_LEVELS)),
   cpu: numbers,
 
   reads: numbers,
-  ycsb: v.optional(v.picklist(YCSB_LETTERS)),
+  ycsb: v.optional(v.picklist(YCSB_WORKLOAD_LETTERS)),
   keys: v.optional(v.picklist(KEY_DISTRIBUTIONS)),
   records: numbers,
   values: numbers,
@@ -39,7 +44,7 @@ const SETTINGS = {
   outstanding: numbers,
   rate: numbers,
   clients: numbers,
-  route: v.optional(v.picklist(REQUEST_ROUTINGS)),
+  route: v.optional(v.picklist(REQUEST_ROUTING_POLICIES)),
 
   delay: numbers,
   bandwidth: numbers,
@@ -61,30 +66,30 @@ const EXPERIMENT = {
   note: v.optional(v.string()),
   protocols: v.optional(v.array(v.string())),
   ...SETTINGS,
-  vary: v.optional(v.picklist(PARAMETER_NAMES)),
+  vary: v.optional(v.picklist(SWEEP_PARAMETER_NAMES)),
   cases: v.optional(v.pipe(v.array(onlyFields(CASE)), v.nonEmpty('a list with at least one case'))),
   starts: v.optional(wholeWithin(1, 100)),
   rounds: v.optional(wholeWithin(1, 1000)),
   warmUp: v.optional(within(0, 600)),
   seed: v.optional(wholeWithin(0, 2 ** 31)),
   simulate: v.optional(v.boolean()),
-  costs: v.optional(costsSchema),
+  costs: v.optional(simulatedCostsSchema),
   /** The points `[x, y]` that a paper reports for each protocol, in the first figure of the first case. */
   published: v.optional(recordSchema(v.array(v.strictTuple([v.number(), v.number()], 'a pair of numbers')))),
 }
 
 const descriptionSchema = onlyFields(EXPERIMENT)
 
-export type ExperimentDescription = Parsed<typeof descriptionSchema>
-export type CaseSettings = Pick<ExperimentDescription, keyof typeof SETTINGS>
+export type ExperimentDescription = SchemaOutput<typeof descriptionSchema>
+export type ExperimentCaseSettings = Pick<ExperimentDescription, keyof typeof SETTINGS>
 
 /**
  * Checks the fields of a description and their types. `buildExperiment` checks what their values mean.
  *
  * @throws {ExperimentError} a field is unknown, or has a wrong type.
  */
-export function parseDescription(data: unknown): ExperimentDescription {
-  return parseOrThrow(
+export function parseExperimentDescription(data: unknown): ExperimentDescription {
+  return parseWithSchemaOrThrow(
     descriptionSchema as v.GenericSchema<unknown, ExperimentDescription>,
     data,
     ({ where, what }) => {
@@ -96,37 +101,37 @@ export function parseDescription(data: unknown): ExperimentDescription {
 /** An object in which an unknown field is an error, so that a misspelled setting is never ignored. */
 function onlyFields<Entries extends v.ObjectEntries>(entries: Entries) {
   return v.pipe(
-    nonArrayObject,
+    nonArrayObjectSchema,
     v.transform((data): unknown => data),
     v.strictObject(entries, `one of the fields ${Object.keys(entries).join(', ')}`),
   )
 }
 
 /** Settings of which an experiment can have only one. */
-export const EXCLUSIVE_SETTINGS = [
+export const MUTUALLY_EXCLUSIVE_SETTINGS = [
   ['reads', 'ycsb'],
   ['outstanding', 'rate'],
 ] as const
 
 /** Returns the experiment of a file, changed by flags. A flag also replaces what a case says. */
-export function overrideWithFlags(
+export function overrideExperimentWithFlags(
   file: ExperimentDescription,
   flags: ExperimentDescription,
 ): ExperimentDescription {
-  const cases = file.cases?.map((one) => overrideSettings(one, settingsIn(flags)))
-  return { ...overrideSettings(file, flags), ...(cases && { cases }) }
+  const cases = file.cases?.map((one) => overrideExperimentSettings(one, settingsIn(flags)))
+  return { ...overrideExperimentSettings(file, flags), ...(cases && { cases }) }
 }
 
-const settingsIn = (description: ExperimentDescription): CaseSettings =>
+const settingsIn = (description: ExperimentDescription): ExperimentCaseSettings =>
   Object.fromEntries(Object.entries(description).filter(([name]) => name in SETTINGS))
 
 /** Returns `base` with the settings of `changes`. A new setting also replaces its alternative. */
-export function overrideSettings<Base extends CaseSettings>(
+export function overrideExperimentSettings<Base extends ExperimentCaseSettings>(
   base: Base,
-  changes: Partial<Base> | CaseSettings,
+  changes: Partial<Base> | ExperimentCaseSettings,
 ): Base {
   const given = Object.entries(changes).filter(([, value]) => value !== undefined)
-  const replaced: readonly string[] = EXCLUSIVE_SETTINGS.filter((pair) =>
+  const replaced: readonly string[] = MUTUALLY_EXCLUSIVE_SETTINGS.filter((pair) =>
     pair.some((name) => changes[name] !== undefined),
   ).flat()
   const kept = Object.entries(base).filter(([name]) => !replaced.includes(name))

@@ -3,31 +3,36 @@
  * every point. Real processes (`compare/measure`) and the simulator (`compare/simulate`) run the same
  * experiment.
  */
-import { PROTOCOLS, supportsFeature } from '../../protocol/replication.ts'
+import { REPLICATION_PROTOCOLS, supportsFeature } from '../../protocol/replication.ts'
 import type { OpenOrClosedLoop, WorkloadSpec } from '../load/load-spec.ts'
 import { RECORD_COUNT_DEFAULT, readWriteWorkload, ycsbWorkload } from '../workload/workloads.ts'
 import { ZIPFIAN_CONSTANT } from '../workload/zipfian.ts'
-import { CONTENDERS, type Contender } from './contenders.ts'
-import { type SimulatedCosts, withDefaultCosts } from './costs.ts'
+import { COMPARED_PROTOCOLS_AND_STORES, type ComparedProtocolOrStore } from './contenders.ts'
+import { type SimulatedCosts, withDefaultSimulatedCosts } from './costs.ts'
 import {
-  type CaseSettings,
-  EXCLUSIVE_SETTINGS,
+  type ExperimentCaseSettings,
   type ExperimentDescription,
-  overrideSettings,
+  MUTUALLY_EXCLUSIVE_SETTINGS,
+  overrideExperimentSettings,
 } from './description.ts'
 import { ExperimentError } from './experiment-error.ts'
 import { parseReplicaFaults, type ReplicaFault } from './faults.ts'
 import type { MetricName } from './metrics.ts'
 import { type NetworkConditions, parseNetworkConditions } from './network.ts'
-import { PARAMETER_NAMES, type ParameterName, parseParameterValues, SWEEP_PARAMETERS } from './parameters.ts'
+import {
+  parseSweepParameterValues,
+  SWEEP_PARAMETER_NAMES,
+  SWEEP_PARAMETERS,
+  type SweepParameterName,
+} from './parameters.ts'
 
 export interface Experiment {
   readonly description: ExperimentDescription
   /** The first contender runs twice, and its second copy is the control. */
-  readonly contenders: readonly Contender[]
+  readonly contenders: readonly ComparedProtocolOrStore[]
   readonly cases: readonly ExperimentCase[]
   /** The points of all cases. A result names its point by the index in this list. */
-  readonly points: readonly MeasurementPoint[]
+  readonly points: readonly MeasurementConditions[]
   /** How often every system is started anew. In the simulator, each start has another seed. */
   readonly starts: number
   /** The number of slices of each contender at each point in one start. A point with faults gets only one. */
@@ -43,20 +48,20 @@ export interface Experiment {
 export interface ExperimentCase {
   /** It is empty if the experiment has only one case. */
   readonly name: string
-  readonly settings: CaseSettings
-  readonly varies: ParameterName | null
+  readonly settings: ExperimentCaseSettings
+  readonly varies: SweepParameterName | null
   readonly show: readonly MetricName[]
-  readonly points: readonly MeasurementPoint[]
+  readonly points: readonly MeasurementConditions[]
 }
 
 /** The conditions of one measurement. */
-export interface MeasurementPoint {
+export interface MeasurementConditions {
   /** The value of the parameter that varies, or null if none does. */
   readonly x: number | null
   readonly replicas: number
   readonly chains: number
   /** `durable` syncs before it acknowledges, `relaxed` syncs periodically, and `memory` never does. */
-  readonly durability: NonNullable<CaseSettings['durability']>
+  readonly durability: NonNullable<ExperimentCaseSettings['durability']>
   /** The share of a core that each replica may use, or null for no limit. */
   readonly cpuPercent: number | null
   readonly workload: WorkloadSpec
@@ -68,7 +73,7 @@ export interface MeasurementPoint {
    * lowest delay, or else to the fastest (`nearest`), or to its `own`, which is `n1` for `client1`, and so
    * on.
    */
-  readonly route: NonNullable<CaseSettings['route']>
+  readonly route: NonNullable<ExperimentCaseSettings['route']>
   readonly network: NetworkConditions
   /** If there are any, the measurement keeps a timeline. */
   readonly faults: readonly ReplicaFault[]
@@ -115,7 +120,7 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
     rounds: description.rounds ?? (isSimulated ? 1 : usualRounds(points.length * (contenders.length + 1))),
     warmUpMs: (description.warmUp ?? 4) * 1000,
     seed: description.seed ?? 1,
-    costs: isSimulated ? withDefaultCosts(description.costs) : null,
+    costs: isSimulated ? withDefaultSimulatedCosts(description.costs) : null,
   }
 }
 
@@ -123,24 +128,32 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
 const usualRounds = (slicesInRound: number) =>
   Math.max(1, Math.min(ROUNDS_MAX, Math.floor(SLICES_IN_START / slicesInRound)))
 
-function contendersOf(names: readonly string[]): Contender[] {
+function contendersOf(names: readonly string[]): ComparedProtocolOrStore[] {
   if (names.length === 0) throw new ExperimentError('protocols: the list is empty')
   return names.map((name, i) => {
     if (names.indexOf(name) < i)
       throw new ExperimentError(`protocols: ${name} is named twice; the first one always runs twice`)
-    const contender = CONTENDERS.find((known) => known.name === name)
+    const contender = COMPARED_PROTOCOLS_AND_STORES.find((known) => known.name === name)
     if (contender !== undefined) return contender
-    const known = CONTENDERS.map((one) => one.name).join(', ')
+    const known = COMPARED_PROTOCOLS_AND_STORES.map((one) => one.name).join(', ')
     throw new ExperimentError(`protocols: "${name}" is none of ${known}`)
   })
 }
 
-function refuseUnable(contender: Contender, points: readonly MeasurementPoint[], isSimulated: boolean): void {
+function refuseUnable(
+  contender: ComparedProtocolOrStore,
+  points: readonly MeasurementConditions[],
+  isSimulated: boolean,
+): void {
   const { name } = contender
   if (isSimulated && (contender.kind === 'peer' || contender.deployed !== undefined))
     throw new ExperimentError(`protocols: ${name} runs only on real processes, so it cannot be simulated`)
   const scans = points.some(({ workload }) => workload.shares.scan !== undefined)
-  if (scans && contender.kind === 'catenary' && !supportsFeature(PROTOCOLS[contender.replication], 'scan'))
+  if (
+    scans &&
+    contender.kind === 'catenary' &&
+    !supportsFeature(REPLICATION_PROTOCOLS[contender.replication], 'scan')
+  )
     throw new ExperimentError(`ycsb: workload E has scans, which ${name} does not support`)
 }
 
@@ -149,10 +162,10 @@ function casesOf(description: ExperimentDescription): ExperimentCase[] {
   refuseAlternatives(description)
   const cases = (description.cases ?? [{ name: '' }]).flatMap(({ name, ...changes }) => {
     refuseAlternatives(changes)
-    const settings = overrideSettings<CaseSettings>(description, changes)
+    const settings = overrideExperimentSettings<ExperimentCaseSettings>(description, changes)
     const { varies, second } = varyingOf(settings, description.vary)
     if (second === null) return [caseOf(name, settings, varies)]
-    return parseParameterValues(second, settings[second] ?? []).map((value) => {
+    return parseSweepParameterValues(second, settings[second] ?? []).map((value) => {
       const phrase = SWEEP_PARAMETERS[second].phrase(value)
       return caseOf(name === '' ? phrase : `${name}, ${phrase}`, { ...settings, [second]: value }, varies)
     })
@@ -162,17 +175,17 @@ function casesOf(description: ExperimentDescription): ExperimentCase[] {
   return cases
 }
 
-function refuseAlternatives(settings: CaseSettings): void {
-  for (const [one, other] of EXCLUSIVE_SETTINGS)
+function refuseAlternatives(settings: ExperimentCaseSettings): void {
+  for (const [one, other] of MUTUALLY_EXCLUSIVE_SETTINGS)
     if (settings[one] !== undefined && settings[other] !== undefined)
       throw new ExperimentError(`${one} and ${other} exclude each other; give only one`)
 }
 
 /** Finds the parameter of the horizontal axis, and a second one that has several values. */
-function varyingOf(settings: CaseSettings, chosen: ParameterName | undefined) {
-  const lists = PARAMETER_NAMES.filter((name) => {
+function varyingOf(settings: ExperimentCaseSettings, chosen: SweepParameterName | undefined) {
+  const lists = SWEEP_PARAMETER_NAMES.filter((name) => {
     const given = settings[name]
-    return given !== undefined && parseParameterValues(name, given).length > 1
+    return given !== undefined && parseSweepParameterValues(name, given).length > 1
   })
   const names = lists.join(' and ')
   if (lists.length > 2) throw new ExperimentError(`${names} have several values, but only two parameters may`)
@@ -182,11 +195,15 @@ function varyingOf(settings: CaseSettings, chosen: ParameterName | undefined) {
   return { varies, second: lists.find((name) => name !== varies) ?? null }
 }
 
-function caseOf(name: string, settings: CaseSettings, varies: ParameterName | null): ExperimentCase {
+function caseOf(
+  name: string,
+  settings: ExperimentCaseSettings,
+  varies: SweepParameterName | null,
+): ExperimentCase {
   const points =
     varies === null
       ? [pointOf(settings, null)]
-      : parseParameterValues(varies, settings[varies] ?? []).map((x) =>
+      : parseSweepParameterValues(varies, settings[varies] ?? []).map((x) =>
           pointOf({ ...settings, [varies]: x }, x),
         )
   const usual: MetricName[] = settings.rate === undefined ? ['throughput'] : ['median', 'p99']
@@ -194,10 +211,10 @@ function caseOf(name: string, settings: CaseSettings, varies: ParameterName | nu
   return { name, settings, varies, show: settings.show ?? (hasFaults ? ['p99'] : usual), points }
 }
 
-function pointOf(settings: CaseSettings, x: number | null): MeasurementPoint {
-  const number = (name: ParameterName) => {
+function pointOf(settings: ExperimentCaseSettings, x: number | null): MeasurementConditions {
+  const number = (name: SweepParameterName) => {
     const given = settings[name]
-    return given === undefined ? null : (parseParameterValues(name, given)[0] ?? null)
+    return given === undefined ? null : (parseSweepParameterValues(name, given)[0] ?? null)
   }
   const replicas = number('replicas') ?? 3
   const clients = number('clients') ?? (settings.route === 'own' ? replicas : 1)
@@ -233,7 +250,10 @@ function pointOf(settings: CaseSettings, x: number | null): MeasurementPoint {
   }
 }
 
-function workloadOf(settings: CaseSettings, number: (name: ParameterName) => number | null): WorkloadSpec {
+function workloadOf(
+  settings: ExperimentCaseSettings,
+  number: (name: SweepParameterName) => number | null,
+): WorkloadSpec {
   const valueBytes = number('values') ?? (settings.ycsb === undefined ? 100 : 1000)
   const recordCount =
     number('records') ?? Math.min(RECORD_COUNT_DEFAULT, Math.ceil(DEFAULT_DATA_BYTES / valueBytes))
@@ -249,7 +269,7 @@ function workloadOf(settings: CaseSettings, number: (name: ParameterName) => num
 }
 
 function sliceMsOf(
-  { seconds }: CaseSettings,
+  { seconds }: ExperimentCaseSettings,
   { links }: NetworkConditions,
   faults: readonly ReplicaFault[],
 ): number {

@@ -4,7 +4,7 @@
  * or the primary in every run. The coordinators are not hosts: their links are never delayed or narrowed.
  */
 import { ExperimentError } from './experiment-error.ts'
-import { parseParameterValue } from './parameters.ts'
+import { parseSweepParameterValue } from './parameters.ts'
 
 export interface NetworkConditions {
   /** The links that are delayed or narrowed, once for each direction. */
@@ -38,8 +38,8 @@ interface NetworkSettings {
 }
 
 /** Returns the name of a replica. `index` counts from 0. */
-export const replicaName = (index: number): string => `n${index + 1}`
-export const clientName = (index: number): string => `client${index + 1}`
+export const replicaNameAtIndex = (index: number): string => `n${index + 1}`
+export const clientNameAtIndex = (index: number): string => `client${index + 1}`
 
 /** Whether nothing is delayed or narrowed. */
 export const hasNoDelaysOrLimits = ({ links, bandwidths }: NetworkConditions): boolean =>
@@ -62,8 +62,8 @@ export const findLinkConditions = (
  * @throws {ExperimentError} a text is malformed, or names a host or site that does not exist.
  */
 export function parseNetworkConditions(settings: NetworkSettings): NetworkConditions {
-  const replicas = Array.from({ length: settings.replicas }, (_, i) => replicaName(i))
-  const clients = Array.from({ length: settings.clients }, (_, i) => clientName(i))
+  const replicas = Array.from({ length: settings.replicas }, (_, i) => replicaNameAtIndex(i))
+  const clients = Array.from({ length: settings.clients }, (_, i) => clientNameAtIndex(i))
   const hosts = [...replicas, ...clients]
   const groups = new Map<string, readonly string[]>([
     ...hosts.map((host) => [host, [host]] as const),
@@ -135,8 +135,8 @@ function ruleOf(text: string, groups: Groups): Rule {
   if (near.length === 1 && far?.length === 1 && near[0] === far[0])
     throw new ExperimentError(`link: both ends of "${text}" are ${near[0]}`)
   return {
-    delayMs: delay === undefined ? 0 : parseParameterValue('delay', delay),
-    megabits: bandwidth === undefined ? null : parseParameterValue('bandwidth', bandwidth),
+    delayMs: delay === undefined ? 0 : parseSweepParameterValue('delay', delay),
+    megabits: bandwidth === undefined ? null : parseSweepParameterValue('bandwidth', bandwidth),
     host: far === null && near.length === 1 ? (near[0] ?? null) : null,
     joins: (from, to) => near.includes(from) && (far === null ? !near.includes(to) : far.includes(to)),
   }

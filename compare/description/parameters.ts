@@ -79,11 +79,11 @@ export const SWEEP_PARAMETERS = {
   },
 } as const satisfies Record<string, Parameter>
 
-export type ParameterName = keyof typeof SWEEP_PARAMETERS
-export const PARAMETER_NAMES = Object.keys(SWEEP_PARAMETERS) as readonly ParameterName[]
+export type SweepParameterName = keyof typeof SWEEP_PARAMETERS
+export const SWEEP_PARAMETER_NAMES = Object.keys(SWEEP_PARAMETERS) as readonly SweepParameterName[]
 
 /** A number, a list, or a text such as `1000`, `3,5,7`, `1k..50k` or `20ms`. */
-export type ParameterInput = number | string | readonly (number | string)[]
+export type SweepParameterInput = number | string | readonly (number | string)[]
 
 /** A range is divided into at most this many values. */
 const STEPS_MAX = 7
@@ -93,11 +93,11 @@ const STEPS_MAX = 7
  *
  * @throws {ExperimentError} a value is no number, has a wrong unit, or is out of bounds.
  */
-export function parseParameterValues(name: ParameterName, given: ParameterInput): number[] {
+export function parseSweepParameterValues(name: SweepParameterName, given: SweepParameterInput): number[] {
   const items = [given].flat().flatMap((item) => String(item).split(','))
   if (items.length === 0) throw new ExperimentError(`${name}: the list is empty`)
   const values = items.flatMap((item) => {
-    const ends = item.split('..').map((text) => parseParameterValue(name, text))
+    const ends = item.split('..').map((text) => parseSweepParameterValue(name, text))
     const [low = 0, high = low] = ends
     if (ends.length > 2 || high < low)
       throw new ExperimentError(`${name}: write the range "${item}" as LOWEST..HIGHEST`)
@@ -107,7 +107,7 @@ export function parseParameterValues(name: ParameterName, given: ParameterInput)
 }
 
 /** @throws {ExperimentError} the text is no number, has a wrong unit, or is out of bounds. */
-export function parseParameterValue(name: ParameterName, text: string): number {
+export function parseSweepParameterValue(name: SweepParameterName, text: string): number {
   const { min, max, isWhole, units }: Parameter = SWEEP_PARAMETERS[name]
   const [, digits, unit = ''] = /^(\d+(?:\.\d+)?) ?([a-z%]*)$/i.exec(text.trim()) ?? []
   const factor = unit === '' ? 1 : Object.entries(units).find(([one]) => one === unit.toLowerCase())?.[1]

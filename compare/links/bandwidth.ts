@@ -10,7 +10,7 @@ import { findLinkConditions, type LinkConditions, type NetworkConditions } from 
 
 type Ends = Pick<LinkConditions, 'from' | 'to'>
 
-export interface ConnectionFlow<Item> {
+export interface BandwidthLimitedFlow<Item> {
   readonly ends: Ends
   readonly queue: { readonly item: Item; bytesLeft: number }[]
   /** The flow's present share. */
@@ -29,7 +29,7 @@ export class BandwidthLimiter<Item> {
   #network: NetworkConditions = { links: [], bandwidths: {}, sites: {} }
   readonly #bottlenecks = new Map<string, Bottleneck>()
   readonly #paths = new Map<Ends, readonly Bottleneck[]>()
-  readonly #busy = new Set<ConnectionFlow<Item>>()
+  readonly #busy = new Set<BandwidthLimitedFlow<Item>>()
   #nowMs = 0
 
   /** @param onSent - is told when the last byte of an item has passed. It must not call this object. */
@@ -53,17 +53,21 @@ export class BandwidthLimiter<Item> {
     this.#share()
   }
 
-  open(ends: Ends): ConnectionFlow<Item> {
+  open(ends: Ends): BandwidthLimitedFlow<Item> {
     return { ends, queue: [], bytesPerMs: 0 }
   }
 
   /** Returns what a flow gets while it is alone, or Infinity if nothing limits it. */
-  bytesPerMsMax({ ends }: ConnectionFlow<Item>): number {
+  bytesPerMsMax({ ends }: BandwidthLimitedFlow<Item>): number {
     return Math.min(...this.#pathOf(ends).map(({ bytesPerMs }) => bytesPerMs))
   }
 
   /** Queues an item behind the earlier ones of its flow. If nothing limits the flow, it passes at once. */
-  send(flow: ConnectionFlow<Item>, { item, bytes }: { item: Item; bytes: number }, nowMs: number): void {
+  send(
+    flow: BandwidthLimitedFlow<Item>,
+    { item, bytes }: { item: Item; bytes: number },
+    nowMs: number,
+  ): void {
     this.advance(nowMs)
     if (this.#pathOf(flow.ends).length === 0) {
       this.#onSent(item, nowMs)
@@ -78,7 +82,7 @@ export class BandwidthLimiter<Item> {
   /** Lets time pass, and reports the items that have passed until then, in order. */
   advance(nowMs: number): void {
     while (this.#busy.size > 0) {
-      let first: ConnectionFlow<Item> | null = null
+      let first: BandwidthLimitedFlow<Item> | null = null
       for (const flow of this.#busy) if (first === null || waitMsOf(flow) < waitMsOf(first)) first = flow
       if (first === null || this.#nowMs + waitMsOf(first) > nowMs) break
       this.#drainUntil(this.#nowMs + waitMsOf(first))
@@ -107,7 +111,7 @@ export class BandwidthLimiter<Item> {
    * they leave of their other bottlenecks goes to the remaining flows in the same way.
    */
   #share(): void {
-    const uses = new Map<Bottleneck, { left: number; readonly flows: Set<ConnectionFlow<Item>> }>()
+    const uses = new Map<Bottleneck, { left: number; readonly flows: Set<BandwidthLimitedFlow<Item>> }>()
     for (const flow of this.#busy) {
       flow.bytesPerMs = Number.POSITIVE_INFINITY
       for (const bottleneck of this.#pathOf(flow.ends)) {
@@ -156,5 +160,5 @@ export class BandwidthLimiter<Item> {
   }
 }
 
-const waitMsOf = ({ queue, bytesPerMs }: ConnectionFlow<unknown>): number =>
+const waitMsOf = ({ queue, bytesPerMs }: BandwidthLimitedFlow<unknown>): number =>
   (queue[0]?.bytesLeft ?? 0) / bytesPerMs

@@ -11,9 +11,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { ProcessHost } from '../../launcher/local-cluster.ts'
-import { type NetworkConditions, replicaName } from '../description/network.ts'
-import { builtFilePath } from '../systems/built-files.ts'
-import type { RelayRequest } from './relay-process.ts'
+import { type NetworkConditions, replicaNameAtIndex } from '../description/network.ts'
+import { buildOutputPath } from '../systems/built-files.ts'
+import type { RelayControlRequest } from './relay-process.ts'
 
 /** The folders of the sockets that are still open. They are removed even if this process crashes. */
 const directories = new Set<string>()
@@ -33,7 +33,7 @@ process.on('exit', () => {
 export class NetworkEmulator {
   /** The path of a Unix socket may have only about 100 bytes, so the sockets are not beside the data. */
   readonly #directory = mkdtempSync(join(tmpdir(), 'links-'))
-  readonly #relay: ChildProcess = fork(builtFilePath('bundle/relay-process.js'), [], { execArgv: [] })
+  readonly #relay: ChildProcess = fork(buildOutputPath('bundle/relay-process.js'), [], { execArgv: [] })
   readonly #exited = new Promise<void>((resolve) => {
     this.#relay.once('exit', () => resolve()).on('error', () => resolve())
   })
@@ -54,7 +54,7 @@ export class NetworkEmulator {
 
   /** Tells a local cluster how to start a process. One that `open` does not name dials directly. */
   readonly siteOf = (name: string): ProcessHost => {
-    const preload = `--import=${pathToFileURL(builtFilePath('bundle/preload.js'))}`
+    const preload = `--import=${pathToFileURL(buildOutputPath('bundle/preload.js'))}`
     const options = `NODE_OPTIONS=${process.env['NODE_OPTIONS'] ?? ''} ${preload}`
     return { host: '127.0.0.1', launcher: ['env', options, `RELAY_VIA=${this.viaOf(name)}`] }
   }
@@ -83,7 +83,7 @@ export class NetworkEmulator {
    * @throws if the relay has ended.
    */
   setNetwork({ links, bandwidths }: NetworkConditions, members: readonly string[] = []): Promise<void> {
-    const servers = new Map(members.map((server, position) => [replicaName(position), server]))
+    const servers = new Map(members.map((server, position) => [replicaNameAtIndex(position), server]))
     const nameOf = (host: string) => servers.get(host) ?? host
     const network = {
       links: links.map((link) => ({ ...link, from: nameOf(link.from), to: nameOf(link.to) })),
@@ -103,7 +103,7 @@ export class NetworkEmulator {
     remove(this.#directory)
   }
 
-  async #ask(request: RelayRequest): Promise<void> {
+  async #ask(request: RelayControlRequest): Promise<void> {
     const answered = new Promise<boolean>((resolve) => this.#relay.once('message', () => resolve(true)))
     this.#relay.send(request)
     if (!(await Promise.race([answered, this.#exited]))) throw new Error('the relay of the links has ended')

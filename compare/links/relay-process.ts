@@ -12,7 +12,7 @@ import { relaySocketPath } from './relay-dialing.ts'
 import { TrafficShaper } from './shaper.ts'
 
 /** The relay answers each request with an empty message, once it has carried it out. */
-export type RelayRequest =
+export type RelayControlRequest =
   | { readonly type: 'open'; readonly ports: readonly RelayedPort[] }
   /** The hosts of this network are named after the processes. */
   | { readonly type: 'network'; readonly network: NetworkConditions }
@@ -85,7 +85,7 @@ function accepts(port: number): Promise<boolean> {
 }
 
 process.on('disconnect', () => process.exit())
-process.on('message', async (request: RelayRequest) => {
+process.on('message', async (request: RelayControlRequest) => {
   if (request.type === 'network') shaper.setNetwork(request.network)
   else await Promise.all(request.ports.map((port) => new PortRelay(port).listen()))
   process.send?.({})

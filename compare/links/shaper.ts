@@ -3,14 +3,14 @@
  */
 import type { Socket } from 'node:net'
 import { findLinkConditions, type LinkConditions, type NetworkConditions } from '../description/network.ts'
-import { BandwidthLimiter, type ConnectionFlow } from './bandwidth.ts'
+import { type BandwidthLimitedFlow, BandwidthLimiter } from './bandwidth.ts'
 import { PreciseTimer, preciseNowMs } from './precise-timer.ts'
 
 /** One direction of one connection. */
 interface Stream {
   readonly source: Socket
   readonly sink: Socket
-  readonly flow: ConnectionFlow<Piece>
+  readonly flow: BandwidthLimitedFlow<Piece>
   delayMs: number
   bytesPerMsMax: number
   /** The bytes that wait for bandwidth. */

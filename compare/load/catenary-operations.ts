@@ -1,32 +1,32 @@
 /** Translates the operations of a workload for Catenary's client, which may be a real or a simulated one. */
-import type { Destination, Operation, ReadPolicy } from '../../client/core/events.ts'
+import type { ReadPolicy, RequestDestination, SubmittedOperation } from '../../client/core/events.ts'
 import type { ReadCommand } from '../../protocol/commands.ts'
 import { asKey, asMillis, type ChainId, type Key, type RequestId } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
-import type { CompletionCallback, LoadTarget } from './target.ts'
+import type { LoadOperationCallback, LoadTarget } from './target.ts'
 
 /** An operation fails after this time. It equals the default timeout of the client that applications use. */
 export const OPERATION_TIMEOUT_MS = 10_000
 /** An open loop has a window for its reads, and another for its writes. */
-export const LOAD_CLIENT_LIMITS = { outstandingMax: 20_000 }
+export const LOAD_CLIENT_IN_FLIGHT_LIMITS = { outstandingMax: 20_000 }
 const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
 
-export interface CatenaryClient {
+export interface CatenaryLoadClient {
   newId(): RequestId
   chains(): readonly ChainId[]
   /** Starts an operation. It must not call `done` synchronously. */
-  submit(operation: Operation, done: CompletionCallback): void
+  submit(operation: SubmittedOperation, done: LoadOperationCallback): void
 }
 
 /** @param how.policy - where reads go, and writes if any member takes them. */
-export function createCatenarySubmitter(
-  client: CatenaryClient,
+export function createCatenaryOperationSender(
+  client: CatenaryLoadClient,
   how: { readonly policy: ReadPolicy; readonly consistency: 'strong' | 'eventual'; readonly prefix?: string },
 ): LoadTarget['submit'] {
   const { policy, prefix = '' } = how
   const consistency = { type: how.consistency }
   const timeoutMs = OPERATION_TIMEOUT_MS
-  const read = (destination: Destination, command: ReadCommand, done: CompletionCallback) => {
+  const read = (destination: RequestDestination, command: ReadCommand, done: LoadOperationCallback) => {
     const id = client.newId()
     client.submit({ type: 'read', id, destination, command, timeoutMs, bytes: 0, consistency, policy }, done)
   }
@@ -55,7 +55,7 @@ export function createCatenarySubmitter(
  * Returns a callback for several parallel requests. After `calls` calls, it calls `done` with the first
  * error, if there was one.
  */
-function onceAll(calls: number, done: CompletionCallback): CompletionCallback {
+function onceAll(calls: number, done: LoadOperationCallback): LoadOperationCallback {
   let left = calls
   let first: string | null = null
   return (error) => {

@@ -1,13 +1,13 @@
 import { fork } from 'node:child_process'
-import { NODE_ARGS } from '../../launcher/node-args.ts'
-import { builtFilePath } from '../systems/built-files.ts'
+import { NODEJS_MEMORY_FLAGS } from '../../launcher/node-args.ts'
+import { buildOutputPath } from '../systems/built-files.ts'
 import type { LoadProcessReply, LoadProcessRequest } from './load-process.ts'
 import type { LoadSpec, WorkloadSpec } from './load-spec.ts'
 import type { LoadResult } from './run-load.ts'
-import type { LoadOptions } from './slice-load.ts'
+import type { LoadRunnerOptions } from './slice-load.ts'
 import type { LoadTargetSpec } from './target.ts'
 
-type Moments = Pick<LoadOptions, 'onBegin' | 'onEnd'>
+type Moments = Pick<LoadRunnerOptions, 'onBegin' | 'onEnd'>
 
 /** Sends load to a store. Its calls throw if the store cannot be reached, or if the generator has ended. */
 export interface LoadGenerator {
@@ -21,8 +21,8 @@ export interface LoadGenerator {
 /** Starts a load generator in a process of its own, which keeps its compiled code from slice to slice. */
 export function startLoadGenerator(): LoadGenerator {
   // It has the servers' memory flags, so that garbage collection costs the same in all processes.
-  const child = fork(builtFilePath('bundle/load-process.js'), [], {
-    execArgv: [...NODE_ARGS.server],
+  const child = fork(buildOutputPath('bundle/load-process.js'), [], {
+    execArgv: [...NODEJS_MEMORY_FLAGS.server],
     serialization: 'advanced',
   })
   let onMessage: (message: LoadProcessReply) => void = () => {}

@@ -1,4 +1,4 @@
-import type { MeasurementPoint } from '../description/experiment.ts'
+import type { MeasurementConditions } from '../description/experiment.ts'
 import type { LoadSpec } from './load-spec.ts'
 
 const LEAD_IN_MS = 60
@@ -11,7 +11,7 @@ const WINDOW_MAX = 8000
 const START_MS_MAX = 2000
 
 /** Returns the load of one slice at a point. */
-export function loadSpecForPoint(point: MeasurementPoint, seed: number): LoadSpec {
+export function loadSpecForConditions(point: MeasurementConditions, seed: number): LoadSpec {
   const { workload, loop, network, replicas } = point
   // No request crosses more links than a write in a chain: to the head, to the tail, and all the way back.
   const delays = network.links.map(({ delayMs }) => delayMs).sort((a, b) => b - a)
@@ -34,7 +34,7 @@ export function loadSpecForPoint(point: MeasurementPoint, seed: number): LoadSpe
  * works at a time. Independent clients are not synchronized. So the first requests start one after the other,
  * each when the value of the one before has passed the narrowest link.
  */
-function startGapMsOf({ network, workload }: MeasurementPoint, outstanding: number): number {
+function startGapMsOf({ network, workload }: MeasurementConditions, outstanding: number): number {
   const limits = [
     ...Object.values(network.bandwidths),
     ...network.links.flatMap((link) => link.megabits ?? []),

@@ -3,7 +3,7 @@
  * its stream of operations for as long as the requests name the same ones.
  */
 import { Rng } from '../../sim/kernel/rng.ts'
-import { OperationStream } from '../workload/operation-stream.ts'
+import { WorkloadOperationGenerator } from '../workload/operation-stream.ts'
 import { insertInitialRecords } from './load-records.ts'
 import type { LoadSpec, WorkloadSpec } from './load-spec.ts'
 import { openLoadTarget } from './open-target.ts'
@@ -25,7 +25,7 @@ export type LoadProcessReply =
 const tell = (message: LoadProcessReply) => void process.send?.(message, undefined, undefined, () => {})
 
 let connected = { key: '', targets: [] as readonly LoadTarget[] }
-let streaming: { key: string; stream: OperationStream } | null = null
+let streaming: { key: string; stream: WorkloadOperationGenerator } | null = null
 
 async function disconnect(): Promise<void> {
   await Promise.all(connected.targets.map((target) => target.close()))
@@ -41,9 +41,10 @@ async function targetsOf(clients: readonly LoadTargetSpec[]): Promise<readonly L
   return connected.targets
 }
 
-function streamOf({ workload, seed }: LoadSpec): OperationStream {
+function streamOf({ workload, seed }: LoadSpec): WorkloadOperationGenerator {
   const key = JSON.stringify(workload)
-  if (streaming?.key !== key) streaming = { key, stream: new OperationStream(workload, new Rng(seed)) }
+  if (streaming?.key !== key)
+    streaming = { key, stream: new WorkloadOperationGenerator(workload, new Rng(seed)) }
   return streaming.stream
 }
 

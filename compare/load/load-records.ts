@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { OperationStream } from '../workload/operation-stream.ts'
+import { WorkloadOperationGenerator } from '../workload/operation-stream.ts'
 import type { WorkloadSpec } from './load-spec.ts'
 import type { LoadTarget, SingleRequestOperation } from './target.ts'
 
@@ -21,7 +21,7 @@ export function insertInitialRecords(
   workload: WorkloadSpec,
   signal?: AbortSignal,
 ): Promise<void> {
-  const stream = new OperationStream(workload, new Rng(1))
+  const stream = new WorkloadOperationGenerator(workload, new Rng(1))
   const fitting = Math.floor(BYTES_IN_FLIGHT_MAX / workload.valueBytes)
   const outstanding = Math.max(1, Math.min(OUTSTANDING, fitting))
   let next = 0

@@ -1,17 +1,20 @@
-import { replicaName } from '../description/network.ts'
+import { replicaNameAtIndex } from '../description/network.ts'
 
 /**
  * Describes how the members of a system differ from the positions that they had. Returns null if they do not.
  *
  * @example
- * describeMemberChange(['b', 'a', 'c'], ['c', 'a']) // 'the members were n3, n2, with the head or leader
+ * describeReplicaOrderChange(['b', 'a', 'c'], ['c', 'a']) // 'the members were n3, n2, with the head or leader
  * first'
  */
-export function describeMemberChange(positions: readonly string[], now: readonly string[]): string | null {
+export function describeReplicaOrderChange(
+  positions: readonly string[],
+  now: readonly string[],
+): string | null {
   if (now.join() === positions.join()) return null
   if (now.length === 0) return 'no replica served'
   const names = now.map((server) =>
-    positions.includes(server) ? replicaName(positions.indexOf(server)) : 'a new one',
+    positions.includes(server) ? replicaNameAtIndex(positions.indexOf(server)) : 'a new one',
   )
   return `the members were ${names.join(', ')}, with the head or leader first`
 }

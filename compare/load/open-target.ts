@@ -1,5 +1,5 @@
-import { openCatenaryTarget } from './catenary-target.ts'
-import { openForeignStoreTarget } from './drivers/open-foreign-store.ts'
+import { openCatenaryLoadTarget } from './catenary-target.ts'
+import { openThirdPartyLoadTarget } from './drivers/open-foreign-store.ts'
 import type { LoadTarget, LoadTargetSpec } from './target.ts'
 
 /**
@@ -10,10 +10,10 @@ import type { LoadTarget, LoadTargetSpec } from './target.ts'
  * @throws if the store cannot be reached.
  */
 export function openLoadTarget(spec: LoadTargetSpec, options = { retries: false }): Promise<LoadTarget> {
-  if (spec.kind === 'catenary') return openCatenaryTarget(spec)
+  if (spec.kind === 'catenary') return openCatenaryLoadTarget(spec)
   if (spec.kind === 'clients')
     return Promise.all(spec.clients.map((client) => openLoadTarget(client, options))).then(inTurn)
-  return openForeignStoreTarget(spec, options)
+  return openThirdPartyLoadTarget(spec, options)
 }
 
 /** The native client stays this long with one replica, because that keeps its batches large. */

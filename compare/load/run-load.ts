@@ -1,13 +1,13 @@
 /** Runs the load of one slice in this process, in real time. */
 
 import type { LoadSpec } from './load-spec.ts'
-import { type LoadOptions, SliceLoadRunner } from './slice-load.ts'
-import type { SliceStatistics } from './tally.ts'
+import { type LoadRunnerOptions, TimeSliceLoadRunner } from './slice-load.ts'
+import type { TimeSliceLoadStatistics } from './tally.ts'
 import type { LoadTarget } from './target.ts'
-import { OpenLoopTicker } from './ticker.ts'
+import { OpenLoopLoadTimer } from './ticker.ts'
 
 export interface LoadResult {
-  readonly figures: SliceStatistics
+  readonly figures: TimeSliceLoadStatistics
   /** The number of requests that succeeded, also before and after the measurement. */
   readonly succeeded: number
   /** The number of requests that were sent and never answered. */
@@ -17,15 +17,15 @@ export interface LoadResult {
   readonly cpuShare: number
 }
 
-let ticker: OpenLoopTicker | null = null
+let ticker: OpenLoopLoadTimer | null = null
 
 /** @param targets - one for each client. They stay open. */
 export async function runLoad(
   load: LoadSpec,
   targets: readonly LoadTarget[],
-  options: Omit<LoadOptions, 'onDrained'> = {},
+  options: Omit<LoadRunnerOptions, 'onDrained'> = {},
 ): Promise<LoadResult> {
-  if (load.loop.type === 'open') ticker ??= await OpenLoopTicker.open()
+  if (load.loop.type === 'open') ticker ??= await OpenLoopLoadTimer.open()
   const timers = new Set<NodeJS.Timeout>()
   const after = (ms: number, act: () => void) => {
     const timer = setTimeout(() => {
@@ -36,8 +36,8 @@ export async function runLoad(
   }
   let began = { atMs: 0, cpu: process.cpuUsage() }
   let cpuShare = 0
-  const slice = await new Promise<SliceLoadRunner>((resolve) => {
-    const running: SliceLoadRunner = new SliceLoadRunner(
+  const slice = await new Promise<TimeSliceLoadRunner>((resolve) => {
+    const running: TimeSliceLoadRunner = new TimeSliceLoadRunner(
       load,
       targets,
       { now: () => performance.now(), after },

@@ -3,14 +3,14 @@
  * has no clock and no sockets, so that real processes and the simulator count in the same way.
  */
 import { Rng } from '../../sim/kernel/rng.ts'
-import { OperationStream } from '../workload/operation-stream.ts'
-import { readShare } from '../workload/workloads.ts'
-import { ArrivalSchedule } from './arrivals.ts'
+import { WorkloadOperationGenerator } from '../workload/operation-stream.ts'
+import { workloadReadFraction } from '../workload/workloads.ts'
+import { RequestArrivalSchedule } from './arrivals.ts'
 import type { LoadSpec, OpenOrClosedLoop } from './load-spec.ts'
-import { RequestTally, type SliceStatistics } from './tally.ts'
+import { RequestStatisticsCollector, type TimeSliceLoadStatistics } from './tally.ts'
 import type {
-  CompletionCallback,
   LoadOperation,
+  LoadOperationCallback,
   LoadOperationType,
   LoadTarget,
   SingleRequestOperation,
@@ -32,9 +32,9 @@ export interface LoadClock {
   after(ms: number, act: () => void): void
 }
 
-export interface LoadOptions {
+export interface LoadRunnerOptions {
   /** The source of the operations. Default: a new one from the load's workload and seed. */
-  readonly stream?: OperationStream
+  readonly stream?: WorkloadOperationGenerator
   /** Called when the lead-in ends. */
   readonly onBegin?: () => void
   /** Called when the measurement ends. Some requests are still in flight then. */
@@ -50,7 +50,7 @@ export interface LoadOptions {
 interface Lane {
   readonly target: LoadTarget
   readonly isWrite: boolean
-  readonly arrivals: ArrivalSchedule
+  readonly arrivals: RequestArrivalSchedule
   /** The slots of the window that are free. */
   readonly free: Slot[]
 }
@@ -60,7 +60,7 @@ interface Slot {
   readonly target: LoadTarget
   /** Null in a closed loop. */
   readonly lane: Lane | null
-  readonly done: CompletionCallback
+  readonly done: LoadOperationCallback
   type: LoadOperationType
   isWrite: boolean
   startedMs: number
@@ -71,13 +71,13 @@ interface Slot {
   isFirst: boolean
 }
 
-export class SliceLoadRunner {
+export class TimeSliceLoadRunner {
   readonly #load: LoadSpec
   readonly #targets: readonly LoadTarget[]
   readonly #clock: LoadClock
-  readonly #options: LoadOptions
-  readonly #stream: OperationStream
-  readonly #tally: RequestTally
+  readonly #options: LoadRunnerOptions
+  readonly #stream: WorkloadOperationGenerator
+  readonly #tally: RequestStatisticsCollector
   readonly #slots: Slot[] = []
   readonly #lanes: Lane[] = []
   #phase: 'lead-in' | 'first-answers' | 'measuring' | 'draining' | 'drained' = 'lead-in'
@@ -89,13 +89,18 @@ export class SliceLoadRunner {
   firstError: string | null = null
 
   /** @param targets - one for each client. They get equal shares of the load. */
-  constructor(load: LoadSpec, targets: readonly LoadTarget[], clock: LoadClock, options: LoadOptions = {}) {
+  constructor(
+    load: LoadSpec,
+    targets: readonly LoadTarget[],
+    clock: LoadClock,
+    options: LoadRunnerOptions = {},
+  ) {
     this.#load = load
     this.#targets = targets
     this.#clock = clock
     this.#options = options
-    this.#stream = options.stream ?? new OperationStream(load.workload, new Rng(load.seed))
-    this.#tally = new RequestTally({ ...load, isOpen: load.loop.type === 'open' })
+    this.#stream = options.stream ?? new WorkloadOperationGenerator(load.workload, new Rng(load.seed))
+    this.#tally = new RequestStatisticsCollector({ ...load, isOpen: load.loop.type === 'open' })
   }
 
   start(): void {
@@ -149,7 +154,7 @@ export class SliceLoadRunner {
   }
 
   /** Ends the load, if it has not ended by itself, and returns its figures. */
-  finish(): SliceStatistics {
+  finish(): TimeSliceLoadStatistics {
     this.#giveUp()
     return this.#tally.figures()
   }
@@ -173,13 +178,13 @@ export class SliceLoadRunner {
     const rng = new Rng(seed).fork('arrivals')
     const startMs = this.#clock.now()
     for (const isWrite of [false, true]) {
-      const share = isWrite ? 1 - readShare(workload) : readShare(workload)
+      const share = isWrite ? 1 - workloadReadFraction(workload) : workloadReadFraction(workload)
       if (share <= 0) continue
       const fitting = isWrite ? WRITTEN_BYTES_MAX / workload.valueBytes : loop.outstandingMax
       const window = Math.ceil(Math.min(loop.outstandingMax / clients, fitting))
       const perSecond = (loop.perSecond * share) / clients
       for (const [i, target] of this.#targets.entries()) {
-        const arrivals = new ArrivalSchedule({ startMs, perSecond, rng: rng.fork(`${isWrite} ${i}`) })
+        const arrivals = new RequestArrivalSchedule({ startMs, perSecond, rng: rng.fork(`${isWrite} ${i}`) })
         const lane: Lane = { target, isWrite, arrivals, free: [] }
         for (let slot = 0; slot < window; slot++) lane.free.push(this.#newSlot(target, lane))
         this.#lanes.push(lane)

@@ -1,14 +1,14 @@
-import type { TimelineInterval, TimeSliceResult } from '../results.ts'
+import type { TimelineIntervalStatistics, TimeSliceResult } from '../results.ts'
 import { LatencyHistogram } from './latencies.ts'
 
 /** The figures of a slice that the load generator finds out by itself. */
-export type SliceStatistics = Pick<
+export type TimeSliceLoadStatistics = Pick<
   TimeSliceResult,
   'perSecond' | 'errors' | 'all' | 'reads' | 'writes' | 'timeline'
 >
 
 /** A request that writes anything counts as a write. */
-export interface TalliedRequest {
+export interface RequestForStatistics {
   readonly isWrite: boolean
   /** When it began. In an open loop, when it was due. */
   readonly startedMs: number
@@ -28,7 +28,7 @@ class Outcomes {
     if (latencyMs !== null) (isWrite ? this.writes : this.reads).record(latencyMs)
   }
 
-  summary(): Omit<TimelineInterval, 'atMs'> {
+  summary(): Omit<TimelineIntervalStatistics, 'atMs'> {
     const { errors, reads, writes } = this
     return { errors, all: reads.plus(writes).summary(), reads: reads.summary(), writes: writes.summary() }
   }
@@ -37,7 +37,7 @@ class Outcomes {
 /**
  * Counts the requests of one slice. A latency or an error belongs to the time at which its request started.
  */
-export class RequestTally {
+export class RequestStatisticsCollector {
   readonly #measureMs: number
   readonly #isOpen: boolean
   readonly #intervalMs: number
@@ -64,23 +64,23 @@ export class RequestTally {
     return this.#beginMs + this.#measureMs
   }
 
-  succeeded(request: TalliedRequest, nowMs: number): void {
+  succeeded(request: RequestForStatistics, nowMs: number): void {
     this.#succeeded += this.#shareInSlice(request.startedMs, nowMs)
     this.#add(request, nowMs - request.startedMs, false)
   }
 
-  failed(request: TalliedRequest, nowMs: number): void {
+  failed(request: RequestForStatistics, nowMs: number): void {
     this.#add(request, this.#isOpen ? nowMs - request.startedMs : null, true)
   }
 
   /**
    * Counts a request with the time that it has waited so far. To leave it out would improve the latencies.
    */
-  unanswered(request: TalliedRequest, nowMs: number): void {
+  unanswered(request: RequestForStatistics, nowMs: number): void {
     this.#add(request, nowMs - request.startedMs, false)
   }
 
-  figures(): SliceStatistics {
+  figures(): TimeSliceLoadStatistics {
     const atMs = (i: number) => Math.round(i * this.#intervalMs)
     return {
       perSecond: Math.round((this.#succeeded / this.#measureMs) * 1e5) / 100,
@@ -101,7 +101,7 @@ export class RequestTally {
     return insideMs > 0 ? insideMs / (endedMs - startedMs) : 0
   }
 
-  #add({ isWrite, startedMs }: TalliedRequest, latencyMs: number | null, isError: boolean): void {
+  #add({ isWrite, startedMs }: RequestForStatistics, latencyMs: number | null, isError: boolean): void {
     const atMs = startedMs - this.#beginMs
     if (atMs < 0 || atMs >= this.#measureMs) return
     this.#total.add(isWrite, latencyMs, isError)

@@ -21,14 +21,14 @@ export type LoadOperationType = LoadOperation['type']
 export type SingleRequestOperation = Exclude<LoadOperation, { type: 'read-modify-write' }>
 
 /** Called with the error message, or with null on success. */
-export type CompletionCallback = (error: string | null) => void
+export type LoadOperationCallback = (error: string | null) => void
 
 export interface LoadTarget {
   /**
    * Starts an operation. The operations of one event-loop iteration are sent together at its end, in as few
    * writes as the protocol allows. `done` is called exactly once, and never synchronously.
    */
-  submit(operation: SingleRequestOperation, done: CompletionCallback): void
+  submit(operation: SingleRequestOperation, done: LoadOperationCallback): void
   close(): Promise<void>
 }
 
@@ -51,10 +51,10 @@ export type LoadTargetSpec =
     }
   /** One client that has several connections to the store, and uses them in turn. */
   | { readonly kind: 'clients'; readonly clients: readonly LoadTargetSpec[] }
-  | ForeignStoreSpec
+  | ThirdPartyLoadTargetSpec
 
 /** A third-party store. */
-export type ForeignStoreSpec =
+export type ThirdPartyLoadTargetSpec =
   | {
       readonly kind: 'etcd'
       readonly endpoints: readonly string[]

@@ -1,16 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { throttleProcess } from '../../sim/local-cluster/throttle-process.ts'
-import { type CpuQuota, openCpuQuota } from '../cpu-quota.ts'
-import type { Contender } from '../description/contenders.ts'
-import type { MeasurementPoint } from '../description/experiment.ts'
+import { type CpuQuotaGroups, openCpuQuotaGroups } from '../cpu-quota.ts'
+import type { ComparedProtocolOrStore } from '../description/contenders.ts'
+import type { MeasurementConditions } from '../description/experiment.ts'
 import type { ReplicaFault } from '../description/faults.ts'
-import { clientName, type NetworkConditions, replicaName } from '../description/network.ts'
-import { replicasForClient } from '../description/route.ts'
+import { clientNameAtIndex, type NetworkConditions, replicaNameAtIndex } from '../description/network.ts'
+import { replicaIndexesForClient } from '../description/route.ts'
 import type { WorkloadSpec } from '../load/load-spec.ts'
-import { describeMemberChange } from '../load/member-change.ts'
+import { describeReplicaOrderChange } from '../load/member-change.ts'
 import type { LoadTargetSpec } from '../load/target.ts'
 import { readThreadCpuUs } from '../process-cpu.ts'
-import type { RunningSystem } from '../systems/system.ts'
+import type { RunningSystemUnderTest } from '../systems/system.ts'
 
 const PLAIN: NetworkConditions = { links: [], bandwidths: {}, sites: {} }
 /** A system that has lost a member without a fault gets this long to become whole again. */
@@ -27,13 +27,13 @@ const SETTLE_MS_MAX = 500
 /**
  * A running system, with the state that an experiment gives it: positions, links, quota, records and faults.
  */
-export class Deployment {
-  readonly system: RunningSystem
+export class BenchmarkDeployment {
+  readonly system: RunningSystemUnderTest
   readonly #signal: AbortSignal
   /** The servers that are `n1`, `n2`, ... now. */
   #members: readonly string[] = []
   #network = PLAIN
-  #quota: CpuQuota | null = null
+  #quota: CpuQuotaGroups | null = null
   #cpuPercent: number | null = null
   readonly #slowed = new Map<number, () => void>()
   /** The last known CPU time of each server. A server that was killed keeps it. */
@@ -42,7 +42,7 @@ export class Deployment {
   records: Pick<WorkloadSpec, 'recordCount' | 'valueBytes'> | null = null
   isStopped = false
 
-  constructor(system: RunningSystem, signal: AbortSignal) {
+  constructor(system: RunningSystemUnderTest, signal: AbortSignal) {
     this.system = system
     this.#signal = signal
   }
@@ -66,15 +66,15 @@ export class Deployment {
 
   /** Describes how the members differ from their positions. Returns null if they do not. */
   async change(): Promise<string | null> {
-    return describeMemberChange(this.#members, await this.system.members().catch(() => []))
+    return describeReplicaOrderChange(this.#members, await this.system.members().catch(() => []))
   }
 
   /** Applies the links and the CPU quota of a point. With null, it removes them. */
-  async setConditions(point: MeasurementPoint | null): Promise<void> {
+  async setConditions(point: MeasurementConditions | null): Promise<void> {
     const cpuPercent = point?.cpuPercent ?? null
     if (cpuPercent === null) this.#liftQuota()
     else if (cpuPercent !== this.#cpuPercent) {
-      this.#quota ??= openCpuQuota()
+      this.#quota ??= openCpuQuotaGroups()
       for (const { name, pid } of this.system.servers) this.#quota.limit(name, pid, cpuPercent)
     }
     this.#cpuPercent = cpuPercent
@@ -83,12 +83,12 @@ export class Deployment {
   }
 
   /** Describes how each client of a point reaches the system. */
-  clients(contender: Contender, point: MeasurementPoint): LoadTargetSpec[] {
+  clients(contender: ComparedProtocolOrStore, point: MeasurementConditions): LoadTargetSpec[] {
     const members = this.#members
     return Array.from({ length: point.clients }, (_, client) => {
-      const { positions, seeksFastest } = replicasForClient(point, client)
+      const { positions, seeksFastest } = replicaIndexesForClient(point, client)
       return this.system.target({
-        name: clientName(client),
+        name: clientNameAtIndex(client),
         members,
         near: members.filter((_, position) => positions.includes(position)),
         seeksFastest,
@@ -124,7 +124,7 @@ export class Deployment {
   inflict(fault: ReplicaFault): void {
     const server = this.system.servers.find(({ name }) => name === this.#members[fault.replica])
     const { name = '', pid = 0 } = server ?? {}
-    if (pid <= 0) throw new Error(`${replicaName(fault.replica)} has no process`)
+    if (pid <= 0) throw new Error(`${replicaNameAtIndex(fault.replica)} has no process`)
     this.#slowed.get(pid)?.()
     this.#slowed.delete(pid)
     if (fault.type === 'slow') return void this.#slowed.set(pid, throttleProcess(pid, fault))

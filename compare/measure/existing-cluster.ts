@@ -6,8 +6,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../client/client.ts'
 import { connect } from '../../client/connect.ts'
 import { isChainWanted } from '../../protocol/cluster.ts'
-import { CONTENDERS } from '../description/contenders.ts'
-import { type CaseSettings, DURABILITIES, type ExperimentDescription } from '../description/description.ts'
+import { COMPARED_PROTOCOLS_AND_STORES } from '../description/contenders.ts'
+import {
+  DURABILITY_LEVELS,
+  type ExperimentCaseSettings,
+  type ExperimentDescription,
+} from '../description/description.ts'
 import type { Experiment } from '../description/experiment.ts'
 import { ExperimentError } from '../description/experiment-error.ts'
 import type { SerializableConnectOptions } from '../load/target.ts'
@@ -15,10 +19,10 @@ import type { ResultsRecorder } from '../results.ts'
 import {
   CATENARY_CLIENT_DESCRIPTION,
   CATENARY_DURABILITY_MODES,
-  nativeClientTargetSpec,
+  catenaryLoadTargetSpec,
   servingMembersInOrder,
 } from '../systems/catenary.ts'
-import type { RunningSystem, SystemUnderTest } from '../systems/system.ts'
+import type { RunningSystemUnderTest, SystemUnderTest } from '../systems/system.ts'
 import { ycsbKeyName } from '../workload/fnv-hash.ts'
 
 /** How to reach a cluster that runs already: the options of the client's `connect`. */
@@ -121,13 +125,14 @@ async function factsOf(client: Client) {
     replicas: Math.min(...chains.map(({ members }) => members.filter(({ serving }) => serving).length)),
     chains: chains.length,
     durability:
-      DURABILITIES.find((name) => CATENARY_DURABILITY_MODES[name].store === cluster.durability) ?? 'durable',
+      DURABILITY_LEVELS.find((name) => CATENARY_DURABILITY_MODES[name].store === cluster.durability) ??
+      'durable',
   }
 }
 
 function fitted(description: ExperimentDescription, facts: Facts): ExperimentDescription {
   const { replication, replicas, chains, durability } = facts
-  const fitting = CONTENDERS.filter(
+  const fitting = COMPARED_PROTOCOLS_AND_STORES.filter(
     (one) => one.kind === 'catenary' && one.replication === replication && one.deployed === undefined,
   ).map(({ name }) => name)
   const { protocols = [replication] } = description
@@ -136,7 +141,7 @@ function fitted(description: ExperimentDescription, facts: Facts): ExperimentDes
     throw new ExperimentError(
       `protocols: the cluster runs ${replication}, so it can be ${fitting.join(' or ')}, but not ${other}`,
     )
-  const all: readonly CaseSettings[] = [description, ...(description.cases ?? [])]
+  const all: readonly ExperimentCaseSettings[] = [description, ...(description.cases ?? [])]
   for (const name of ['replicas', 'chains', 'durability'] as const)
     if (
       all.some((settings) => settings[name] !== undefined && String(settings[name]) !== String(facts[name]))
@@ -148,8 +153,8 @@ function fitted(description: ExperimentDescription, facts: Facts): ExperimentDes
 function running(
   client: Client,
   facts: Facts,
-  way: Parameters<typeof nativeClientTargetSpec>[0],
-): RunningSystem {
+  way: Parameters<typeof catenaryLoadTargetSpec>[0],
+): RunningSystemUnderTest {
   const { version, replicas, replication, durability } = facts
   const { says, store } = CATENARY_DURABILITY_MODES[durability]
   const flags = [
@@ -169,7 +174,7 @@ function running(
     servers: [],
     members: async () =>
       servingMembersInOrder((await client.status({ timeoutMs: STATUS_MS })).map(({ status }) => status)),
-    target: (place) => nativeClientTargetSpec(way, { ...place, near: place.members }),
+    target: (place) => catenaryLoadTargetSpec(way, { ...place, near: place.members }),
     stop: async () => {},
   }
 }

@@ -1,15 +1,15 @@
 import { cpus } from 'node:os'
-import type { Contender } from '../description/contenders.ts'
-import type { MeasurementPoint } from '../description/experiment.ts'
+import type { ComparedProtocolOrStore } from '../description/contenders.ts'
+import type { MeasurementConditions } from '../description/experiment.ts'
 import type { LoadGenerator } from '../load/load-generator.ts'
 import type { LoadSpec } from '../load/load-spec.ts'
 import { readThreadCpuUs } from '../process-cpu.ts'
 import type { TimeSliceResult } from '../results.ts'
-import type { Deployment } from './deployment.ts'
+import type { BenchmarkDeployment } from './deployment.ts'
 
-export interface RunningContender {
-  readonly contender: Contender
-  readonly deployment: Deployment
+export interface SystemWithLoadGenerator {
+  readonly contender: ComparedProtocolOrStore
+  readonly deployment: BenchmarkDeployment
   readonly generator: LoadGenerator
 }
 
@@ -24,8 +24,8 @@ type Measured = Omit<TimeSliceResult, 'contender' | 'isControl' | 'point' | 'sta
  * @throws if the system cannot be reached, refuses every request, or has lost a member for good.
  */
 export async function measureTimeSlice(
-  side: RunningContender,
-  point: MeasurementPoint,
+  side: SystemWithLoadGenerator,
+  point: MeasurementConditions,
   load: LoadSpec,
 ): Promise<Measured> {
   const { deployment } = side
@@ -46,8 +46,8 @@ export async function measureTimeSlice(
 }
 
 async function runOnce(
-  { contender, deployment, generator }: RunningContender,
-  point: MeasurementPoint,
+  { contender, deployment, generator }: SystemWithLoadGenerator,
+  point: MeasurementConditions,
   load: LoadSpec,
 ): Promise<Omit<Measured, 'events'>> {
   const relay = deployment.system.links?.pid

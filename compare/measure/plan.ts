@@ -1,22 +1,22 @@
 /** Decides which systems run side by side, and at which points they are measured before they are stopped. */
-import type { Contender } from '../description/contenders.ts'
-import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
+import type { ComparedProtocolOrStore } from '../description/contenders.ts'
+import type { Experiment, MeasurementConditions } from '../description/experiment.ts'
 import { hasNoDelaysOrLimits } from '../description/network.ts'
 
 /** One line of the results. Each side has a load generator of its own. */
-export interface PlannedContender {
-  readonly contender: Contender
+export interface SystemToMeasure {
+  readonly contender: ComparedProtocolOrStore
   readonly isControl: boolean
-  readonly points: readonly MeasurementPoint[]
+  readonly points: readonly MeasurementConditions[]
 }
 
 /** Systems that are started together, and stopped together. */
 export interface MeasurementStage {
   readonly start: number
   /** The points in the order of their measurement. Only the last one can have faults. */
-  readonly points: readonly MeasurementPoint[]
+  readonly points: readonly MeasurementConditions[]
   /** The sides that use each running system. */
-  readonly clusters: readonly (readonly PlannedContender[])[]
+  readonly clusters: readonly (readonly SystemToMeasure[])[]
 }
 
 /**
@@ -25,9 +25,9 @@ export interface MeasurementStage {
  *
  * @param canDo - whether a contender can be measured at a point.
  */
-export function planStages(
+export function planMeasurementStages(
   experiment: Experiment,
-  canDo: (contender: Contender, point: MeasurementPoint) => boolean,
+  canDo: (contender: ComparedProtocolOrStore, point: MeasurementConditions) => boolean,
 ): MeasurementStage[] {
   const groups = groupsOf(experiment)
   const stages = Array.from({ length: experiment.starts }, (_, start) =>
@@ -49,7 +49,7 @@ export function planStages(
  * nothing about links does not share a cluster that has one. A delay of 0 passes the relay as its larger
  * neighbours do.
  */
-function groupsOf({ cases }: Experiment): MeasurementPoint[][] {
+function groupsOf({ cases }: Experiment): MeasurementConditions[][] {
   return groupedBy(
     cases.flatMap(({ points, settings }) => {
       const isRelayed =
@@ -62,10 +62,10 @@ function groupsOf({ cases }: Experiment): MeasurementPoint[][] {
 
 /** Contenders that differ only in how they read share a cluster, unless a fault damages it. */
 function clustersOf(
-  contenders: readonly Contender[],
-  points: readonly MeasurementPoint[],
-  canDo: (contender: Contender, point: MeasurementPoint) => boolean,
-): PlannedContender[][] {
+  contenders: readonly ComparedProtocolOrStore[],
+  points: readonly MeasurementConditions[],
+  canDo: (contender: ComparedProtocolOrStore, point: MeasurementConditions) => boolean,
+): SystemToMeasure[][] {
   const sides = contenders.map((contender) => ({
     contender,
     isControl: false,
@@ -88,14 +88,14 @@ function groupedBy<Item>(items: readonly Item[], keyOf: (item: Item) => string):
   return [...groups.values()]
 }
 
-export const roundCountForPoint = ({ rounds }: Experiment, { faults }: MeasurementPoint): number =>
+export const measurementRoundCount = ({ rounds }: Experiment, { faults }: MeasurementConditions): number =>
   faults.length > 0 ? 1 : rounds
 
 /**
  * Returns the order of the sides in a round. It rotates, and every second round goes backwards, so that no
  * side is always the first, and none always follows the same one.
  */
-export function orderForRound<Item>(sides: readonly Item[], round: number): Item[] {
+export function systemOrderForRound<Item>(sides: readonly Item[], round: number): Item[] {
   const first = round % Math.max(1, sides.length)
   const rotated = [...sides.slice(first), ...sides.slice(0, first)]
   return round % 2 === 0 ? rotated : [...rotated.slice(0, 1), ...rotated.slice(1).reverse()]

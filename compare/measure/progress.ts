@@ -2,12 +2,12 @@
  * Estimates how much of a run's time has passed. Each step has a guessed duration, and the guesses for the
  * steps to come are corrected by how long the steps of their kind have really taken.
  */
-import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
-import { loadSpecForPoint } from '../load/load-of-point.ts'
+import type { Experiment, MeasurementConditions } from '../description/experiment.ts'
+import { loadSpecForConditions } from '../load/load-of-point.ts'
 import type { ResultsRecorder } from '../results.ts'
-import { type MeasurementStage, roundCountForPoint } from './plan.ts'
+import { type MeasurementStage, measurementRoundCount } from './plan.ts'
 
-export interface ProgressStep {
+export interface EstimatedProgressStep {
   readonly kind: (typeof KINDS)[number]
   readonly guessedMs: number
 }
@@ -18,34 +18,37 @@ const REPORT_EVERY_MS = 1000
 const TRUST_MS = 1000
 
 /** The start of a stage includes the writing of its first records. */
-export const estimateStartStep = ({ clusters, points }: MeasurementStage): ProgressStep => ({
+export const estimateSystemStartupStep = ({ clusters, points }: MeasurementStage): EstimatedProgressStep => ({
   kind: 'start',
   guessedMs: 1000 + clusters.length * 450 * (2 + (points[0]?.replicas ?? 0)),
 })
 
-export const estimateWarmUpStep = (ms: number): ProgressStep => ({ kind: 'warm-up', guessedMs: 1.1 * ms })
+export const estimateWarmUpStep = (ms: number): EstimatedProgressStep => ({
+  kind: 'warm-up',
+  guessedMs: 1.1 * ms,
+})
 
-export function estimateSliceStep(point: MeasurementPoint): ProgressStep {
-  const { leadInMs, measureMs } = loadSpecForPoint(point, 0)
+export function estimateTimeSliceStep(point: MeasurementConditions): EstimatedProgressStep {
+  const { leadInMs, measureMs } = loadSpecForConditions(point, 0)
   return { kind: 'slice', guessedMs: 2 * leadInMs + measureMs + 60 }
 }
 
-function stepsOf(experiment: Experiment, stage: MeasurementStage): ProgressStep[] {
+function stepsOf(experiment: Experiment, stage: MeasurementStage): EstimatedProgressStep[] {
   const ofSides = stage.clusters.flat().flatMap(({ points }) => [
     estimateWarmUpStep(experiment.warmUpMs),
     ...points.map((point) => {
-      const step = estimateSliceStep(point)
-      return { ...step, guessedMs: step.guessedMs * roundCountForPoint(experiment, point) }
+      const step = estimateTimeSliceStep(point)
+      return { ...step, guessedMs: step.guessedMs * measurementRoundCount(experiment, point) }
     }),
   ])
-  return [estimateStartStep(stage), ...ofSides]
+  return [estimateSystemStartupStep(stage), ...ofSides]
 }
 
 export class ProgressEstimator {
   readonly #recorder: ResultsRecorder
   readonly #beganMs = performance.now()
   /** The steps of each stage that has not ended. */
-  readonly #stages: ProgressStep[][]
+  readonly #stages: EstimatedProgressStep[][]
   readonly #past = KINDS.map((kind) => ({ kind, guessedMs: TRUST_MS, tookMs: TRUST_MS, inStageMs: 0 }))
 
   constructor(experiment: Experiment, stages: readonly MeasurementStage[], recorder: ResultsRecorder) {
@@ -53,7 +56,11 @@ export class ProgressEstimator {
     this.#stages = stages.map((stage) => stepsOf(experiment, stage))
   }
 
-  async during<Result>(step: ProgressStep, doing: string, work: () => Promise<Result>): Promise<Result> {
+  async during<Result>(
+    step: EstimatedProgressStep,
+    doing: string,
+    work: () => Promise<Result>,
+  ): Promise<Result> {
     const beganMs = performance.now()
     const report = () => this.#report(doing, step, performance.now() - beganMs)
     const timer = setInterval(report, REPORT_EVERY_MS)
@@ -76,7 +83,7 @@ export class ProgressEstimator {
     for (const past of this.#past) past.inStageMs = 0
   }
 
-  #report(doing: string, current: ProgressStep, currentMs: number): void {
+  #report(doing: string, current: EstimatedProgressStep, currentMs: number): void {
     let leftMs = 0
     for (const { kind, guessedMs, tookMs, inStageMs } of this.#past) {
       const steps = this.#stages.flat().filter((step) => step.kind === kind)

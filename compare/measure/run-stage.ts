@@ -1,25 +1,30 @@
 /** Starts the systems of one stage, warms them up, lets them alternate in slices, and stops them. */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Contender } from '../description/contenders.ts'
-import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
-import { clientName, hasNoDelaysOrLimits } from '../description/network.ts'
+import type { ComparedProtocolOrStore } from '../description/contenders.ts'
+import type { Experiment, MeasurementConditions } from '../description/experiment.ts'
+import { clientNameAtIndex, hasNoDelaysOrLimits } from '../description/network.ts'
 import { SWEEP_PARAMETERS } from '../description/parameters.ts'
 import type { LoadGenerator } from '../load/load-generator.ts'
-import { loadSpecForPoint } from '../load/load-of-point.ts'
+import { loadSpecForConditions } from '../load/load-of-point.ts'
 import type { WorkloadSpec } from '../load/load-spec.ts'
 import type { ResultsRecorder } from '../results.ts'
 import type { SystemUnderTest } from '../systems/system.ts'
-import { Deployment } from './deployment.ts'
-import { measureTimeSlice, type RunningContender } from './measure-time-slice.ts'
-import { type MeasurementStage, orderForRound, type PlannedContender, roundCountForPoint } from './plan.ts'
+import { BenchmarkDeployment } from './deployment.ts'
+import { measureTimeSlice, type SystemWithLoadGenerator } from './measure-time-slice.ts'
 import {
-  estimateSliceStep,
-  estimateStartStep,
+  type MeasurementStage,
+  measurementRoundCount,
+  type SystemToMeasure,
+  systemOrderForRound,
+} from './plan.ts'
+import {
+  estimateSystemStartupStep,
+  estimateTimeSliceStep,
   estimateWarmUpStep,
   type ProgressEstimator,
 } from './progress.ts'
-import { warmUpLoads } from './warm-up.ts'
+import { buildWarmUpLoads } from './warm-up.ts'
 
 /** The settings and services that all stages of a run share. */
 export interface MeasurementContext {
@@ -27,11 +32,11 @@ export interface MeasurementContext {
   readonly directory: string
   readonly recorder: ResultsRecorder
   readonly signal: AbortSignal
-  systemOf(contender: Contender): SystemUnderTest
+  systemOf(contender: ComparedProtocolOrStore): SystemUnderTest
   startGenerator(): LoadGenerator
 }
 
-type LiveSide = PlannedContender & RunningContender
+type LiveSide = SystemToMeasure & SystemWithLoadGenerator
 
 /**
  * A start mostly computes and sometimes waits. More starts at once would make servers miss their timeouts.
@@ -42,7 +47,7 @@ const FIRST_LEAD_IN_MS = 100
 const AFTER_WARM_UP = { stepMs: 500, msMax: 20_000 }
 
 /** @throws the signal's reason. A system that fails becomes a problem in the results. */
-export function runStage(
+export function runMeasurementStage(
   run: MeasurementContext,
   stage: MeasurementStage,
   progress: ProgressEstimator,
@@ -57,7 +62,7 @@ class StageRun {
   readonly #directory: string
   readonly #clusters: LiveSide[][] = []
   /** The contenders whose failed requests have been reported. */
-  readonly #erring = new Set<Contender>()
+  readonly #erring = new Set<ComparedProtocolOrStore>()
 
   constructor(run: MeasurementContext, stage: MeasurementStage, progress: ProgressEstimator) {
     this.#run = run
@@ -80,7 +85,7 @@ class StageRun {
     signal.addEventListener('abort', interrupt)
     process.on('exit', leaveNothing)
     try {
-      await this.#progress.during(estimateStartStep(this.#stage), this.#doing('starting'), () =>
+      await this.#progress.during(estimateSystemStartupStep(this.#stage), this.#doing('starting'), () =>
         this.#startAll(),
       )
       this.#run.signal.throwIfAborted()
@@ -104,7 +109,7 @@ class StageRun {
   }
 
   async #startAll(): Promise<void> {
-    const waiting = orderForRound([...this.#stage.clusters.entries()], this.#stage.start)
+    const waiting = systemOrderForRound([...this.#stage.clusters.entries()], this.#stage.start)
     const starter = async () => {
       for (
         let next = waiting.shift();
@@ -118,19 +123,19 @@ class StageRun {
       await this.#attempt(side, async () => {
         await side.deployment.findPositions()
         const [point] = side.points
-        const [load] = warmUpLoads(side.points, 1)
+        const [load] = buildWarmUpLoads(side.points, 1)
         if (point !== undefined && load !== undefined) await this.#fill(side, point, load.workload)
       })
   }
 
-  async #start(index: number, sides: readonly PlannedContender[]): Promise<void> {
+  async #start(index: number, sides: readonly SystemToMeasure[]): Promise<void> {
     const { recorder, signal, systemOf, startGenerator } = this.#run
     const [{ contender, points = [] } = {}] = sides
     const [point] = points
     if (contender === undefined || point === undefined) return
     const directory = join(this.#directory, String(index))
     const clients = Array.from({ length: Math.max(...points.map((one) => one.clients)) }, (_, i) =>
-      clientName(i),
+      clientNameAtIndex(i),
     )
     const isRelayed = points.some(({ network }) => !hasNoDelaysOrLimits(network))
     const { durability, replicas, chains } = point
@@ -141,7 +146,7 @@ class StageRun {
         ...options,
         ...(isRelayed && { relayedClients: clients }),
       })
-      const deployment = new Deployment(system, signal)
+      const deployment = new BenchmarkDeployment(system, signal)
       this.#clusters[index] = sides.map((side) => ({ ...side, deployment, generator: startGenerator() }))
       for (const { contender: named } of sides)
         recorder.system({ ...system.record, id: named.name, title: named.title })
@@ -151,7 +156,7 @@ class StageRun {
   }
 
   /** Writes the records of a workload, unless the system has them. Catenary needs none for mere writes. */
-  async #fill(side: LiveSide, point: MeasurementPoint, workload: WorkloadSpec): Promise<void> {
+  async #fill(side: LiveSide, point: MeasurementConditions, workload: WorkloadSpec): Promise<void> {
     const { deployment, contender } = side
     const { records } = deployment
     const isSameSize = records?.valueBytes === workload.valueBytes
@@ -169,7 +174,7 @@ class StageRun {
     // A system that serves two sides must not get twice the warm-up.
     const sharing = (side: LiveSide) => this.#sides.filter((one) => one.deployment === side.deployment).length
     const turns = this.#sides.flatMap((side) =>
-      warmUpLoads(side.points, warmUpMs / sharing(side)).map((load, turn) => ({ side, load, turn })),
+      buildWarmUpLoads(side.points, warmUpMs / sharing(side)).map((load, turn) => ({ side, load, turn })),
     )
     for (const { side, load } of turns.sort((a, b) => a.turn - b.turn)) {
       const [point] = side.points
@@ -184,23 +189,23 @@ class StageRun {
     await Promise.all(this.#sides.map(({ deployment }) => deployment.settle(AFTER_WARM_UP)))
   }
 
-  async #measureAt(point: MeasurementPoint): Promise<void> {
+  async #measureAt(point: MeasurementConditions): Promise<void> {
     const { experiment, recorder } = this.#run
     const { start } = this.#stage
     const index = experiment.points.indexOf(point)
     const sides = this.#sides.filter(({ points }) => points.includes(point))
     for (const side of sides) await this.#attempt(side, () => this.#fill(side, point, point.workload))
     for (const side of sides) await this.#attempt(side, () => side.deployment.setConditions(point))
-    const rounds = roundCountForPoint(experiment, point)
+    const rounds = measurementRoundCount(experiment, point)
     for (let round = 0; round < rounds; round++) {
-      const usual = loadSpecForPoint(point, experiment.seed + start * rounds + round)
+      const usual = loadSpecForConditions(point, experiment.seed + start * rounds + round)
       const load = round > 0 ? usual : { ...usual, leadInMs: usual.leadInMs + FIRST_LEAD_IN_MS }
-      for (const side of orderForRound(sides, (start + index) * rounds + round)) {
+      for (const side of systemOrderForRound(sides, (start + index) * rounds + round)) {
         const { contender, isControl } = side
         const doing = this.#doing(`point ${index + 1} of ${experiment.points.length}, ${contender.name}`)
         await this.#attempt(side, async () => {
           const { firstError, ...measured } = await this.#progress.during(
-            estimateSliceStep(point),
+            estimateTimeSliceStep(point),
             doing,
             () => measureTimeSlice(side, point, load),
           )
@@ -231,7 +236,7 @@ class StageRun {
     }
   }
 
-  #report(sides: readonly PlannedContender[], how: string, error: unknown): void {
+  #report(sides: readonly SystemToMeasure[], how: string, error: unknown): void {
     if (this.#run.signal.aborted) return
     const { start, points } = this.#stage
     const when = `in start ${start + 1} with ${SWEEP_PARAMETERS.replicas.phrase(points[0]?.replicas ?? 0)}`

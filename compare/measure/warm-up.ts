@@ -2,7 +2,7 @@
  * The loads that warm a system up, by the same rule for all systems. A JVM or a Node.js process compiles its
  * code while it runs. Until it has finished, a request needs several times as much CPU time.
  */
-import type { MeasurementPoint } from '../description/experiment.ts'
+import type { MeasurementConditions } from '../description/experiment.ts'
 import type { LoadSpec, OpenOrClosedLoop, WorkloadSpec } from '../load/load-spec.ts'
 import type { LoadOperationType } from '../load/target.ts'
 
@@ -13,7 +13,7 @@ const OUTSTANDING = [64, 4]
 const BYTES_IN_FLIGHT_MAX = 4e6
 
 /** Returns the turns of one side. They hold all kinds of requests of the points in equal shares. */
-export function warmUpLoads(points: readonly MeasurementPoint[], warmUpMs: number): LoadSpec[] {
+export function buildWarmUpLoads(points: readonly MeasurementConditions[], warmUpMs: number): LoadSpec[] {
   const [first] = points
   if (first === undefined) return []
   const types = [

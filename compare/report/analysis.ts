@@ -4,17 +4,17 @@
  * Slices of one round meet the same noise, so two contenders are compared by their ratios in each round. The
  * control is the first contender once more: its ratios show how large a difference chance alone makes.
  */
-import type { Contender } from '../description/contenders.ts'
+import type { ComparedProtocolOrStore } from '../description/contenders.ts'
 import {
   buildExperiment,
   type Experiment,
   type ExperimentCase,
-  type MeasurementPoint,
+  type MeasurementConditions,
 } from '../description/experiment.ts'
 import type { MetricName } from '../description/metrics.ts'
-import type { Results, TimeSliceResult } from '../results.ts'
+import type { ExperimentResults, TimeSliceResult } from '../results.ts'
 import { type MedianAndRange, medianAndRange, medianOrZero } from '../statistics.ts'
-import { METRICS } from './metrics.ts'
+import { METRIC_DEFINITIONS } from './metrics.ts'
 
 /** The control holds if its median throughput is within this share of the first contender's. */
 export const CONTROL_RUN_TOLERANCE = 0.1
@@ -24,9 +24,9 @@ const NOISE_MIN = 1.03
 const KEEPS_UP = 0.93
 
 /** Says who is best at one point. */
-export interface PointWinners {
+export interface BestSystemsAtDataPoint {
   /** The best contender, and all that it does not beat by more than the noise. */
-  readonly leaders: readonly Contender[]
+  readonly leaders: readonly ComparedProtocolOrStore[]
   /**
    * How many times better the best contender is than the best of those that it beats. It is null if it beats
    * none, and infinite if it beats only overloaded ones.
@@ -35,20 +35,20 @@ export interface PointWinners {
 }
 
 export class ResultsAnalysis {
-  readonly results: Results
+  readonly results: ExperimentResults
   readonly experiment: Experiment
   /** The contenders of which something was measured. */
-  readonly contenders: readonly Contender[]
+  readonly contenders: readonly ComparedProtocolOrStore[]
 
   /** @throws {ExperimentError} the description in the results is invalid. */
-  constructor(results: Results) {
+  constructor(results: ExperimentResults) {
     this.results = results
     this.experiment = buildExperiment(results.description)
     const measured = new Set(results.slices.map(({ contender }) => contender))
     this.contenders = this.experiment.contenders.filter(({ name }) => measured.has(name))
   }
 
-  slicesOf(point: MeasurementPoint, contender: Contender | 'control'): TimeSliceResult[] {
+  slicesOf(point: MeasurementConditions, contender: ComparedProtocolOrStore | 'control'): TimeSliceResult[] {
     const index = this.experiment.points.indexOf(point)
     return this.results.slices.filter(
       (slice) =>
@@ -58,12 +58,16 @@ export class ResultsAnalysis {
   }
 
   /** Returns the median over the starts, and their range. It is null if nothing was measured. */
-  figure(point: MeasurementPoint, contender: Contender, metric: MetricName): MedianAndRange | null {
-    return medianAndRange(samplesOf(this.slicesOf(point, contender), METRICS[metric].of))
+  figure(
+    point: MeasurementConditions,
+    contender: ComparedProtocolOrStore,
+    metric: MetricName,
+  ): MedianAndRange | null {
+    return medianAndRange(samplesOf(this.slicesOf(point, contender), METRIC_DEFINITIONS[metric].of))
   }
 
   /** Returns the figure of the control, divided by that of the first contender. */
-  control(point: MeasurementPoint, metric: MetricName): MedianAndRange | null {
+  control(point: MeasurementConditions, metric: MetricName): MedianAndRange | null {
     return medianAndRange(this.#controlRatios(point, metric))
   }
 
@@ -72,8 +76,8 @@ export class ResultsAnalysis {
    * samples to tell. It is the control's largest deviation at this point. A point can be quiet by luck, so
    * the factor is at least that of the typical point of its case.
    */
-  noise(one: ExperimentCase, point: MeasurementPoint, metric: MetricName): number | null {
-    const deviationAt = (at: MeasurementPoint) => {
+  noise(one: ExperimentCase, point: MeasurementConditions, metric: MetricName): number | null {
+    const deviationAt = (at: MeasurementConditions) => {
       const ratios = this.#controlRatios(at, metric)
       return ratios.length < 2 ? [] : [Math.max(...ratios.map((ratio) => Math.max(ratio, 1 / ratio)))]
     }
@@ -86,10 +90,15 @@ export class ResultsAnalysis {
    *
    * @returns null if there is nobody to compare, or the noise is unknown.
    */
-  verdict(one: ExperimentCase, point: MeasurementPoint, metric: MetricName): PointWinners | null {
+  verdict(
+    one: ExperimentCase,
+    point: MeasurementConditions,
+    metric: MetricName,
+  ): BestSystemsAtDataPoint | null {
     const noise = this.noise(one, point, metric)
-    const sign = METRICS[metric].isHigherBetter ? -1 : 1
-    const isBehind = (contender: Contender) => isLatency(metric) && this.isOverloaded(point, contender)
+    const sign = METRIC_DEFINITIONS[metric].isHigherBetter ? -1 : 1
+    const isBehind = (contender: ComparedProtocolOrStore) =>
+      isLatency(metric) && this.isOverloaded(point, contender)
     const [best, ...others] = this.contenders
       .flatMap((contender) => {
         const figure = this.figure(point, contender, metric)
@@ -112,7 +121,7 @@ export class ResultsAnalysis {
   }
 
   /** Whether a contender falls behind a fixed rate. Its latencies then grow with the length of a slice. */
-  isOverloaded(point: MeasurementPoint, contender: Contender): boolean {
+  isOverloaded(point: MeasurementConditions, contender: ComparedProtocolOrStore): boolean {
     const { loop, faults } = point
     const answered = this.figure(point, contender, 'throughput')?.median ?? Number.POSITIVE_INFINITY
     return loop.type === 'open' && faults.length === 0 && answered < KEEPS_UP * loop.perSecond
@@ -129,7 +138,7 @@ export class ResultsAnalysis {
     )
   }
 
-  #controlRatios(point: MeasurementPoint, metric: MetricName): number[] {
+  #controlRatios(point: MeasurementConditions, metric: MetricName): number[] {
     const [first] = this.experiment.contenders
     if (first === undefined) return []
     return ratiosOf(this.slicesOf(point, 'control'), this.slicesOf(point, first), metric)
@@ -144,7 +153,7 @@ function ratiosOf(
   others: readonly TimeSliceResult[],
   metric: MetricName,
 ): number[] {
-  const { of } = METRICS[metric]
+  const { of } = METRIC_DEFINITIONS[metric]
   return samplesOf(slices, (slice) => {
     const other = others.find(({ start, round }) => start === slice.start && round === slice.round)
     const ratio = (of(slice) ?? Number.NaN) / ((other && of(other)) ?? Number.NaN)

@@ -1,20 +1,24 @@
 /** The sentences that say what was measured, how, and how far the numbers can be trusted. */
-import { latencyText } from '../../runtime/number-text.ts'
-import type { Contender } from '../description/contenders.ts'
-import { describeCosts } from '../description/costs.ts'
-import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
+import { formatLatency } from '../../runtime/number-text.ts'
+import type { ComparedProtocolOrStore } from '../description/contenders.ts'
+import { describeSimulatedCosts } from '../description/costs.ts'
+import type { ExperimentCase, MeasurementConditions } from '../description/experiment.ts'
 import { describeReplicaFault } from '../description/faults.ts'
 import { hasNoDelaysOrLimits } from '../description/network.ts'
-import { type ParameterName, parseParameterValues, SWEEP_PARAMETERS } from '../description/parameters.ts'
+import {
+  parseSweepParameterValues,
+  SWEEP_PARAMETERS,
+  type SweepParameterName,
+} from '../description/parameters.ts'
 import { type MedianAndRange, medianAndRange } from '../statistics.ts'
-import { readShare } from '../workload/workloads.ts'
+import { workloadReadFraction } from '../workload/workloads.ts'
 import { CONTROL_RUN_TOLERANCE, type ResultsAnalysis } from './analysis.ts'
 
 /** Returns the name of a contender. It warns of reads that are not linearizable, which are cheaper. */
-export const contenderLabel = ({ title, isLinearizable }: Contender): string =>
+export const comparedSystemLabel = ({ title, isLinearizable }: ComparedProtocolOrStore): string =>
   isLinearizable ? title : `${title} (may be stale)`
 
-function routeText({ route, clients, replicas }: MeasurementPoint): string {
+function routeText({ route, clients, replicas }: MeasurementConditions): string {
   if (route !== 'own') return route === 'nearest' ? 'clients ask the nearest replicas' : ''
   if (clients === 1 && replicas > 1) return 'the client asks n1'
   return clients === replicas ? 'one client for each replica' : 'each client asks one replica'
@@ -25,18 +29,18 @@ export function describeSharedConditions({ settings, varies, points }: Experimen
   const [point] = points
   if (point === undefined) return []
   const { workload, loop } = point
-  const phrase = (name: ParameterName, value: number | null | undefined) =>
+  const phrase = (name: SweepParameterName, value: number | null | undefined) =>
     name === varies || value === null || value === undefined ? '' : SWEEP_PARAMETERS[name].phrase(value)
-  const given = (name: ParameterName) => {
+  const given = (name: SweepParameterName) => {
     const numbers = settings[name]
-    return numbers === undefined ? '' : phrase(name, parseParameterValues(name, numbers)[0])
+    return numbers === undefined ? '' : phrase(name, parseSweepParameterValues(name, numbers)[0])
   }
   const hasSameKeys = points.every((other) => other.workload.recordCount === workload.recordCount)
   return [
     phrase('replicas', point.replicas),
     given('chains'),
     settings.ycsb === undefined
-      ? phrase('reads', Number((100 * readShare(workload)).toPrecision(10)))
+      ? phrase('reads', Number((100 * workloadReadFraction(workload)).toPrecision(10)))
       : workload.name,
     `${hasSameKeys ? `${workload.recordCount.toLocaleString('en')} ` : ''}${workload.keys.type} keys`,
     phrase('values', workload.valueBytes),
@@ -54,14 +58,14 @@ export function describeSharedConditions({ settings, varies, points }: Experimen
 }
 
 /** Says whether the numbers were measured or simulated, and on what. */
-export function describeResultsOrigin({ results, experiment }: ResultsAnalysis): string {
+export function describeMeasuredOrSimulated({ results, experiment }: ResultsAnalysis): string {
   const { machine, servers, began, commit } = results
   const starts = new Set(results.slices.map(({ start }) => start)).size
   if (experiment.costs !== null)
-    return `SIMULATED with the real protocol code and ${describeCosts(experiment.costs)}. Median and range of ${starts} ${starts === 1 ? 'seed' : 'seeds'}.`
+    return `SIMULATED with the real protocol code and ${describeSimulatedCosts(experiment.costs)}. Median and range of ${starts} ${starts === 1 ? 'seed' : 'seeds'}.`
   const where =
     servers === null
-      ? `on real processes that share one machine with their clients (${machine?.cores} × ${machine?.cpu}, Node.js ${machine?.node}, a sync takes ${latencyText(machine?.fdatasyncUs ?? 0)})`
+      ? `on real processes that share one machine with their clients (${machine?.cores} × ${machine?.cpu}, Node.js ${machine?.node}, a sync takes ${formatLatency(machine?.fdatasyncUs ?? 0)})`
       : `against the cluster at ${servers.join(', ')}`
   const links = experiment.points.every(({ network }) => hasNoDelaysOrLimits(network))
     ? ''
@@ -71,7 +75,7 @@ export function describeResultsOrigin({ results, experiment }: ResultsAnalysis):
 }
 
 /** Says how well the first contender agreed with its second copy. */
-export function describeControlRun(analysis: ResultsAnalysis): string {
+export function describeControlRunAgreement(analysis: ResultsAnalysis): string {
   const ratio = analysis.controlThroughput
   if (ratio === null) return 'The control was not measured, so no winner is named.'
   const holds = Math.abs(ratio.median - 1) <= CONTROL_RUN_TOLERANCE

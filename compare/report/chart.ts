@@ -1,15 +1,15 @@
 /**
  * Lays out the panels of an experiment as one picture, with a legend and a caption that says how it was made.
  */
-import type { Contender } from '../description/contenders.ts'
+import type { ComparedProtocolOrStore } from '../description/contenders.ts'
 import type { ResultsAnalysis } from './analysis.ts'
 import {
-  contenderLabel,
-  describeControlRun,
-  describeResultsOrigin,
+  comparedSystemLabel,
+  describeControlRunAgreement,
+  describeMeasuredOrSimulated,
   describeSharedConditions,
 } from './captions.ts'
-import { METRICS } from './metrics.ts'
+import { METRIC_DEFINITIONS } from './metrics.ts'
 import { type ChartPanel, isBarChart, renderChartPanel } from './panels.ts'
 import {
   SERIES_STYLES,
@@ -20,7 +20,7 @@ import {
   svgText,
   svgTranslate,
   TEXT_COLOUR,
-  wrapToWidth,
+  wrapTextToPixelWidth,
 } from './svg.ts'
 
 const WIDTH = 960
@@ -46,7 +46,7 @@ export function renderSvgCharts(analysis: ResultsAnalysis): string[] {
   )
 }
 
-function chartOf(analysis: ResultsAnalysis, contenders: readonly Contender[]): string {
+function chartOf(analysis: ResultsAnalysis, contenders: readonly ComparedProtocolOrStore[]): string {
   const { description, cases } = analysis.experiment
   const lines = linesOf(contenders)
   const panels = cases.flatMap((one) =>
@@ -78,7 +78,11 @@ function chartOf(analysis: ResultsAnalysis, contenders: readonly Contender[]): s
       ),
     })
   }
-  const caption = [describeResultsOrigin(analysis), describeControlRun(analysis), ...keys].join(' ')
+  const caption = [
+    describeMeasuredOrSimulated(analysis),
+    describeControlRunAgreement(analysis),
+    ...keys,
+  ].join(' ')
   sheet.write(caption)
   if (description.note !== undefined) sheet.write(description.note)
   return svgDocument(
@@ -89,8 +93,8 @@ function chartOf(analysis: ResultsAnalysis, contenders: readonly Contender[]): s
 }
 
 /** Gives the usual protocols the same look in every chart, and the others those that are left. */
-function linesOf(contenders: readonly Contender[]): ChartPanel['lines'] {
-  const usualOf = ({ name }: Contender) => SERIES_STYLES[USUAL.indexOf(name)]
+function linesOf(contenders: readonly ComparedProtocolOrStore[]): ChartPanel['lines'] {
+  const usualOf = ({ name }: ComparedProtocolOrStore) => SERIES_STYLES[USUAL.indexOf(name)]
   const free = SERIES_STYLES.filter((look) => !contenders.some((contender) => usualOf(contender) === look))
   // Only bars can have more contenders than there are looks, and each bar has its name beside it.
   return contenders.flatMap((contender, i) => {
@@ -120,7 +124,7 @@ class Sheet implements Block {
 
   write(words: string, attributes = {}, width = INNER * 1.04): void {
     if (words === '') return
-    const lines = wrapToWidth(words, width)
+    const lines = wrapTextToPixelWidth(words, width)
     const parts = lines.map((one, i) => svgText([0, 12 + i * LINE], one, attributes))
     this.add({ parts, height: lines.length * LINE + 3 })
   }
@@ -129,7 +133,7 @@ class Sheet implements Block {
 /** Returns the title of a panel, and the conditions that only its case has. */
 function headingOf({ one, metric }: ChartPanel, shared: readonly string[], width: number): Block {
   const sheet = new Sheet()
-  const { title, isHigherBetter } = METRICS[metric]
+  const { title, isHigherBetter } = METRIC_DEFINITIONS[metric]
   const own = describeSharedConditions(one).filter(
     (condition) => !shared.includes(condition) && condition.toLowerCase() !== one.name.toLowerCase(),
   )
@@ -143,7 +147,7 @@ function headingOf({ one, metric }: ChartPanel, shared: readonly string[], width
 function legend(lines: ChartPanel['lines']): Block {
   let [x, y] = [0, 14]
   const parts = lines.flatMap(({ contender, look }) => {
-    const label = contenderLabel(contender)
+    const label = comparedSystemLabel(contender)
     const width = 56 + label.length * SVG_CHARACTER_WIDTH_PX
     if (x + width > INNER) [x, y] = [0, y + LINE + 2]
     const left = x

@@ -3,14 +3,14 @@
  * count only the delays on the path of a request, and the work of the busiest replica. So they are limits
  * that a system can approach, and the distance from a measurement is the cost of everything else.
  */
-import type { CatenaryContender, Contender } from '../description/contenders.ts'
-import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
+import type { ComparedCatenaryProtocol, ComparedProtocolOrStore } from '../description/contenders.ts'
+import type { ExperimentCase, MeasurementConditions } from '../description/experiment.ts'
 import type { ReplicaFault } from '../description/faults.ts'
 import type { MetricName } from '../description/metrics.ts'
-import { clientName, findLinkConditions, replicaName } from '../description/network.ts'
-import { replicasForClient } from '../description/route.ts'
+import { clientNameAtIndex, findLinkConditions, replicaNameAtIndex } from '../description/network.ts'
+import { replicaIndexesForClient } from '../description/route.ts'
 import { medianOrZero } from '../statistics.ts'
-import { readShare } from '../workload/workloads.ts'
+import { workloadReadFraction } from '../workload/workloads.ts'
 import type { ResultsAnalysis } from './analysis.ts'
 
 /** The path of a write. */
@@ -29,9 +29,9 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   'abd-no-write-back': 'anyone and majority',
 }
 
-type Known = CatenaryContender & { readonly shape: Shape }
+type Known = ComparedCatenaryProtocol & { readonly shape: Shape }
 
-function known(contender: Contender): Known | null {
+function known(contender: ComparedProtocolOrStore): Known | null {
   const shape = contender.kind === 'catenary' ? SHAPES[contender.replication] : undefined
   return contender.kind === 'catenary' && shape !== undefined ? { ...contender, shape } : null
 }
@@ -39,8 +39,8 @@ function known(contender: Contender): Known | null {
 interface Question {
   readonly analysis: ResultsAnalysis
   readonly one: ExperimentCase
-  readonly point: MeasurementPoint
-  readonly contender: Contender
+  readonly point: MeasurementConditions
+  readonly contender: ComparedProtocolOrStore
 }
 
 /** Returns the predicted figure, in requests a second or microseconds, or null if no formula applies. */
@@ -50,17 +50,21 @@ export function predictMetric(question: Question, metric: MetricName): number | 
   if (protocol === null || point.faults.length > 0 || point.chains > 1 || metric === 'cpu') return null
   if (metric === 'throughput') return throughputOf(question, protocol)
   if (one.varies === 'rate') return queuedLatencyOf(question, protocol, metric)
-  const isRead = metric === 'read-median' || (metric === 'median' && readShare(point.workload) > 0.5)
+  const isRead =
+    metric === 'read-median' || (metric === 'median' && workloadReadFraction(point.workload) > 0.5)
   const ms = isRead ? readDelayMs(protocol, point) : writeDelayMs(protocol, point)
   return metric.endsWith('median') && ms > 0 ? ms * 1000 : null
 }
 
 /** Whether the formulas of a case need constants from the measurement. They then predict only its shape. */
-export const needsFittedConstants = ({ varies, points }: ExperimentCase): boolean =>
+export const formulasNeedFittedConstants = ({ varies, points }: ExperimentCase): boolean =>
   varies === 'rate' || points.some(({ cpuPercent }) => cpuPercent !== null)
 
 /** Whether writes must wait for a replica that fails. Null if the protocol has no formulas. */
-export function writesWaitForFaultyReplica(contender: Contender, { replica }: ReplicaFault): boolean | null {
+export function writesWaitForFaultyReplica(
+  contender: ComparedProtocolOrStore,
+  { replica }: ReplicaFault,
+): boolean | null {
   const shape = known(contender)?.shape
   if (shape === undefined) return null
   return shape === 'leader and majority' ? replica === 0 : shape !== 'anyone and majority'
@@ -69,9 +73,9 @@ export function writesWaitForFaultyReplica(contender: Contender, { replica }: Re
 // Delays
 
 const majorityOf = (replicas: number) => Math.floor(replicas / 2) + 1
-const positions = ({ replicas }: MeasurementPoint) => Array.from({ length: replicas }, (_, i) => i)
+const positions = ({ replicas }: MeasurementConditions) => Array.from({ length: replicas }, (_, i) => i)
 
-function roundTripMs({ network }: MeasurementPoint, from: string, to: string): number {
+function roundTripMs({ network }: MeasurementConditions, from: string, to: string): number {
   return (
     findLinkConditions(network, { from, to }).delayMs +
     findLinkConditions(network, { from: to, to: from }).delayMs
@@ -79,30 +83,36 @@ function roundTripMs({ network }: MeasurementPoint, from: string, to: string): n
 }
 
 /** Returns the time until this many replicas have answered a replica, which counts itself. */
-function roundMs(point: MeasurementPoint, { from, answers }: { from: number; answers: number }): number {
-  const times = positions(point).map((to) => roundTripMs(point, replicaName(from), replicaName(to)))
+function roundMs(point: MeasurementConditions, { from, answers }: { from: number; answers: number }): number {
+  const times = positions(point).map((to) =>
+    roundTripMs(point, replicaNameAtIndex(from), replicaNameAtIndex(to)),
+  )
   return times.sort((a, b) => a - b)[answers - 1] ?? 0
 }
 
 /** Returns the median time of a request, over all clients and the replicas that they ask. */
 function requestMs(
-  point: MeasurementPoint,
-  at: CatenaryContender['readsAt'],
+  point: MeasurementConditions,
+  at: ComparedCatenaryProtocol['readsAt'],
   insideMs: (replica: number) => number,
 ): number {
   const times = Array.from({ length: point.clients }, (_, client) => {
-    const tripMs = (replica: number) => roundTripMs(point, clientName(client), replicaName(replica))
+    const tripMs = (replica: number) =>
+      roundTripMs(point, clientNameAtIndex(client), replicaNameAtIndex(replica))
     const asked =
-      at === 'any' ? replicasForClient(point, client).positions : [at === 'head' ? 0 : point.replicas - 1]
+      at === 'any'
+        ? replicaIndexesForClient(point, client).positions
+        : [at === 'head' ? 0 : point.replicas - 1]
     return asked.map((replica) => tripMs(replica) + insideMs(replica))
   })
   return medianOrZero(times.flat())
 }
 
-function writeDelayMs({ shape }: Known, point: MeasurementPoint): number {
+function writeDelayMs({ shape }: Known, point: MeasurementConditions): number {
   const all = (from: number) => roundMs(point, { from, answers: point.replicas })
   const majority = (from: number) => roundMs(point, { from, answers: majorityOf(point.replicas) })
-  const hopMs = (to: number) => (to === 0 ? 0 : roundTripMs(point, replicaName(to - 1), replicaName(to)))
+  const hopMs = (to: number) =>
+    to === 0 ? 0 : roundTripMs(point, replicaNameAtIndex(to - 1), replicaNameAtIndex(to))
   switch (shape) {
     case 'chain':
       return requestMs(point, 'head', () => positions(point).reduce((sum, to) => sum + hopMs(to), 0))
@@ -118,12 +128,15 @@ function writeDelayMs({ shape }: Known, point: MeasurementPoint): number {
 }
 
 /** Returns the time of a read of a key that is not being written. */
-function readDelayMs({ shape, replication, readsAt }: Known, point: MeasurementPoint): number {
+function readDelayMs({ shape, replication, readsAt }: Known, point: MeasurementConditions): number {
   const majority = (from: number) => roundMs(point, { from, answers: majorityOf(point.replicas) })
   return requestMs(point, readsAt, (from) => {
     if (shape === 'anyone and majority') return majority(from)
     if (shape !== 'leader and majority') return 0
-    return roundTripMs(point, replicaName(from), replicaName(0)) + (replication === 'raft' ? majority(0) : 0)
+    return (
+      roundTripMs(point, replicaNameAtIndex(from), replicaNameAtIndex(0)) +
+      (replication === 'raft' ? majority(0) : 0)
+    )
   })
 }
 
@@ -133,7 +146,7 @@ function readDelayMs({ shape, replication, readsAt }: Known, point: MeasurementP
 function throughputOf(question: Question, protocol: Known): number | null {
   const { point } = question
   const { loop, workload } = point
-  const reads = readShare(workload)
+  const reads = workloadReadFraction(workload)
   const meanMs = reads * readDelayMs(protocol, point) + (1 - reads) * writeDelayMs(protocol, point)
   const limit = Math.min(
     loop.type === 'open' ? loop.perSecond : (1000 * loop.outstanding) / meanMs,
@@ -144,9 +157,9 @@ function throughputOf(question: Question, protocol: Known): number | null {
 }
 
 /** Returns the share of all clients' reads that the busiest replica answers. */
-function answeredShare({ readsAt }: Known, point: MeasurementPoint): number {
+function answeredShare({ readsAt }: Known, point: MeasurementConditions): number {
   if (readsAt !== 'any') return 1
-  const routes = Array.from({ length: point.clients }, (_, client) => replicasForClient(point, client))
+  const routes = Array.from({ length: point.clients }, (_, client) => replicaIndexesForClient(point, client))
   const shareOf = (replica: number) =>
     routes.reduce((sum, { positions: all, seeksFastest }) => {
       const asked = seeksFastest ? all.slice(0, 1) : all
@@ -155,10 +168,12 @@ function answeredShare({ readsAt }: Known, point: MeasurementPoint): number {
   return Math.max(...positions(point).map(shareOf)) / point.clients
 }
 
-function bandwidthLimit(protocol: Known, point: MeasurementPoint): number {
+function bandwidthLimit(protocol: Known, point: MeasurementConditions): number {
   const { replicas, workload, network } = point
-  const megabits = Math.min(...positions(point).map((i) => network.bandwidths[replicaName(i)] ?? Infinity))
-  const reads = readShare(workload)
+  const megabits = Math.min(
+    ...positions(point).map((i) => network.bandwidths[replicaNameAtIndex(i)] ?? Infinity),
+  )
+  const reads = workloadReadFraction(workload)
   const readValues = reads * answeredShare(protocol, point)
   const copies = {
     // The tail sends no value onwards, so its link is free for the reads of a plain chain.
@@ -180,16 +195,16 @@ function bandwidthLimit(protocol: Known, point: MeasurementPoint): number {
 function cpuLimit({ analysis, one, point }: Question, protocol: Known): number {
   const first = analysis.contenders[0] && known(analysis.contenders[0])
   const onlyReads = analysis.experiment.points.find(
-    ({ workload, cpuPercent }) => readShare(workload) === 1 && cpuPercent === point.cpuPercent,
+    ({ workload, cpuPercent }) => workloadReadFraction(workload) === 1 && cpuPercent === point.cpuPercent,
   )
   const [mixed] = one.points
   if (point.cpuPercent === null || one.varies !== 'replicas' || !first || !onlyReads || !mixed)
     return Infinity
-  const workShare = (of: Known, at: MeasurementPoint) =>
-    readShare(at.workload) *
+  const workShare = (of: Known, at: MeasurementConditions) =>
+    workloadReadFraction(at.workload) *
     answeredShare(of, at) *
     (of.shape === 'anyone and majority' ? majorityOf(at.replicas) : 1)
-  const secondsAt = (at: MeasurementPoint) =>
+  const secondsAt = (at: MeasurementConditions) =>
     1 / (analysis.figure(at, first, 'throughput')?.median ?? Number.NaN)
   const readSeconds = secondsAt(onlyReads) / workShare(first, onlyReads)
   const writesSeconds = Math.max(0, secondsAt(mixed) - workShare(first, mixed) * readSeconds)
@@ -212,6 +227,6 @@ function queuedLatencyOf(question: Question, protocol: Known, metric: MetricName
   const wasOverloaded = one.points.some((at) => analysis.isOverloaded(at, contender))
   if (base === undefined || (ofLinks === Infinity && !wasOverloaded)) return null
   const capacity = ofLinks === Infinity ? Math.max(...reached) : ofLinks
-  const idleShare = (at: MeasurementPoint | undefined) => 1 - (at?.x ?? 0) / capacity
+  const idleShare = (at: MeasurementConditions | undefined) => 1 - (at?.x ?? 0) / capacity
   return idleShare(point) < 0.03 ? null : (base * idleShare(lightest)) / idleShare(point)
 }

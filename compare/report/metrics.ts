@@ -1,7 +1,7 @@
 /** How each figure is read from a slice, and how it is printed. */
-import { latencyText, microsText, rateText } from '../../runtime/number-text.ts'
+import { formatLatency, formatMicroseconds, formatRatePerSecond } from '../../runtime/number-text.ts'
 import type { MetricName } from '../description/metrics.ts'
-import type { LatencySummary, TimelineInterval, TimeSliceResult } from '../results.ts'
+import type { LatencySummary, TimelineIntervalStatistics, TimeSliceResult } from '../results.ts'
 
 interface Metric {
   readonly title: string
@@ -9,17 +9,22 @@ interface Metric {
   /** Returns requests a second, or microseconds. It is null if the slice had no such request. */
   of(slice: TimeSliceResult): number | null
   /** Returns the figure for one interval of a timeline. Absent if timelines do not have it. */
-  during?(interval: TimelineInterval): number | null
+  during?(interval: TimelineIntervalStatistics): number | null
   text(value: number): string
 }
 
 const latency = (title: string, kind: 'all' | 'reads' | 'writes', field: keyof LatencySummary): Metric => {
-  const of = (part: TimeSliceResult | TimelineInterval) => part[kind]?.[field] ?? null
-  return { title, isHigherBetter: false, of, during: of, text: latencyText }
+  const of = (part: TimeSliceResult | TimelineIntervalStatistics) => part[kind]?.[field] ?? null
+  return { title, isHigherBetter: false, of, during: of, text: formatLatency }
 }
 
-export const METRICS: Readonly<Record<MetricName, Metric>> = {
-  throughput: { title: 'throughput', isHigherBetter: true, of: ({ perSecond }) => perSecond, text: rateText },
+export const METRIC_DEFINITIONS: Readonly<Record<MetricName, Metric>> = {
+  throughput: {
+    title: 'throughput',
+    isHigherBetter: true,
+    of: ({ perSecond }) => perSecond,
+    text: formatRatePerSecond,
+  },
   median: latency('median latency', 'all', 'p50Us'),
   p99: latency('p99 latency', 'all', 'p99Us'),
   'read-median': latency('median of reads', 'reads', 'p50Us'),
@@ -30,6 +35,6 @@ export const METRICS: Readonly<Record<MetricName, Metric>> = {
     title: 'CPU time for a request',
     isHigherBetter: false,
     of: ({ cpuUs }) => cpuUs?.reduce((sum, us) => sum + us, 0) ?? null,
-    text: microsText,
+    text: formatMicroseconds,
   },
 }

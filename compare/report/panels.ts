@@ -2,16 +2,16 @@
  * Draws one figure of one case: as lines over the parameter that varies, as lines over time if there are
  * faults, and otherwise as bars.
  */
-import type { Contender } from '../description/contenders.ts'
-import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
+import type { ComparedProtocolOrStore } from '../description/contenders.ts'
+import type { ExperimentCase, MeasurementConditions } from '../description/experiment.ts'
 import { describeReplicaFault } from '../description/faults.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { SWEEP_PARAMETERS } from '../description/parameters.ts'
 import { type MedianAndRange, medianAndRange } from '../statistics.ts'
 import type { ResultsAnalysis } from './analysis.ts'
-import { contenderLabel } from './captions.ts'
-import { needsFittedConstants, predictMetric } from './formulas.ts'
-import { METRICS } from './metrics.ts'
+import { comparedSystemLabel } from './captions.ts'
+import { formulasNeedFittedConstants, predictMetric } from './formulas.ts'
+import { METRIC_DEFINITIONS } from './metrics.ts'
 import { type AxisScale, parameterAxisScale, valueAxisScale } from './scale.ts'
 import {
   DIM_TEXT_COLOUR,
@@ -19,8 +19,8 @@ import {
   type SeriesStyle,
   SVG_CHARACTER_WIDTH_PX,
   type SvgPoint,
-  svgArea,
   svgCross,
+  svgFilledArea,
   svgLine,
   svgMarker,
   svgRect,
@@ -33,10 +33,10 @@ export interface ChartPanel {
   readonly analysis: ResultsAnalysis
   readonly one: ExperimentCase
   readonly metric: MetricName
-  readonly lines: readonly { readonly contender: Contender; readonly look: SeriesStyle }[]
+  readonly lines: readonly { readonly contender: ComparedProtocolOrStore; readonly look: SeriesStyle }[]
 }
 
-export interface RenderedPanel {
+export interface RenderedChartPanel {
   readonly parts: readonly string[]
   readonly height: number
   /** Sentences that explain the special marks that were drawn. */
@@ -58,13 +58,14 @@ const KEYS = {
 }
 
 export const isBarChart = ({ one, metric }: Pick<ChartPanel, 'one' | 'metric'>): boolean =>
-  one.varies === null && (one.points[0]?.faults.length === 0 || METRICS[metric].during === undefined)
+  one.varies === null &&
+  (one.points[0]?.faults.length === 0 || METRIC_DEFINITIONS[metric].during === undefined)
 
 /** @param alike - the panels that share this one's vertical axis, so that they can be compared by eye. */
 export function renderChartPanel(
   panel: ChartPanel,
   options: { width: number; alike: readonly ChartPanel[] },
-): RenderedPanel {
+): RenderedChartPanel {
   const [point] = panel.one.points
   if (point === undefined) return { parts: [], height: 0, keys: [] }
   if (isBarChart(panel)) return bars(panel, point, options.width)
@@ -79,14 +80,17 @@ interface Sample {
   readonly hasErrors: boolean
 }
 
-const samplesOf = ({ analysis, one, metric }: ChartPanel, contender: Contender) =>
+const samplesOf = ({ analysis, one, metric }: ChartPanel, contender: ComparedProtocolOrStore) =>
   one.points.flatMap((point) => {
     const figure = analysis.figure(point, contender, metric)
     return figure === null ? [] : [{ point, x: point.x ?? 0, figure }]
   })
 
 /** Returns the numbers of the paper if the experiment has any, and otherwise those of the formulas. */
-function expectationsOf({ analysis, one, metric }: ChartPanel, contender: Contender): SvgPoint[] {
+function expectationsOf(
+  { analysis, one, metric }: ChartPanel,
+  contender: ComparedProtocolOrStore,
+): SvgPoint[] {
   const { description, cases } = analysis.experiment
   if (description.published !== undefined) {
     const isFirst = one === cases[0] && metric === one.show[0]
@@ -101,13 +105,13 @@ function expectationsOf({ analysis, one, metric }: ChartPanel, contender: Conten
 
 function expectationKeyOf({ analysis, one }: ChartPanel): string {
   if (analysis.experiment.description.published !== undefined) return KEYS.published
-  return needsFittedConstants(one) ? KEYS.fitted : KEYS.formula
+  return formulasNeedFittedConstants(one) ? KEYS.fitted : KEYS.formula
 }
 
 function sweep(
   panel: ChartPanel,
   { width, alike }: { width: number; alike: readonly ChartPanel[] },
-): RenderedPanel {
+): RenderedChartPanel {
   const { analysis, one, metric, lines } = panel
   const parameter = SWEEP_PARAMETERS[one.varies ?? 'replicas']
   const values = alike.flatMap((other) =>
@@ -156,13 +160,15 @@ function sweep(
 
 // Lines over time
 
-function timelineOf({ analysis, one, metric }: ChartPanel, contender: Contender): Sample[] {
+function timelineOf({ analysis, one, metric }: ChartPanel, contender: ComparedProtocolOrStore): Sample[] {
   const intervals = one.points
     .flatMap((point) => analysis.slicesOf(point, contender))
     .flatMap((slice) => slice.timeline ?? [])
   return [...new Set(intervals.map(({ atMs }) => atMs))].flatMap((atMs) => {
     const same = intervals.filter((interval) => interval.atMs === atMs)
-    const figure = medianAndRange(same.flatMap((interval) => METRICS[metric].during?.(interval) ?? []))
+    const figure = medianAndRange(
+      same.flatMap((interval) => METRIC_DEFINITIONS[metric].during?.(interval) ?? []),
+    )
     return figure === null
       ? []
       : [{ x: atMs / 1000, figure, hasErrors: same.some(({ errors }) => errors > 0) }]
@@ -171,9 +177,9 @@ function timelineOf({ analysis, one, metric }: ChartPanel, contender: Contender)
 
 function timeline(
   panel: ChartPanel,
-  point: MeasurementPoint,
+  point: MeasurementConditions,
   options: { width: number; alike: readonly ChartPanel[] },
-): RenderedPanel {
+): RenderedChartPanel {
   const { metric, lines } = panel
   const { width, alike } = options
   const values = alike
@@ -187,7 +193,7 @@ function timeline(
     const edge = (of: keyof MedianAndRange) =>
       samples.map((one): SvgPoint => [x.at(one.x), y.at(one.figure[of])])
     return [
-      svgArea([...edge('max'), ...edge('min').reverse()], look.colour, { 'fill-opacity': 0.1 }),
+      svgFilledArea([...edge('max'), ...edge('min').reverse()], look.colour, { 'fill-opacity': 0.1 }),
       svgLine(edge('median'), look.colour, { 'stroke-width': 1.6, 'stroke-linejoin': 'round' }),
       ...edge('median').flatMap((position, k) => {
         const hasErrors = samples[k]?.hasErrors === true
@@ -254,15 +260,15 @@ function axes(options: {
 
 /** Formats a round number without the zeros after its point. */
 const tickText = (metric: MetricName, tick: number) =>
-  tick === 0 ? '0' : METRICS[metric].text(tick).replace(/\.0+(?!\d)|(?<=\.[1-9])0+(?!\d)/, '')
+  tick === 0 ? '0' : METRIC_DEFINITIONS[metric].text(tick).replace(/\.0+(?!\d)|(?<=\.[1-9])0+(?!\d)/, '')
 
 // Bars
 
 function bars(
   { analysis, one, metric, lines }: ChartPanel,
-  point: MeasurementPoint,
+  point: MeasurementConditions,
   width: number,
-): RenderedPanel {
+): RenderedChartPanel {
   const rows = lines.flatMap(({ contender, look }) => {
     const figure = analysis.figure(point, contender, metric)
     const predicted = predictMetric({ analysis, one, point, contender }, metric)
@@ -270,7 +276,8 @@ function bars(
   })
   const left =
     10 +
-    SVG_CHARACTER_WIDTH_PX * Math.max(0, ...rows.map(({ contender }) => contenderLabel(contender).length))
+    SVG_CHARACTER_WIDTH_PX *
+      Math.max(0, ...rows.map(({ contender }) => comparedSystemLabel(contender).length))
   const right = width - 76
   const highest = Math.max(1, ...rows.flatMap(({ figure, predicted }) => [figure.max, predicted ?? 0]))
   const at = (value: number) => left + Math.min(1, value / highest) * (right - left)
@@ -282,7 +289,10 @@ function bars(
         ? svgRect([at(figure.median / noise), middle - 10], [at(figure.median * noise), middle + 10], CONTROL)
         : ''
     return [
-      svgText([left - 6, middle + 4], contenderLabel(contender), { 'text-anchor': 'end', fill: TEXT_COLOUR }),
+      svgText([left - 6, middle + 4], comparedSystemLabel(contender), {
+        'text-anchor': 'end',
+        fill: TEXT_COLOUR,
+      }),
       band,
       svgRect([left, middle - 7], [at(figure.median), middle + 7], {
         fill: look.colour,
@@ -297,7 +307,9 @@ function bars(
         { 'stroke-width': 1.4 },
       ),
       predicted === null ? '' : svgCross([at(predicted), middle], TEXT_COLOUR),
-      svgText([right + 10, middle + 4], METRICS[metric].text(figure.median), { fill: TEXT_COLOUR }),
+      svgText([right + 10, middle + 4], METRIC_DEFINITIONS[metric].text(figure.median), {
+        fill: TEXT_COLOUR,
+      }),
     ]
   })
   const hasFormula = rows.some(({ predicted }) => predicted !== null)

@@ -1,14 +1,14 @@
 /** Makes everything that `catenary compare` shows and saves, from the results of one experiment. */
-import type { Results } from '../results.ts'
+import type { ExperimentResults } from '../results.ts'
 import { ResultsAnalysis } from './analysis.ts'
-import { describeControlRun, describeResultsOrigin } from './captions.ts'
+import { describeControlRunAgreement, describeMeasuredOrSimulated } from './captions.ts'
 import { renderSvgCharts } from './chart.ts'
 import { formatResultsCsv } from './csv.ts'
 import { formatMarkdownTable } from './markdown-table.ts'
-import { buildResultTables, systemsTable, type Table } from './tables.ts'
+import { buildResultTables, buildSystemGuaranteesTable, type ReportTable } from './tables.ts'
 
-export interface Report {
-  readonly tables: readonly Table[]
+export interface ComparisonReport {
+  readonly tables: readonly ReportTable[]
   /** Sentences that belong under the tables. */
   readonly remarks: readonly string[]
   /** The charts, the CSV and the Markdown, by the name of their file. */
@@ -19,14 +19,14 @@ export interface Report {
  * @param name - the beginning of the name of each file.
  * @throws {ExperimentError} the description in the results is invalid.
  */
-export function buildComparisonReport(results: Results, name: string): Report {
+export function buildComparisonReport(results: ExperimentResults, name: string): ComparisonReport {
   const analysis = new ResultsAnalysis(results)
   const { title = name, note } = results.description
   const hasPeers = analysis.contenders.some(({ kind }) => kind === 'peer')
-  const tables = [...(hasPeers ? [systemsTable(analysis)] : []), ...buildResultTables(analysis)]
+  const tables = [...(hasPeers ? [buildSystemGuaranteesTable(analysis)] : []), ...buildResultTables(analysis)]
   const remarks = [
-    describeResultsOrigin(analysis),
-    describeControlRun(analysis),
+    describeMeasuredOrSimulated(analysis),
+    describeControlRunAgreement(analysis),
     ...(note === undefined ? [] : [note]),
     ...results.problems.map(({ contender, what }) => `Not measured: ${contender}: ${what}`),
   ]

@@ -54,8 +54,11 @@ export const svgLine = (
   attributes: Attributes = {},
 ): string => element('path', { d: pathOf(positions), fill: 'none', stroke, ...attributes })
 
-export const svgArea = (positions: readonly SvgPoint[], fill: string, attributes: Attributes = {}): string =>
-  element('path', { d: `${pathOf(positions)}Z`, fill, ...attributes })
+export const svgFilledArea = (
+  positions: readonly SvgPoint[],
+  fill: string,
+  attributes: Attributes = {},
+): string => element('path', { d: `${pathOf(positions)}Z`, fill, ...attributes })
 
 export const svgRect = ([left, top]: SvgPoint, [right, bottom]: SvgPoint, attributes: Attributes): string =>
   element('rect', { x: left, y: top, width: right - left, height: bottom - top, ...attributes })
@@ -88,7 +91,7 @@ export function svgMarker(
     const angle = 2 * Math.PI * (turn + i / corners)
     return [x + radius * Math.sin(angle), y - radius * Math.cos(angle)]
   })
-  return svgArea(positions, isHollow ? '#fff' : colour, { stroke: colour })
+  return svgFilledArea(positions, isHollow ? '#fff' : colour, { stroke: colour })
 }
 
 /** Draws the mark of a prediction. */
@@ -98,7 +101,7 @@ export function svgCross([x, y]: SvgPoint, colour: string): string {
 }
 
 /** Breaks a text into lines that fit into this many pixels. */
-export function wrapToWidth(words: string, width: number): string[] {
+export function wrapTextToPixelWidth(words: string, width: number): string[] {
   const lines: string[] = []
   for (const word of words.split(/\s+/)) {
     const last = lines.at(-1)

@@ -1,17 +1,17 @@
 /** The tables of a report, as rows of text. The terminal and the Markdown file show the same ones. */
-import { factorText, latencyText, rateText } from '../../runtime/number-text.ts'
-import type { Contender } from '../description/contenders.ts'
-import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
+import { formatFactor, formatLatency, formatRatePerSecond } from '../../runtime/number-text.ts'
+import type { ComparedProtocolOrStore } from '../description/contenders.ts'
+import type { ExperimentCase, MeasurementConditions } from '../description/experiment.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { SWEEP_PARAMETERS } from '../description/parameters.ts'
 import type { TimeSliceResult } from '../results.ts'
 import { formatMedianAndRange, medianOrZero } from '../statistics.ts'
 import type { ResultsAnalysis } from './analysis.ts'
-import { contenderLabel, describeSharedConditions, formatRatio } from './captions.ts'
+import { comparedSystemLabel, describeSharedConditions, formatRatio } from './captions.ts'
 import { predictMetric, writesWaitForFaultyReplica } from './formulas.ts'
-import { METRICS } from './metrics.ts'
+import { METRIC_DEFINITIONS } from './metrics.ts'
 
-export interface Table {
+export interface ReportTable {
   readonly title: string
   readonly head: readonly string[]
   readonly rows: readonly (readonly string[])[]
@@ -21,22 +21,22 @@ export interface Table {
 const BUSY_SHARE = 0.9
 
 /** Returns one table for each case. If there are several, a last table lists only their winners. */
-export function buildResultTables(analysis: ResultsAnalysis): Table[] {
+export function buildResultTables(analysis: ResultsAnalysis): ReportTable[] {
   const cases = analysis.experiment.cases.filter(({ points }) => points.some(isMeasured(analysis)))
   const single = cases.filter(({ varies }) => varies === null)
   const tables = cases.map((one) => caseTable(analysis, one))
   return single.length > 1 ? [...tables, winnersTable(analysis, single)] : tables
 }
 
-const isMeasured = (analysis: ResultsAnalysis) => (point: MeasurementPoint) =>
+const isMeasured = (analysis: ResultsAnalysis) => (point: MeasurementConditions) =>
   analysis.contenders.some((contender) => analysis.slicesOf(point, contender).length > 0)
 
-function caseTable(analysis: ResultsAnalysis, one: ExperimentCase): Table {
+function caseTable(analysis: ResultsAnalysis, one: ExperimentCase): ReportTable {
   const { name, varies, show } = one
   const head = [
     varies === null ? '' : SWEEP_PARAMETERS[varies].title,
     'protocol',
-    ...show.flatMap((metric) => [`${METRICS[metric].title} (range)`, 'formula']),
+    ...show.flatMap((metric) => [`${METRIC_DEFINITIONS[metric].title} (range)`, 'formula']),
     'remarks',
   ]
   const rows = one.points.filter(isMeasured(analysis)).flatMap((point) => {
@@ -52,11 +52,11 @@ function caseTable(analysis: ResultsAnalysis, one: ExperimentCase): Table {
 }
 
 /** Returns a row for each contender, one for the control, and one for the winner. */
-function pointRows(analysis: ResultsAnalysis, one: ExperimentCase, point: MeasurementPoint): string[][] {
+function pointRows(analysis: ResultsAnalysis, one: ExperimentCase, point: MeasurementConditions): string[][] {
   const figures = analysis.contenders.map((contender) => [
-    contenderLabel(contender),
+    comparedSystemLabel(contender),
     ...one.show.flatMap((metric) => {
-      const { text } = METRICS[metric]
+      const { text } = METRIC_DEFINITIONS[metric]
       const figure = analysis.figure(point, contender, metric)
       const predicted = predictMetric({ analysis, one, point, contender }, metric)
       return [
@@ -82,7 +82,7 @@ function pointRows(analysis: ResultsAnalysis, one: ExperimentCase, point: Measur
 function verdictText(
   analysis: ResultsAnalysis,
   one: ExperimentCase,
-  point: MeasurementPoint,
+  point: MeasurementConditions,
   metric: MetricName,
 ): string {
   const verdict = analysis.verdict(one, point, metric)
@@ -90,12 +90,16 @@ function verdictText(
   const { leaders, lead } = verdict
   const areOverloaded = leaders.every((contender) => analysis.isOverloaded(point, contender))
   if (lead === null) return areOverloaded ? 'none: all are overloaded' : 'none: within the noise'
-  const margin = Number.isFinite(lead) ? `, by ${factorText(lead)}` : '; the rest is overloaded'
-  return `${leaders.map(contenderLabel).join(' = ')}${margin}`
+  const margin = Number.isFinite(lead) ? `, by ${formatFactor(lead)}` : '; the rest is overloaded'
+  return `${leaders.map(comparedSystemLabel).join(' = ')}${margin}`
 }
 
 /** Lists what a reader must know before trusting a figure. */
-function remarksOn(analysis: ResultsAnalysis, point: MeasurementPoint, contender: Contender): string[] {
+function remarksOn(
+  analysis: ResultsAnalysis,
+  point: MeasurementConditions,
+  contender: ComparedProtocolOrStore,
+): string[] {
   const slices = analysis.slicesOf(point, contender)
   if (slices.length === 0) return []
   const typical = (of: (slice: TimeSliceResult) => number | null) =>
@@ -107,8 +111,10 @@ function remarksOn(analysis: ResultsAnalysis, point: MeasurementPoint, contender
   const waits = fault === undefined ? null : writesWaitForFaultyReplica(contender, fault)
   return [
     starts < analysis.experiment.starts ? `only ${starts} of ${analysis.experiment.starts} starts` : '',
-    analysis.isOverloaded(point, contender) ? `overloaded at ${rateText(typical((s) => s.perSecond))}` : '',
-    fault === undefined ? '' : `longest wait ${latencyText(typical((slice) => slice.all?.maxUs ?? null))}`,
+    analysis.isOverloaded(point, contender)
+      ? `overloaded at ${formatRatePerSecond(typical((s) => s.perSecond))}`
+      : '',
+    fault === undefined ? '' : `longest wait ${formatLatency(typical((slice) => slice.all?.maxUs ?? null))}`,
     waits === null ? '' : `in theory, writes ${waits ? 'wait' : 'go on'}`,
     errors > 0 ? `${errors} failed in ${slices.length} ${slices.length === 1 ? 'slice' : 'slices'}` : '',
     fault === undefined && changed > 0 ? `roles changed in ${changed} of ${slices.length} slices` : '',
@@ -118,17 +124,21 @@ function remarksOn(analysis: ResultsAnalysis, point: MeasurementPoint, contender
   ].filter((remark) => remark !== '')
 }
 
-function winnersTable(analysis: ResultsAnalysis, cases: readonly ExperimentCase[]): Table {
+function winnersTable(analysis: ResultsAnalysis, cases: readonly ExperimentCase[]): ReportTable {
   const rows = cases.flatMap((one) =>
     one.points.flatMap((point) =>
-      one.show.map((metric) => [one.name, METRICS[metric].title, verdictText(analysis, one, point, metric)]),
+      one.show.map((metric) => [
+        one.name,
+        METRIC_DEFINITIONS[metric].title,
+        verdictText(analysis, one, point, metric),
+      ]),
     ),
   )
   return { title: 'Who wins where', head: ['case', 'figure', 'winner'], rows }
 }
 
 /** Lists what each contender guarantees, and how it was run. */
-export function systemsTable({ results, contenders }: ResultsAnalysis): Table {
+export function buildSystemGuaranteesTable({ results, contenders }: ResultsAnalysis): ReportTable {
   const rows = contenders.flatMap(({ name, title, isLinearizable }) => {
     const record = results.systems.find(({ id }) => id === name)
     if (record === undefined) return []

@@ -1,6 +1,6 @@
 /** Runs the model of bandwidth that real processes get, too, in virtual time. */
-import type { Timer } from '../../protocol/timers.ts'
-import type { Scheduler } from '../../sim/kernel/scheduler.ts'
+import type { TimerHandle } from '../../protocol/timers.ts'
+import type { VirtualTimeScheduler } from '../../sim/kernel/scheduler.ts'
 import type { NetworkConditions } from '../description/network.ts'
 import { BandwidthLimiter } from '../links/bandwidth.ts'
 
@@ -17,11 +17,11 @@ export interface BandwidthLimitedLink {
 const ROUNDING_MS = 1e-6
 
 export class BandwidthLimitedLinks {
-  readonly #scheduler: Scheduler
+  readonly #scheduler: VirtualTimeScheduler
   readonly #bandwidth = new BandwidthLimiter<() => void>((onPassed) => onPassed())
-  #timer: Timer | null = null
+  #timer: TimerHandle | null = null
 
-  constructor(scheduler: Scheduler, network: NetworkConditions) {
+  constructor(scheduler: VirtualTimeScheduler, network: NetworkConditions) {
     this.#scheduler = scheduler
     this.#bandwidth.setNetwork(network, this.#nowMs)
   }

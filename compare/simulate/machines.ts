@@ -7,15 +7,15 @@ import { encodeClientPayloads, encodeServerPayloads } from '../../protocol/codec
 import { FRAME_HEADER_BYTES } from '../../protocol/frame.ts'
 import type { TransmissionCostModel } from '../../sim/kernel/network-model.ts'
 import type { SimProcess } from '../../sim/kernel/process.ts'
-import type { Scheduler } from '../../sim/kernel/scheduler.ts'
-import { STORE_LISTENER } from '../../sim/server/sim-data-server.ts'
+import type { VirtualTimeScheduler } from '../../sim/kernel/scheduler.ts'
+import { DATA_SERVER_LISTENER_NAME } from '../../sim/server/sim-data-server.ts'
 import type { SimulatedCosts } from '../description/costs.ts'
-import type { MeasurementPoint } from '../description/experiment.ts'
+import type { MeasurementConditions } from '../description/experiment.ts'
 import { findLinkConditions } from '../description/network.ts'
 import { type BandwidthLimitedLink, BandwidthLimitedLinks } from './bandwidth-limited-links.ts'
 
 /** Is told what the machines do, so that a page can draw it. Hosts have their names in the experiment. */
-export interface MachineWatcher {
+export interface SimulatedMachineListener {
   /** A message has passed its link's limits, and begins its latency. `arrivesUs` leaves out the jitter. */
   onMessage(message: {
     from: string
@@ -50,17 +50,17 @@ interface Path {
 }
 
 export class SimulatedMachines implements TransmissionCostModel {
-  watcher: MachineWatcher | null = null
-  readonly #scheduler: Scheduler
+  watcher: SimulatedMachineListener | null = null
+  readonly #scheduler: VirtualTimeScheduler
   readonly #costs: SimulatedCosts
   readonly #cpuShare: number
   /** The paths between all hosts, by the names of their processes. */
   readonly #paths = new Map<string, ReadonlyMap<string, Path>>()
 
   constructor(
-    scheduler: Scheduler,
+    scheduler: VirtualTimeScheduler,
     hosts: readonly SimulatedHost[],
-    { point, costs }: { point: MeasurementPoint; costs: SimulatedCosts },
+    { point, costs }: { point: MeasurementConditions; costs: SimulatedCosts },
   ) {
     this.#scheduler = scheduler
     this.#costs = costs
@@ -79,7 +79,7 @@ export class SimulatedMachines implements TransmissionCostModel {
   /** A message leaves when its sender has done all earlier work, so no effect precedes its cost. */
   carry(message: Parameters<TransmissionCostModel['carry']>[0], leave: () => void): (() => void) | null {
     const path = this.#paths.get(message.from)?.get(message.to)
-    if (path === undefined || message.listener !== STORE_LISTENER) {
+    if (path === undefined || message.listener !== DATA_SERVER_LISTENER_NAME) {
       leave()
       return null
     }

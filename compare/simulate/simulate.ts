@@ -1,11 +1,11 @@
 /** Runs an experiment in the simulator. The same description gives the same results. */
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { Rng } from '../../sim/kernel/rng.ts'
-import type { CatenaryContender } from '../description/contenders.ts'
-import { DEFAULT_COSTS, describeCosts } from '../description/costs.ts'
-import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
+import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
+import { DEFAULT_SIMULATED_COSTS, describeSimulatedCosts } from '../description/costs.ts'
+import type { Experiment, MeasurementConditions } from '../description/experiment.ts'
 import type { ResultsRecorder, SystemDescription } from '../results.ts'
-import { SimulatedRun } from './simulated-run.ts'
+import { SimulatedBenchmarkRun } from './simulated-run.ts'
 
 interface Options {
   readonly recorder: ResultsRecorder
@@ -14,7 +14,7 @@ interface Options {
 
 /** One start of one contender, or of the control. */
 interface Entrant {
-  readonly contender: CatenaryContender
+  readonly contender: ComparedCatenaryProtocol
   readonly isControl: boolean
   readonly start: number
 }
@@ -37,7 +37,7 @@ export function simulateExperiment(experiment: Experiment, options: Options): Pr
 class Simulation {
   readonly #experiment: Experiment
   readonly #options: Options
-  readonly #points: readonly MeasurementPoint[]
+  readonly #points: readonly MeasurementConditions[]
   readonly #problems = new Set<string>()
   #slices = 0
   #slicesDone = 0
@@ -63,11 +63,11 @@ class Simulation {
   }
 
   /** Measures the points of a group on one cluster, unless a slice leaves that cluster changed. */
-  async #measure(entrant: Entrant, group: readonly MeasurementPoint[]): Promise<void> {
+  async #measure(entrant: Entrant, group: readonly MeasurementConditions[]): Promise<void> {
     const { contender, isControl, start } = entrant
     const { recorder, signal } = this.#options
     const hasRecords = group.some(({ workload }) => workload.shares.update !== 1)
-    let run: SimulatedRun | null = null
+    let run: SimulatedBenchmarkRun | null = null
     this.#doing = `${contender.title}${isControl ? ' (control)' : ''}, start ${start + 1}`
     for (const point of group) {
       const index = this.#points.indexOf(point)
@@ -92,20 +92,27 @@ class Simulation {
     }
   }
 
-  #newRun({ contender, isControl, start }: Entrant, point: MeasurementPoint, slice: string): SimulatedRun {
+  #newRun(
+    { contender, isControl, start }: Entrant,
+    point: MeasurementConditions,
+    slice: string,
+  ): SimulatedBenchmarkRun {
     const { seed, costs } = this.#experiment
     const rng = new Rng(seed).fork(`${isControl ? 'control' : contender.name} ${start} ${slice}`)
-    return new SimulatedRun({ contender, point, costs: costs ?? DEFAULT_COSTS, rng }, async (share) => {
-      const { recorder, signal } = this.#options
-      signal.throwIfAborted()
-      if (performance.now() - this.#yieldedMs < YIELD_MS) return
-      recorder.progress((this.#slicesDone + share) / this.#slices, this.#doing)
-      await nextIteration()
-      this.#yieldedMs = performance.now()
-    })
+    return new SimulatedBenchmarkRun(
+      { contender, point, costs: costs ?? DEFAULT_SIMULATED_COSTS, rng },
+      async (share) => {
+        const { recorder, signal } = this.#options
+        signal.throwIfAborted()
+        if (performance.now() - this.#yieldedMs < YIELD_MS) return
+        recorder.progress((this.#slicesDone + share) / this.#slices, this.#doing)
+        await nextIteration()
+        this.#yieldedMs = performance.now()
+      },
+    )
   }
 
-  #roundsAt({ faults }: MeasurementPoint): number {
+  #roundsAt({ faults }: MeasurementConditions): number {
     return faults.length > 0 ? 1 : this.#experiment.rounds
   }
 
@@ -116,12 +123,12 @@ class Simulation {
     return found?.settings.seconds !== undefined
   }
 
-  #problem({ name: contender }: CatenaryContender, what: string): void {
+  #problem({ name: contender }: ComparedCatenaryProtocol, what: string): void {
     if (!this.#problems.has(`${contender} ${what}`)) this.#options.recorder.problem({ contender, what })
     this.#problems.add(`${contender} ${what}`)
   }
 
-  #recordOf({ name, title, replication, readsAt, consistency }: CatenaryContender): SystemDescription {
+  #recordOf({ name, title, replication, readsAt, consistency }: ComparedCatenaryProtocol): SystemDescription {
     const { points, costs } = this.#experiment
     const durabilities = new Set(points.map(({ durability }) => durability))
     return {
@@ -131,21 +138,25 @@ class Simulation {
       version: 'simulated',
       replicas: Math.max(...points.map(({ replicas }) => replicas)),
       durability: `${[...durabilities].join(' or ')}, on simulated disks`,
-      flags: [`--replication ${replication}`, '--group-commit-ms 0', describeCosts(costs ?? DEFAULT_COSTS)],
+      flags: [
+        `--replication ${replication}`,
+        '--group-commit-ms 0',
+        describeSimulatedCosts(costs ?? DEFAULT_SIMULATED_COSTS),
+      ],
       client: `the native client, with ${consistency} reads at ${readsAt === 'any' ? 'any replica' : `the ${readsAt}`}`,
     }
   }
 }
 
-function withFewerRecords(point: MeasurementPoint): MeasurementPoint {
+function withFewerRecords(point: MeasurementConditions): MeasurementConditions {
   const { workload } = point
   const recordCount = Math.min(RECORDS_MAX.count, Math.floor(RECORDS_MAX.bytes / workload.valueBytes))
   return workload.recordCount <= recordCount ? point : { ...point, workload: { ...workload, recordCount } }
 }
 
 /** Groups the points that differ only in their load, so that they can use the same cluster. */
-function groupsOf(points: readonly MeasurementPoint[]): MeasurementPoint[][] {
-  const groups = new Map<string, MeasurementPoint[]>()
+function groupsOf(points: readonly MeasurementConditions[]): MeasurementConditions[][] {
+  const groups = new Map<string, MeasurementConditions[]>()
   for (const point of points) {
     const { recordCount, valueBytes } = point.workload
     const key = JSON.stringify({ ...point, x: 0, loop: 0, sliceMs: 0, workload: [recordCount, valueBytes] })

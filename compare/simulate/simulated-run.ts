@@ -1,20 +1,23 @@
 /** Sends the load of an experiment to a testbed, and takes its slices. */
 import { asRequestId } from '../../protocol/ids.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
-import type { MeasurementPoint } from '../description/experiment.ts'
-import { type CatenaryClient, createCatenarySubmitter } from '../load/catenary-operations.ts'
-import { loadSpecForPoint } from '../load/load-of-point.ts'
+import type { MeasurementConditions } from '../description/experiment.ts'
+import { type CatenaryLoadClient, createCatenaryOperationSender } from '../load/catenary-operations.ts'
+import { loadSpecForConditions } from '../load/load-of-point.ts'
 import type { LoadSpec } from '../load/load-spec.ts'
-import { describeMemberChange } from '../load/member-change.ts'
-import { type LoadClock, SliceLoadRunner } from '../load/slice-load.ts'
+import { describeReplicaOrderChange } from '../load/member-change.ts'
+import { type LoadClock, TimeSliceLoadRunner } from '../load/slice-load.ts'
 import type { LoadTarget, SingleRequestOperation } from '../load/target.ts'
 import type { TimeSliceResult } from '../results.ts'
-import { OperationStream } from '../workload/operation-stream.ts'
-import { readShare } from '../workload/workloads.ts'
-import { closedLoopSliceMs, openLoopSliceMs, shortestSliceMs } from './slice-length.ts'
-import { Testbed, type TestbedClient, type TestbedOptions } from './testbed.ts'
+import { WorkloadOperationGenerator } from '../workload/operation-stream.ts'
+import { workloadReadFraction } from '../workload/workloads.ts'
+import { closedLoopMeasurementMs, minimumMeasurementMs, openLoopMeasurementMs } from './slice-length.ts'
+import { SimulatedTestbed, type TestbedClient, type TestbedOptions } from './testbed.ts'
 
-export type Measurement = Omit<TimeSliceResult, 'contender' | 'isControl' | 'point' | 'start' | 'round'>
+export type SimulatedMeasurement = Omit<
+  TimeSliceResult,
+  'contender' | 'isControl' | 'point' | 'start' | 'round'
+>
 
 /** The members are looked at, and the caller may interrupt the run, after each step of this length. */
 const STEP_MS = 10
@@ -24,21 +27,21 @@ const LEAD_IN_MS = 5
 const WAVE = { records: 500, bytes: 4e6 }
 
 /** One start of one contender. It can measure several points that differ only in their load. */
-export class SimulatedRun {
+export class SimulatedBenchmarkRun {
   /** Whether the cluster is as it began, and has no work left, so that it can take another slice. */
   isReusable = true
   readonly #options: TestbedOptions
-  readonly #testbed: Testbed
+  readonly #testbed: SimulatedTestbed
   readonly #rng: Rng
   readonly #onStep: (share: number) => Promise<void>
   readonly #clock: LoadClock
-  readonly #streams = new Map<string, OperationStream>()
+  readonly #streams = new Map<string, WorkloadOperationGenerator>()
 
   /**
    * @param onStep - is told how much of the present slice is done, from 0 to 1. It may throw to end the run.
    */
   constructor(options: TestbedOptions, onStep: (share: number) => Promise<void>) {
-    const testbed = new Testbed(options)
+    const testbed = new SimulatedTestbed(options)
     this.#options = options
     this.#testbed = testbed
     this.#rng = options.rng.fork('load')
@@ -62,23 +65,29 @@ export class SimulatedRun {
    *
    * @throws {Error} the cluster has failed, or does not answer even a few requests.
    */
-  async measure(point: MeasurementPoint, { isWhole }: { readonly isWhole: boolean }): Promise<Measurement> {
+  async measure(
+    point: MeasurementConditions,
+    { isWhole }: { readonly isWhole: boolean },
+  ): Promise<SimulatedMeasurement> {
     const latencyMs = await this.#prime(point)
-    const load = { ...loadSpecForPoint(point, this.#rng.below(2 ** 31)), leadInMs: LEAD_IN_MS + latencyMs }
+    const load = {
+      ...loadSpecForConditions(point, this.#rng.below(2 ** 31)),
+      leadInMs: LEAD_IN_MS + latencyMs,
+    }
     if (isWhole || load.hasTimeline) return this.#take(load)
     if (load.loop.type === 'open')
-      return this.#take({ ...load, measureMs: openLoopSliceMs(point, load.loop) })
+      return this.#take({ ...load, measureMs: openLoopMeasurementMs(point, load.loop) })
     // The rate of a closed loop is not known in advance, so a short slice finds it out.
-    const measureMs = shortestSliceMs(point)
+    const measureMs = minimumMeasurementMs(point)
     const first = await this.#take({ ...load, measureMs })
-    const neededMs = closedLoopSliceMs(point, { ...load.loop, perSecond: first.perSecond })
+    const neededMs = closedLoopMeasurementMs(point, { ...load.loop, perSecond: first.perSecond })
     if (neededMs < 1.5 * measureMs || !this.isReusable) return first
     return this.#take({ ...load, measureMs: neededMs })
   }
 
   async #loadRecords(): Promise<void> {
     const { workload } = this.#options.point
-    const stream = new OperationStream(workload, this.#rng.fork('records'))
+    const stream = new WorkloadOperationGenerator(workload, this.#rng.fork('records'))
     const count = Math.min(WAVE.records, Math.ceil(WAVE.bytes / workload.valueBytes))
     const targets = this.#targets().slice(0, 1)
     for (let first = 0; first < workload.recordCount; first += count) {
@@ -95,9 +104,9 @@ export class SimulatedRun {
    *
    * @returns how long a request takes at most, while there is no load.
    */
-  async #prime({ workload, replicas }: MeasurementPoint): Promise<number> {
-    const stream = new OperationStream(workload, this.#rng.fork('priming'))
-    const share = readShare(workload)
+  async #prime({ workload, replicas }: MeasurementConditions): Promise<number> {
+    const stream = new WorkloadOperationGenerator(workload, this.#rng.fork('priming'))
+    const share = workloadReadFraction(workload)
     const records = Array.from({ length: replicas }, (_, i) => stream.insertOf(i % workload.recordCount))
     const writes = share < 1 ? records : []
     const reads = share > 0 ? records.map(({ key }) => ({ type: 'read', key }) as const) : []
@@ -125,11 +134,11 @@ export class SimulatedRun {
     return wave.endedMs - beganMs
   }
 
-  async #take(load: LoadSpec): Promise<Measurement> {
+  async #take(load: LoadSpec): Promise<SimulatedMeasurement> {
     const testbed = this.#testbed
     for (const replica of testbed.replicas) replica.cpuUs = 0
     let beganMs = testbed.nowMs + load.leadInMs
-    const slice = new SliceLoadRunner(load, this.#targets(), this.#clock, {
+    const slice = new TimeSliceLoadRunner(load, this.#targets(), this.#clock, {
       stream: this.#streamOf(load),
       onBegin: () => {
         beganMs = testbed.nowMs
@@ -151,7 +160,7 @@ export class SimulatedRun {
       const now = testbed.members()
       if (now.join() === members.join()) continue
       members = now
-      const what = describeMemberChange(positions, now) ?? 'the members were as in the beginning'
+      const what = describeReplicaOrderChange(positions, now) ?? 'the members were as in the beginning'
       events.push({ atMs: Math.max(0, Math.round(testbed.nowMs - beganMs)), what })
     }
     const figures = slice.finish()
@@ -163,9 +172,10 @@ export class SimulatedRun {
   }
 
   /** Slices of the same workload share their stream, so that no insert is repeated. */
-  #streamOf({ workload }: LoadSpec): OperationStream {
+  #streamOf({ workload }: LoadSpec): WorkloadOperationGenerator {
     const stream =
-      this.#streams.get(workload.name) ?? new OperationStream(workload, this.#rng.fork(workload.name))
+      this.#streams.get(workload.name) ??
+      new WorkloadOperationGenerator(workload, this.#rng.fork(workload.name))
     this.#streams.set(workload.name, stream)
     return stream
   }
@@ -178,12 +188,12 @@ export class SimulatedRun {
   #targets(): LoadTarget[] {
     const { consistency } = this.#options.contender
     return this.#testbed.clients.map((client) => ({
-      submit: createCatenarySubmitter(this.#adapted(client), { policy: client.policy, consistency }),
+      submit: createCatenaryOperationSender(this.#adapted(client), { policy: client.policy, consistency }),
       close: () => Promise.resolve(),
     }))
   }
 
-  #adapted(client: TestbedClient): CatenaryClient {
+  #adapted(client: TestbedClient): CatenaryLoadClient {
     const { chains, scheduler } = this.#testbed.cluster
     return {
       newId: () => asRequestId(0), // the simulated client numbers its operations by itself

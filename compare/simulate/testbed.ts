@@ -11,17 +11,17 @@ import { FAULT_FREE_ENVIRONMENT } from '../../sim/cluster-shape.ts'
 import type { SimProcess } from '../../sim/kernel/process.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import type { SimDataServer } from '../../sim/server/sim-data-server.ts'
-import type { CatenaryContender } from '../description/contenders.ts'
+import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
 import type { SimulatedCosts } from '../description/costs.ts'
-import type { MeasurementPoint } from '../description/experiment.ts'
-import { clientName, replicaName } from '../description/network.ts'
-import { replicasForClient } from '../description/route.ts'
-import { LOAD_CLIENT_LIMITS } from '../load/catenary-operations.ts'
-import { type MachineWatcher, type SimulatedHost, SimulatedMachines } from './machines.ts'
+import type { MeasurementConditions } from '../description/experiment.ts'
+import { clientNameAtIndex, replicaNameAtIndex } from '../description/network.ts'
+import { replicaIndexesForClient } from '../description/route.ts'
+import { LOAD_CLIENT_IN_FLIGHT_LIMITS } from '../load/catenary-operations.ts'
+import { type SimulatedHost, type SimulatedMachineListener, SimulatedMachines } from './machines.ts'
 
 export interface TestbedOptions {
-  readonly contender: CatenaryContender
-  readonly point: MeasurementPoint
+  readonly contender: ComparedCatenaryProtocol
+  readonly point: MeasurementConditions
   readonly costs: SimulatedCosts
   readonly rng: Rng
 }
@@ -42,7 +42,7 @@ const DURABILITIES = {
   durable: 'sync',
   relaxed: 'interval',
   memory: 'memory',
-} as const satisfies Record<MeasurementPoint['durability'], Durability>
+} as const satisfies Record<MeasurementConditions['durability'], Durability>
 
 /** The time of a sync and the latency of the network vary evenly by this share, up and down. */
 const JITTER = 0.2
@@ -60,7 +60,7 @@ const SESSION_TIMEOUT_MS = 2000
  * testbed.clients[0].submit(operation, waiter)
  * await testbed.pass(100)
  */
-export class Testbed {
+export class SimulatedTestbed {
   readonly cluster: SimCluster
   /** The replicas by their position in the first chain at the end of `begin`. Before that it is empty. */
   replicas: readonly TestbedReplica[] = []
@@ -117,13 +117,20 @@ export class Testbed {
     if (!(await cluster.until(() => cluster.isWhole)))
       throw new Error(cluster.failure?.what ?? 'the cluster did not form within a simulated minute')
     this.replicas = cluster.members().map((server, i) => {
-      return { name: replicaName(i), server, process: server.process, isReplica: true, cpuUs: 0, slowness: 1 }
+      return {
+        name: replicaNameAtIndex(i),
+        server,
+        process: server.process,
+        isReplica: true,
+        cpuUs: 0,
+        slowness: 1,
+      }
     })
     this.clients = Array.from({ length: this.#options.point.clients }, (_, i) => this.#startClient(i))
   }
 
   /** Switches on the costs, and the delays and bandwidths of the links. */
-  applyConditions(watcher: MachineWatcher | null = null): void {
+  applyConditions(watcher: SimulatedMachineListener | null = null): void {
     const { network, scheduler } = this.cluster
     const clients = this.clients.flatMap(({ name, processes }) =>
       processes.map((process): SimulatedHost => ({ name, process, isReplica: false, cpuUs: 0, slowness: 1 })),
@@ -141,7 +148,7 @@ export class Testbed {
   startFaults(afterMs = 0): void {
     for (const fault of this.#options.point.faults) {
       const replica = this.replicas[fault.replica]
-      if (replica === undefined) throw new RangeError(`there is no ${replicaName(fault.replica)}`)
+      if (replica === undefined) throw new RangeError(`there is no ${replicaNameAtIndex(fault.replica)}`)
       this.cluster.scheduler.after((afterMs + fault.atMs) * 1000, () => {
         if (fault.type === 'kill') return replica.server.crash()
         replica.slowness = fault.times
@@ -165,8 +172,8 @@ export class Testbed {
   /** A client that keeps to some replicas has one process for each of them, as on real machines. */
   #startClient(index: number): TestbedClient {
     const { contender, point } = this.#options
-    const { positions, seeksFastest } = replicasForClient(point, index)
-    const name = clientName(index)
+    const { positions, seeksFastest } = replicaIndexesForClient(point, index)
+    const name = clientNameAtIndex(index)
     const near = this.replicas.filter((_, position) => positions.includes(position))
     const isBound = contender.readsAt === 'any' && !seeksFastest && near.length < this.replicas.length
     const zones = isBound ? near.map(({ server }) => server.name) : [null]
@@ -193,7 +200,7 @@ export class Testbed {
       servers: replicas.map(({ server }) => server.name),
       zone,
       exactlyOnce: true,
-      limits: LOAD_CLIENT_LIMITS,
+      limits: LOAD_CLIENT_IN_FLIGHT_LIMITS,
       tickMs: CLIENT_TICK_MS,
       codec: false,
       caches: false,

@@ -1,9 +1,9 @@
 /** Finds the files of the built program that the comparison starts. */
 import { existsSync } from 'node:fs'
-import { packageFile } from '../../launcher/package-file.ts'
+import { resolvePackageFilePath } from '../../launcher/package-file.ts'
 
-/** A file of the built program: `builtFilePath('cli/main.js')`. */
-export const builtFilePath = (path: string): string => packageFile(`dist/${path}`)
+/** A file of the built program: `buildOutputPath('cli/main.js')`. */
+export const buildOutputPath = (path: string): string => resolvePackageFilePath(`dist/${path}`)
 
 export const checkFileIsBuilt = (path: string): string | null =>
-  existsSync(builtFilePath(path)) ? null : 'not built: npm run build'
+  existsSync(buildOutputPath(path)) ? null : 'not built: npm run build'

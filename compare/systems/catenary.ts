@@ -4,14 +4,19 @@ import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-clu
 import type { Durability } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
-import { LocalOperator } from '../../sim/local-cluster/local-operator.ts'
-import type { CatenaryContender } from '../description/contenders.ts'
+import { LocalClusterAdmin } from '../../sim/local-cluster/local-operator.ts'
+import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
 import { hasNoDelaysOrLimits } from '../description/network.ts'
 import { NetworkEmulator } from '../links/network-emulator.ts'
 import type { LoadTargetSpec } from '../load/target.ts'
-import { builtFilePath, checkFileIsBuilt } from './built-files.ts'
-import { checkBrokerInstalled, startBroker } from './nats-broker.ts'
-import type { ClientPlacement, RunningSystem, SystemOptions, SystemUnderTest } from './system.ts'
+import { buildOutputPath, checkFileIsBuilt } from './built-files.ts'
+import { checkNatsInstalled, startNatsBroker } from './nats-broker.ts'
+import type {
+  ClientPlacement,
+  RunningSystemUnderTest,
+  SystemUnderTest,
+  SystemUnderTestOptions,
+} from './system.ts'
 
 const ENTRY = 'cli/main.js'
 const READY_MS = 90_000
@@ -24,7 +29,7 @@ const LOOK_EVERY_MS = 200
 const STORE_DELAY_MS = 600_000
 
 export const CATENARY_DURABILITY_MODES: Readonly<
-  Record<SystemOptions['durability'], { store: Durability; says: string }>
+  Record<SystemUnderTestOptions['durability'], { store: Durability; says: string }>
 > = {
   durable: { store: 'sync', says: 'sync: every replica that a write waits for has synced it' },
   relaxed: { store: 'interval', says: 'interval: in the page cache, which is synced every 100 ms' },
@@ -33,9 +38,9 @@ export const CATENARY_DURABILITY_MODES: Readonly<
 export const CATENARY_CLIENT_DESCRIPTION =
   'the core of Catenary’s own client, with one connection to each server'
 
-type Flavour = Pick<CatenaryContender, 'replication' | 'deployed'>
+type Flavour = Pick<ComparedCatenaryProtocol, 'replication' | 'deployed'>
 
-export function catenarySystem(flavour: Flavour): SystemUnderTest {
+export function createCatenarySystemUnderTest(flavour: Flavour): SystemUnderTest {
   const { deployed } = flavour
   return {
     lacks: deployed === 'redis' ? ['scan'] : [],
@@ -46,16 +51,19 @@ export function catenarySystem(flavour: Flavour): SystemUnderTest {
         return 'the Redis driver follows no redirects, so it cannot use several chains or survive a fault'
       return null
     },
-    missing: async () => checkFileIsBuilt(ENTRY) ?? (deployed === 'nats' ? checkBrokerInstalled() : null),
+    missing: async () => checkFileIsBuilt(ENTRY) ?? (deployed === 'nats' ? checkNatsInstalled() : null),
     start: (options) => start(flavour, options),
   }
 }
 
-async function start({ replication, deployed }: Flavour, options: SystemOptions): Promise<RunningSystem> {
+async function start(
+  { replication, deployed }: Flavour,
+  options: SystemUnderTestOptions,
+): Promise<RunningSystemUnderTest> {
   const { directory, replicas, chains = 1, relayedClients } = options
   const durability = CATENARY_DURABILITY_MODES[options.durability]
   const isBare = deployed === undefined
-  const broker = deployed === 'nats' ? await startBroker(directory) : null
+  const broker = deployed === 'nats' ? await startNatsBroker(directory) : null
   const links = relayedClients === undefined ? null : new NetworkEmulator()
   let started: LocalCluster | null = null
   const stop = async () => {
@@ -65,7 +73,7 @@ async function start({ replication, deployed }: Flavour, options: SystemOptions)
   try {
     const cluster = await prepareLocalCluster({
       directory,
-      entry: builtFilePath(ENTRY),
+      entry: buildOutputPath(ENTRY),
       coordinators: 1,
       servers: replicas,
       chains,
@@ -116,7 +124,7 @@ async function start({ replication, deployed }: Flavour, options: SystemOptions)
         const via = links === null ? {} : { via: links.viaOf(place.name) }
         if (deployed === 'redis') return { ...redisTarget(cluster, place), ...via }
         const connect = { servers: cluster.clientServers, transport: broker?.url ?? 'tcp' }
-        return nativeClientTargetSpec({ connect, ...via }, place)
+        return catenaryLoadTargetSpec({ connect, ...via }, place)
       },
       ...(links !== null && { links }),
       ...(isBare && { demoteSlowMembers: () => setDemoteSlow(cluster, true) }),
@@ -140,7 +148,7 @@ async function untilWhole(cluster: LocalCluster, signal: AbortSignal | undefined
 }
 
 async function setDemoteSlow(cluster: LocalCluster, isOn: boolean): Promise<void> {
-  const operator = new LocalOperator(cluster)
+  const operator = new LocalClusterAdmin(cluster)
   await operator.setDemoteSlow(isOn).finally(() => operator.close())
 }
 
@@ -172,7 +180,7 @@ export function servingMembersInOrder(statuses: readonly (DataServerStatus | nul
 type NativeSpec = Extract<LoadTargetSpec, { kind: 'catenary' }>
 
 /** A client keeps to one server by naming its zone, because each server has a zone of its own name. */
-export function nativeClientTargetSpec(
+export function catenaryLoadTargetSpec(
   way: Pick<NativeSpec, 'connect' | 'via' | 'prefix'>,
   { members, near, seeksFastest, reading }: ClientPlacement,
 ): LoadTargetSpec {

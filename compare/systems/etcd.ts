@@ -4,15 +4,19 @@
  */
 
 import { fetchJson } from './foreign-server-process.ts'
-import { type ForeignStore, type ForeignStoreMember, foreignStoreSystem } from './foreign-store.ts'
+import {
+  createThirdPartySystemUnderTest,
+  type ThirdPartyServerSpec,
+  type ThirdPartyStoreDefinition,
+} from './foreign-store.ts'
 import {
   cachedProgramOutput,
   checkMinimumVersion,
-  installedVersion,
   type ProgramVersion,
+  readInstalledProgramVersion,
 } from './installed.ts'
 import { releaseVersionAndYear } from './releases.ts'
-import type { SystemOptions, SystemUnderTest } from './system.ts'
+import type { SystemUnderTest, SystemUnderTestOptions } from './system.ts'
 
 const READS = {
   linearizable: 'linearizable: the member asks the leader, which asks a majority (ReadIndex)',
@@ -24,15 +28,15 @@ const OLDEST: ProgramVersion = [3, 4, 0]
 /** etcd keeps every revision, so a long comparison would exceed the default storage quota of 2 GiB. */
 const QUOTA_BYTES = 8 * 1024 ** 3
 
-const version = () => installedVersion('etcd', ['--version'])
+const version = () => readInstalledProgramVersion('etcd', ['--version'])
 
 /** Recent versions can run without fsync. etcd cannot sync periodically: it syncs always or never. */
 const canSkipFsync = () => cachedProgramOutput('etcd', ['--help'])?.includes('--unsafe-no-fsync') === true
 
-const clientUrl = ({ ports }: ForeignStoreMember) => `http://127.0.0.1:${ports[0]}`
-const peerUrl = ({ ports }: ForeignStoreMember) => `http://127.0.0.1:${ports[1]}`
+const clientUrl = ({ ports }: ThirdPartyServerSpec) => `http://127.0.0.1:${ports[0]}`
+const peerUrl = ({ ports }: ThirdPartyServerSpec) => `http://127.0.0.1:${ports[1]}`
 
-const settings = ({ durability }: SystemOptions): string[] => [
+const settings = ({ durability }: SystemUnderTestOptions): string[] => [
   `--quota-backend-bytes=${QUOTA_BYTES}`,
   '--logger=zap',
   '--log-outputs=stderr',
@@ -71,10 +75,10 @@ const SERVERS = {
     const { header, leader = '0' } = answer as { header?: { member_id?: string }; leader?: string }
     return header?.member_id === leader
   },
-} satisfies Partial<ForeignStore>
+} satisfies Partial<ThirdPartyStoreDefinition>
 
-export const etcdSystem = (reads: keyof typeof READS): SystemUnderTest =>
-  foreignStoreSystem({
+export const createEtcdSystemUnderTest = (reads: keyof typeof READS): SystemUnderTest =>
+  createThirdPartySystemUnderTest({
     ...SERVERS,
     describe: (options) => ({
       ...releaseVersionAndYear('etcd', version()),

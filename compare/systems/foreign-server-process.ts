@@ -14,14 +14,14 @@ import { readFileOrEmpty } from '../process-cpu.ts'
 /** Debian installs servers in sbin folders, which are not in every user's PATH. */
 export const searchPathWithSbin = (): string =>
   [process.env['PATH'], '/usr/sbin', '/usr/local/sbin'].join(delimiter)
-export const INSTALL_ADVICE = 'scripts/install-test-servers.sh --peers installs it'
+export const SERVER_INSTALL_HINT = 'scripts/install-test-servers.sh --peers installs it'
 
 const TERM_MS = 400
 const POLL_MS = 25
 const LAST_WORDS_BYTES = 1500
 const PORT_TAKEN = /address already in use|BindException|Could not create server TCP listening socket/i
 
-export interface ForeignServerCommand {
+export interface ThirdPartyServerCommand {
   readonly name: string
   /** A name in PATH, or a path. */
   readonly program: string
@@ -41,14 +41,14 @@ process.once('exit', () => {
   for (const child of living) child.kill('SIGKILL')
 })
 
-export class ForeignServerProcess {
-  readonly command: ForeignServerCommand
+export class ThirdPartyServerProcess {
+  readonly command: ThirdPartyServerCommand
   readonly #logFile: string
   #child: ChildProcess | null = null
   #spawnError: NodeJS.ErrnoException | null = null
   #exit: Promise<void> = Promise.resolve()
 
-  constructor(command: ForeignServerCommand) {
+  constructor(command: ThirdPartyServerCommand) {
     this.command = command
     this.#logFile = join(command.directory, `${command.name}.log`)
   }
@@ -121,7 +121,7 @@ export class ForeignServerProcess {
   assertRunning(): void {
     const { program, ports } = this.command
     if (this.#spawnError?.code === 'ENOENT')
-      throw new Error(`${this.name}: ${program} is not installed: ${INSTALL_ADVICE}`)
+      throw new Error(`${this.name}: ${program} is not installed: ${SERVER_INSTALL_HINT}`)
     if (this.#spawnError !== null) throw new Error(`${this.name}: ${this.#spawnError.message}`)
     if (this.running) return
     const said = this.lastWords()

@@ -3,13 +3,13 @@ import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { findFreePorts } from '../../launcher/free-ports.ts'
 import { hasNoDelaysOrLimits } from '../description/network.ts'
-import type { ForeignStoreSpec } from '../load/target.ts'
+import type { ThirdPartyLoadTargetSpec } from '../load/target.ts'
 import type { SystemDescription } from '../results.ts'
-import { ForeignServerGroup } from './process-group.ts'
-import type { RunningSystem, SystemOptions, SystemUnderTest } from './system.ts'
+import { ThirdPartyServerGroup } from './process-group.ts'
+import type { RunningSystemUnderTest, SystemUnderTest, SystemUnderTestOptions } from './system.ts'
 
 /** One server process, before it is started. */
-export interface ForeignStoreMember {
+export interface ThirdPartyServerSpec {
   readonly name: string
   /** The member's folder, which already exists. */
   readonly directory: string
@@ -18,43 +18,43 @@ export interface ForeignStoreMember {
 }
 
 /** `refusal` gives only the store's own reasons. No peer has several chains, or delayed or narrowed links. */
-export interface ForeignStore extends Omit<SystemUnderTest, 'start'> {
+export interface ThirdPartyStoreDefinition extends Omit<SystemUnderTest, 'start'> {
   /** The beginning of the members' names. */
   readonly id: string
   readonly portsEach: number
   readonly readyMs: number
   /** The number of server processes. Default: one for each replica. */
-  readonly size?: (options: SystemOptions) => number
+  readonly size?: (options: SystemUnderTestOptions) => number
   /** The program and its arguments. It may write files into the member's folder first. */
   command(
-    member: ForeignStoreMember,
-    all: readonly ForeignStoreMember[],
-    options: SystemOptions,
+    member: ThirdPartyServerSpec,
+    all: readonly ThirdPartyServerSpec[],
+    options: SystemUnderTestOptions,
   ): readonly string[] | Promise<readonly string[]>
   /** Checks whether a member is ready. An exception means "not yet". */
-  isReady(member: ForeignStoreMember, all: readonly ForeignStoreMember[]): Promise<boolean>
+  isReady(member: ThirdPartyServerSpec, all: readonly ThirdPartyServerSpec[]): Promise<boolean>
   /** Prepares the store for a load, after all members are ready. */
-  prepare?(all: readonly ForeignStoreMember[], options: SystemOptions): Promise<void>
+  prepare?(all: readonly ThirdPartyServerSpec[], options: SystemUnderTestOptions): Promise<void>
   /** Checks whether a member is the leader now. @throws if the member does not serve. */
-  leads(member: ForeignStoreMember): Promise<boolean>
+  leads(member: ThirdPartyServerSpec): Promise<boolean>
   /** Describes how the store was run, for the report. */
-  describe(options: SystemOptions): Omit<SystemDescription, 'id' | 'title' | 'kind' | 'replicas'>
+  describe(options: SystemUnderTestOptions): Omit<SystemDescription, 'id' | 'title' | 'kind' | 'replicas'>
   /** @param addresses - the leader, and the members among which the client spreads its requests. */
   target(
     addresses: { readonly leader: string; readonly near: readonly string[] },
-    options: SystemOptions,
-  ): ForeignStoreSpec
+    options: SystemUnderTestOptions,
+  ): ThirdPartyLoadTargetSpec
 }
 
-export function foreignStoreSystem(peer: ForeignStore): SystemUnderTest {
+export function createThirdPartySystemUnderTest(peer: ThirdPartyStoreDefinition): SystemUnderTest {
   const { lacks = [], missing } = peer
   const refusal: SystemUnderTest['refusal'] = (point) => {
     if (!hasNoDelaysOrLimits(point.network))
       return 'only the links of Catenary’s own servers can be delayed or narrowed'
     return point.chains > 1 ? 'it has no chains' : peer.refusal(point)
   }
-  const start = async (options: SystemOptions): Promise<RunningSystem> => {
-    const { group, members } = await startForeignServers(peer, options)
+  const start = async (options: SystemUnderTestOptions): Promise<RunningSystemUnderTest> => {
+    const { group, members } = await startThirdPartyServers(peer, options)
     const addressOf = (server = '') => `127.0.0.1:${members.find(({ name }) => name === server)?.ports[0]}`
     return {
       record: { kind: 'peer', replicas: members.length, ...peer.describe(options) },
@@ -79,13 +79,16 @@ export function foreignStoreSystem(peer: ForeignStore): SystemUnderTest {
  *
  * @throws if a server is not ready in time. The error has the end of its log. Nothing is left running.
  */
-export async function startForeignServers(
-  peer: Pick<ForeignStore, 'id' | 'portsEach' | 'readyMs' | 'size' | 'command' | 'isReady' | 'prepare'>,
-  options: SystemOptions,
-): Promise<{ group: ForeignServerGroup; members: readonly ForeignStoreMember[] }> {
+export async function startThirdPartyServers(
+  peer: Pick<
+    ThirdPartyStoreDefinition,
+    'id' | 'portsEach' | 'readyMs' | 'size' | 'command' | 'isReady' | 'prepare'
+  >,
+  options: SystemUnderTestOptions,
+): Promise<{ group: ThirdPartyServerGroup; members: readonly ThirdPartyServerSpec[] }> {
   const size = peer.size?.(options) ?? options.replicas
   const ports = await findFreePorts(peer.portsEach * size)
-  const members = Array.from({ length: size }, (_, index): ForeignStoreMember => {
+  const members = Array.from({ length: size }, (_, index): ThirdPartyServerSpec => {
     const name = `${peer.id}-${index + 1}`
     const own = ports.slice(index * peer.portsEach, (index + 1) * peer.portsEach)
     return { name, directory: join(options.directory, name), ports: own }
@@ -95,7 +98,7 @@ export async function startForeignServers(
     const [program = '', ...args] = await peer.command(member, members, options)
     return { ...member, program, args, isReady: () => peer.isReady(member, members) }
   })
-  const group = new ForeignServerGroup(await Promise.all(commands), peer.readyMs)
+  const group = new ThirdPartyServerGroup(await Promise.all(commands), peer.readyMs)
   await group.start(options.signal)
   try {
     await peer.prepare?.(members, options)

@@ -1,16 +1,16 @@
-import { etcdSystem } from './etcd.ts'
-import { jetStreamSystem } from './jetstream.ts'
-import { redisWaitAofSystem, singleRedisSystem } from './redis.ts'
+import { createEtcdSystemUnderTest } from './etcd.ts'
+import { jetStreamSystemUnderTest } from './jetstream.ts'
+import { redisWaitAofSystemUnderTest, singleRedisSystemUnderTest } from './redis.ts'
 import type { SystemUnderTest } from './system.ts'
-import { zookeeperSystem } from './zookeeper.ts'
+import { createZooKeeperSystemUnderTest } from './zookeeper.ts'
 
 /** Other projects' stores, by the names of their contenders. */
-export const FOREIGN_SYSTEMS: Readonly<Record<string, SystemUnderTest>> = {
-  etcd: etcdSystem('linearizable'),
-  'etcd-serializable': etcdSystem('serializable'),
-  zookeeper: zookeeperSystem('stale'),
-  'zookeeper-sync': zookeeperSystem('sync'),
-  jetstream: jetStreamSystem,
-  redis: singleRedisSystem,
-  'redis-waitaof': redisWaitAofSystem,
+export const THIRD_PARTY_SYSTEMS_UNDER_TEST: Readonly<Record<string, SystemUnderTest>> = {
+  etcd: createEtcdSystemUnderTest('linearizable'),
+  'etcd-serializable': createEtcdSystemUnderTest('serializable'),
+  zookeeper: createZooKeeperSystemUnderTest('stale'),
+  'zookeeper-sync': createZooKeeperSystemUnderTest('sync'),
+  jetstream: jetStreamSystemUnderTest,
+  redis: singleRedisSystemUnderTest,
+  'redis-waitaof': redisWaitAofSystemUnderTest,
 }

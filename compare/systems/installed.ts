@@ -1,6 +1,6 @@
 /** Finds out whether a program is installed, and which version. */
 import { spawnSync } from 'node:child_process'
-import { INSTALL_ADVICE, searchPathWithSbin } from './foreign-server-process.ts'
+import { SERVER_INSTALL_HINT, searchPathWithSbin } from './foreign-server-process.ts'
 
 export type ProgramVersion = readonly [major: number, minor: number, patch: number]
 
@@ -32,7 +32,7 @@ export function cachedProgramOutput(program: string, args: readonly string[]): s
 }
 
 /** Returns the first version number, such as `1.2.3`, in a program's output, or null if there is none. */
-export function installedVersion(program: string, args: readonly string[]): ProgramVersion | null {
+export function readInstalledProgramVersion(program: string, args: readonly string[]): ProgramVersion | null {
   return parseProgramVersion(cachedProgramOutput(program, args) ?? '')
 }
 
@@ -47,7 +47,7 @@ export function checkMinimumVersion(
   version: ProgramVersion | null,
   wanted: ProgramVersion,
 ): string | null {
-  if (version === null) return `${program} is not installed: ${INSTALL_ADVICE}`
+  if (version === null) return `${program} is not installed: ${SERVER_INSTALL_HINT}`
   if (isVersionAtLeast(version, wanted)) return null
-  return `${program} ${formatProgramVersion(version)} is too old, ${formatProgramVersion(wanted)} is needed: ${INSTALL_ADVICE}`
+  return `${program} ${formatProgramVersion(version)} is too old, ${formatProgramVersion(wanted)} is needed: ${SERVER_INSTALL_HINT}`
 }

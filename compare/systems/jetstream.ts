@@ -6,16 +6,16 @@ import { writeFile } from 'node:fs/promises'
 import { connect, DiscardPolicy, RetentionPolicy, StorageType } from 'nats'
 import { retryUntilResult } from '../retry.ts'
 import { fetchJson } from './foreign-server-process.ts'
-import { type ForeignStoreMember, foreignStoreSystem } from './foreign-store.ts'
+import { createThirdPartySystemUnderTest, type ThirdPartyServerSpec } from './foreign-store.ts'
 import {
   checkMinimumVersion,
   formatProgramVersion,
-  installedVersion,
   isVersionAtLeast,
   type ProgramVersion,
+  readInstalledProgramVersion,
 } from './installed.ts'
 import { releaseVersionAndYear } from './releases.ts'
-import type { SystemOptions } from './system.ts'
+import type { SystemUnderTestOptions } from './system.ts'
 
 const BUCKET = 'bench'
 const READY_MS = 30_000
@@ -33,7 +33,7 @@ const DURABILITY = {
   memory: 'never synced (memory storage)',
 } as const
 
-const version = () => installedVersion('nats-server', ['--version'])
+const version = () => readInstalledProgramVersion('nats-server', ['--version'])
 const has = (wanted: ProgramVersion) => isVersionAtLeast(version() ?? [0, 0, 0], wanted)
 
 interface StreamStatus {
@@ -45,7 +45,7 @@ interface StreamStatus {
   }[]
 }
 
-export const jetStreamSystem = foreignStoreSystem({
+export const jetStreamSystemUnderTest = createThirdPartySystemUnderTest({
   id: 'jetstream',
   lacks: ['scan'],
   refusal({ durability, replicas }) {
@@ -108,7 +108,10 @@ export const jetStreamSystem = foreignStoreSystem({
  * Creates the stream that backs the bucket. Retries, because the servers refuse until they have elected a
  * leader.
  */
-async function makeBucket(members: readonly ForeignStoreMember[], options: SystemOptions): Promise<void> {
+async function makeBucket(
+  members: readonly ThirdPartyServerSpec[],
+  options: SystemUnderTestOptions,
+): Promise<void> {
   const servers = members.map(({ ports }) => `127.0.0.1:${ports[0]}`)
   const connection = await connect({ servers, timeout: 5000 })
   const stream = {

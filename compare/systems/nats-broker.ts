@@ -1,33 +1,33 @@
 import { sendTcpRequest } from './foreign-server-process.ts'
-import { type ForeignStoreMember, startForeignServers } from './foreign-store.ts'
-import { checkMinimumVersion, installedVersion } from './installed.ts'
-import type { ForeignServerGroup } from './process-group.ts'
+import { startThirdPartyServers, type ThirdPartyServerSpec } from './foreign-store.ts'
+import { checkMinimumVersion, readInstalledProgramVersion } from './installed.ts'
+import type { ThirdPartyServerGroup } from './process-group.ts'
 
-export interface Broker {
+export interface NatsBroker {
   readonly url: string
-  readonly group: ForeignServerGroup
+  readonly group: ThirdPartyServerGroup
 }
 
-export const checkBrokerInstalled = (): string | null =>
-  checkMinimumVersion('nats-server', installedVersion('nats-server', ['--version']), [2, 9, 0])
+export const checkNatsInstalled = (): string | null =>
+  checkMinimumVersion('nats-server', readInstalledProgramVersion('nats-server', ['--version']), [2, 9, 0])
 
 /** Starts a NATS server that stores nothing and only forwards messages. */
-export async function startBroker(directory: string): Promise<Broker> {
+export async function startNatsBroker(directory: string): Promise<NatsBroker> {
   const broker = {
     id: 'broker',
     portsEach: 1,
     readyMs: 10_000,
-    command: ({ ports: [port] }: ForeignStoreMember) => [
+    command: ({ ports: [port] }: ThirdPartyServerSpec) => [
       'nats-server',
       '-a',
       '127.0.0.1',
       '-p',
       String(port),
     ],
-    isReady: async ({ ports: [port = 0] }: ForeignStoreMember) =>
+    isReady: async ({ ports: [port = 0] }: ThirdPartyServerSpec) =>
       (await sendTcpRequest(port, '', () => true)).startsWith('INFO'),
   }
-  const { group, members } = await startForeignServers(broker, {
+  const { group, members } = await startThirdPartyServers(broker, {
     directory,
     durability: 'memory',
     replicas: 1,

@@ -1,16 +1,16 @@
 /** The server processes of one store. Either all of them start, or none is left running. */
-import { type ForeignServerCommand, ForeignServerProcess } from './foreign-server-process.ts'
+import { type ThirdPartyServerCommand, ThirdPartyServerProcess } from './foreign-server-process.ts'
 
-export class ForeignServerGroup {
-  readonly processes: readonly ForeignServerProcess[]
+export class ThirdPartyServerGroup {
+  readonly processes: readonly ThirdPartyServerProcess[]
   readonly #readyMs: number
 
-  constructor(commands: readonly ForeignServerCommand[], readyMs: number) {
-    this.processes = commands.map((command) => new ForeignServerProcess(command))
+  constructor(commands: readonly ThirdPartyServerCommand[], readyMs: number) {
+    this.processes = commands.map((command) => new ThirdPartyServerProcess(command))
     this.#readyMs = readyMs
   }
 
-  get running(): ForeignServerProcess[] {
+  get running(): ThirdPartyServerProcess[] {
     return this.processes.filter((process) => process.running)
   }
 
@@ -44,7 +44,7 @@ export class ForeignServerGroup {
     await Promise.all(this.processes.map((process) => process.end()))
   }
 
-  #named(name: string): ForeignServerProcess {
+  #named(name: string): ThirdPartyServerProcess {
     const found = this.processes.find((process) => process.name === name)
     if (found !== undefined) return found
     throw new Error(

@@ -1,7 +1,7 @@
 /** Redis or Valkey in two setups: a single server, and a master whose writes are synced on every replica. */
 
 import { sendTcpRequest } from './foreign-server-process.ts'
-import { type ForeignStore, foreignStoreSystem } from './foreign-store.ts'
+import { createThirdPartySystemUnderTest, type ThirdPartyStoreDefinition } from './foreign-store.ts'
 import {
   cachedProgramOutput,
   checkMinimumVersion,
@@ -10,7 +10,7 @@ import {
   parseProgramVersion,
 } from './installed.ts'
 import { releaseVersionAndYear } from './releases.ts'
-import type { SystemOptions } from './system.ts'
+import type { SystemUnderTestOptions } from './system.ts'
 
 const OLDEST: ProgramVersion = [5, 0, 0]
 /** The first version with WAITAOF. */
@@ -46,7 +46,7 @@ function installed() {
 
 const release = () => releaseVersionAndYear(installed().product, installed().version)
 
-const settings = ({ durability }: SystemOptions): string[] => [
+const settings = ({ durability }: SystemUnderTestOptions): string[] => [
   // Disable periodic snapshots. They do not make writes durable, and are not part of the comparison.
   '--save ',
   ...DURABILITY[durability].flags,
@@ -73,10 +73,10 @@ const SERVERS = {
   ],
   isReady: async ({ ports }) => /role:master|master_link_status:up/.test(await redisInfo(ports[0])),
   leads: async ({ ports }) => (await redisInfo(ports[0])).includes('role:master'),
-} satisfies Partial<ForeignStore>
+} satisfies Partial<ThirdPartyStoreDefinition>
 
 /** One server, however many replicas the other systems have. It shows what replication costs at all. */
-export const singleRedisSystem = foreignStoreSystem({
+export const singleRedisSystemUnderTest = createThirdPartySystemUnderTest({
   ...SERVERS,
   size: () => 1,
   refusal: ({ faults }) =>
@@ -94,7 +94,7 @@ export const singleRedisSystem = foreignStoreSystem({
   target: ({ leader }) => ({ kind: 'redis', endpoint: leader, wait: 0 }),
 })
 
-export const redisWaitAofSystem = foreignStoreSystem({
+export const redisWaitAofSystemUnderTest = createThirdPartySystemUnderTest({
   ...SERVERS,
   refusal({ durability, replicas, faults }) {
     if (replicas < 2) return 'it needs at least two replicas; the protocol `redis` is a single server'

@@ -1,6 +1,6 @@
 /** What a store must offer to take part in an experiment on real processes. */
-import type { CatenaryContender } from '../description/contenders.ts'
-import type { MeasurementPoint } from '../description/experiment.ts'
+import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
+import type { MeasurementConditions } from '../description/experiment.ts'
 import type { NetworkConditions } from '../description/network.ts'
 import type { LoadOperationType, LoadTargetSpec } from '../load/target.ts'
 import type { SystemDescription } from '../results.ts'
@@ -10,20 +10,20 @@ export interface SystemUnderTest {
   readonly lacks?: readonly LoadOperationType[]
   /** Says why the system cannot be measured at a point. Returns null if it can. */
   refusal(
-    point: Pick<MeasurementPoint, 'replicas' | 'chains' | 'durability' | 'network' | 'faults'>,
+    point: Pick<MeasurementConditions, 'replicas' | 'chains' | 'durability' | 'network' | 'faults'>,
   ): string | null
   /** Returns null if the system is installed and recent enough, and otherwise advice on how to install it. */
   missing(): Promise<string | null>
   /**
    * @throws if the system is not ready in time. The error has the end of its log. Nothing is left running.
    */
-  start(options: SystemOptions): Promise<RunningSystem>
+  start(options: SystemUnderTestOptions): Promise<RunningSystemUnderTest>
 }
 
-export interface SystemOptions {
+export interface SystemUnderTestOptions {
   /** An empty directory for this system. The caller removes it. */
   readonly directory: string
-  readonly durability: MeasurementPoint['durability']
+  readonly durability: MeasurementConditions['durability']
   readonly replicas: number
   /** Default: 1. */
   readonly chains?: number
@@ -33,7 +33,7 @@ export interface SystemOptions {
   readonly signal?: AbortSignal
 }
 
-export interface RunningSystem {
+export interface RunningSystemUnderTest {
   readonly record: Omit<SystemDescription, 'id' | 'title'>
   /** The processes of the replicas. The runner limits, measures, slows down and kills them by their ids. */
   readonly servers: readonly { readonly name: string; readonly pid: number }[]
@@ -69,5 +69,5 @@ export interface ClientPlacement {
   /** Whether a client that measures latencies finds the fastest member by itself, in place of `near`. */
   readonly seeksFastest?: boolean
   /** How it reads, if the system has several ways. Default: strong reads at any replica. */
-  readonly reading?: Pick<CatenaryContender, 'readsAt' | 'consistency'>
+  readonly reading?: Pick<ComparedCatenaryProtocol, 'readsAt' | 'consistency'>
 }

@@ -3,11 +3,11 @@ import { existsSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { delimiter } from 'node:path'
 import { retryUntilResult } from '../retry.ts'
-import { INSTALL_ADVICE, sendTcpRequest } from './foreign-server-process.ts'
-import { type ForeignStore, foreignStoreSystem } from './foreign-store.ts'
+import { SERVER_INSTALL_HINT, sendTcpRequest } from './foreign-server-process.ts'
+import { createThirdPartySystemUnderTest, type ThirdPartyStoreDefinition } from './foreign-store.ts'
 import { cachedProgramOutput, checkMinimumVersion, parseProgramVersion } from './installed.ts'
 import { releaseVersionAndYear } from './releases.ts'
-import type { SystemOptions, SystemUnderTest } from './system.ts'
+import type { SystemUnderTest, SystemUnderTestOptions } from './system.ts'
 
 const READS = {
   stale: 'not linearizable: a member answers from its own copy',
@@ -36,8 +36,9 @@ const MEASURED: JavaOptions = { heap: ['-Xms256m', '-Xmx2g'], tickMs: 2000 }
 
 function missing(): string | null {
   const absent = ownClassPath() === undefined ? [JAR, LOGGER_JAR].find((jar) => !existsSync(jar)) : undefined
-  if (absent !== undefined) return `zookeeper is not installed (no ${absent}): ${INSTALL_ADVICE}`
-  if (cachedProgramOutput('java', ['-version']) === null) return `java is not installed: ${INSTALL_ADVICE}`
+  if (absent !== undefined) return `zookeeper is not installed (no ${absent}): ${SERVER_INSTALL_HINT}`
+  if (cachedProgramOutput('java', ['-version']) === null)
+    return `java is not installed: ${SERVER_INSTALL_HINT}`
   if (ownClassPath() !== undefined && version() === null) return 'ZOOKEEPER_CLASSPATH has no ZooKeeper'
   return checkMinimumVersion('zookeeper', version(), [3, 5, 0])
 }
@@ -57,16 +58,16 @@ const settings = ({ tickMs }: JavaOptions): string[] => [
   '4lw.commands.whitelist=srvr,mntr',
 ]
 
-const javaFlags = ({ heap }: JavaOptions, { durability }: SystemOptions): string[] => [
+const javaFlags = ({ heap }: JavaOptions, { durability }: SystemUnderTestOptions): string[] => [
   ...heap,
   `-Dzookeeper.forceSync=${durability === 'memory' ? 'no' : 'yes'}`,
 ]
 
 /** @param java - options for the JVMs. Default: those that the comparison uses. */
-export const zookeeperStore = (
+export const createZooKeeperStoreDefinition = (
   java: JavaOptions = MEASURED,
   reads: keyof typeof READS = 'stale',
-): ForeignStore => ({
+): ThirdPartyStoreDefinition => ({
   id: 'zookeeper',
   lacks: ['scan'],
   refusal: ({ durability }) =>
@@ -92,9 +93,9 @@ export const zookeeperStore = (
     const flags = [...javaFlags(java, options), logLevel, '-cp', classPath()]
     return ['java', ...flags, MAIN, `${directory}/zoo.cfg`]
   },
-  isReady: async ({ ports }) => (await fetchZooKeeperMode(ports[0])) !== null,
+  isReady: async ({ ports }) => (await fetchZooKeeperServerRole(ports[0])) !== null,
   async leads({ name, ports }) {
-    const mode = await fetchZooKeeperMode(ports[0])
+    const mode = await fetchZooKeeperServerRole(ports[0])
     if (mode === null) throw new Error(`${name} does not serve`)
     return mode !== 'follower'
   },
@@ -112,15 +113,15 @@ export const zookeeperStore = (
   target: ({ near }) => ({ kind: 'zookeeper', endpoints: near, reads }),
 })
 
-export const zookeeperSystem = (reads: keyof typeof READS): SystemUnderTest =>
-  foreignStoreSystem(zookeeperStore(MEASURED, reads))
+export const createZooKeeperSystemUnderTest = (reads: keyof typeof READS): SystemUnderTest =>
+  createThirdPartySystemUnderTest(createZooKeeperStoreDefinition(MEASURED, reads))
 
 /** Waits until a member leads or follows. @throws where it does neither in time. */
-export const untilServing = (clientPort: number): Promise<string> =>
-  retryUntilResult(`port ${clientPort} does not serve`, READY_MS, () => fetchZooKeeperMode(clientPort))
+export const waitUntilZooKeeperServes = (clientPort: number): Promise<string> =>
+  retryUntilResult(`port ${clientPort} does not serve`, READY_MS, () => fetchZooKeeperServerRole(clientPort))
 
 /** Returns `leader`, `follower` or `standalone`, or null while the member does not serve. */
-export async function fetchZooKeeperMode(clientPort = 0): Promise<string | null> {
+export async function fetchZooKeeperServerRole(clientPort = 0): Promise<string | null> {
   const answer = await sendTcpRequest(clientPort, 'srvr', () => false)
   return /^Mode: (\w+)$/m.exec(answer)?.[1] ?? null
 }

@@ -24,10 +24,10 @@ type KeptType = 'read' | 'update' | 'read-modify-write'
  * operation reuses the same object, so that the load generator creates no garbage.
  *
  * @example
- * const stream = new OperationStream(ycsb('A', { recordCount: 1000 }), new Rng(1))
+ * const stream = new WorkloadOperationGenerator(ycsb('A', { recordCount: 1000 }), new Rng(1))
  * target.submit(stream.next(), done)
  */
-export class OperationStream {
+export class WorkloadOperationGenerator {
   readonly #workload: WorkloadSpec
   readonly #rng: UniformRng
   readonly #draw: RandomKeyPicker

@@ -28,7 +28,8 @@ export function readWriteWorkload(readPercent: number, shape: Shape): WorkloadSp
 }
 
 /** Share of the operations that only read. */
-export const readShare = ({ shares }: WorkloadSpec): number => (shares.read ?? 0) + (shares.scan ?? 0)
+export const workloadReadFraction = ({ shares }: WorkloadSpec): number =>
+  (shares.read ?? 0) + (shares.scan ?? 0)
 
 /** YCSB's record size: ten fields of a hundred bytes. Here a record is a single value. */
 const YCSB_VALUE_BYTES = 1000
@@ -47,12 +48,12 @@ export const YCSB_WORKLOADS = {
   F: { what: 'read-modify-write', shares: { read: 0.5, 'read-modify-write': 0.5 }, keys: ZIPFIAN },
 } as const satisfies Record<string, Pick<WorkloadSpec, 'shares' | 'keys'> & { what: string }>
 
-export type YcsbLetter = keyof typeof YCSB_WORKLOADS
-export const YCSB_LETTERS = Object.keys(YCSB_WORKLOADS) as readonly YcsbLetter[]
+export type YcsbWorkloadLetter = keyof typeof YCSB_WORKLOADS
+export const YCSB_WORKLOAD_LETTERS = Object.keys(YCSB_WORKLOADS) as readonly YcsbWorkloadLetter[]
 
 /** @param options.valueBytes - Default: 1,000. */
 export function ycsbWorkload(
-  letter: YcsbLetter,
+  letter: YcsbWorkloadLetter,
   options: { recordCount: number; valueBytes?: number },
 ): WorkloadSpec {
   const { what, shares, keys } = YCSB_WORKLOADS[letter]

@@ -19,7 +19,7 @@ const EXACT_TERMS = 100_000
  * Returns the sum of 1 / i^constant for i from `from` + 1 to `to`. Terms after the first hundred thousand are
  * approximated with the Euler-Maclaurin formula, to within about 1e-12.
  */
-export function zeta(to: number, constant: number, from = 0): number {
+export function zipfianZetaSum(to: number, constant: number, from = 0): number {
   let sum = 0
   const exact = Math.min(to, Math.max(from, EXACT_TERMS))
   for (let i = from + 1; i <= exact; i++) sum += 1 / i ** constant
@@ -56,10 +56,10 @@ export class ZipfianGenerator {
       throw new RangeError(`zipfian: a constant of ${constant}; above 0 and not 1`)
     this.#constant = constant
     this.#alpha = 1 / (1 - constant)
-    this.#zetaTwo = zeta(2, constant)
+    this.#zetaTwo = zipfianZetaSum(2, constant)
     this.#second = 1 + 0.5 ** constant
     this.#count = count
-    this.#zeta = options.zeta ?? zeta(count, constant)
+    this.#zeta = options.zeta ?? zipfianZetaSum(count, constant)
     this.#prepare()
   }
 
@@ -70,7 +70,7 @@ export class ZipfianGenerator {
   /** Raises the number of items, and extends the zeta sum by the new terms. */
   grow(count: number): void {
     if (count <= this.#count) return
-    this.#zeta += zeta(count, this.#constant, this.#count)
+    this.#zeta += zipfianZetaSum(count, this.#constant, this.#count)
     this.#count = count
     this.#prepare()
   }

@@ -4,16 +4,21 @@ import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { type ClusterOptions, isChainWanted } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import type { SlotMoveOrder } from '../../protocol/orders.ts'
-import { chainPath, PATHS, slotOrderPath, slotOrderToJson } from '../../runtime/cluster-znodes.ts'
+import {
+  CLUSTER_ZNODE_PATHS,
+  chainConfigPath,
+  slotMoveOrderPath,
+  slotMoveOrderToJson,
+} from '../../runtime/cluster-znodes.ts'
 import { planEvenSlotMoves } from '../manager/even-slots.ts'
-import { chainIds } from '../manager/placement.ts'
-import { type ChainZnode, readChain } from './chain-znode.ts'
+import { chainIdsForCount } from '../manager/placement.ts'
+import { type ChainZnode, readChainZnode } from './chain-znode.ts'
 import { changeClusterOptions } from './cluster-znode.ts'
 
-export const createSlotOrderStep = (order: Omit<SlotMoveOrder, 'name'>): MultiStep => ({
+export const slotMoveOrderCreateOp = (order: Omit<SlotMoveOrder, 'name'>): MultiStep => ({
   type: 'create',
-  path: slotOrderPath('order-'),
-  data: slotOrderToJson(order),
+  path: slotMoveOrderPath('order-'),
+  data: slotMoveOrderToJson(order),
   sequential: true,
 })
 
@@ -23,11 +28,13 @@ export const createSlotOrderStep = (order: Omit<SlotMoveOrder, 'name'>): MultiSt
  *
  * @returns the chains that the cluster is to have.
  */
-export async function orderChainCount(client: CoordinatorClient, count: number): Promise<ChainId[]> {
-  await client.ensurePath(PATHS.slotOrders)
+export async function submitChainCountOrder(client: CoordinatorClient, count: number): Promise<ChainId[]> {
+  await client.ensurePath(CLUSTER_ZNODE_PATHS.slotOrders)
   let chosen: ChainId[] = []
   await changeClusterOptions(client, async (options, steps) => {
-    const read = await Promise.all(chainIds(options.chainCount).map((chain) => readChain(client, chain)))
+    const read = await Promise.all(
+      chainIdsForCount(options.chainCount).map((chain) => readChainZnode(client, chain)),
+    )
     const znodes = new Map(read.flatMap((znode) => (znode === null ? [] : [[znode.chain, znode]])))
     chosen = chooseChains(options, znodes, count)
     for (const chain of chosen) {
@@ -35,20 +42,23 @@ export async function orderChainCount(client: CoordinatorClient, count: number):
       // This chain was marked for removal, and is now wanted again. The manager may be removing it right now,
       // so let the transaction fail if the chain's znode has changed.
       if (version !== undefined && !isChainWanted(options, chain))
-        steps.push({ type: 'check', path: chainPath(chain), version })
+        steps.push({ type: 'check', path: chainConfigPath(chain), version })
     }
     steps.push(
       ...planEvenSlotMoves(
         new Map(chosen.map((chain) => [chain, znodes.get(chain)?.config?.slots ?? []])),
-      ).map(createSlotOrderStep),
+      ).map(slotMoveOrderCreateOp),
     )
-    const chainCount = new Set([...chainIds(options.chainCount), ...chosen]).size
-    return { chainCount, unwantedChains: chainIds(chainCount).filter((chain) => !chosen.includes(chain)) }
+    const chainCount = new Set([...chainIdsForCount(options.chainCount), ...chosen]).size
+    return {
+      chainCount,
+      unwantedChains: chainIdsForCount(chainCount).filter((chain) => !chosen.includes(chain)),
+    }
   })
   return chosen
 }
 
-/** What `cancelSlotOrders` has changed. */
+/** What `cancelSlotMoveOrders` has changed. */
 interface Cancelled {
   /** The names of the orders that were deleted. */
   orders: readonly string[]
@@ -63,19 +73,19 @@ interface Cancelled {
  * This is one transaction with a change of the cluster's znode, whose version every write of a manager
  * checks. So no manager with an older view can end the move afterwards.
  */
-export async function cancelSlotOrders(client: CoordinatorClient): Promise<Cancelled> {
-  await client.ensurePath(PATHS.slotOrders)
+export async function cancelSlotMoveOrders(client: CoordinatorClient): Promise<Cancelled> {
+  await client.ensurePath(CLUSTER_ZNODE_PATHS.slotOrders)
   const cancelled: Cancelled = { orders: [], kept: [] }
   try {
     await changeClusterOptions(client, async ({ unwantedChains = [] }, steps) => {
-      cancelled.orders = [...(await client.getChildren(PATHS.slotOrders))].sort()
-      for (const name of cancelled.orders) steps.push({ type: 'delete', path: slotOrderPath(name) })
+      cancelled.orders = [...(await client.getChildren(CLUSTER_ZNODE_PATHS.slotOrders))].sort()
+      for (const name of cancelled.orders) steps.push({ type: 'delete', path: slotMoveOrderPath(name) })
       cancelled.kept = []
       for (const chain of unwantedChains) {
-        const znode = await readChain(client, chain)
+        const znode = await readChainZnode(client, chain)
         if (!znode?.config?.slots.length) continue
         cancelled.kept = [...cancelled.kept, chain]
-        steps.push({ type: 'check', path: chainPath(chain), version: znode.dataVersion })
+        steps.push({ type: 'check', path: chainConfigPath(chain), version: znode.dataVersion })
       }
       if (cancelled.kept.length === 0) return {}
       return { unwantedChains: unwantedChains.filter((chain) => !cancelled.kept.includes(chain)) }
@@ -83,7 +93,7 @@ export async function cancelSlotOrders(client: CoordinatorClient): Promise<Cance
     return cancelled
   } catch (error) {
     if (!isCoordinatorError(error, 'NO_NODE') || cancelled.orders.length === 0) throw error
-    return await cancelSlotOrders(client) // the manager has just carried out one of the orders
+    return await cancelSlotMoveOrders(client) // the manager has just carried out one of the orders
   }
 }
 
@@ -96,7 +106,7 @@ function chooseChains(
   znodes: ReadonlyMap<string, ChainZnode>,
   count: number,
 ): ChainId[] {
-  const names = chainIds(chainCount + count).filter((chain) => !znodes.get(chain)?.config?.removed)
+  const names = chainIdsForCount(chainCount + count).filter((chain) => !znodes.get(chain)?.config?.removed)
   const rank = (chain: ChainId) => (znodes.get(chain)?.config?.slots.length ? 0 : 1)
   const best = [...names].sort((a, b) => rank(a) - rank(b)).slice(0, count)
   return names.filter((chain) => best.includes(chain))

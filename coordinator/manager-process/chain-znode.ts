@@ -1,7 +1,7 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { type ChainConfig, configFromJson } from '../../protocol/chain-config.ts'
-import { chainPath } from '../../runtime/cluster-znodes.ts'
+import { type ChainConfig, parseChainConfigJson } from '../../protocol/chain-config.ts'
+import { chainConfigPath } from '../../runtime/cluster-znodes.ts'
 
 export interface ChainZnode {
   readonly chain: string
@@ -12,10 +12,10 @@ export interface ChainZnode {
 }
 
 /** Reads a chain's znode. Returns null if there is no such chain. */
-export async function readChain(client: CoordinatorClient, chain: string): Promise<ChainZnode | null> {
+export async function readChainZnode(client: CoordinatorClient, chain: string): Promise<ChainZnode | null> {
   try {
-    const { data, stat } = await client.getData(chainPath(chain))
-    return { chain, config: configFromJson(new TextDecoder().decode(data)), dataVersion: stat.version }
+    const { data, stat } = await client.getData(chainConfigPath(chain))
+    return { chain, config: parseChainConfigJson(new TextDecoder().decode(data)), dataVersion: stat.version }
   } catch (error) {
     if (isCoordinatorError(error, 'NO_NODE')) return null
     throw error

@@ -2,7 +2,7 @@
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
-import { clusterOptionsFromJson, PATHS } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS, clusterOptionsFromJson } from '../../runtime/cluster-znodes.ts'
 
 export interface VersionedClusterOptions {
   readonly options: ClusterOptions
@@ -24,7 +24,7 @@ export async function readClusterOptions(
   onChange: () => void,
 ): Promise<{ readonly options: ClusterOptions | null; readonly version: number } | null> {
   try {
-    const { data, stat } = await client.getData(PATHS.cluster, { watch: onChange })
+    const { data, stat } = await client.getData(CLUSTER_ZNODE_PATHS.cluster, { watch: onChange })
     return { options: clusterOptionsFromJson(new TextDecoder().decode(data)), version: stat.version }
   } catch (error) {
     if (!isCoordinatorError(error, 'NO_NODE')) throw error
@@ -33,10 +33,13 @@ export async function readClusterOptions(
 }
 
 /** Writes the options of a new cluster. Returns false if another manager has written its options first. */
-export async function createCluster(client: CoordinatorClient, options: ClusterOptions): Promise<boolean> {
+export async function createClusterZnode(
+  client: CoordinatorClient,
+  options: ClusterOptions,
+): Promise<boolean> {
   await ensureParentZnodes(client)
   try {
-    await client.create(PATHS.cluster, JSON.stringify(options))
+    await client.create(CLUSTER_ZNODE_PATHS.cluster, JSON.stringify(options))
     return true
   } catch (error) {
     if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
@@ -49,7 +52,8 @@ export async function createCluster(client: CoordinatorClient, options: ClusterO
  * and writes nothing, because every manager does this before it can be elected.
  */
 export async function ensureParentZnodes(client: CoordinatorClient): Promise<void> {
-  const { servers, incarnations, leases, fences, health, chains, manager, drain, orders, slotOrders } = PATHS
+  const { servers, incarnations, leases, fences, health, chains, manager, drain, orders, slotOrders } =
+    CLUSTER_ZNODE_PATHS
   const folders = [servers, incarnations, leases, fences, health, chains, manager, drain, orders, slotOrders]
   await Promise.all(
     folders.map(async (path) => {
@@ -74,17 +78,18 @@ export async function changeClusterOptions(
   ) => Partial<ClusterOptions> | Promise<Partial<ClusterOptions>>,
 ): Promise<ClusterOptions> {
   for (;;) {
-    await client.sync(PATHS.cluster)
-    const { data, stat } = await client.getData(PATHS.cluster)
+    await client.sync(CLUSTER_ZNODE_PATHS.cluster)
+    const { data, stat } = await client.getData(CLUSTER_ZNODE_PATHS.cluster)
     const json = new TextDecoder().decode(data)
     const options = clusterOptionsFromJson(json)
-    if (options === null) throw new Error(`${PATHS.cluster} holds no cluster options: correct it first`)
+    if (options === null)
+      throw new Error(`${CLUSTER_ZNODE_PATHS.cluster} holds no cluster options: correct it first`)
     const more: MultiStep[] = []
     const changed = { ...(await change(options, more)), revision: (options.revision ?? 0) + 1 }
     try {
       const next = JSON.stringify({ ...JSON.parse(json), ...changed })
       await client.multi([
-        { type: 'setData', path: PATHS.cluster, data: next, version: stat.version },
+        { type: 'setData', path: CLUSTER_ZNODE_PATHS.cluster, data: next, version: stat.version },
         ...more,
       ])
       return { ...options, ...changed }

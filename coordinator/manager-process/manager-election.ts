@@ -5,7 +5,7 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { type CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { enqueueAndAwaitTurn, type HeldZnode, precedingZnode } from '../../client/recipes/held-znode.ts'
-import { PATHS } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 
 interface CandidacyOptions {
   readonly client: CoordinatorClient
@@ -73,7 +73,7 @@ export class ManagerElection {
     if (this.#claimedIn === raftTerm || this.#ahead.length === 0) return
     const depose = async (name: string) => {
       try {
-        await this.#options.client.delete(`${PATHS.manager}/${name}`)
+        await this.#options.client.delete(`${CLUSTER_ZNODE_PATHS.manager}/${name}`)
         return true
       } catch (error) {
         if (isCoordinatorError(error, 'NO_NODE')) return false
@@ -94,7 +94,7 @@ export class ManagerElection {
     const { client, name, onChange } = this.#options
     if (this.#hasFailed) await leaveLine(client)
     const held = await enqueueAndAwaitTurn(client, {
-      parent: PATHS.manager,
+      parent: CLUSTER_ZNODE_PATHS.manager,
       label: 'candidate',
       data: name,
       keepWhileCutOff: true,
@@ -114,9 +114,9 @@ export class ManagerElection {
  * an ACL denies the deletion.
  */
 async function leaveLine(client: CoordinatorClient): Promise<void> {
-  if ((await client.exists(PATHS.manager)) === null) return
-  for (const name of await client.getChildren(PATHS.manager)) {
-    const path = `${PATHS.manager}/${name}`
+  if ((await client.exists(CLUSTER_ZNODE_PATHS.manager)) === null) return
+  for (const name of await client.getChildren(CLUSTER_ZNODE_PATHS.manager)) {
+    const path = `${CLUSTER_ZNODE_PATHS.manager}/${name}`
     if ((await client.exists(path))?.ephemeralOwner === client.session.sessionId) await client.delete(path)
   }
 }

@@ -15,39 +15,39 @@ import type { Acl } from '../../protocol/zookeeper/records.ts'
 import {
   BALANCE_ORDER_PATH,
   CLUSTER_ROOT_PATH,
-  headOrderPath,
-  notesToJson,
-  PATHS,
-  probationsToJson,
-  resetPath,
-  slotOrderPath,
+  CLUSTER_ZNODE_PATHS,
+  chainResetOrderPath,
+  chainStatusNotesToJson,
+  headChangeOrderPath,
+  serverProbationsToJson,
+  slotMoveOrderPath,
 } from '../../runtime/cluster-znodes.ts'
-import type { ControlEnvironment } from '../../runtime/control-environment.ts'
+import type { ControlPlaneEnvironment } from '../../runtime/control-environment.ts'
 import { canManagerSleep } from '../manager/idle.ts'
 import type { PlannerLimits } from '../manager/limits.ts'
-import { plan } from '../manager/planner.ts'
+import { planClusterChanges } from '../manager/planner.ts'
 import {
+  type ClusterChangePlan,
   type ConfigProposal,
-  type FenceWrite,
-  type ManagerView,
-  type MoveStatusNote,
+  type LeaseFenceWrite,
+  type ManagerClusterView,
   newPlannerState,
-  type Plan,
   type PlannerState,
+  type SlotMoveStatusNote,
 } from '../manager/view.ts'
 import {
-  createCluster,
+  createClusterZnode,
   ensureParentZnodes,
   readClusterOptions,
   type VersionedClusterOptions,
 } from './cluster-znode.ts'
 import { ManagerElection } from './manager-election.ts'
 import { PlanScheduler } from './plan-scheduler.ts'
-import { fenceTransaction, proposalTransaction } from './proposal-steps.ts'
+import { buildConfigWriteTransaction, buildLeaseFenceTransaction } from './proposal-steps.ts'
 import { CLUSTER_QUOTA_PATH, protectQuotaZnode } from './quota-guard.ts'
 import { setAclRecursively } from './recursive-acl.ts'
 import type { ManagerStatus } from './status.ts'
-import { TreeMirror, withoutForeignChains } from './tree-mirror.ts'
+import { ClusterZnodeCache, withoutOtherClustersChains } from './tree-mirror.ts'
 
 export interface ManagerOptions {
   /** Addresses of the coordinators. */
@@ -65,7 +65,7 @@ export interface ManagerOptions {
   readonly roundEveryMs?: number
 }
 
-interface ManagerPorts extends ControlEnvironment {
+interface ManagerPorts extends ControlPlaneEnvironment {
   /** Returns a cluster id that no other cluster has ever had. */
   readonly newClusterId: () => string
   /** The ACL for the cluster's znodes, or null if everybody may do everything. */
@@ -108,7 +108,7 @@ type Until = 'time passes' | 'something changes'
  */
 interface Term {
   readonly candidacy: ManagerElection
-  readonly mirror: TreeMirror
+  readonly mirror: ClusterZnodeCache
   /** The cluster's options, as this session has last seen them. */
   cluster: VersionedClusterOptions | null
   isClusterStale: boolean
@@ -116,7 +116,7 @@ interface Term {
   isTreeClosed: boolean
   /** The last known content of `/catenary/notes`, or null if it is unknown. */
   notes: string | null
-  /** When this manager found the tree (see `ManagerView.foundAtMs`), or null if that had no chain yet. */
+  /** When this manager found the tree (see `ManagerClusterView.foundAtMs`), or null if that had no chain yet. */
   foundAtMs: Millis | null
   /** The time of the election and the planner's state, or null while this manager is not the leader. */
   office: { readonly electedAtMs: number; readonly state: PlannerState } | null
@@ -143,7 +143,7 @@ export class ManagerLoop implements Manager {
   #waiting: readonly ChainStatusNote[] = []
   #misplaced: readonly ChainStatusNote[] = []
   #demoted: readonly ChainStatusNote[] = []
-  #move: MoveStatusNote | null = null
+  #move: SlotMoveStatusNote | null = null
   #lastChange: string | null = null
   #problem: string | null = null
   #changes = 0
@@ -316,7 +316,7 @@ export class ManagerLoop implements Manager {
 
   #newTerm(): Term {
     const [client, onChange] = [this.#client, this.#pace.wakeUp]
-    const mirror = new TreeMirror(client, onChange)
+    const mirror = new ClusterZnodeCache(client, onChange)
     const candidacy = new ManagerElection({
       client,
       name: this.#options.name,
@@ -351,14 +351,14 @@ export class ManagerLoop implements Manager {
     if (found === null) {
       if (known === null) return await this.#createCluster(term)
       this.#complain(
-        `${PATHS.cluster} is gone, and this manager has managed cluster "${known}": it changes nothing until that is back. For a new cluster, restart this manager`,
+        `${CLUSTER_ZNODE_PATHS.cluster} is gone, and this manager has managed cluster "${known}": it changes nothing until that is back. For a new cluster, restart this manager`,
       )
       return null
     }
     // If the znode is invalid, keep the last valid options until an operator corrects it.
     const options = found.options ?? term.cluster?.options
     if (found.options === null)
-      this.#complain(`${PATHS.cluster} holds no cluster options; correct or delete it`)
+      this.#complain(`${CLUSTER_ZNODE_PATHS.cluster} holds no cluster options; correct or delete it`)
     if (options === undefined) return null
     // The cluster id may differ from the one that we know. If it changed during a session, an operator has
     // rewritten the znodes. If it differs at the start of a session, we may have reached the coordinators of
@@ -374,7 +374,7 @@ export class ManagerLoop implements Manager {
 
   async #createCluster(term: Term): Promise<VersionedClusterOptions | null> {
     const mine: ClusterOptions = { clusterId: this.#ports.newClusterId(), ...this.#options.options }
-    if (await createCluster(this.#client, mine))
+    if (await createClusterZnode(this.#client, mine))
       this.#logger.info(mine, `a new cluster: ${mine.chainCount} chains of ${mine.replicationFactor} members`)
     return await this.#findCluster(term)
   }
@@ -400,7 +400,7 @@ export class ManagerLoop implements Manager {
     cluster: VersionedClusterOptions,
   ): Promise<Until> {
     await this.#catchUp()
-    const tree = withoutForeignChains(await term.mirror.refresh(), cluster.options)
+    const tree = withoutOtherClustersChains(await term.mirror.refresh(), cluster.options)
     // The session may have expired while we read the tree. Then another manager leads.
     if (term !== this.#term || this.#client.state !== 'connected') return 'time passes'
     const nowMs = asMillis(this.#ports.timers.nowMs())
@@ -412,7 +412,7 @@ export class ManagerLoop implements Manager {
       electedAtMs: asMillis(office.electedAtMs),
       ...(term.foundAtMs !== null && { foundAtMs: term.foundAtMs }),
     }
-    const next = plan(view, office.state)
+    const next = planClusterChanges(view, office.state)
     this.#tell(next)
     this.#move = next.move
     const progress = next.move?.isStalled === false ? [{ ...next.move, isProgress: true }] : []
@@ -446,7 +446,7 @@ export class ManagerLoop implements Manager {
     while (this.#isBehind) {
       this.#isBehind = false
       try {
-        await this.#client.sync(PATHS.chains)
+        await this.#client.sync(CLUSTER_ZNODE_PATHS.chains)
       } catch (error) {
         this.#isBehind = true
         throw error
@@ -454,9 +454,9 @@ export class ManagerLoop implements Manager {
     }
   }
 
-  async #writeFence(fence: FenceWrite, cluster: VersionedClusterOptions): Promise<void> {
+  async #writeFence(fence: LeaseFenceWrite, cluster: VersionedClusterOptions): Promise<void> {
     try {
-      await this.#client.multi(fenceTransaction(fence, cluster))
+      await this.#client.multi(buildLeaseFenceTransaction(fence, cluster))
       this.#logger.debug(`the fence of ${fence.server} is ${fence.isRaised ? 'raised' : 'lifted'}`)
     } catch (error) {
       if (!isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS', 'NO_NODE')) throw error // the view was old
@@ -466,7 +466,7 @@ export class ManagerLoop implements Manager {
   async #write(proposal: ConfigProposal, cluster: VersionedClusterOptions): Promise<void> {
     const { chain, config, step, reason } = proposal
     try {
-      await this.#client.multi(proposalTransaction(proposal, cluster))
+      await this.#client.multi(buildConfigWriteTransaction(proposal, cluster))
     } catch (error) {
       if (!isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS', 'NO_NODE')) throw error
       this.#logger.debug({ chain, epoch: config.epoch }, `not written, the view was old: ${reason}`)
@@ -487,17 +487,20 @@ export class ManagerLoop implements Manager {
    * tools read that znode, because they do not know which manager leads and cannot see its log.
    */
   async #writeNotes(term: Term, notes: readonly ChainStatusNote[]): Promise<void> {
-    const json = notesToJson(notes)
+    const json = chainStatusNotesToJson(notes)
     if (json === term.notes) return
     term.notes = null
-    await this.#put(PATHS.notes, json)
+    await this.#put(CLUSTER_ZNODE_PATHS.notes, json)
     term.notes = json
   }
 
   /** Stores the probations if they have changed, so that the next manager continues them. */
-  async #writeProbations({ probations: stored = [] }: ManagerView, { probations }: Plan): Promise<void> {
-    const json = probationsToJson(probations)
-    if (json !== probationsToJson(stored)) await this.#put(PATHS.probations, json)
+  async #writeProbations(
+    { probations: stored = [] }: ManagerClusterView,
+    { probations }: ClusterChangePlan,
+  ): Promise<void> {
+    const json = serverProbationsToJson(probations)
+    if (json !== serverProbationsToJson(stored)) await this.#put(CLUSTER_ZNODE_PATHS.probations, json)
   }
 
   async #put(path: string, json: string): Promise<void> {
@@ -511,17 +514,17 @@ export class ManagerLoop implements Manager {
 
   async #refuseReset({ chain, reason }: ChainStatusNote): Promise<void> {
     this.#logger.error({ chain }, `refused: ${reason}`)
-    await this.#delete(resetPath(chain))
+    await this.#delete(chainResetOrderPath(chain))
   }
 
   async #endMove({ chain, reason }: ChainStatusNote): Promise<void> {
     this.#logger.info({ chain }, `the order to move the head has ended: ${reason}`)
-    await this.#delete(headOrderPath(chain))
+    await this.#delete(headChangeOrderPath(chain))
   }
 
   async #endOrder({ name, to, slots }: SlotMoveOrder): Promise<void> {
     this.#logger.info({ chain: to }, `the order to move slots ${formatSlotRanges(slots)} to ${to} has ended`)
-    await this.#delete(slotOrderPath(name))
+    await this.#delete(slotMoveOrderPath(name))
   }
 
   async #endBalance(): Promise<void> {
@@ -547,7 +550,7 @@ export class ManagerLoop implements Manager {
    * Logs why chains are waiting or are badly placed, and who is on probation. A reason that the previous plan
    * already had is not logged again.
    */
-  #tell({ waiting, misplaced, demoted }: Plan): void {
+  #tell({ waiting, misplaced, demoted }: ClusterChangePlan): void {
     const told = new Set([...this.#waiting, ...this.#misplaced, ...this.#demoted].map(({ reason }) => reason))
     for (const { chain, reason } of [...waiting, ...misplaced, ...demoted])
       if (!told.has(reason)) this.#logger.warn({ chain }, reason)

@@ -3,7 +3,7 @@
 import type { Logger } from 'pino'
 import type { Address } from '../../protocol/transport.ts'
 import { openHttpListener } from '../../runtime/http/listener.ts'
-import { nodeControlEnvironment } from '../../runtime/node-control-environment.ts'
+import { nodeControlPlaneEnvironment } from '../../runtime/node-control-environment.ts'
 import { createAccessControl, watchUsers } from '../../runtime/security/access-control.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { NodeTls, type TlsFiles } from '../../runtime/security/tls.ts'
@@ -32,7 +32,7 @@ export async function startManagerProcess(
   const guard = createAccessControl({ secret, former: formerSecret, tls, logger: options.logger })
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
   const manager = startManager({ ...managerOptions, access })
-  const ports = nodeControlEnvironment(options.logger, access)
+  const ports = nodeControlPlaneEnvironment(options.logger, access)
   const session = watchUsers(guard, [options.coordinator].flat(), ports)
   const stop = async () => {
     await manager.stop()
@@ -50,8 +50,8 @@ export async function startManagerProcess(
       unhealthy: () => null, // always healthy: a bug would end the process
       unready: () => whyManagerNotReady(status()),
       metrics: async () => {
-        const { managerMetrics } = await import('./metrics.ts')
-        return managerMetrics(() => ({ status: { manager: status() } }))
+        const { createManagerMetricsPage } = await import('./metrics.ts')
+        return createManagerMetricsPage(() => ({ status: { manager: status() } }))
       },
     })
     options.logger.info({ name: options.name, http: http.port }, 'manager is up')

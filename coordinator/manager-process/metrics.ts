@@ -2,7 +2,12 @@
  * The metrics of a chain manager. The manager may run in its own process or inside a coordinator's process.
  */
 
-import { counter, gauge, type MetricFamily, MetricPage } from '../../runtime/metrics/metric-page.ts'
+import {
+  counter,
+  gauge,
+  type MetricFamily,
+  PrometheusMetricsPage,
+} from '../../runtime/metrics/metric-page.ts'
 import type { ManagerStatus } from './status.ts'
 
 interface ManagerView {
@@ -51,5 +56,5 @@ export const MANAGER_METRICS: readonly MetricFamily<ManagerView>[] = [
   ),
 ]
 
-export const managerMetrics = (look: () => ManagerView): MetricPage<ManagerView> =>
-  new MetricPage(MANAGER_METRICS, look)
+export const createManagerMetricsPage = (look: () => ManagerView): PrometheusMetricsPage<ManagerView> =>
+  new PrometheusMetricsPage(MANAGER_METRICS, look)

@@ -1,6 +1,9 @@
 import { randomUUID } from 'node:crypto'
 import type { Logger } from '../../runtime/logger.ts'
-import { nodeControlEnvironment, type SessionAccess } from '../../runtime/node-control-environment.ts'
+import {
+  type CoordinatorSecurityOptions,
+  nodeControlPlaneEnvironment,
+} from '../../runtime/node-control-environment.ts'
 import { type Manager, ManagerLoop, type ManagerOptions } from './manager-loop.ts'
 
 /**
@@ -15,7 +18,7 @@ export function startManager({
   logger,
   access = {},
   ...options
-}: ManagerOptions & { readonly logger: Logger; readonly access?: SessionAccess }): Manager {
-  const ports = nodeControlEnvironment(logger, access)
+}: ManagerOptions & { readonly logger: Logger; readonly access?: CoordinatorSecurityOptions }): Manager {
+  const ports = nodeControlPlaneEnvironment(logger, access)
   return new ManagerLoop(options, { ...ports, newClusterId: randomUUID, treeAcl: access.acl ?? null })
 }

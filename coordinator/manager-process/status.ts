@@ -4,21 +4,21 @@
  */
 import * as v from 'valibot'
 import { clusterOptionsSchema } from '../../protocol/cluster.ts'
-import type { Parsed } from '../../protocol/json.ts'
-import { chainNoteSchema } from '../../protocol/status.ts'
+import type { SchemaOutput } from '../../protocol/json.ts'
+import { chainStatusNoteSchema } from '../../protocol/status.ts'
 
-export type ManagerStatus = Parsed<typeof managerStatusSchema>
+export type ManagerStatus = SchemaOutput<typeof managerStatusSchema>
 export const managerStatusSchema = v.object({
   name: v.string(),
   session: v.picklist(['connecting', 'connected', 'disconnected', 'expired', 'closed']),
   leads: v.boolean(),
   cluster: v.nullable(clusterOptionsSchema),
   /** The chains that were waiting for something in the manager's last plan, each with the reason. */
-  waiting: v.array(chainNoteSchema),
+  waiting: v.array(chainStatusNoteSchema),
   /** Chains that lack members in a site, or could use more failure zones. */
-  misplaced: v.array(chainNoteSchema),
+  misplaced: v.array(chainStatusNoteSchema),
   /** The running servers that are on probation, each with the evidence for its demotion. */
-  demoted: v.optional(v.array(chainNoteSchema), []),
+  demoted: v.optional(v.array(chainStatusNoteSchema), []),
   /** The move of slots that is under way, if there is one. */
   move: v.exactOptional(
     v.nullable(v.object({ reason: v.string(), copiedBytes: v.number(), isStalled: v.boolean() })),

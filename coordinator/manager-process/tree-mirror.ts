@@ -18,36 +18,36 @@ import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../pr
 import type { HealthReport } from '../../protocol/health.ts'
 import { asChainId, asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { LEASE_MS_MAX } from '../../protocol/leases.ts'
-import type { DrainOrder, OperatorOrders, SlotMoveOrder } from '../../protocol/orders.ts'
-import type { Probation } from '../../protocol/probation.ts'
+import type { OperatorOrders, ServerDrainMode, SlotMoveOrder } from '../../protocol/orders.ts'
+import type { ServerDemotionRecord } from '../../protocol/probation.ts'
 import {
-  chainFromJson,
-  chainPath,
+  CLUSTER_ZNODE_PATHS,
+  chainConfigFromJson,
+  chainConfigPath,
+  chainResetOrderFromJson,
+  chainResetOrderPath,
   clusterIdFromConfigJson,
-  drainFromData,
-  drainPath,
-  fenceFromJson,
-  fencePath,
-  healthFromJson,
-  healthPath,
+  drainOrderFromZnodeData,
+  drainOrderPath,
+  healthReportFromJson,
+  healthReportPath,
+  leaseFenceFromJson,
+  leaseFencePath,
   leaseMsFromJson,
   leasePath,
-  ordersFromData,
-  PATHS,
-  probationsFromJson,
+  parseOperatorOrders,
   registrationFromJson,
-  reportFromJson,
-  reportsParentPath,
-  resetFromJson,
-  resetPath,
-  serverPath,
-  slotOrderFromJson,
-  slotOrderPath,
+  replicaReportFromJson,
+  replicaReportsParentPath,
+  serverProbationsFromJson,
+  serverRegistrationPath,
+  slotMoveOrderFromJson,
+  slotMoveOrderPath,
 } from '../../runtime/cluster-znodes.ts'
-import type { ChainView, FenceView, ManagerView } from '../manager/view.ts'
+import type { ChainView, LeaseFenceView, ManagerClusterView } from '../manager/view.ts'
 
 type TreeView = Pick<
-  ManagerView,
+  ManagerClusterView,
   'chains' | 'servers' | 'drains' | 'orders' | 'fences' | 'health' | 'probations' | 'slotOrders'
 >
 
@@ -63,7 +63,7 @@ const decoder = new TextDecoder()
  * The manager's cached copy of the cluster's znodes. It is valid for one session only, because the watches
  * that keep it up to date end with the session.
  */
-export class TreeMirror {
+export class ClusterZnodeCache {
   readonly #client: CoordinatorClient
   readonly #onChange: () => void
   readonly #data = new Map<string, Cell<Znode>>()
@@ -107,7 +107,7 @@ export class TreeMirror {
   }
 
   async #readTree(): Promise<TreeView> {
-    const chainIds = (await this.#list(PATHS.chains)).map(asChainId)
+    const chainIds = (await this.#list(CLUSTER_ZNODE_PATHS.chains)).map(asChainId)
     const heads = await Promise.all(chainIds.map((chain) => this.#readChain(chain)))
     const servers = await this.#readServers()
     const [fences, health, probations, drains, orders, slotOrders, ...reports] = await Promise.all([
@@ -130,23 +130,23 @@ export class TreeMirror {
 
   async #readChain(chain: ChainId): Promise<Omit<ChainView, 'reports'> | null> {
     const [config, reset] = await Promise.all([
-      this.#read(chainPath(chain)),
-      this.#read(resetPath(chain), 'also when missing'),
+      this.#read(chainConfigPath(chain)),
+      this.#read(chainResetOrderPath(chain), 'also when missing'),
     ])
     if (!config) return null // the chain was deleted after we listed the chains
     return {
       ...this.#saidBy(config, (json) => ({
-        config: chainFromJson(chain, json),
+        config: chainConfigFromJson(chain, json),
         owner: clusterIdFromConfigJson(json),
       })),
       dataVersion: config.stat.version,
-      reset: reset ? this.#saidBy(reset, resetFromJson) : null,
+      reset: reset ? this.#saidBy(reset, chainResetOrderFromJson) : null,
     }
   }
 
   async #readServers(): Promise<Map<ServerId, ServerRegistration>> {
-    const ids = await this.#list(PATHS.servers)
-    const znodes = await Promise.all(ids.map((id) => this.#read(serverPath(id))))
+    const ids = await this.#list(CLUSTER_ZNODE_PATHS.servers)
+    const znodes = await Promise.all(ids.map((id) => this.#read(serverRegistrationPath(id))))
     const servers = new Map<ServerId, ServerRegistration>()
     for (const [i, id] of ids.entries()) {
       const znode = znodes[i]
@@ -159,8 +159,8 @@ export class TreeMirror {
     return servers
   }
 
-  async #readFences(): Promise<Map<ServerId, FenceView>> {
-    const servers = (await this.#list(PATHS.fences)).map(asServerId)
+  async #readFences(): Promise<Map<ServerId, LeaseFenceView>> {
+    const servers = (await this.#list(CLUSTER_ZNODE_PATHS.fences)).map(asServerId)
     const fences = await Promise.all(servers.map((server) => this.#readFence(server)))
     return new Map(servers.flatMap((server, i) => (fences[i] ? [[server, fences[i]] as const] : [])))
   }
@@ -169,10 +169,10 @@ export class TreeMirror {
    * Reads a fence and, if it is raised, then the server's lease. In this order, the lease is the last one
    * that the server can have. Other leases are not watched, so a renewal does not wake the manager.
    */
-  async #readFence(server: ServerId): Promise<FenceView | null> {
-    const znode = await this.#read(fencePath(server))
+  async #readFence(server: ServerId): Promise<LeaseFenceView | null> {
+    const znode = await this.#read(leaseFencePath(server))
     if (znode === null) return null
-    const { isRaised } = this.#saidBy(znode, fenceFromJson)
+    const { isRaised } = this.#saidBy(znode, leaseFenceFromJson)
     return {
       isRaised,
       version: znode.stat.version,
@@ -187,57 +187,57 @@ export class TreeMirror {
   }
 
   async #readHealth(servers: TreeView['servers']): Promise<Map<ServerId, HealthReport>> {
-    const ids = await this.#list(PATHS.health)
-    const znodes = await Promise.all(ids.map((id) => this.#read(healthPath(id))))
+    const ids = await this.#list(CLUSTER_ZNODE_PATHS.health)
+    const znodes = await Promise.all(ids.map((id) => this.#read(healthReportPath(id))))
     const health = new Map<ServerId, HealthReport>()
     for (const [i, id] of ids.entries()) {
       const znode = znodes[i]
-      const report = znode ? this.#saidBy(znode, healthFromJson) : null
+      const report = znode ? this.#saidBy(znode, healthReportFromJson) : null
       if (report?.server === id && servers.get(report.server)?.incarnation === report.incarnation)
         health.set(report.server, report)
     }
     return health
   }
 
-  async #readProbations(): Promise<Probation[]> {
-    const znode = await this.#read(PATHS.probations, 'also when missing')
-    return znode ? this.#saidBy(znode, probationsFromJson) : []
+  async #readProbations(): Promise<ServerDemotionRecord[]> {
+    const znode = await this.#read(CLUSTER_ZNODE_PATHS.probations, 'also when missing')
+    return znode ? this.#saidBy(znode, serverProbationsFromJson) : []
   }
 
-  async #readDrains(): Promise<Map<ServerId, DrainOrder>> {
-    const ids = await this.#list(PATHS.drain)
-    const znodes = await Promise.all(ids.map((id) => this.#read(drainPath(id))))
+  async #readDrains(): Promise<Map<ServerId, ServerDrainMode>> {
+    const ids = await this.#list(CLUSTER_ZNODE_PATHS.drain)
+    const znodes = await Promise.all(ids.map((id) => this.#read(drainOrderPath(id))))
     return new Map(
       ids.map((id, i) => {
         const znode = znodes[i]
-        return [asServerId(id), znode ? this.#saidBy(znode, drainFromData) : 'once-replaced']
+        return [asServerId(id), znode ? this.#saidBy(znode, drainOrderFromZnodeData) : 'once-replaced']
       }),
     )
   }
 
   async #readSlotOrders(): Promise<SlotMoveOrder[]> {
-    const names = await this.#list(PATHS.slotOrders)
-    const znodes = await Promise.all(names.map((name) => this.#read(slotOrderPath(name))))
+    const names = await this.#list(CLUSTER_ZNODE_PATHS.slotOrders)
+    const znodes = await Promise.all(names.map((name) => this.#read(slotMoveOrderPath(name))))
     return names.flatMap((name, i) => {
       const znode = znodes[i]
-      return (znode && this.#saidBy(znode, (json) => slotOrderFromJson(name, json))) ?? []
+      return (znode && this.#saidBy(znode, (json) => slotMoveOrderFromJson(name, json))) ?? []
     })
   }
 
   async #readOrders(): Promise<OperatorOrders> {
-    const names = await this.#list(PATHS.orders)
-    const znodes = await Promise.all(names.map((name) => this.#read(`${PATHS.orders}/${name}`)))
-    return ordersFromData(
+    const names = await this.#list(CLUSTER_ZNODE_PATHS.orders)
+    const znodes = await Promise.all(names.map((name) => this.#read(`${CLUSTER_ZNODE_PATHS.orders}/${name}`)))
+    return parseOperatorOrders(
       new Map(names.flatMap((name, i) => [[name, decoder.decode(znodes[i]?.data)] as const])),
     )
   }
 
   async #readReports(chain: ChainId): Promise<ReplicaReport[]> {
-    const path = reportsParentPath(chain)
+    const path = replicaReportsParentPath(chain)
     const ids = await this.#list(path)
     const znodes = await Promise.all(ids.map((id) => this.#read(`${path}/${id}`)))
     return znodes
-      .map((znode) => (znode ? this.#saidBy(znode, reportFromJson) : null))
+      .map((znode) => (znode ? this.#saidBy(znode, replicaReportFromJson) : null))
       .filter((report) => report !== null)
   }
 
@@ -345,14 +345,15 @@ export class TreeMirror {
       if (kind === 'leases') return fences.get(asServerId(id))?.isRaised === true
       if (kind === 'slots') return id === '' || slotOrders.some(({ name }) => name === id)
       if (kind === 'orders')
-        return id === '' || this.#children.get(PATHS.orders)?.value?.includes(id) === true
+        return id === '' || this.#children.get(CLUSTER_ZNODE_PATHS.orders)?.value?.includes(id) === true
       if (kind === 'health')
-        return id === '' || this.#children.get(PATHS.health)?.value?.includes(id) === true
+        return id === '' || this.#children.get(CLUSTER_ZNODE_PATHS.health)?.value?.includes(id) === true
       if (kind === 'drain') return id === '' || drains.has(asServerId(id))
       if (kind !== 'chains' || id === '') return true
       if (!keptChains.has(id)) return false
       return (
-        server === undefined || cellOf(this.#children, reportsParentPath(id)).value?.includes(server) === true
+        server === undefined ||
+        cellOf(this.#children, replicaReportsParentPath(id)).value?.includes(server) === true
       )
     }
     for (const cells of [this.#data, this.#children]) {
@@ -368,7 +369,10 @@ export class TreeMirror {
  * 3. In between, the manager changes those chains in the name of the new cluster. No server obeys them then,
  *    and a recovery that is repeated gives the same epoch to another configuration.
  */
-export function withoutForeignChains(tree: TreeView, { clusterId, replaced }: ClusterOptions): TreeView {
+export function withoutOtherClustersChains(
+  tree: TreeView,
+  { clusterId, replaced }: ClusterOptions,
+): TreeView {
   const chains = new Map(tree.chains)
   for (const [chain, view] of chains)
     if (![clusterId, replaced].includes(view.owner ?? clusterId)) chains.set(chain, { ...view, config: null })

@@ -2,9 +2,13 @@
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { type ClusterOptions, newestOptions } from '../../protocol/cluster.ts'
-import { chainPath, PATHS, reportsParentPath } from '../../runtime/cluster-znodes.ts'
-import { type ChainZnode, readChain } from './chain-znode.ts'
+import { type ClusterOptions, newestClusterOptions } from '../../protocol/cluster.ts'
+import {
+  CLUSTER_ZNODE_PATHS,
+  chainConfigPath,
+  replicaReportsParentPath,
+} from '../../runtime/cluster-znodes.ts'
+import { type ChainZnode, readChainZnode } from './chain-znode.ts'
 import { ensureParentZnodes, readClusterOptions, type VersionedClusterOptions } from './cluster-znode.ts'
 
 /**
@@ -28,14 +32,14 @@ interface OldTree {
   readonly chains: readonly ChainZnode[]
 }
 
-export async function readOldTree(client: CoordinatorClient): Promise<OldTree> {
+export async function readZnodesBeforeRecovery(client: CoordinatorClient): Promise<OldTree> {
   await ensureParentZnodes(client)
-  await client.sync(PATHS.cluster)
+  await client.sync(CLUSTER_ZNODE_PATHS.cluster)
   const found = await readClusterOptions(client, () => {})
-  const names = await client.getChildren(PATHS.chains)
-  const chains = await Promise.all(names.map((chain) => readChain(client, chain)))
+  const names = await client.getChildren(CLUSTER_ZNODE_PATHS.chains)
+  const chains = await Promise.all(names.map((chain) => readChainZnode(client, chain)))
   if (found !== null && found.options === null)
-    throw new Error(`${PATHS.cluster} holds no cluster options: delete it, and repeat`)
+    throw new Error(`${CLUSTER_ZNODE_PATHS.cluster} holds no cluster options: delete it, and repeat`)
   return {
     cluster: found?.options == null ? null : { options: found.options, version: found.version },
     chains: chains.filter((chain) => chain !== null),
@@ -49,7 +53,7 @@ export async function readOldTree(client: CoordinatorClient): Promise<OldTree> {
  *
  * @returns the chains that were written.
  */
-export async function writeRecoveredTree(
+export async function writeRecoveredClusterState(
   client: CoordinatorClient,
   old: OldTree,
   { options, configurations }: RecoveredClusterState,
@@ -61,13 +65,13 @@ export async function writeRecoveredTree(
     return !(isOurs && there?.config != null && there.config.epoch >= epoch)
   })
   const steps = (config: ChainConfig): MultiStep[] => {
-    const path = chainPath(config.chain)
+    const path = chainConfigPath(config.chain)
     const data = JSON.stringify({ ...config, clusterId, reason: 'recovered from the data servers' })
     const there = old.chains.find(({ chain }) => chain === config.chain)
     if (there !== undefined) return [{ type: 'setData', path, data, version: there.dataVersion }]
     return [
       { type: 'create', path, data },
-      { type: 'create', path: reportsParentPath(config.chain), data: null },
+      { type: 'create', path: replicaReportsParentPath(config.chain), data: null },
     ]
   }
   for (let i = 0; i < written.length; i += CHAINS_AT_ONCE)
@@ -75,21 +79,24 @@ export async function writeRecoveredTree(
   const present = old.cluster?.options
   // Keep the options that the coordinators have, unless the recovered options are newer. That happens if the
   // coordinators have lost an operator's last change.
-  if (isOurs && newestOptions([present ?? options, options]) === present) return written
+  if (isOurs && newestClusterOptions([present ?? options, options]) === present) return written
   const identity = isOurs ? { generation: present?.generation, replaced: present?.replaced } : {}
   const replaced = isOurs ? undefined : present?.clusterId
   const data = JSON.stringify({ ...options, ...identity, ...(replaced !== undefined && { replaced }) })
   if (old.cluster !== null) {
-    await client.setData(PATHS.cluster, data, old.cluster.version)
+    await client.setData(CLUSTER_ZNODE_PATHS.cluster, data, old.cluster.version)
     return written
   }
   try {
-    await client.create(PATHS.cluster, data)
+    await client.create(CLUSTER_ZNODE_PATHS.cluster, data)
     return written
   } catch (error) {
     if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
     // While we were restoring the znodes, a newly elected manager found no cluster and created one. That
     // cluster is still empty, so overwrite it.
-    return writeRecoveredTree(client, await readOldTree(client), { options, configurations })
+    return writeRecoveredClusterState(client, await readZnodesBeforeRecovery(client), {
+      options,
+      configurations,
+    })
   }
 }

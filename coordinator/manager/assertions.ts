@@ -10,10 +10,10 @@ import { countSlots, mergeRanges } from '../../protocol/slots.ts'
 import { hasHungDisk } from './health-reports.ts'
 import {
   type ConfigProposal,
-  currentReport,
+  currentReplicaReport,
   isMemberAlive,
   isOfOtherCluster,
-  type ManagerView,
+  type ManagerClusterView,
   serversDroppedBy,
 } from './view.ts'
 
@@ -22,7 +22,7 @@ import {
  * it uses only the old configuration, the new one, and the manager's view of the cluster. A proposal that
  * fails is a bug, and must never be written.
  */
-export function checkProposal(view: ManagerView, proposal: ConfigProposal): void {
+export function checkConfigProposalSafety(view: ManagerClusterView, proposal: ConfigProposal): void {
   const chain = view.chains.get(proposal.chain)
   const before = chain?.config ?? null
   const after = proposal.config
@@ -51,7 +51,7 @@ export function checkProposal(view: ManagerView, proposal: ConfigProposal): void
   for (const member of after.members) {
     const was = sameIncarnation(before, member)
     if (!member.serving || was?.serving) continue
-    const handedOff = was !== null && currentReport(reports, before, member)?.state === 'serving'
+    const handedOff = was !== null && currentReplicaReport(reports, before, member)?.state === 'serving'
     invariant('HandoffBeforeServing', handedOff || isReturn(view, before, member), () => story(proposal))
   }
   checkDropped(view, proposal, before)
@@ -65,7 +65,7 @@ export function checkProposal(view: ManagerView, proposal: ConfigProposal): void
 }
 
 /** Checks that a proposal drops a member only while that server's fence is raised. */
-export function checkDroppedAreFenced(view: ManagerView, proposal: ConfigProposal): void {
+export function checkDroppedMembersAreFenced(view: ManagerClusterView, proposal: ConfigProposal): void {
   for (const server of serversDroppedBy(view, proposal)) {
     const fence = view.fences.get(server)
     const checked = proposal.fenced?.find((one) => one.server === server)
@@ -80,7 +80,7 @@ export function checkDroppedAreFenced(view: ManagerView, proposal: ConfigProposa
  * - The two chains together own the same slots as before.
  * - The members of both chains stay the same.
  */
-function checkSlots(view: ManagerView, proposal: ConfigProposal, before: ChainConfig): void {
+function checkSlots(view: ManagerClusterView, proposal: ConfigProposal, before: ChainConfig): void {
   const { config, pair } = proposal
   const partner = pair === undefined ? null : (view.chains.get(pair.chain)?.config ?? null)
   // Count the moving hash slots as owned by the two chains of the move. After a recovery, one chain's
@@ -107,7 +107,7 @@ function checkSlots(view: ManagerView, proposal: ConfigProposal, before: ChainCo
  * Checks two rules. The order of members changes only by a rotation, in which the head becomes the tail. And
  * each dropped member is dead, was marked as leaving, or has a hung disk and gives way to one that returns.
  */
-function checkDropped(view: ManagerView, proposal: ConfigProposal, before: ChainConfig): void {
+function checkDropped(view: ManagerClusterView, proposal: ConfigProposal, before: ChainConfig): void {
   const after = proposal.config
   const reports = view.chains.get(proposal.chain)?.reports ?? []
   const remaining = before.members.filter((member) => sameIncarnation(after, member) !== null)
@@ -115,7 +115,7 @@ function checkDropped(view: ManagerView, proposal: ConfigProposal, before: Chain
   const inOrder = remaining.every((member, i) => kept[i]?.server === member.server)
   const isRotation =
     before.yielding === true &&
-    before.members.every((member) => currentReport(reports, before, member) !== null) &&
+    before.members.every((member) => currentReplicaReport(reports, before, member) !== null) &&
     JSON.stringify(after.members) === JSON.stringify(rotateHeadToTail(before.members))
   invariant('UpdatePropagation', inOrder || isRotation, () => `members changed positions: ${story(proposal)}`)
   for (const member of before.members) {
@@ -133,7 +133,7 @@ function checkDropped(view: ManagerView, proposal: ConfigProposal, before: Chain
  * serving member is alive and has a working disk. Only then may it serve without a handoff from a
  * predecessor.
  */
-function isReturn(view: ManagerView, before: ChainConfig, member: Member): boolean {
+function isReturn(view: ManagerClusterView, before: ChainConfig, member: Member): boolean {
   const served = servingMembers(before)
   const held = view.servers.get(member.server)?.holds[before.chain]
   return (
@@ -148,7 +148,7 @@ function isReturn(view: ManagerView, before: ChainConfig, member: Member): boole
  * Checks that a chain is created only on empty servers or by an operator's reset, and never while a serving
  * member is alive.
  */
-function checkSeed(view: ManagerView, proposal: ConfigProposal, before: ChainConfig | null): void {
+function checkSeed(view: ManagerClusterView, proposal: ConfigProposal, before: ChainConfig | null): void {
   const alone = before === null || !servingMembers(before).some((member) => isMemberAlive(view, member))
   invariant('ServingNeverEmpty', alone, () => `a seed beside a living member: ${story(proposal)}`)
   if (proposal.step === 'reset') return

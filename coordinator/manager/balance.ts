@@ -9,17 +9,17 @@
  */
 
 import { type ChainConfig, type Member, toServerIds } from '../../protocol/chain-config.ts'
-import { isChainWanted, wantedMemberCount } from '../../protocol/cluster.ts'
+import { desiredChainLength, isChainWanted } from '../../protocol/cluster.ts'
 import { asIncarnation, type ChainId, type ServerId } from '../../protocol/ids.ts'
-import { eligibleSpares, placementCost, ServerLoads } from './placement.ts'
-import { observeProbations } from './probation.ts'
+import { eligibleSpareServers, placementCost, ServerLoads } from './placement.ts'
+import { updateRejoinProbations } from './probation.ts'
 import { failureDomain, isInSiteOrder } from './sites.ts'
 import {
   type ChainView,
   compareTuples,
-  isDraining,
   isMemberAlive,
-  type ManagerView,
+  isServerDraining,
+  type ManagerClusterView,
   newPlannerState,
   type PlannerState,
 } from './view.ts'
@@ -45,7 +45,7 @@ type Candidate = Step & { readonly rank: readonly number[] }
  * Whether the manager should move chain members to balance the load: automatic balancing is on, or an
  * operator has ordered it.
  */
-export const isBalancing = ({ options, orders }: ManagerView): boolean =>
+export const isLoadBalancingEnabled = ({ options, orders }: ManagerClusterView): boolean =>
   options.autoBalance === true || orders.balance
 
 /**
@@ -53,7 +53,7 @@ export const isBalancing = ({ options, orders }: ManagerView): boolean =>
  * only while all chains are healthy.
  */
 export function nextBalancingMove(
-  view: ManagerView,
+  view: ManagerClusterView,
   state: PlannerState,
   load: ServerLoads,
 ): BalancingMove | null {
@@ -82,14 +82,14 @@ type Better = (servers: readonly ServerId[]) => number[]
  * there.
  */
 function replacements(
-  view: ManagerView,
+  view: ManagerClusterView,
   state: PlannerState,
   load: ServerLoads,
   config: ChainConfig,
   better: Better,
 ): Candidate[] {
   const rankOf = (server: ServerId) => [load.members(server), load.stored(server), load.tails(server), server]
-  const spares = eligibleSpares({ view, state, load, config, staying: config.members })
+  const spares = eligibleSpareServers({ view, state, load, config, staying: config.members })
     .sort((a, b) => compareTuples(rankOf(a.server), rankOf(b.server)))
     .filter((spare, i, all) => all.findIndex((other) => failureDomain(other) === failureDomain(spare)) === i)
   const servers = toServerIds(config.members)
@@ -108,7 +108,7 @@ function replacements(
  * Lists the moves that improve the balance by making another member the head. Such a move takes one or more
  * rotations, in each of which the head becomes the tail. No move may leave the sites out of order.
  */
-function rotations(view: ManagerView, config: ChainConfig, better: Better): Candidate[] {
+function rotations(view: ManagerClusterView, config: ChainConfig, better: Better): Candidate[] {
   const servers = toServerIds(config.members)
   return servers.flatMap((head, steps) => {
     const after = [...servers.slice(steps), ...servers.slice(0, steps)]
@@ -120,7 +120,7 @@ function rotations(view: ManagerView, config: ChainConfig, better: Better): Cand
 }
 
 /** Returns the message for operators that says why a chain waits before it tries again to change its head. */
-export const rotationBackoffNote = (chain: ChainId, { limits }: PlannerState): string =>
+export const describeHeadChangeBackoff = (chain: ChainId, { limits }: PlannerState): string =>
   `${chain} did not rotate in time; each try stops its writes, so the next one comes ${limits.rotationBackoffMs / 1000} s after that`
 
 /**
@@ -148,23 +148,26 @@ function describeMove({ rank, ...move }: Candidate): BalancingMove {
  * Whether a chain is healthy and no change is in progress in it, not even a move of hash slots. Only then may
  * the load balancer move one of its members.
  */
-export function isChainSteady(view: ManagerView, { config }: Pick<ChainView, 'config'>): boolean {
+export function isChainSteady(view: ManagerClusterView, { config }: Pick<ChainView, 'config'>): boolean {
   if (config === null || config.joining !== null || config.moving || config.yielding) return false
-  if (config.members.length > wantedMemberCount(view.options, config.chain)) return false
+  if (config.members.length > desiredChainLength(view.options, config.chain)) return false
   return config.members.every(
     (member) =>
-      member.serving && !member.leaving && isMemberAlive(view, member) && !isDraining(view, member.server),
+      member.serving &&
+      !member.leaving &&
+      isMemberAlive(view, member) &&
+      !isServerDraining(view, member.server),
   )
 }
 
 /**
  * Predicts all balancing moves that the manager would make, in order, if nothing else changed in the cluster.
  */
-export function predictBalancingMoves(view: ManagerView): BalancingMove[] {
+export function predictBalancingMoves(view: ManagerClusterView): BalancingMove[] {
   const chains = new Map(view.chains)
   const moves: BalancingMove[] = []
   const state = newPlannerState()
-  observeProbations(view, state)
+  updateRejoinProbations(view, state)
   for (;;) {
     const now = { ...view, chains }
     const move = nextBalancingMove(now, state, ServerLoads.of(now))

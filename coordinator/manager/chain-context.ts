@@ -1,20 +1,20 @@
 /** The input and output types of the rules that decide a chain's next configuration (see chain-rules.ts). */
 import type { ChainConfig, Member, ServerIncarnation } from '../../protocol/chain-config.ts'
-import { type ReplicaReport, wantedMemberCount } from '../../protocol/cluster.ts'
+import { desiredChainLength, type ReplicaReport } from '../../protocol/cluster.ts'
 import { hasHungDisk } from './health-reports.ts'
-import type { ServerLoads, SpareSearch } from './placement.ts'
+import type { ServerLoads, SpareServerCriteria } from './placement.ts'
 import {
   type ConfigChangeKind,
-  currentReport,
-  isDraining,
+  currentReplicaReport,
   isMemberAlive,
-  type ManagerView,
+  isServerDraining,
+  type ManagerClusterView,
   type PlannerState,
 } from './view.ts'
 
 /** Everything that the manager needs to know to decide the next configuration of one chain. */
-export interface ChainContext {
-  readonly view: ManagerView
+export interface ChainPlanningContext {
+  readonly view: ManagerClusterView
   readonly state: PlannerState
   readonly load: ServerLoads
   readonly config: ChainConfig
@@ -37,51 +37,59 @@ export interface ConfigChange {
   readonly reason: string
 }
 
-export const reportedState = ({ config, reports }: ChainContext, who: ServerIncarnation) =>
-  currentReport(reports, config, who)?.state
-const isStaying = (chain: ChainContext, member: Member) =>
+export const reportedReplicaState = ({ config, reports }: ChainPlanningContext, who: ServerIncarnation) =>
+  currentReplicaReport(reports, config, who)?.state
+const isStaying = (chain: ChainPlanningContext, member: Member) =>
   isMemberAlive(chain.view, member) &&
   !member.leaving &&
-  !isDraining(chain.view, member.server) &&
+  !isServerDraining(chain.view, member.server) &&
   !awaitsReplacement(chain, member)
 /** Whether a member is slow. In a chain that is to have one member, no replacement is needed. */
-const awaitsReplacement = (chain: ChainContext, { server }: Member) =>
+const awaitsReplacement = (chain: ChainPlanningContext, { server }: Member) =>
   targetMemberCount(chain) > 1 && chain.state.drags.get(chain.config.chain)?.get(server)?.isProven === true
 export const membersWithout = (config: ChainConfig, gone: readonly Member[]) =>
   config.members.filter((member) => !gone.includes(member))
 export const withMemberChanged = (config: ChainConfig, old: Member, changes: Partial<Member>) =>
   config.members.map((member) => (member === old ? { ...member, ...changes } : member))
 /** Returns the other members that would keep serving if `member` left. */
-export const otherServingMembers = (chain: ChainContext, member: Member) =>
+export const otherServingMembers = (chain: ChainPlanningContext, member: Member) =>
   chain.liveServing.filter((other) => other !== member && !other.leaving)
 
 /** Returns the live serving members that were not asked to leave. */
-export const servingNotLeaving = ({ liveServing }: ChainContext): Member[] =>
+export const servingMembersNotLeaving = ({ liveServing }: ChainPlanningContext): Member[] =>
   liveServing.filter(({ leaving }) => !leaving)
 /** Whether the disks of all members that serve on hang, so that no drop would let the chain commit again. */
-export function areAllServingDisksHung(chain: ChainContext): boolean {
-  const members = servingNotLeaving(chain)
+export function areAllServingDisksHung(chain: ChainPlanningContext): boolean {
+  const members = servingMembersNotLeaving(chain)
   return members.length > 0 && members.every((member) => hasHungDisk(chain.view, member))
 }
 
-export const askToLeave = ({ config }: ChainContext, member: Member, why: string): ConfigChange => ({
+export const proposeMemberLeave = (
+  { config }: ChainPlanningContext,
+  member: Member,
+  why: string,
+): ConfigChange => ({
   step: 'leave',
   members: withMemberChanged(config, member, { leaving: true }),
   reason: `${member.server} ${why}: asked to leave ${config.chain}`,
 })
 /** Asks a working member to leave the chain. It gets time to finish its writes. */
-export function askToLeaveGracefully(chain: ChainContext, member: Member, why: string): ConfigChange {
+export function proposeGracefulLeave(chain: ChainPlanningContext, member: Member, why: string): ConfigChange {
   chain.state.releases.set(chain.config.chain, member.server)
-  return askToLeave(chain, member, why)
+  return proposeMemberLeave(chain, member, why)
 }
-export const beginJoin = ({ server, incarnation }: ServerIncarnation, reason: string): ConfigChange => ({
+export const proposeServerJoin = (
+  { server, incarnation }: ServerIncarnation,
+  reason: string,
+): ConfigChange => ({
   step: 'join',
   joining: { server, incarnation },
   reason,
 })
-export const hasLeavingMember = ({ config }: ChainContext) => config.members.some(({ leaving }) => leaving)
+export const hasLeavingMember = ({ config }: ChainPlanningContext) =>
+  config.members.some(({ leaving }) => leaving)
 
-export const toSpareSearch = (chain: ChainContext): SpareSearch => ({
+export const toSpareServerCriteria = (chain: ChainPlanningContext): SpareServerCriteria => ({
   ...chain,
   staying: stayingMembers(chain),
 })
@@ -90,9 +98,9 @@ export const toSpareSearch = (chain: ChainContext): SpareSearch => ({
  * Returns the members that will remain in the chain: they are alive, are neither leaving nor slow, and no
  * operator is draining their server.
  */
-export const stayingMembers = (chain: ChainContext): Member[] =>
+export const stayingMembers = (chain: ChainPlanningContext): Member[] =>
   chain.config.members.filter((member) => isStaying(chain, member))
 
 /** Number of members that the chain should have. */
-export const targetMemberCount = ({ view, config }: ChainContext): number =>
-  wantedMemberCount(view.options, config.chain)
+export const targetMemberCount = ({ view, config }: ChainPlanningContext): number =>
+  desiredChainLength(view.options, config.chain)

@@ -1,39 +1,44 @@
 import type { Member } from '../../protocol/chain-config.ts'
 import {
-  askToLeave,
-  askToLeaveGracefully,
-  beginJoin,
-  type ChainContext,
+  type ChainPlanningContext,
   type ConfigChange,
   hasLeavingMember,
   otherServingMembers,
-  reportedState,
+  proposeGracefulLeave,
+  proposeMemberLeave,
+  proposeServerJoin,
+  reportedReplicaState,
   stayingMembers,
   targetMemberCount,
-  toSpareSearch,
+  toSpareServerCriteria,
   withMemberChanged,
 } from './chain-context.ts'
 import {
-  cancelLeavesIfNoneStays,
+  cancelLeavesIfAllMembersLeave,
   dropLeavingMembers,
-  markDeadMembers,
-  markFailedNewcomer,
+  evictFailedNewMember,
+  markDeadMembersAsLeaving,
 } from './drop-rules.ts'
 import {
   cancelFaultyJoin,
-  demoteSlowMember,
-  evictBlockingMember,
+  evictMemberBlockingCommits,
+  evictSlowMember,
   keepOnlyHealthyMember,
   replaceHungMembers,
 } from './health-rules.ts'
 import { restoreDeadChain } from './last-member.ts'
-import { chooseSpare, whyNoSpare } from './placement.ts'
+import { chooseSpareServer, whyNoSpareServer } from './placement.ts'
 import { raiseProtocolVersion } from './protocol-version.ts'
-import { isReplacementJoin, moveHead, removeSurplusMember, rotateChain } from './shape-rules.ts'
-import { joinFromUnderfilledSite, restoreSiteOrder } from './site-rules.ts'
-import { isDraining, isMemberAlive } from './view.ts'
+import {
+  finishHeadToTailRotation,
+  isReplacementJoin,
+  planRequestedHeadChange,
+  removeSurplusMember,
+} from './shape-rules.ts'
+import { joinFromUnderfilledSite, regroupMembersBySite } from './site-rules.ts'
+import { isMemberAlive, isServerDraining } from './view.ts'
 
-type Rule = (chain: ChainContext) => ConfigChange | null
+type Rule = (chain: ChainPlanningContext) => ConfigChange | null
 
 /**
  * The rules that decide a chain's next configuration. The first rule that returns a change wins. First come
@@ -42,29 +47,29 @@ type Rule = (chain: ChainContext) => ConfigChange | null
  */
 const RULES: readonly Rule[] = [
   markServing,
-  cancelLeavesIfNoneStays,
-  markDeadMembers,
-  markFailedNewcomer,
+  cancelLeavesIfAllMembersLeave,
+  markDeadMembersAsLeaving,
+  evictFailedNewMember,
   keepOnlyHealthyMember,
   replaceHungMembers,
   dropLeavingMembers,
-  evictBlockingMember,
+  evictMemberBlockingCommits,
   cancelFaultyJoin,
   tendJoiner,
   demoteFailed,
-  demoteSlowMember,
+  evictSlowMember,
   addJoiner,
   drainMember,
-  rotateChain,
+  finishHeadToTailRotation,
   removeSurplusMember,
-  moveHead,
+  planRequestedHeadChange,
   joinFromUnderfilledSite,
-  restoreSiteOrder,
+  regroupMembersBySite,
   raiseProtocolVersion,
 ]
 
 /** Returns the next change for one chain, or null if there is nothing to do now. */
-export function nextConfigChange(chain: ChainContext): ConfigChange | null {
+export function nextConfigChange(chain: ChainPlanningContext): ConfigChange | null {
   // Mutant: last-one-dropped
   if (chain.liveServing.length === 0) return markServing(chain) ?? restoreDeadChain(chain)
   for (const rule of RULES) {
@@ -79,14 +84,14 @@ export function nextConfigChange(chain: ChainContext): ConfigChange | null {
  * be for the current epoch, because a handoff in an older epoch does not count (invariant
  * HandoffBeforeServing).
  */
-function markServing(chain: ChainContext): ConfigChange | null {
+function markServing(chain: ChainPlanningContext): ConfigChange | null {
   const { config, view } = chain
   const ready = config.members.find(
     (member) =>
       !member.serving &&
       !member.leaving &&
       isMemberAlive(view, member) &&
-      reportedState(chain, member) === 'serving',
+      reportedReplicaState(chain, member) === 'serving',
   )
   if (!ready) return null
   return {
@@ -96,7 +101,7 @@ function markServing(chain: ChainContext): ConfigChange | null {
   }
 }
 
-function tendJoiner(chain: ChainContext): ConfigChange | null {
+function tendJoiner(chain: ChainPlanningContext): ConfigChange | null {
   const { config, view } = chain
   const { joining } = config
   if (!joining) return null
@@ -106,9 +111,9 @@ function tendJoiner(chain: ChainContext): ConfigChange | null {
     reason: `${joining.server} ${why}: it no longer joins ${config.chain}`,
   })
   if (!isMemberAlive(view, joining)) return cancel('is gone')
-  const said = reportedState(chain, joining)
+  const said = reportedReplicaState(chain, joining)
   if (said === 'failed') return cancel('failed to catch up')
-  if (isDraining(view, joining.server)) return cancel('is being drained')
+  if (isServerDraining(view, joining.server)) return cancel('is being drained')
   if (stayingMembers(chain).length >= targetMemberCount(chain) && !isReplacementJoin(chain, joining))
     return cancel('is no longer needed')
   if (said !== 'synced') return null
@@ -127,13 +132,13 @@ function tendJoiner(chain: ChainContext): ConfigChange | null {
  * at once, because it may be healthy. For example, a former head reports `failed` if it was moved to the tail
  * while it still had uncommitted entries.
  */
-function demoteFailed(chain: ChainContext): ConfigChange | null {
+function demoteFailed(chain: ChainPlanningContext): ConfigChange | null {
   const failed = chain.liveServing.find(
-    (member) => !member.leaving && reportedState(chain, member) === 'failed',
+    (member) => !member.leaving && reportedReplicaState(chain, member) === 'failed',
   )
   if (!failed || hasLeavingMember(chain)) return null
   if (otherServingMembers(chain, failed).length > 0)
-    return askToLeaveGracefully(chain, failed, 'reports that it cannot take part')
+    return proposeGracefulLeave(chain, failed, 'reports that it cannot take part')
   chain.wait(
     `${failed.server} reports that it cannot take part, but nobody else serves ${chain.config.chain}`,
   )
@@ -141,23 +146,23 @@ function demoteFailed(chain: ChainContext): ConfigChange | null {
 }
 
 /** Starts a join if the chain has too few members. Servers join at the tail, one at a time. */
-function addJoiner(chain: ChainContext): ConfigChange | null {
+function addJoiner(chain: ChainPlanningContext): ConfigChange | null {
   const { config, load } = chain
   if (config.joining || config.members.some(({ serving }) => !serving)) return null
   // Wait until a leaving member has been dropped. It may rejoin in a moment and still has its data, whereas
   // another server would have to copy all data.
   if (hasLeavingMember(chain)) return null
-  const search = toSpareSearch(chain)
+  const search = toSpareServerCriteria(chain)
   const wanted = targetMemberCount(chain)
   const missing = wanted - search.staying.length
   if (missing <= 0) return null
-  const spare = chooseSpare(search)
+  const spare = chooseSpareServer(search)
   if (!spare) {
-    chain.wait(`${config.chain} is ${missing} short of ${wanted} members; ${whyNoSpare(search)}`)
+    chain.wait(`${config.chain} is ${missing} short of ${wanted} members; ${whyNoSpareServer(search)}`)
     return null
   }
   load.addJoin(spare.server)
-  return beginJoin(
+  return proposeServerJoin(
     spare,
     `${config.chain} is ${missing} short of ${wanted} members: ${spare.server} joins at its tail`,
   )
@@ -168,12 +173,12 @@ function addJoiner(chain: ChainContext): ConfigChange | null {
  * until a replacement is serving, however long that takes, so that a drain never reduces the number of
  * serving members.
  */
-function drainMember(chain: ChainContext): ConfigChange | null {
+function drainMember(chain: ChainPlanningContext): ConfigChange | null {
   const { config, view } = chain
   if (hasLeavingMember(chain)) return null
   const isForced = ({ server }: Member) => view.drains.get(server) === 'at-once'
   const drained = config.members.filter(
-    (member) => isMemberAlive(view, member) && isDraining(view, member.server),
+    (member) => isMemberAlive(view, member) && isServerDraining(view, member.server),
   )
   const draining = drained.find(isForced) ?? drained[0]
   if (!draining) return null
@@ -185,7 +190,7 @@ function drainMember(chain: ChainContext): ConfigChange | null {
   const wanted = targetMemberCount(chain)
   const replaced = stayingMembers(chain).filter(({ serving }) => serving).length >= wanted
   if (replaced || !draining.serving || isForced(draining))
-    return askToLeave(chain, draining, 'is being drained')
+    return proposeMemberLeave(chain, draining, 'is being drained')
   chain.wait(
     `${server} is to be drained, and serves ${config.chain} until ${wanted} others do; --force does not wait for that`,
   )

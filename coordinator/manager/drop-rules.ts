@@ -4,24 +4,27 @@
  * and it asks the other members for a sign of life. A later configuration drops the member.
  */
 import type { Member } from '../../protocol/chain-config.ts'
-import { LEASE_MS } from '../../protocol/leases.ts'
+import { BASE_LEASE_MS } from '../../protocol/leases.ts'
 import {
   areAllServingDisksHung,
-  askToLeaveGracefully,
-  type ChainContext,
+  type ChainPlanningContext,
   type ConfigChange,
   membersWithout,
-  reportedState,
+  proposeGracefulLeave,
+  reportedReplicaState,
 } from './chain-context.ts'
-import { isLeaseOver } from './fences.ts'
-import { activeMembers, hasHungDisk, reportsUnreachable } from './health-reports.ts'
-import { formatServerIds, isDraining, isMemberAlive, longestSessionTimeoutMs } from './view.ts'
+import { hasFencedLeaseExpired } from './fences.ts'
+import { hasHungDisk, registeredMembersNotLeaving, reportsUnreachable } from './health-reports.ts'
+import { formatServerIds, isMemberAlive, isServerDraining, longestSessionTimeoutMs } from './view.ts'
 
 /**
  * If all live serving members have been asked to leave, withdraws the request, so that the chain keeps
  * serving. This can happen when an operator asks one member to leave and the other members then die.
  */
-export function cancelLeavesIfNoneStays({ config, liveServing }: ChainContext): ConfigChange | null {
+export function cancelLeavesIfAllMembersLeave({
+  config,
+  liveServing,
+}: ChainPlanningContext): ConfigChange | null {
   if (!liveServing.every(({ leaving }) => leaving)) return null
   return {
     step: 'stay',
@@ -31,7 +34,7 @@ export function cancelLeavesIfNoneStays({ config, liveServing }: ChainContext): 
 }
 
 /** Marks the members whose sessions have ended, or whose servers have begun a new incarnation. */
-export function markDeadMembers(chain: ChainContext): ConfigChange | null {
+export function markDeadMembersAsLeaving(chain: ChainPlanningContext): ConfigChange | null {
   const { config, view } = chain
   const gone = config.members.filter((member) => !member.leaving && !isMemberAlive(view, member))
   if (gone.length === 0) return null
@@ -42,32 +45,33 @@ export function markDeadMembers(chain: ChainContext): ConfigChange | null {
   }
 }
 
-const whyGone = ({ view }: ChainContext, gone: readonly Member[]): string =>
+const whyGone = ({ view }: ChainPlanningContext, gone: readonly Member[]): string =>
   gone.every(({ server }) => view.servers.has(server))
     ? 'restarted, or lost its session'
     : 'has lost its session'
 
-export function markFailedNewcomer(chain: ChainContext): ConfigChange | null {
+export function evictFailedNewMember(chain: ChainPlanningContext): ConfigChange | null {
   const failed = chain.config.members.find(
-    (member) => !member.serving && !member.leaving && reportedState(chain, member) === 'failed',
+    (member) => !member.serving && !member.leaving && reportedReplicaState(chain, member) === 'failed',
   )
-  return failed ? askToLeaveGracefully(chain, failed, 'cannot take part') : null
+  return failed ? proposeGracefulLeave(chain, failed, 'cannot take part') : null
 }
 
 /**
  * Drops the leaving members whose leases are over, once the other members have given a sign of life. While
  * the disks of all others hang, a leaving member is kept, because it may yet carry the chain.
  */
-export function dropLeavingMembers(chain: ChainContext): ConfigChange | null {
+export function dropLeavingMembers(chain: ChainPlanningContext): ConfigChange | null {
   const { config, state, view } = chain
   const dropped = config.members.filter(
-    (member) => member.leaving && isLeaseOver(view, state, member.server) && !endsItsWork(chain, member),
+    (member) =>
+      member.leaving && hasFencedLeaseExpired(view, state, member.server) && !endsItsWork(chain, member),
   )
   if (dropped.length === 0 || areAllServingDisksHung(chain)) return null
   const waitedMs = Math.min(...dropped.map((member) => leavingForMs(chain, member)))
   const silent = dropped.some(({ serving }) => serving) ? silentMembers(chain, waitedMs) : []
   if (silent.length > 0) {
-    if (waitedMs >= LEASE_MS)
+    if (waitedMs >= BASE_LEASE_MS)
       chain.wait(
         `${config.chain} goes on without ${formatServerIds(dropped)} once the manager has heard from ${formatServerIds(silent)}`,
       )
@@ -84,7 +88,7 @@ export function dropLeavingMembers(chain: ChainContext): ConfigChange | null {
   }
 }
 
-const leavingForMs = ({ view, state, config }: ChainContext, { server }: Member): number =>
+const leavingForMs = ({ view, state, config }: ChainPlanningContext, { server }: Member): number =>
   view.nowMs - (state.leavingSinceMs.get(`${config.chain}/${server}`) ?? view.nowMs)
 
 /**
@@ -92,12 +96,13 @@ const leavingForMs = ({ view, state, config }: ChainContext, { server }: Member)
  * so that no client is left in doubt. One that is dead, cut off or hung cannot. Safety does not rest on this
  * wait.
  */
-function endsItsWork(chain: ChainContext, member: Member): boolean {
+function endsItsWork(chain: ChainPlanningContext, member: Member): boolean {
   const { config, state, view } = chain
-  const isOnPurpose = isDraining(view, member.server) || state.releases.get(config.chain) === member.server
-  const said = reportedState(chain, member)
+  const isOnPurpose =
+    isServerDraining(view, member.server) || state.releases.get(config.chain) === member.server
+  const said = reportedReplicaState(chain, member)
   if (!isOnPurpose || !isMemberAlive(view, member) || said === 'left' || said === 'failed') return false
-  const isAccused = activeMembers(view, config).some(({ server }) =>
+  const isAccused = registeredMembersNotLeaving(view, config).some(({ server }) =>
     reportsUnreachable(view, server, member.server),
   )
   if (isAccused || hasHungDisk(view, member)) return false
@@ -115,8 +120,10 @@ function endsItsWork(chain: ChainContext, member: Member): boolean {
  *
  * The manager waits for at most two session timeouts. A session that lasts longer belongs to a live server.
  */
-function silentMembers(chain: ChainContext, waitedMs: number): Member[] {
+function silentMembers(chain: ChainPlanningContext, waitedMs: number): Member[] {
   if (waitedMs >= (chain.state.limits.signOfLifeMs ?? 2 * longestSessionTimeoutMs(chain.view))) return []
   // Mutant: no-sign-of-life
-  return chain.liveServing.filter((member) => !member.leaving && reportedState(chain, member) === undefined)
+  return chain.liveServing.filter(
+    (member) => !member.leaving && reportedReplicaState(chain, member) === undefined,
+  )
 }

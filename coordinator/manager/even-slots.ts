@@ -2,9 +2,9 @@ import type { ChainId } from '../../protocol/ids.ts'
 import type { SlotMoveOrder } from '../../protocol/orders.ts'
 import {
   countSlots,
-  evenSlotRanges,
   mergeRanges,
   type SlotRange,
+  splitSlotsEvenly,
   subtractRanges,
 } from '../../protocol/slots.ts'
 
@@ -17,13 +17,13 @@ import {
 export function planEvenSlotMoves(
   owned: ReadonlyMap<ChainId, readonly SlotRange[]>,
 ): Omit<SlotMoveOrder, 'name'>[] {
-  const shares = evenSlotRanges(owned.size).map((range) => countSlots([range]))
+  const shares = splitSlotsEvenly(owned.size).map((range) => countSlots([range]))
   const chains = [...owned].map(([chain, slots], i) => ({
     chain,
     slots,
     surplus: countSlots(slots) - (shares[i] ?? 0),
   }))
-  const others = subtractRanges(evenSlotRanges(1), [...owned.values()].flat())
+  const others = subtractRanges(splitSlotsEvenly(1), [...owned.values()].flat())
   let free = [...others, ...chains.flatMap(({ slots, surplus }) => lastSlots(slots, surplus))]
   return chains.flatMap(({ chain: to, surplus }) => {
     if (surplus >= 0) return []

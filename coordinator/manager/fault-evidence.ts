@@ -9,25 +9,25 @@
  * gives the others a hearing: some time in which their reports can arrive.
  */
 import type { Member, ServerIncarnation } from '../../protocol/chain-config.ts'
-import { silenceTimeoutMs } from '../../protocol/cluster.ts'
+import { serverSilenceTimeoutMs } from '../../protocol/cluster.ts'
 import type { ServerId } from '../../protocol/ids.ts'
 import type { DemotionCause } from '../../protocol/probation.ts'
-import { type ChainContext, reportedState } from './chain-context.ts'
+import { type ChainPlanningContext, reportedReplicaState } from './chain-context.ts'
 import {
-  activeMembers,
   hasHungDisk,
   isLinkCut,
+  registeredMembersNotLeaving,
   reportedHealth,
   reportedLinkHealth,
   reportsUnreachable,
 } from './health-reports.ts'
 import {
   compareTuples,
-  currentReport,
+  currentReplicaReport,
   formatServerIds,
   isMemberAlive,
   longestSessionTimeoutMs,
-  type ManagerView,
+  type ManagerClusterView,
 } from './view.ts'
 
 /** The evidence against one server. */
@@ -45,9 +45,9 @@ export interface FaultEvidence<Who extends ServerIncarnation = Member> {
  * Returns the charge against the member that is most to blame, or null. A member is charged only if another
  * one can carry the chain, so the last member stays, and so do members whose disks all hang.
  */
-export function worstMemberFault(chain: ChainContext): FaultEvidence | null {
+export function findWorstMemberFault(chain: ChainPlanningContext): FaultEvidence | null {
   const { view, config } = chain
-  const members = activeMembers(view, config)
+  const members = registeredMembersNotLeaving(view, config)
   const carriers = members.filter(
     (one) => one.serving && !hasHungDisk(view, one) && !refuser(view, members, one),
   )
@@ -78,11 +78,11 @@ export function worstMemberFault(chain: ChainContext): FaultEvidence | null {
  * Returns the charge against a joiner, or null. No write waits for a joiner, so there is no hurry, and the
  * joiner never makes a member leave.
  */
-export function joinerFault(chain: ChainContext): FaultEvidence<ServerIncarnation> | null {
+export function findJoiningServerFault(chain: ChainPlanningContext): FaultEvidence<ServerIncarnation> | null {
   const { view, config } = chain
   const { joining: who } = config
   if (who === null || !isMemberAlive(view, who)) return null
-  const members = activeMembers(view, config)
+  const members = registeredMembersNotLeaving(view, config)
   const by = refuser(view, members, who)
   if (by) return deadCharge(who, by)
   if (hasHungDisk(view, who)) return hungCharge(chain, who)
@@ -106,12 +106,16 @@ export function joinerFault(chain: ChainContext): FaultEvidence<ServerIncarnatio
  * Returns why a member cannot carry the chain that `leaver` is about to leave, or null if it may be able to.
  * If the two accuse each other, both were alive a moment ago, and the earlier decision stands.
  */
-export function remainingMemberFault(chain: ChainContext, leaver: Member, who: Member): FaultEvidence | null {
+export function findRemainingMemberFault(
+  chain: ChainPlanningContext,
+  leaver: Member,
+  who: Member,
+): FaultEvidence | null {
   const { view } = chain
   if (refuser(view, [leaver], who)) return deadCharge(who, leaver)
   if (hasHungDisk(view, who)) return hungCharge(chain, who)
   const isMute =
-    reportedState(chain, who) === undefined && !reportsUnreachable(view, who.server, leaver.server)
+    reportedReplicaState(chain, who) === undefined && !reportsUnreachable(view, who.server, leaver.server)
   if (!isMute || !reportsUnreachable(view, leaver.server, who.server)) return null
   const why = `is cut off from ${leaver.server}`
   return { who, cause: 'unreachable', why, waitMs: hearingsOf(chain).hearingMs }
@@ -121,8 +125,8 @@ export function remainingMemberFault(chain: ChainContext, leaver: Member, who: M
  * Returns the charge against a hung member whose place the restarted server `heir` could take. If the member
  * cannot reach that server, it may have died again. It is alive if its session outlasts two timeouts.
  */
-export function replaceableHungFault(
-  chain: ChainContext,
+export function findReplaceableHungMember(
+  chain: ChainPlanningContext,
   heir: ServerIncarnation,
   who: Member,
 ): FaultEvidence {
@@ -137,7 +141,7 @@ export function replaceableHungFault(
  * alive, with a firewall between them.
  */
 function refuser(
-  view: ManagerView,
+  view: ManagerClusterView,
   members: readonly Member[],
   { server }: ServerIncarnation,
 ): Member | undefined {
@@ -153,7 +157,10 @@ const deadCharge = <Who extends ServerIncarnation>(who: Who, by: Member): FaultE
 })
 
 /** The hearing lets the other members report, in case their disks hang too. */
-const hungCharge = <Who extends ServerIncarnation>(chain: ChainContext, who: Who): FaultEvidence<Who> => ({
+const hungCharge = <Who extends ServerIncarnation>(
+  chain: ChainPlanningContext,
+  who: Who,
+): FaultEvidence<Who> => ({
   who,
   cause: 'hung',
   why: `has a hung disk (a sync has run for ${Math.round(reportedHealth(chain.view, who.server)?.syncMs ?? 0)} ms)`,
@@ -166,7 +173,7 @@ const hungCharge = <Who extends ServerIncarnation>(chain: ChainContext, who: Who
  */
 // Mutant: cut-off-member-stays
 function silenceCharge(
-  chain: ChainContext,
+  chain: ChainPlanningContext,
   members: readonly Member[],
   replaceable: readonly Member[],
 ): FaultEvidence | null {
@@ -189,7 +196,7 @@ function silenceCharge(
 
 /** Returns how long the manager waits for further reports before it acts on the silence of `who`. */
 function hearingFor(
-  chain: ChainContext,
+  chain: ChainPlanningContext,
   members: readonly Member[],
   who: Member,
   accusers: readonly Member[],
@@ -214,11 +221,11 @@ function hearingFor(
 }
 
 /** Servers notice a silence at different moments, but within the cluster's time of silence of each other. */
-function hearingsOf({ view, state }: ChainContext) {
-  const hearingMs = silenceTimeoutMs(view.options)
+function hearingsOf({ view, state }: ChainPlanningContext) {
+  const hearingMs = serverSilenceTimeoutMs(view.options)
   return { hearingMs, longHearingMs: hearingMs + state.limits.longerHearingMs }
 }
 
 /** Returns the neighbour from which a replica has received nothing for some seconds. */
-const suspectOf = ({ reports, config }: ChainContext, who: ServerIncarnation) =>
-  currentReport(reports, config, who)?.suspects
+const suspectOf = ({ reports, config }: ChainPlanningContext, who: ServerIncarnation) =>
+  currentReplicaReport(reports, config, who)?.suspects

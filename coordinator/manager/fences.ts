@@ -8,18 +8,21 @@
  * The rules of the planner decide who is dropped. This file decides when.
  */
 import type { ServerId } from '../../protocol/ids.ts'
-import { checkDroppedAreFenced } from './assertions.ts'
+import { checkDroppedMembersAreFenced } from './assertions.ts'
 import {
+  type ClusterChangePlan,
   type ConfigProposal,
-  type FenceWrite,
-  type ManagerView,
-  type Plan,
+  type LeaseFenceWrite,
+  type ManagerClusterView,
   type PlannerState,
   serversDroppedBy,
 } from './view.ts'
 
 /** Notes when this manager first saw each raised fence. The fence was raised before that time. */
-export function observeFences({ fences, nowMs }: ManagerView, { fencesSeen }: PlannerState): void {
+export function recordLeaseFenceTimes(
+  { fences, nowMs }: ManagerClusterView,
+  { fencesSeen }: PlannerState,
+): void {
   // Forget a fence as soon as it is down. If somebody deletes its znode, the versions begin again.
   for (const [server, { version }] of fencesSeen) {
     const fence = fences.get(server)
@@ -32,14 +35,18 @@ export function observeFences({ fences, nowMs }: ManagerView, { fencesSeen }: Pl
 }
 
 /** Returns the time at which a server's lease has certainly ended, or infinity if it may still renew. */
-function leaseEndOf({ fences }: ManagerView, { fencesSeen }: PlannerState, server: ServerId): number {
+function leaseEndOf({ fences }: ManagerClusterView, { fencesSeen }: PlannerState, server: ServerId): number {
   const fence = fences.get(server)
   const seen = fencesSeen.get(server)
   return fence?.isRaised && seen !== undefined ? seen.atMs + fence.leaseMs : Number.POSITIVE_INFINITY
 }
 
 /** Whether a server is fenced, and neither it nor a client's cache answers reads under its lease any more. */
-export function isLeaseOver(view: ManagerView, state: PlannerState, server: ServerId): boolean {
+export function hasFencedLeaseExpired(
+  view: ManagerClusterView,
+  state: PlannerState,
+  server: ServerId,
+): boolean {
   // Mutant: dropped-under-its-lease
   return view.nowMs >= leaseEndOf(view, state, server)
 }
@@ -50,31 +57,38 @@ export function isLeaseOver(view: ManagerView, state: PlannerState, server: Serv
  *
  * @param leaving - the servers that are marked as leaving in a chain that can go on without them.
  */
-export function gateProposalsOnFences(
-  view: ManagerView,
+export function deferDropsUntilLeasesExpire(
+  view: ManagerClusterView,
   state: PlannerState,
   {
     proposals,
     leaving,
   }: { readonly proposals: readonly ConfigProposal[]; readonly leaving: Iterable<ServerId> },
-): Pick<Plan, 'proposals' | 'fences' | 'wakeAtMs'> {
+): Pick<ClusterChangePlan, 'proposals' | 'fences' | 'wakeAtMs'> {
   const wanted = new Set(leaving)
   const ready: ConfigProposal[] = []
   for (const proposal of proposals) {
     const dropped = serversDroppedBy(view, proposal)
     for (const server of dropped) wanted.add(server)
-    if (!dropped.every((server) => isLeaseOver(view, state, server))) continue
+    if (!dropped.every((server) => hasFencedLeaseExpired(view, state, server))) continue
     const fenced = dropped.map((server) => ({ server, version: versionOf(view, server) }))
     ready.push(fenced.length === 0 ? proposal : { ...proposal, fenced })
   }
-  for (const proposal of ready) checkDroppedAreFenced(view, proposal)
+  for (const proposal of ready) checkDroppedMembersAreFenced(view, proposal)
   // Mutant: fence-never-lifted
   const found = view.fences.keys()
   const fences = [...new Set([...wanted, ...found])]
     .filter((server) => wanted.has(server) !== (view.fences.get(server)?.isRaised ?? false))
-    .map((server): FenceWrite => ({ server, isRaised: wanted.has(server), version: versionOf(view, server) }))
+    .map(
+      (server): LeaseFenceWrite => ({
+        server,
+        isRaised: wanted.has(server),
+        version: versionOf(view, server),
+      }),
+    )
   const ends = [...wanted].map((server) => leaseEndOf(view, state, server))
   return { proposals: ready, fences, wakeAtMs: Math.min(...ends.filter((endMs) => endMs > view.nowMs)) }
 }
 
-const versionOf = ({ fences }: ManagerView, server: ServerId): number => fences.get(server)?.version ?? -1
+const versionOf = ({ fences }: ManagerClusterView, server: ServerId): number =>
+  fences.get(server)?.version ?? -1

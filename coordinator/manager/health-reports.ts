@@ -2,38 +2,42 @@
 import type { ChainConfig, Member, ServerIncarnation } from '../../protocol/chain-config.ts'
 import type { HealthReport, LinkHealth } from '../../protocol/health.ts'
 import type { ServerId } from '../../protocol/ids.ts'
-import { isMemberAlive, type ManagerView } from './view.ts'
+import { isMemberAlive, type ManagerClusterView } from './view.ts'
 
-export const reportedHealth = (view: ManagerView, server: ServerId): HealthReport | undefined =>
+export const reportedHealth = (view: ManagerClusterView, server: ServerId): HealthReport | undefined =>
   view.health?.get(server)
 
 /** Returns what `from` has measured on its link to the registered incarnation of `to`. */
-export function reportedLinkHealth(view: ManagerView, from: ServerId, to: ServerId): LinkHealth | undefined {
+export function reportedLinkHealth(
+  view: ManagerClusterView,
+  from: ServerId,
+  to: ServerId,
+): LinkHealth | undefined {
   const link = reportedHealth(view, from)?.links[to]
   const isCurrent = link?.incarnation === view.servers.get(to)?.incarnation
   return isCurrent ? link : undefined
 }
 
 /** Whether `by` reports that `accused` is silent or refuses connections. */
-export const reportsUnreachable = (view: ManagerView, by: ServerId, accused: ServerId): boolean =>
+export const reportsUnreachable = (view: ManagerClusterView, by: ServerId, accused: ServerId): boolean =>
   (reportedLinkHealth(view, by, accused)?.state ?? 'answers') !== 'answers'
 
 /** Whether either of two servers reports that it cannot reach the other. */
 export const isLinkCut = (
-  view: ManagerView,
+  view: ManagerClusterView,
   { server: a }: ServerIncarnation,
   { server: b }: ServerIncarnation,
 ): boolean => reportsUnreachable(view, a, b) || reportsUnreachable(view, b, a)
 
-export const hasHungDisk = (view: ManagerView, { server }: ServerIncarnation): boolean =>
+export const hasHungDisk = (view: ManagerClusterView, { server }: ServerIncarnation): boolean =>
   reportedHealth(view, server)?.isDiskHung === true
 
 /** Returns the members that are registered and were not asked to leave, head first. */
-export const activeMembers = (view: ManagerView, { members }: ChainConfig): Member[] =>
+export const registeredMembersNotLeaving = (view: ManagerClusterView, { members }: ChainConfig): Member[] =>
   members.filter((member) => !member.leaving && isMemberAlive(view, member))
 
 /** Whether the reports show that the chain commits nothing, because of a hung disk or a cut. */
-export function isChainStalled(view: ManagerView, config: ChainConfig): boolean {
-  const members = activeMembers(view, config)
+export function isChainStalled(view: ManagerClusterView, config: ChainConfig): boolean {
+  const members = registeredMembersNotLeaving(view, config)
   return members.some((one) => hasHungDisk(view, one) || members.some((other) => isLinkCut(view, one, other)))
 }

@@ -1,39 +1,41 @@
 /** Rules that take a dead, unreachable, hung or slow server out of a chain (docs/architecture/health.md). */
 import { headOf, type Member, type ServerIncarnation } from '../../protocol/chain-config.ts'
 import {
-  askToLeave,
-  askToLeaveGracefully,
-  type ChainContext,
+  type ChainPlanningContext,
   type ConfigChange,
   hasLeavingMember,
   otherServingMembers,
-  reportedState,
-  servingNotLeaving,
+  proposeGracefulLeave,
+  proposeMemberLeave,
+  reportedReplicaState,
+  servingMembersNotLeaving,
   stayingMembers,
   targetMemberCount,
 } from './chain-context.ts'
 import {
   type FaultEvidence,
-  joinerFault,
-  remainingMemberFault,
-  replaceableHungFault,
-  worstMemberFault,
+  findJoiningServerFault,
+  findRemainingMemberFault,
+  findReplaceableHungMember,
+  findWorstMemberFault,
 } from './fault-evidence.ts'
-import { activeMembers, hasHungDisk, isChainStalled } from './health-reports.ts'
-import { bestRestartedMember, restoreFromMember } from './last-member.ts'
-import { beginProbation, SERVING_MEMBERS_MIN } from './probation.ts'
+import { hasHungDisk, isChainStalled, registeredMembersNotLeaving } from './health-reports.ts'
+import { bestRestartedMember, restoreChainFromMember } from './last-member.ts'
+import { beginRejoinProbation, SERVING_MEMBERS_MIN } from './probation.ts'
 import { describeSlowServer } from './slow-members.ts'
 
 /**
  * Asks the member to leave that keeps the chain from committing. This rule does not wait for another member
  * that is leaving, nor for the grace after an election, because every write waits for it.
  */
-export function evictBlockingMember(chain: ChainContext): ConfigChange | null {
-  const charge = worstMemberFault(chain)
-  if (isHeard(chain, charge)) return askToLeave(chain, charge.who, convict(chain, charge))
+export function evictMemberBlockingCommits(chain: ChainPlanningContext): ConfigChange | null {
+  const charge = findWorstMemberFault(chain)
+  if (isHeard(chain, charge)) return proposeMemberLeave(chain, charge.who, convict(chain, charge))
   const { view, config } = chain
   if (charge !== null) return null
-  for (const { server } of activeMembers(view, config).filter((member) => hasHungDisk(view, member)))
+  for (const { server } of registeredMembersNotLeaving(view, config).filter((member) =>
+    hasHungDisk(view, member),
+  ))
     chain.wait(`${server} has a hung disk, but no other member can carry ${config.chain}`)
   return null
 }
@@ -43,11 +45,11 @@ export function evictBlockingMember(chain: ChainContext): ConfigChange | null {
  * happen in one configuration, so that the old evidence cannot mark the same member again.
  */
 // Mutant: last-carrier-leaves
-export function keepOnlyHealthyMember(chain: ChainContext): ConfigChange | null {
+export function keepOnlyHealthyMember(chain: ChainPlanningContext): ConfigChange | null {
   const { config, liveServing } = chain
-  const others = servingNotLeaving(chain)
+  const others = servingMembersNotLeaving(chain)
   for (const leaver of liveServing.filter((member) => member.leaving && couldCarry(chain, member))) {
-    const charges = others.flatMap((other) => remainingMemberFault(chain, leaver, other) ?? [])
+    const charges = others.flatMap((other) => findRemainingMemberFault(chain, leaver, other) ?? [])
     if (charges.length < others.length || !areHeard(chain, charges)) continue
     return {
       step: 'stay',
@@ -61,8 +63,8 @@ export function keepOnlyHealthyMember(chain: ChainContext): ConfigChange | null 
 }
 
 /** A report in the present epoch shows that the member's process and disk have worked since it was marked. */
-const couldCarry = (chain: ChainContext, member: Member): boolean =>
-  reportedState(chain, member) !== undefined &&
+const couldCarry = (chain: ChainPlanningContext, member: Member): boolean =>
+  reportedReplicaState(chain, member) !== undefined &&
   !hasHungDisk(chain.view, member) &&
   chain.view.servers.get(member.server)?.holds[chain.config.chain]?.unreadable === undefined
 
@@ -72,22 +74,22 @@ const couldCarry = (chain: ChainContext, member: Member): boolean =>
  * cut may have cost the restarted member writes that the others still have.
  */
 // Mutant: restarted-member-waits
-export function replaceHungMembers(chain: ChainContext): ConfigChange | null {
+export function replaceHungMembers(chain: ChainPlanningContext): ConfigChange | null {
   const { liveServing, view } = chain
   if (view.options.durability !== 'sync' || !liveServing.every((member) => hasHungDisk(view, member)))
     return null
   const heir = bestRestartedMember(chain)
   if (heir === null) return null
-  const charges = liveServing.map((member) => replaceableHungFault(chain, heir, member))
+  const charges = liveServing.map((member) => findReplaceableHungMember(chain, heir, member))
   if (!areHeard(chain, charges)) return null
-  const change = restoreFromMember(chain, heir, 'is back with its data')
+  const change = restoreChainFromMember(chain, heir, 'is back with its data')
   return { ...change, reason: `${convictAll(chain, charges)}: ${change.reason}` }
 }
 
 /** Cancels the join of a server that cannot finish it, so that another spare can join. */
-export function cancelFaultyJoin(chain: ChainContext): ConfigChange | null {
+export function cancelFaultyJoin(chain: ChainPlanningContext): ConfigChange | null {
   const { config } = chain
-  const charge = joinerFault(chain) ?? slowJoinerCharge(chain)
+  const charge = findJoiningServerFault(chain) ?? slowJoinerCharge(chain)
   if (!isHeard(chain, charge)) return null
   return {
     step: 'cancel-join',
@@ -96,9 +98,9 @@ export function cancelFaultyJoin(chain: ChainContext): ConfigChange | null {
   }
 }
 
-function slowJoinerCharge(chain: ChainContext): FaultEvidence<ServerIncarnation> | null {
+function slowJoinerCharge(chain: ChainPlanningContext): FaultEvidence<ServerIncarnation> | null {
   const { config, view } = chain
-  const serving = activeMembers(view, config).filter((member) => member.serving)
+  const serving = registeredMembersNotLeaving(view, config).filter((member) => member.serving)
   return config.joining === null || serving.length < SERVING_MEMBERS_MIN
     ? null
     : slowCharge(chain, config.joining)
@@ -109,14 +111,16 @@ function slowJoinerCharge(chain: ChainContext): FaultEvidence<ServerIncarnation>
  * the member no longer counts as staying (see `stayingMembers`), so a spare joins and serves first. A head
  * gets time to finish its writes, because a Redis client cannot repeat a write whose outcome is unknown.
  */
-export function demoteSlowMember(chain: ChainContext): ConfigChange | null {
+export function evictSlowMember(chain: ChainPlanningContext): ConfigChange | null {
   const { config, view } = chain
-  const [charge] = activeMembers(view, config).flatMap((member) => slowCharge(chain, member) ?? [])
+  const [charge] = registeredMembersNotLeaving(view, config).flatMap(
+    (member) => slowCharge(chain, member) ?? [],
+  )
   if (charge === undefined || hasLeavingMember(chain) || isChainStalled(view, config)) return null
   const { who } = charge
   // Mutant: slowness-below-two
   const isEnough = otherServingMembers(chain, who).length >= SERVING_MEMBERS_MIN
-  const ask = who === headOf(config) ? askToLeaveGracefully : askToLeave
+  const ask = who === headOf(config) ? proposeGracefulLeave : proposeMemberLeave
   if (isEnough) return { ...ask(chain, who, convict(chain, charge)), step: 'demote' }
   // A chain that is to have one member must lose one anyway, and `removeSurplusMember` waits for this rule.
   const isSurplus =
@@ -129,7 +133,7 @@ export function demoteSlowMember(chain: ChainContext): ConfigChange | null {
 }
 
 function slowCharge<Who extends ServerIncarnation>(
-  { view, state, config }: ChainContext,
+  { view, state, config }: ChainPlanningContext,
   who: Who,
 ): FaultEvidence<Who> | null {
   const drag = state.drags.get(config.chain)?.get(who.server)
@@ -139,7 +143,7 @@ function slowCharge<Who extends ServerIncarnation>(
 
 /** Whether the same server has been charged for the same cause during the whole hearing. */
 function isHeard<Who extends ServerIncarnation>(
-  { view, state, config }: ChainContext,
+  { view, state, config }: ChainPlanningContext,
   charge: FaultEvidence<Who> | null,
 ): charge is FaultEvidence<Who> {
   if (charge === null) return false
@@ -151,17 +155,18 @@ function isHeard<Who extends ServerIncarnation>(
 }
 
 /** Whether all charges are heard. Their hearings run at the same time. */
-const areHeard = (chain: ChainContext, charges: readonly FaultEvidence[]): boolean =>
+const areHeard = (chain: ChainPlanningContext, charges: readonly FaultEvidence[]): boolean =>
   charges.filter((charge) => isHeard(chain, charge)).length === charges.length
 
-const convictAll = (chain: ChainContext, charges: readonly FaultEvidence[]): string =>
+const convictAll = (chain: ChainPlanningContext, charges: readonly FaultEvidence[]): string =>
   charges.map((charge) => `${charge.who.server} ${convict(chain, charge)}`).join(', and ')
 
 /** Begins the probation that a charge calls for, and returns the evidence in words. */
 function convict(
-  { view, state, config }: ChainContext,
+  { view, state, config }: ChainPlanningContext,
   { who, cause, why }: FaultEvidence<ServerIncarnation>,
 ): string {
-  if (cause !== null) beginProbation(view, state, { chain: config.chain, server: who.server, cause, why })
+  if (cause !== null)
+    beginRejoinProbation(view, state, { chain: config.chain, server: who.server, cause, why })
   return why
 }

@@ -1,8 +1,8 @@
 import {
+  type ClusterChangePlan,
   isInElectionGracePeriod,
-  type ManagerView,
-  mayTreeBeStale,
-  type Plan,
+  type ManagerClusterView,
+  mayZnodesBeStale,
   type PlannerState,
 } from './view.ts'
 
@@ -11,15 +11,25 @@ import {
  * after `plan`, with the arguments and the result of that call.
  */
 export function canManagerSleep(
-  view: ManagerView,
+  view: ManagerClusterView,
   { hearings, drags, backoffs, rotationBackoffs, limits }: PlannerState,
-  { proposals, fences, waiting, demoted, refusedResets, doneOrders, endedMoves, isBalanced, move }: Plan,
+  {
+    proposals,
+    fences,
+    waiting,
+    demoted,
+    refusedResets,
+    doneOrders,
+    endedMoves,
+    isBalanced,
+    move,
+  }: ClusterChangePlan,
 ): boolean {
   const isBusy = [proposals, waiting, demoted, refusedResets, doneOrders, endedMoves].some(
     ({ length }) => length > 0,
   )
   if (isBusy || isBalanced || move !== null) return false
   if (fences.length > 0 || [...view.fences.values()].some(({ isRaised }) => isRaised)) return false
-  if (isInElectionGracePeriod(view, { limits }) || mayTreeBeStale(view, { limits })) return false
+  if (isInElectionGracePeriod(view, { limits }) || mayZnodesBeStale(view, { limits })) return false
   return hearings.size + drags.size + backoffs.size + rotationBackoffs.size === 0
 }

@@ -7,7 +7,7 @@ import {
   toServerIds,
 } from '../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
-import type { ChainContext, ConfigChange } from './chain-context.ts'
+import type { ChainPlanningContext, ConfigChange } from './chain-context.ts'
 import { hasHungDisk } from './health-reports.ts'
 import { compareTuples, formatServerIds, isMemberAlive } from './view.ts'
 
@@ -21,7 +21,7 @@ import { compareTuples, formatServerIds, isMemberAlive } from './view.ts'
  * before it saw the newest configurations. But it must not be *newer*. That would show that the coordinators
  * have lost changes, and that their list of serving members is outdated.
  */
-export function restoreDeadChain(chain: ChainContext): ConfigChange | null {
+export function restoreDeadChain(chain: ChainPlanningContext): ConfigChange | null {
   const { config } = chain
   const serving = servingMembers(config)
   const back = restarted(chain)
@@ -50,11 +50,11 @@ export function restoreDeadChain(chain: ChainContext): ConfigChange | null {
     )
     return null
   }
-  return restoreFromMember(chain, best.registration, `is back${beginsAnew ? '' : ' with its data'}`)
+  return restoreChainFromMember(chain, best.registration, `is back${beginsAnew ? '' : ' with its data'}`)
 }
 
 /** Returns the restarted member that could best carry the chain in place of members whose disks hang. */
-export function bestRestartedMember(chain: ChainContext): ServerRegistration | null {
+export function bestRestartedMember(chain: ChainPlanningContext): ServerRegistration | null {
   const [best] = restarted(chain)
     .filter(({ registration }) => mayReturn(chain, registration) && !hasHungDisk(chain.view, registration))
     .sort((a, b) => compareTuples(rank(chain, a), rank(chain, b)))
@@ -62,8 +62,8 @@ export function bestRestartedMember(chain: ChainContext): ServerRegistration | n
 }
 
 /** Makes a restarted member the only one that serves. `how` continues a sentence that begins with its id. */
-export function restoreFromMember(
-  { config, view }: ChainContext,
+export function restoreChainFromMember(
+  { config, view }: ChainPlanningContext,
   { server, incarnation }: ServerIncarnation,
   how: string,
 ): ConfigChange {
@@ -80,7 +80,7 @@ export function restoreFromMember(
 }
 
 /** Returns the serving members whose servers have registered again, as another incarnation. */
-const restarted = ({ config, view }: ChainContext): Returned[] =>
+const restarted = ({ config, view }: ChainPlanningContext): Returned[] =>
   servingMembers(config).flatMap((member) => {
     const registration = view.servers.get(member.server)
     return registration === undefined || isMemberAlive(view, member) ? [] : [{ member, registration }]
@@ -96,13 +96,13 @@ interface Returned {
  * corrupt, if the server never was a member, or if it has seen a newer epoch than the configuration. Nor may
  * a server with an older protocol version than the chain's, because no other member could follow it.
  */
-const mayReturn = ({ config }: ChainContext, registration: ServerRegistration) => {
+const mayReturn = ({ config }: ChainPlanningContext, registration: ServerRegistration) => {
   if (protocolVersionOf(registration) < protocolVersionOf(config)) return false
   const held = registration.holds[config.chain]
   return held !== undefined && held.unreadable === undefined && held.epoch >= 1 && held.epoch <= config.epoch
 }
 
-const whyNot = ({ config }: ChainContext, registration: ServerRegistration) => {
+const whyNot = ({ config }: ChainPlanningContext, registration: ServerRegistration) => {
   if (protocolVersionOf(registration) < protocolVersionOf(config))
     return 'with an older version of the protocol: upgrade it'
   const held = registration.holds[config.chain]
@@ -115,7 +115,7 @@ const whyNot = ({ config }: ChainContext, registration: ServerRegistration) => {
  * Returns the sort key that decides which restarted member restores a chain that is down. The member with the
  * newest data comes first.
  */
-function rank({ config }: ChainContext, { registration }: Returned): (number | string)[] {
+function rank({ config }: ChainPlanningContext, { registration }: Returned): (number | string)[] {
   const held = registration.holds[config.chain]
   return [
     -(held?.epoch ?? 0),

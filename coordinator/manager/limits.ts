@@ -1,11 +1,11 @@
-import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 
 /** Timeouts and limits of the planner. All durations are in milliseconds. */
 export interface PlannerLimits {
   /**
    * For this long, a newly elected manager starts no slot move and restores no chain that is down, so that
    * live servers have time to register. Null means one session timeout. Drops do not wait for it, unless
-   * the manager has only just found the tree (`mayTreeBeStale`).
+   * the manager has only just found the tree (`mayZnodesBeStale`).
    */
   readonly graceMs: number | null
   /**
@@ -118,5 +118,5 @@ export const PLANNER_LIMITS: PlannerLimits = {
   copyDeadlineMs: 60_000,
   handoverDeadlineMs: 5_000,
   moveBackoffMs: 30_000,
-  protocolVersionMax: PROTOCOL_VERSIONS.newest,
+  protocolVersionMax: SUPPORTED_PROTOCOL_VERSIONS.newest,
 }

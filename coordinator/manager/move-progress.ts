@@ -6,13 +6,13 @@
  * that cannot end disturbs its chains less and less often.
  */
 import { headOf, type SlotMove } from '../../protocol/chain-config.ts'
-import { formatSlotRanges, rangesContainAll } from '../../protocol/slots.ts'
+import { formatSlotRanges, rangesContainAllSlots } from '../../protocol/slots.ts'
 import {
-  currentReport,
-  type ManagerView,
-  type MoveProgress,
-  type MoveStatusNote,
+  currentReplicaReport,
+  type ManagerClusterView,
   type PlannerState,
+  type SlotMoveProgress,
+  type SlotMoveStatusNote,
 } from './view.ts'
 
 /** The deadline and the pause stop doubling after this many attempts. */
@@ -27,7 +27,7 @@ export const describeSlotMove = ({ number, from, to, slots }: SlotMove): string 
   `move ${number}: slots ${formatSlotRanges(slots)} go from ${from} to ${to}`
 
 /** Updates `state.moveWatch` and `state.moveBackoff` from the znodes. It is called once in each plan. */
-export function trackMoveProgress(view: ManagerView, state: PlannerState): void {
+export function trackSlotMoveProgress(view: ManagerClusterView, state: PlannerState): void {
   // Read the move from its source chain, because only that configuration shows the handover.
   const [move] = [...view.chains].flatMap(([chain, { config }]) =>
     config?.moving?.from === chain ? config.moving : [],
@@ -50,17 +50,18 @@ export function trackMoveProgress(view: ManagerView, state: PlannerState): void 
   if (!move.handover) watch.idleMs = 0
 }
 
-function copiedOf(view: ManagerView, { number, to }: SlotMove) {
+function copiedOf(view: ManagerClusterView, { number, to }: SlotMove) {
   const { config = null, reports = [] } = view.chains.get(to) ?? {}
   const head = config && headOf(config)
-  const copied = config && head && currentReport(reports, config, head)?.copied
+  const copied = config && head && currentReplicaReport(reports, config, head)?.copied
   return copied?.move === number ? copied : null
 }
 
 /** Ends the watch of a move that is over. If the move was taken back as stalled, its pause begins. */
-function endWatch(view: ManagerView, state: PlannerState, { move }: MoveProgress): void {
+function endWatch(view: ManagerClusterView, state: PlannerState, { move }: SlotMoveProgress): void {
   const isTakenBack =
-    isMoveOverdue(state) && rangesContainAll(view.chains.get(move.from)?.config?.slots ?? [], move.slots)
+    isSlotMoveOverdue(state) &&
+    rangesContainAllSlots(view.chains.get(move.from)?.config?.slots ?? [], move.slots)
   const pauseMs = doubled(state, move, state.limits.moveBackoffMs)
   const attempts = failedAttempts(state, move) + 1
   state.moveBackoff = isTakenBack ? { move, attempts, pauseMs, untilMs: view.nowMs + pauseMs } : null
@@ -78,14 +79,14 @@ const deadlineMsOf = (state: PlannerState, move: SlotMove): number =>
   doubled(state, move, move.handover ? state.limits.handoverDeadlineMs : state.limits.copyDeadlineMs)
 
 /** Whether the present move has made no progress until its deadline, and must be taken back. */
-export const isMoveOverdue = (state: PlannerState): boolean =>
+export const isSlotMoveOverdue = (state: PlannerState): boolean =>
   state.moveWatch !== null && state.moveWatch.idleMs >= deadlineMsOf(state, state.moveWatch.move)
 
 /**
  * Describes the present move for operators, or returns null if there is none. The text contains no elapsed
  * time, because each new text is a write at the coordinators.
  */
-export function currentMoveNote(state: PlannerState): MoveStatusNote | null {
+export function currentSlotMoveStatus(state: PlannerState): SlotMoveStatusNote | null {
   if (state.moveWatch === null) return null
   const { move, steps, copiedBytes, idleMs } = state.moveWatch
   const { from, to, handover } = move
@@ -102,11 +103,11 @@ export function currentMoveNote(state: PlannerState): MoveStatusNote | null {
 }
 
 /** Returns why this move may not begin yet, or null if it may. */
-export function moveBackoffNote(
-  view: ManagerView,
+export function whySlotMoveMustWait(
+  view: ManagerClusterView,
   state: PlannerState,
   move: SlotMove,
-): MoveStatusNote | null {
+): SlotMoveStatusNote | null {
   const { moveBackoff: backoff } = state
   if (backoff === null || failedAttempts(state, move) === 0 || view.nowMs >= backoff.untilMs) return null
   const reason = `${describeSlotMove(backoff.move)}, but it had stalled, and was taken back: ${move.from} serves the slots. The manager tries again after a pause of ${backoff.pauseMs / 1000} s, unless you run \`catenary slots cancel\``

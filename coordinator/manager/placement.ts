@@ -5,15 +5,21 @@ import {
   protocolVersionOf,
   toServerIds,
 } from '../../protocol/chain-config.ts'
-import { type ServerRegistration, wantedMemberCount } from '../../protocol/cluster.ts'
+import { desiredChainLength, type ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
-import { evenSlotRanges, type SlotRange, subtractRanges } from '../../protocol/slots.ts'
-import { FIRST_VERSION } from '../../protocol/versions.ts'
-import { activeMembers } from './health-reports.ts'
+import { type SlotRange, splitSlotsEvenly, subtractRanges } from '../../protocol/slots.ts'
+import { FIRST_PROTOCOL_VERSION } from '../../protocol/versions.ts'
+import { registeredMembersNotLeaving } from './health-reports.ts'
 import { whyUnfitToJoin } from './probation.ts'
-import { failureDomain, groupAdjacentBy, rankSiteForTail, unmetPlacementCount } from './sites.ts'
+import { countMembersMissingInSites, failureDomain, groupAdjacentBy, rankSiteForTail } from './sites.ts'
 import { wouldReplaceSlowMember, wouldSlowChain } from './slow-members.ts'
-import { compareTuples, formatServerIds, isDraining, type ManagerView, type PlannerState } from './view.ts'
+import {
+  compareTuples,
+  formatServerIds,
+  isServerDraining,
+  type ManagerClusterView,
+  type PlannerState,
+} from './view.ts'
 
 /**
  * Counts the load of each server. Heads handle writes, tails handle version queries, and all members handle
@@ -27,7 +33,7 @@ export class ServerLoads {
   readonly #stored = new Map<ServerId, number>()
   #weights: ReadonlyMap<ChainId, number> = new Map()
 
-  static of(view: ManagerView): ServerLoads {
+  static of(view: ManagerClusterView): ServerLoads {
     const load = new ServerLoads()
     load.#weights = weightsOf(view)
     for (const { config } of view.chains.values()) if (config) load.add(config)
@@ -70,7 +76,7 @@ const WEIGHED_BYTES_MIN = 16 * 1024 * 1024
  * Returns the weight of each chain: its size in units of half the mean size, rounded. The unit is coarse, so
  * that chains of similar size weigh the same and ordinary writes do not move members back and forth.
  */
-function weightsOf({ chains, servers }: ManagerView): Map<ChainId, number> {
+function weightsOf({ chains, servers }: ManagerClusterView): Map<ChainId, number> {
   const sizes = [...chains].flatMap(([chain, { config }]) => {
     const told = config?.members.flatMap(({ server }) => servers.get(server)?.bytes?.[chain] ?? []) ?? []
     return told.length === 0 ? [] : [{ chain, bytes: Math.max(...told) }]
@@ -81,30 +87,30 @@ function weightsOf({ chains, servers }: ManagerView): Map<ChainId, number> {
 }
 
 /** The chain ids of a cluster with `count` chains. */
-export const chainIds = (count: number): ChainId[] =>
+export const chainIdsForCount = (count: number): ChainId[] =>
   Array.from({ length: count }, (_, i) => asChainId(`c${i}`))
 
 /** Registered servers that are not being drained (emptied of their chains), sorted by id. */
-const wantedServers = (view: ManagerView): ServerRegistration[] =>
+const wantedServers = (view: ManagerClusterView): ServerRegistration[] =>
   [...view.servers.values()]
-    .filter(({ server }) => !isDraining(view, server))
+    .filter(({ server }) => !isServerDraining(view, server))
     .sort((a, b) => compareTuples([a.server], [b.server]))
 
 /** Registered servers that may be given a new chain. */
-export const eligibleServers = (view: ManagerView): ServerRegistration[] =>
-  wantedServers(view).filter((server) => !server.full && protocolVersionOf(server) >= FIRST_VERSION)
+export const serversEligibleForNewChain = (view: ManagerClusterView): ServerRegistration[] =>
+  wantedServers(view).filter((server) => !server.full && protocolVersionOf(server) >= FIRST_PROTOCOL_VERSION)
 
 const zoneCount = (servers: readonly ServerRegistration[]) => new Set(servers.map(failureDomain)).size
 
-const registrationsOf = (view: ManagerView, servers: readonly ServerId[]) =>
+const registrationsOf = (view: ManagerClusterView, servers: readonly ServerId[]) =>
   servers.flatMap((server) => view.servers.get(server) ?? [])
 
 const countInZoneOf = (candidate: ServerRegistration, servers: readonly ServerRegistration[]) =>
   servers.filter((server) => failureDomain(server) === failureDomain(candidate)).length
 
 /** Returns how many zones a chain of `members` members could use. A placement limits that in each site. */
-function zonesPossible(view: ManagerView, members: number): number {
-  const servers = eligibleServers(view)
+function zonesPossible(view: ManagerClusterView, members: number): number {
+  const servers = serversEligibleForNewChain(view)
   const { placement = [] } = view.options
   if (placement.length === 0) return Math.min(members, zoneCount(servers))
   const zonesIn = (site: string) => zoneCount(servers.filter((server) => server.site === site))
@@ -115,8 +121,8 @@ function zonesPossible(view: ManagerView, members: number): number {
  * Whether waiting for more servers could improve the placement of new chains. That is so if there are several
  * chains to spread, or if there are fewer failure zones than a chain has members.
  */
-export function couldBeSpreadBetter(view: ManagerView): boolean {
-  const servers = eligibleServers(view)
+export function wouldMoreServersHelpPlacement(view: ManagerClusterView): boolean {
+  const servers = serversEligibleForNewChain(view)
   const hasZones = servers.some((server) => failureDomain(server) !== '')
   return view.options.chainCount > 1 || (hasZones && zoneCount(servers) < view.options.replicationFactor)
 }
@@ -126,10 +132,10 @@ export function couldBeSpreadBetter(view: ManagerView): boolean {
  * several members. Otherwise returns null. Members are moved only if balancing is ordered or enabled, because
  * a move copies all data.
  */
-export function zoneSpreadWarning(view: ManagerView, config: ChainConfig): string | null {
-  const staying = config.members.filter(({ server, leaving }) => !leaving && !isDraining(view, server))
+export function zoneSpreadWarning(view: ManagerClusterView, config: ChainConfig): string | null {
+  const staying = config.members.filter(({ server, leaving }) => !leaving && !isServerDraining(view, server))
   const homes = registrationsOf(view, toServerIds(staying))
-  const members = wantedMemberCount(view.options, config.chain)
+  const members = desiredChainLength(view.options, config.chain)
   const wanted = zonesPossible(view, members)
   const used = zoneCount(homes)
   if (used >= wanted || homes.length < members) return null
@@ -141,8 +147,12 @@ export function zoneSpreadWarning(view: ManagerView, config: ChainConfig): strin
  * because all are empty. Servers are chosen by the placement first, and then to spread zones, heads and
  * tails, and members. Ties are broken round-robin, so that different chains have different neighbours.
  */
-export function firstConfig(view: ManagerView, load: ServerLoads, index: number): ChainConfig {
-  const servers = eligibleServers(view)
+export function buildInitialChainConfig(
+  view: ManagerClusterView,
+  load: ServerLoads,
+  index: number,
+): ChainConfig {
+  const servers = serversEligibleForNewChain(view)
   const size = Math.min(view.options.replicationFactor, servers.length)
   const chosen: ServerRegistration[] = []
   for (let position = 0; position < size; position++) {
@@ -171,7 +181,7 @@ export function firstConfig(view: ManagerView, load: ServerLoads, index: number)
     epoch: asEpoch(1),
     members,
     joining: null,
-    slots: initialSlots(view, index),
+    slots: initialHashSlots(view, index),
   }
   load.add(config)
   return config
@@ -199,7 +209,7 @@ function withNeighbours(chosen: readonly ServerRegistration[], load: ServerLoads
  * 6. How many other chains have their tail on the last server.
  */
 export function placementCost(
-  view: ManagerView,
+  view: ManagerClusterView,
   others: ServerLoads,
   chain: ChainId,
   members: readonly ServerId[],
@@ -207,7 +217,7 @@ export function placementCost(
   const [head] = members
   const tail = members.at(-1)
   return [
-    unmetPlacementCount(view, members),
+    countMembersMissingInSites(view, members),
     members.length - zoneCount(registrationsOf(view, members)),
     members.reduce((sum, server) => sum + others.members(server), 0),
     others.weight(chain) * members.reduce((sum, server) => sum + others.stored(server), 0),
@@ -222,7 +232,7 @@ export function placementCost(
  * an operator has ordered to be the head is always kept.
  */
 export function leastNeededMember(
-  { view, load, config }: Pick<SpareSearch, 'view' | 'load' | 'config'>,
+  { view, load, config }: Pick<SpareServerCriteria, 'view' | 'load' | 'config'>,
   members: readonly Member[],
 ): Member {
   load.remove(config)
@@ -239,8 +249,8 @@ export function leastNeededMember(
  * Returns the initial hash slots of chain number `index`: its equal share, minus the slots that other chains
  * already own. So a chain that is added to a running cluster starts with none.
  */
-export function initialSlots(view: ManagerView, index: number): readonly SlotRange[] {
-  const own = evenSlotRanges(view.options.chainCount).slice(index, index + 1)
+export function initialHashSlots(view: ManagerClusterView, index: number): readonly SlotRange[] {
+  const own = splitSlotsEvenly(view.options.chainCount).slice(index, index + 1)
   const taken = [...view.chains.values()].flatMap(({ config }) =>
     config === null || config.chain === asChainId(`c${index}`)
       ? []
@@ -249,8 +259,8 @@ export function initialSlots(view: ManagerView, index: number): readonly SlotRan
   return subtractRanges(own, taken)
 }
 
-export interface SpareSearch {
-  readonly view: ManagerView
+export interface SpareServerCriteria {
+  readonly view: ManagerClusterView
   readonly state: PlannerState
   readonly load: ServerLoads
   readonly config: ChainConfig
@@ -265,12 +275,12 @@ export interface SpareSearch {
  * Returns the servers that could join the chain: registered, not in the chain, not draining, healthy, not
  * on probation, with enough disk space, and supporting the chain's protocol version.
  */
-export const eligibleSpares = (search: SpareSearch): ServerRegistration[] =>
+export const eligibleSpareServers = (search: SpareServerCriteria): ServerRegistration[] =>
   outsiders(search).filter(
     (server) => hasRoom(search, server) && !isTooOld(search, server) && whyKeptOut(search, server) === null,
   )
 
-const outsiders = ({ view, config }: SpareSearch): ServerRegistration[] =>
+const outsiders = ({ view, config }: SpareServerCriteria): ServerRegistration[] =>
   wantedServers(view).filter(
     ({ server }) => findMember(config, server) === null && config.joining?.server !== server,
   )
@@ -279,18 +289,18 @@ const outsiders = ({ view, config }: SpareSearch): ServerRegistration[] =>
  * Whether the server has disk space for the chain. A server with a full disk still qualifies if it already
  * holds the chain's data, because it then needs little extra space.
  */
-const hasRoom = ({ config }: SpareSearch, { full, holds }: ServerRegistration) =>
+const hasRoom = ({ config }: SpareServerCriteria, { full, holds }: ServerRegistration) =>
   !full || holds[config.chain] !== undefined
 
 /**
  * Whether the server's protocol version is older than the chain's. It might then be unable to read the
  * entries of the chain's log.
  */
-const isTooOld = ({ config }: SpareSearch, server: ServerRegistration) =>
+const isTooOld = ({ config }: SpareServerCriteria, server: ServerRegistration) =>
   protocolVersionOf(server) < protocolVersionOf(config)
 
 /** Returns why a server may not join this chain for the time being, or null if it may. */
-function whyKeptOut(search: SpareSearch, server: ServerRegistration): string | null {
+function whyKeptOut(search: SpareServerCriteria, server: ServerRegistration): string | null {
   const { view, state, config } = search
   if (state.backoffs.has(`${config.chain}/${server.server}`)) return 'could not join, and will be tried again'
   const unfit = whyUnfitToJoin(view, state, config, server)
@@ -302,20 +312,22 @@ function whyKeptOut(search: SpareSearch, server: ServerRegistration): string | n
  * Whether the chain wants a spare only to replace a slow member, and would not demote any member beside this
  * spare. The spare would then leave as a surplus member, and join again without end.
  */
-function joinsInVain({ view, state, config }: SpareSearch, spare: ServerRegistration): boolean {
+function joinsInVain({ view, state, config }: SpareServerCriteria, spare: ServerRegistration): boolean {
   const drags = state.drags.get(config.chain)
-  const members = activeMembers(view, config).filter(({ server }) => !isDraining(view, server))
-  const isFull = members.length >= wantedMemberCount(view.options, config.chain)
+  const members = registeredMembersNotLeaving(view, config).filter(
+    ({ server }) => !isServerDraining(view, server),
+  )
+  const isFull = members.length >= desiredChainLength(view.options, config.chain)
   if (!isFull || !members.some(({ server }) => drags?.get(server)?.isProven)) return false
   const servers = toServerIds(members)
   const fitsPlacement =
-    unmetPlacementCount(view, [...servers, spare.server]) < unmetPlacementCount(view, servers)
+    countMembersMissingInSites(view, [...servers, spare.server]) < countMembersMissingInSites(view, servers)
   return !fitsPlacement && !wouldReplaceSlowMember(view, state.limits, members, spare)
 }
 
-/** Explains to operators why `chooseSpare` found no server. */
-export function whyNoSpare(search: SpareSearch): string {
-  if (eligibleSpares(search).length > 0) return 'the spare servers are busy with other joins'
+/** Explains to operators why `chooseSpareServer` found no server. */
+export function whyNoSpareServer(search: SpareServerCriteria): string {
+  if (eligibleSpareServers(search).length > 0) return 'the spare servers are busy with other joins'
   const others = outsiders(search)
   if (others.length === 0) return 'there is no spare server'
   const old = others.filter((server) => isTooOld(search, server))
@@ -334,14 +346,14 @@ export function whyNoSpare(search: SpareSearch): string {
  * 4. a server in a failure zone that the chain does not use yet;
  * 5. a server with the chain's data on disk, because it copies only the missing entries.
  */
-export function chooseSpare(search: SpareSearch): ServerRegistration | null {
+export function chooseSpareServer(search: SpareServerCriteria): ServerRegistration | null {
   const { view, state, load, config, staying } = search
   const members = toServerIds(staying)
   const homes = registrationsOf(view, members)
   const rejoins = state.rejoins.get(config.chain)
   const rank = (candidate: ServerRegistration) => [
     Number(wouldSlowChain(view, state.limits, staying, candidate)),
-    unmetPlacementCount(view, [...members, candidate.server]),
+    countMembersMissingInSites(view, [...members, candidate.server]),
     candidate.server === rejoins ? 0 : 1,
     rankSiteForTail(view, members, candidate.site),
     countInZoneOf(candidate, homes),
@@ -351,7 +363,7 @@ export function chooseSpare(search: SpareSearch): ServerRegistration | null {
     load.tails(candidate.server),
     candidate.server,
   ]
-  const roomy = eligibleSpares(search).filter(
+  const roomy = eligibleSpareServers(search).filter(
     ({ server }) => load.joins(server) < state.limits.joinsPerServerMax,
   )
   return roomy.sort((a, b) => compareTuples(rank(a), rank(b)))[0] ?? null

@@ -1,15 +1,15 @@
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
-import { observeProbations } from './probation.ts'
+import { updateRejoinProbations } from './probation.ts'
 import { trackSlowMembers } from './slow-members.ts'
-import { type ChainView, currentReport, type ManagerView, type PlannerState } from './view.ts'
+import { type ChainView, currentReplicaReport, type ManagerClusterView, type PlannerState } from './view.ts'
 
 /**
  * Updates the planner's timers from what the znodes show. It does not use the planner's own proposals, for
  * two reasons. A proposal may fail to be written. And a newly elected manager must also see the effects of
  * the previous manager's decisions.
  */
-export function updatePlannerTimers(view: ManagerView, state: PlannerState): void {
+export function updatePlannerTimers(view: ManagerClusterView, state: PlannerState): void {
   for (const chainView of view.chains.values()) {
     if (!chainView.config) continue
     observeLeaving(view, state, chainView.config)
@@ -18,7 +18,7 @@ export function updatePlannerTimers(view: ManagerView, state: PlannerState): voi
     if (chainView.config.joining) state.rejoins.delete(chainView.config.chain)
     if (!hasFixedMembers(view.options.replication)) trackSlowMembers(view, state, chainView.config)
   }
-  observeProbations(view, state)
+  updateRejoinProbations(view, state)
   for (const [key, hearing] of state.hearings) {
     if (!hearing.isOpen) state.hearings.delete(key)
     hearing.isOpen = false
@@ -28,7 +28,11 @@ export function updatePlannerTimers(view: ManagerView, state: PlannerState): voi
     if (untilMs <= view.nowMs) state.rotationBackoffs.delete(chain)
 }
 
-function observeLeaving(view: ManagerView, { leavingSinceMs }: PlannerState, config: ChainConfig): void {
+function observeLeaving(
+  view: ManagerClusterView,
+  { leavingSinceMs }: PlannerState,
+  config: ChainConfig,
+): void {
   const keys = config.members
     .filter(({ leaving }) => leaving)
     .map(({ server }) => `${config.chain}/${server}`)
@@ -37,13 +41,17 @@ function observeLeaving(view: ManagerView, { leavingSinceMs }: PlannerState, con
   for (const key of keys) if (!leavingSinceMs.has(key)) leavingSinceMs.set(key, view.nowMs)
 }
 
-function observeYielding(view: ManagerView, { yieldingSinceMs }: PlannerState, config: ChainConfig): void {
+function observeYielding(
+  view: ManagerClusterView,
+  { yieldingSinceMs }: PlannerState,
+  config: ChainConfig,
+): void {
   if (!config.yielding) yieldingSinceMs.delete(config.chain)
   else if (!yieldingSinceMs.has(config.chain)) yieldingSinceMs.set(config.chain, view.nowMs)
 }
 
 function observeFailures(
-  view: ManagerView,
+  view: ManagerClusterView,
   state: PlannerState,
   config: ChainConfig,
   { reports }: ChainView,
@@ -53,7 +61,7 @@ function observeFailures(
     ...(config.joining ? [config.joining] : []),
   ]
   for (const who of newcomers) {
-    if (currentReport(reports, config, who)?.state !== 'failed') continue
+    if (currentReplicaReport(reports, config, who)?.state !== 'failed') continue
     state.backoffs.set(`${config.chain}/${who.server}`, view.nowMs + state.limits.rejoinBackoffMs)
   }
   const released = state.releases.get(config.chain)

@@ -9,29 +9,45 @@ import { type ChainConfig, toServerIds } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import type { ChainStatusNote, SlotMoveOrder } from '../../protocol/orders.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
-import { checkProposal } from './assertions.ts'
-import { isBalancing, isChainSteady, nextBalancingMove, rotationBackoffNote } from './balance.ts'
-import { areAllServingDisksHung, beginJoin, type ChainContext, type ConfigChange } from './chain-context.ts'
-import { nextConfigChange } from './chain-rules.ts'
-import { gateProposalsOnFences, observeFences } from './fences.ts'
-import { currentMoveNote, isMoveOverdue, moveBackoffNote, trackMoveProgress } from './move-progress.ts'
+import { checkConfigProposalSafety } from './assertions.ts'
 import {
-  chainIds,
-  couldBeSpreadBetter,
-  eligibleServers,
-  firstConfig,
+  describeHeadChangeBackoff,
+  isChainSteady,
+  isLoadBalancingEnabled,
+  nextBalancingMove,
+} from './balance.ts'
+import {
+  areAllServingDisksHung,
+  type ChainPlanningContext,
+  type ConfigChange,
+  proposeServerJoin,
+} from './chain-context.ts'
+import { nextConfigChange } from './chain-rules.ts'
+import { deferDropsUntilLeasesExpire, recordLeaseFenceTimes } from './fences.ts'
+import {
+  currentSlotMoveStatus,
+  isSlotMoveOverdue,
+  trackSlotMoveProgress,
+  whySlotMoveMustWait,
+} from './move-progress.ts'
+import {
+  buildInitialChainConfig,
+  chainIdsForCount,
   ServerLoads,
+  serversEligibleForNewChain,
+  wouldMoreServersHelpPlacement,
   zoneSpreadWarning,
 } from './placement.ts'
 import { updatePlannerTimers } from './planner-timers.ts'
-import { probationNotes } from './probation.ts'
+import { describeRejoinProbations } from './probation.ts'
 import { planChainRemoval } from './removal.ts'
-import { resetChain } from './reset.ts'
-import { placementWarning } from './site-rules.ts'
+import { planForcedChainReset } from './reset.ts'
+import { sitePlacementWarning } from './site-rules.ts'
 import { underfilledSites } from './sites.ts'
 import { planSlotMoves } from './slot-moves.ts'
 import {
   type ChainView,
+  type ClusterChangePlan,
   type ConfigProposal,
   compareTuples,
   formatServerIds,
@@ -39,13 +55,12 @@ import {
   isMemberAlive,
   isOfOtherCluster,
   isStoredEpochStale,
-  type ManagerView,
-  type MoveStatusNote,
-  mayTreeBeStale,
+  type ManagerClusterView,
+  mayZnodesBeStale,
   newestEpochSeen,
   newPlannerState,
-  type Plan,
   type PlannerState,
+  type SlotMoveStatusNote,
 } from './view.ts'
 
 /**
@@ -62,7 +77,10 @@ const RECOVER = '`catenary coordinator recover --from-servers ...` brings the co
  * const { proposals } = plan(view, state)
  * for (const { chain, config, expectedVersion } of proposals) await write(chain, config, expectedVersion)
  */
-export function plan(tree: ManagerView, state: PlannerState = newPlannerState()): Plan {
+export function planClusterChanges(
+  tree: ManagerClusterView,
+  state: PlannerState = newPlannerState(),
+): ClusterChangePlan {
   const draft: Draft = {
     proposals: [],
     leaving: [],
@@ -76,9 +94,9 @@ export function plan(tree: ManagerView, state: PlannerState = newPlannerState())
   }
   const view = withoutOtherClusters(tree, draft)
   updatePlannerTimers(view, state)
-  observeFences(view, state)
+  recordLeaseFenceTimes(view, state)
   const load = ServerLoads.of(view)
-  const wanted = chainIds(view.options.chainCount)
+  const wanted = chainIdsForCount(view.options.chainCount)
   const others = [...view.chains.keys()].filter((chain) => !wanted.includes(chain))
   const missing = wanted.filter((chain) => (view.chains.get(chain)?.dataVersion ?? -1) === -1)
   const readyToCreate = missing.length > 0 && hasGathered(view, state)
@@ -95,24 +113,25 @@ export function plan(tree: ManagerView, state: PlannerState = newPlannerState())
   }
   // Move no hash slots or members and remove no chains if the coordinators have lost changes. Their
   // configurations may then be wrong about which chain owns which slots.
-  const isTrusted = !isStoredEpochStale(view) && !mayTreeBeStale(view, state)
+  const isTrusted = !isStoredEpochStale(view) && !mayZnodesBeStale(view, state)
   if (isTrusted) {
     planMoves(view, state, draft)
     planRemovals(view, state, draft)
   }
-  if (isTrusted && isBalancing(view) && draft.proposals.length === 0) planBalance(view, state, load, draft)
+  if (isTrusted && isLoadBalancingEnabled(view) && draft.proposals.length === 0)
+    planBalance(view, state, load, draft)
   const probations = [...state.probations.values()].map(({ record }) => record)
   const { leaving, proposals, ...notes } = draft
   return {
     probations,
-    demoted: probationNotes(view, state),
+    demoted: describeRejoinProbations(view, state),
     ...notes,
-    ...gateProposalsOnFences(view, state, { proposals, leaving }),
+    ...deferDropsUntilLeasesExpire(view, state, { proposals, leaving }),
   }
 }
 
 /** Moves one member to balance the servers' load, if all chains are healthy. */
-function planBalance(view: ManagerView, state: PlannerState, load: ServerLoads, draft: Draft): void {
+function planBalance(view: ManagerClusterView, state: PlannerState, load: ServerLoads, draft: Draft): void {
   if (
     hasFixedMembers(view.options.replication) ||
     ![...view.chains.values()].every((chain) => chain.config?.removed || isChainSteady(view, chain))
@@ -121,7 +140,7 @@ function planBalance(view: ManagerView, state: PlannerState, load: ServerLoads, 
   const move = nextBalancingMove(view, state, load)
   if (move === null) {
     for (const chain of state.rotationBackoffs.keys())
-      draft.waiting.push({ chain, reason: rotationBackoffNote(chain, state) })
+      draft.waiting.push({ chain, reason: describeHeadChangeBackoff(chain, state) })
     draft.isBalanced = view.orders.balance && state.rotationBackoffs.size === 0
     return
   }
@@ -130,21 +149,21 @@ function planBalance(view: ManagerView, state: PlannerState, load: ServerLoads, 
   const { reason } = move
   if ('head' in move) return propose(view, draft, { config, dataVersion }, { step: 'yield', reason })
   const joiner = view.servers.get(move.joins)
-  if (joiner !== undefined) propose(view, draft, { config, dataVersion }, beginJoin(joiner, reason))
+  if (joiner !== undefined) propose(view, draft, { config, dataVersion }, proposeServerJoin(joiner, reason))
 }
 
 /**
  * Plans the next step of moving hash slots between two chains. The step is skipped if this plan already
  * changes one of the two chains, because both changes would write the same znode.
  */
-function planMoves(view: ManagerView, state: PlannerState, draft: Draft): void {
-  trackMoveProgress(view, state)
-  const { proposal, waiting, done } = planSlotMoves(view, isMoveOverdue(state))
+function planMoves(view: ManagerClusterView, state: PlannerState, draft: Draft): void {
+  trackSlotMoveProgress(view, state)
+  const { proposal, waiting, done } = planSlotMoves(view, isSlotMoveOverdue(state))
   draft.doneOrders.push(...done)
   if (waiting !== null) draft.waiting.push(waiting)
   const next = proposal?.step === 'begin-move' ? proposal.config.moving : undefined
-  const pause = next === undefined ? null : moveBackoffNote(view, state, next)
-  draft.move = pause ?? currentMoveNote(state)
+  const pause = next === undefined ? null : whySlotMoveMustWait(view, state, next)
+  draft.move = pause ?? currentSlotMoveStatus(state)
   if (draft.move?.isStalled) draft.waiting.push({ chain: draft.move.chain, reason: draft.move.reason })
   if (pause !== null) return
   // The operator has cancelled all orders, so a new order need not wait.
@@ -160,11 +179,11 @@ function planMoves(view: ManagerView, state: PlannerState, draft: Draft): void {
     draft.move = { chain: proposal.chain, reason, copiedBytes: 0, isStalled: false }
     return
   }
-  checkProposal(view, proposal)
+  checkConfigProposalSafety(view, proposal)
   draft.proposals.push(proposal)
 }
 
-function planRemovals(view: ManagerView, state: PlannerState, draft: Draft): void {
+function planRemovals(view: ManagerClusterView, state: PlannerState, draft: Draft): void {
   for (const [chain, chainView] of view.chains) {
     const next = planChainRemoval(view, state, chainView)
     if (isInElectionGracePeriod(view, state)) continue
@@ -172,14 +191,14 @@ function planRemovals(view: ManagerView, state: PlannerState, draft: Draft): voi
       continue
     if (typeof next === 'string') draft.waiting.push({ chain, reason: next })
     else {
-      checkProposal(view, next)
+      checkConfigProposalSafety(view, next)
       draft.proposals.push(next)
     }
   }
 }
 
 /** Removes the servers of another cluster from the view. */
-function withoutOtherClusters(view: ManagerView, draft: Draft): ManagerView {
+function withoutOtherClusters(view: ManagerClusterView, draft: Draft): ManagerClusterView {
   const servers = [...view.servers.values()]
   const foreign = servers.filter((server) => isOfOtherCluster(view, server))
   if (foreign.length === 0) return view
@@ -198,7 +217,7 @@ interface Draft {
   readonly waiting: ChainStatusNote[]
   readonly misplaced: ChainStatusNote[]
   readonly refusedResets: ChainStatusNote[]
-  move: MoveStatusNote | null
+  move: SlotMoveStatusNote | null
   readonly doneOrders: SlotMoveOrder[]
   readonly endedMoves: ChainStatusNote[]
   isBalanced: boolean
@@ -209,8 +228,8 @@ interface Draft {
  * servers, until none has registered for `quietMs`. It waits only if more servers could improve the
  * placement. A cluster with one chain and no zones does not wait.
  */
-function hasGathered(view: ManagerView, state: PlannerState): boolean {
-  const count = eligibleServers(view).length
+function hasGathered(view: ManagerClusterView, state: PlannerState): boolean {
+  const count = serversEligibleForNewChain(view).length
   const { limits, gathering } = state
   const { nowMs } = view
   const sinceMs = gathering?.sinceMs ?? nowMs
@@ -219,12 +238,12 @@ function hasGathered(view: ManagerView, state: PlannerState): boolean {
   if (count === 0) return false
   const isLate = nowMs - sinceMs >= limits.gatherMs
   if (missingServers(view) !== null) return isLate && !hasFixedMembers(view.options.replication)
-  return isLate || nowMs - quietSinceMs >= limits.quietMs || !couldBeSpreadBetter(view)
+  return isLate || nowMs - quietSinceMs >= limits.quietMs || !wouldMoreServersHelpPlacement(view)
 }
 
 /** Says how many servers a new chain needs, and where. Returns null if they have registered. */
-function missingServers(view: ManagerView): string | null {
-  const servers = toServerIds(eligibleServers(view))
+function missingServers(view: ManagerClusterView): string | null {
+  const servers = toServerIds(serversEligibleForNewChain(view))
   const { replicationFactor } = view.options
   if (servers.length < replicationFactor) return `${replicationFactor} servers`
   const [short] = underfilledSites(view, servers)
@@ -232,7 +251,7 @@ function missingServers(view: ManagerView): string | null {
 }
 
 function planCreation(
-  view: ManagerView,
+  view: ManagerClusterView,
   load: ServerLoads,
   chain: ChainId,
   index: number,
@@ -258,21 +277,21 @@ function planCreation(
     draft.waiting.push({ chain, reason })
     return
   }
-  const config = firstConfig(view, load, index)
+  const config = buildInitialChainConfig(view, load, index)
   const reason = `${chain} is created: ${formatServerIds(config.members, ' -> ')}, head first`
   const proposal: ConfigProposal = { chain, config, expectedVersion: -1, step: 'create', reason }
-  checkProposal(view, proposal)
+  checkConfigProposalSafety(view, proposal)
   draft.proposals.push(proposal)
 }
 
 function planReset(
-  view: ManagerView,
+  view: ManagerClusterView,
   chain: ChainId,
   chainView: ChainView,
   index: number,
   draft: Draft,
 ): void {
-  const outcome = resetChain(view, chain, chainView, index)
+  const outcome = planForcedChainReset(view, chain, chainView, index)
   if ('refused' in outcome) {
     draft.refusedResets.push({ chain, reason: outcome.refused })
     return
@@ -285,12 +304,12 @@ function planReset(
     step: 'reset',
     reason,
   }
-  checkProposal(view, proposal)
+  checkConfigProposalSafety(view, proposal)
   draft.proposals.push(proposal)
 }
 
 function planChange(
-  view: ManagerView,
+  view: ManagerClusterView,
   state: PlannerState,
   load: ServerLoads,
   chainView: ChainView & { readonly config: ChainConfig },
@@ -307,8 +326,8 @@ function planChange(
     draft.waiting.push({ chain: config.chain, reason })
     return
   }
-  if (mayTreeBeStale(view, state)) return
-  const chainCase: ChainContext = {
+  if (mayZnodesBeStale(view, state)) return
+  const chainCase: ChainPlanningContext = {
     view,
     state,
     load,
@@ -323,14 +342,14 @@ function planChange(
   if (chainCase.liveServing.length > 0 && !areAllServingDisksHung(chainCase))
     for (const { server, leaving } of change?.members ?? config.members)
       if (leaving) draft.leaving.push(server)
-  const crowded = change ? null : (placementWarning(view, config) ?? zoneSpreadWarning(view, config))
+  const crowded = change ? null : (sitePlacementWarning(view, config) ?? zoneSpreadWarning(view, config))
   if (crowded !== null) draft.misplaced.push({ chain: config.chain, reason: crowded })
   if (!change) return
   propose(view, draft, chainView, change)
 }
 
 function propose(
-  view: ManagerView,
+  view: ManagerClusterView,
   draft: Draft,
   { config, dataVersion }: { readonly config: ChainConfig; readonly dataVersion: number },
   change: ConfigChange,
@@ -344,7 +363,7 @@ function propose(
     step,
     reason,
   }
-  checkProposal(view, proposal)
+  checkConfigProposalSafety(view, proposal)
   draft.proposals.push(proposal)
 }
 

@@ -4,14 +4,19 @@
  * the manager can only make a probation longer.
  */
 import type { ChainConfig, ServerIncarnation } from '../../protocol/chain-config.ts'
-import { wantedMemberCount } from '../../protocol/cluster.ts'
+import { desiredChainLength } from '../../protocol/cluster.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import type { ChainStatusNote } from '../../protocol/orders.ts'
-import type { DemotionCause, Probation } from '../../protocol/probation.ts'
-import { activeMembers, hasHungDisk, isChainStalled, isLinkCut } from './health-reports.ts'
+import type { DemotionCause, ServerDemotionRecord } from '../../protocol/probation.ts'
+import { hasHungDisk, isChainStalled, isLinkCut, registeredMembersNotLeaving } from './health-reports.ts'
 import type { PlannerLimits } from './limits.ts'
-import { isSlowDemotionEnabled, wouldSlowChain } from './slow-members.ts'
-import { isDraining, type ManagerView, type PlannerState, type ProbationTimers } from './view.ts'
+import { isSlowMemberEvictionEnabled, wouldSlowChain } from './slow-members.ts'
+import {
+  isServerDraining,
+  type ManagerClusterView,
+  type PlannerState,
+  type RejoinProbationTimers,
+} from './view.ts'
 
 /** Slowness never leaves a chain with fewer serving members than this. */
 export const SERVING_MEMBERS_MIN = 2
@@ -22,10 +27,10 @@ const WHY_LENGTH_MAX = 400
 const keyOf = (chain: ChainId, server: ServerId) => `${chain}/${server}`
 
 /** Begins a server's probation, which is twice as long as its last one. */
-export function beginProbation(
-  view: ManagerView,
+export function beginRejoinProbation(
+  view: ManagerClusterView,
   { probations, limits }: PlannerState,
-  demotion: Pick<Probation, 'chain' | 'server' | 'cause' | 'why'>,
+  demotion: Pick<ServerDemotionRecord, 'chain' | 'server' | 'cause' | 'why'>,
 ): void {
   const key = keyOf(demotion.chain, demotion.server)
   const last = probations.get(key)?.record
@@ -37,13 +42,13 @@ export function beginProbation(
 }
 
 /** Applies the limits to a new record, or to a stored one, which anybody may have written. */
-const bounded = ({ probationMaxMs }: PlannerLimits, record: Probation): Probation => ({
+const bounded = ({ probationMaxMs }: PlannerLimits, record: ServerDemotionRecord): ServerDemotionRecord => ({
   ...record,
   why: record.why.slice(0, WHY_LENGTH_MAX),
   lengthMs: Math.min(record.lengthMs, probationMaxMs),
 })
 
-const timed = ({ nowMs }: ManagerView, record: Probation): ProbationTimers => ({
+const timed = ({ nowMs }: ManagerClusterView, record: ServerDemotionRecord): RejoinProbationTimers => ({
   record,
   sinceMs: nowMs,
   well: null,
@@ -51,7 +56,7 @@ const timed = ({ nowMs }: ManagerView, record: Probation): ProbationTimers => ({
 })
 
 /** Takes over the stored probations in the first plan, ends those that are served, and forgets old ones. */
-export function observeProbations(view: ManagerView, state: PlannerState): void {
+export function updateRejoinProbations(view: ManagerClusterView, state: PlannerState): void {
   const { probations, limits } = state
   if (!state.hasReadProbations)
     for (const record of view.probations ?? [])
@@ -67,7 +72,9 @@ export function observeProbations(view: ManagerView, state: PlannerState): void 
         probations.delete(key)
       continue
     }
-    const hasRejoined = activeMembers(view, config).some((member) => member.server === record.server)
+    const hasRejoined = registeredMembersNotLeaving(view, config).some(
+      (member) => member.server === record.server,
+    )
     if (isServed(view, state, config, probation, server) || (hasRejoined && probation.hasLeft))
       probations.set(key, timed(view, { ...record, isOver: true }))
     else if (!hasRejoined) probation.hasLeft = true
@@ -76,10 +83,10 @@ export function observeProbations(view: ManagerView, state: PlannerState): void 
 
 /** Whether the time of a probation has passed, and the probes have been good for the last part of it. */
 function isServed(
-  view: ManagerView,
+  view: ManagerClusterView,
   state: PlannerState,
   config: ChainConfig,
-  probation: ProbationTimers,
+  probation: RejoinProbationTimers,
   server: ServerIncarnation,
 ): boolean {
   const { record, sinceMs } = probation
@@ -96,12 +103,14 @@ function isServed(
 
 /** Returns what the probes now show against a server as a member of the chain, or null if they are good. */
 function flawOf(
-  view: ManagerView,
+  view: ManagerClusterView,
   { limits }: PlannerState,
   config: ChainConfig,
   server: ServerIncarnation,
 ): DemotionCause | null {
-  const members = activeMembers(view, config).filter((member) => member.server !== server.server)
+  const members = registeredMembersNotLeaving(view, config).filter(
+    (member) => member.server !== server.server,
+  )
   if (hasHungDisk(view, server)) return 'hung'
   if (members.some((member) => isLinkCut(view, member, server))) return 'unreachable'
   return wouldSlowChain(view, limits, members, server) ? 'slow' : null
@@ -113,15 +122,16 @@ function flawOf(
  * is better than none.
  */
 export function whyUnfitToJoin(
-  view: ManagerView,
+  view: ManagerClusterView,
   state: PlannerState,
   config: ChainConfig,
   server: ServerIncarnation,
 ): DemotionCause | 'on probation' | null {
-  const serving = activeMembers(view, config).filter((member) => member.serving)
+  const serving = registeredMembersNotLeaving(view, config).filter((member) => member.serving)
   const needsCopy =
-    wantedMemberCount(view.options, config.chain) > 1 || serving.some((one) => isDraining(view, one.server))
-  const takesSlow = (serving.length < SERVING_MEMBERS_MIN && needsCopy) || !isSlowDemotionEnabled(view)
+    desiredChainLength(view.options, config.chain) > 1 ||
+    serving.some((one) => isServerDraining(view, one.server))
+  const takesSlow = (serving.length < SERVING_MEMBERS_MIN && needsCopy) || !isSlowMemberEvictionEnabled(view)
   const flaw = flawOf(view, state, config, server)
   if (flaw === 'hung' || flaw === 'unreachable') return flaw
   if (isChainStalled(view, config)) return null
@@ -136,7 +146,10 @@ function runningProbation({ probations }: PlannerState, chain: ChainId, server: 
 }
 
 /** Tells operators which of the running servers are on probation, and why. */
-export const probationNotes = (view: ManagerView, { probations }: PlannerState): ChainStatusNote[] =>
+export const describeRejoinProbations = (
+  view: ManagerClusterView,
+  { probations }: PlannerState,
+): ChainStatusNote[] =>
   [...probations.values()].flatMap(({ record: { chain, server, why, lengthMs, isOver } }) => {
     if (isOver || !view.servers.has(server) || view.chains.get(chain)?.config?.removed) return []
     const reason = `${server} was demoted from ${chain}, because it ${why}. It may return after ${lengthMs / 1000} s, once its probes are good`

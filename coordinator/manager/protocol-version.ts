@@ -5,16 +5,16 @@
 
 import { protocolVersionOf } from '../../protocol/chain-config.ts'
 import { isChainSteady } from './balance.ts'
-import { type ChainContext, type ConfigChange, targetMemberCount } from './chain-context.ts'
+import { type ChainPlanningContext, type ConfigChange, targetMemberCount } from './chain-context.ts'
 
 /**
  * Raises a chain's protocol version when a rolling upgrade is over. After that, servers with an older release
- * cannot join the chain (see `eligibleSpares`).
+ * cannot join the chain (see `eligibleSpareServers`).
  *
  * The version is raised only if the chain has all its members. It is not enough that all registered servers
  * are upgraded: a server that is restarting is not registered, and may come back with its old release.
  */
-export function raiseProtocolVersion(chain: ChainContext): ConfigChange | null {
+export function raiseProtocolVersion(chain: ChainPlanningContext): ConfigChange | null {
   const { view, state, config } = chain
   const ofServers = [...view.servers.values()].map(protocolVersionOf)
   const protocolVersion = Math.min(state.limits.protocolVersionMax, ...ofServers)

@@ -20,7 +20,7 @@ import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 
 /** What one data server reports about its chains. */
-export interface ServerReport {
+export interface ServerChainsReport {
   readonly server: ServerId
   /** The newest configuration of each chain that it knows or remembers. */
   readonly configurations: readonly ChainConfig[]
@@ -52,9 +52,9 @@ export const FORCED_RECOVERY_EPOCH_JUMP = 1_000_000
  *
  * @param kept - the configurations of a coordinator that was not lost; perhaps old ones.
  */
-export function recoverChains(
+export function recoverChainConfigs(
   chains: readonly ChainId[],
-  heard: readonly ServerReport[],
+  heard: readonly ServerChainsReport[],
   kept: readonly ChainConfig[] = [],
 ): RecoveredChains {
   const configurations: ChainConfig[] = []
@@ -87,7 +87,7 @@ export function recoverChains(
  */
 export function withRaisedChainCount(
   options: ClusterOptions,
-  heard: readonly ServerReport[],
+  heard: readonly ServerChainsReport[],
 ): ClusterOptions {
   const chainCount = heard
     .flatMap(({ configurations }) => configurations)
@@ -97,7 +97,7 @@ export function withRaisedChainCount(
     : { ...options, chainCount, revision: (options.revision ?? 0) + 1 }
 }
 
-function doubtsAbout({ chain, epoch, members }: ChainConfig, heard: readonly ServerReport[]): string[] {
+function doubtsAbout({ chain, epoch, members }: ChainConfig, heard: readonly ServerChainsReport[]): string[] {
   const doubts: string[] = []
   for (const { server } of members) {
     const one = heard.find((other) => other.server === server)

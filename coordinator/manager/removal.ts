@@ -4,8 +4,8 @@ import { asEpoch, type ChainId } from '../../protocol/ids.ts'
 import {
   type ChainView,
   type ConfigProposal,
-  currentReport,
-  type ManagerView,
+  currentReplicaReport,
+  type ManagerClusterView,
   type PlannerState,
 } from './view.ts'
 
@@ -14,7 +14,7 @@ import {
  * if the chain is not to be removed.
  */
 export function planChainRemoval(
-  view: ManagerView,
+  view: ManagerClusterView,
   { emptySinceMs, limits }: PlannerState,
   { config, dataVersion }: ChainView,
 ): ConfigProposal | string | null {
@@ -31,7 +31,7 @@ export function planChainRemoval(
   // Wait until all members of the chain that received the hash slots know that the move has ended. Otherwise
   // a recovery from the servers' configurations could give the slots back to the removed chain.
   const { config: heir = null, reports = [] } = (moved && view.chains.get(moved.with)) ?? {}
-  const late = heir?.members.find((member) => currentReport(reports, heir, member) === null)
+  const late = heir?.members.find((member) => currentReplicaReport(reports, heir, member) === null)
   if (late !== undefined) return `${chain} will be removed when ${late.server} has heard where its slots are`
   return {
     chain,
@@ -42,5 +42,5 @@ export function planChainRemoval(
   }
 }
 
-const isMoving = ({ chains }: ManagerView, chain: ChainId): boolean =>
+const isMoving = ({ chains }: ManagerClusterView, chain: ChainId): boolean =>
   [...chains.values()].some(({ config }) => config?.moving?.from === chain || config?.moving?.to === chain)

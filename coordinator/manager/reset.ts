@@ -1,8 +1,14 @@
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
 import { hasFixedMembers, isLeaderless } from '../../protocol/replication.ts'
-import { initialSlots } from './placement.ts'
-import { type ChainView, formatServerIds, isMemberAlive, type ManagerView, newestEpochSeen } from './view.ts'
+import { initialHashSlots } from './placement.ts'
+import {
+  type ChainView,
+  formatServerIds,
+  isMemberAlive,
+  type ManagerClusterView,
+  newestEpochSeen,
+} from './view.ts'
 
 type ResetOutcome = { readonly config: ChainConfig; readonly reason: string } | { readonly refused: string }
 
@@ -12,8 +18,8 @@ type ResetOutcome = { readonly config: ChainConfig; readonly reason: string } | 
  * member is alive, because that member may have newer data. It waits for the leases of the former members,
  * like every drop.
  */
-export function resetChain(
-  view: ManagerView,
+export function planForcedChainReset(
+  view: ManagerClusterView,
   chain: ChainId,
   chainView: ChainView,
   index: number,
@@ -47,7 +53,7 @@ export function resetChain(
       epoch: asEpoch(Math.max(config?.epoch ?? 0, ...epochs) + 1),
       members: [{ server: seed.server, incarnation: seed.incarnation, serving: true, leaving: false }],
       joining: null,
-      slots: config?.slots ?? initialSlots(view, index),
+      slots: config?.slots ?? initialHashSlots(view, index),
       ...(config?.moving !== undefined && { moving: config.moving }),
       ...(config?.moved !== undefined && { moved: config.moved }),
       ...(config?.givenUpTo !== undefined && { givenUpTo: config.givenUpTo }),

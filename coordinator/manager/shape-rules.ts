@@ -10,23 +10,28 @@ import {
   toServerIds,
 } from '../../protocol/chain-config.ts'
 import type { ServerId } from '../../protocol/ids.ts'
-import { isBalancing } from './balance.ts'
+import { isLoadBalancingEnabled } from './balance.ts'
 import {
-  askToLeaveGracefully,
-  type ChainContext,
+  type ChainPlanningContext,
   type ConfigChange,
   hasLeavingMember,
-  reportedState,
+  proposeGracefulLeave,
+  reportedReplicaState,
   stayingMembers,
   targetMemberCount,
 } from './chain-context.ts'
 import { leastNeededMember } from './placement.ts'
-import { beginRotation, hasAllMembers, improvesPlacement, rejoinOutOfOrderMember } from './site-rules.ts'
-import { countOutOfOrderMembers, preferredHeadSite, siteOfServer } from './sites.ts'
-import type { ManagerView } from './view.ts'
+import {
+  beginHeadToTailRotation,
+  hasAllMembers,
+  joinImprovesSitePlacement,
+  rejoinMemberOutOfSiteOrder,
+} from './site-rules.ts'
+import { countMembersOutOfSiteOrder, preferredHeadSite, siteOfServer } from './sites.ts'
+import type { ManagerClusterView } from './view.ts'
 
 /** Whether all members are serving, and no server is joining or leaving. */
-const isCalm = (chain: ChainContext): boolean =>
+const isCalm = (chain: ChainPlanningContext): boolean =>
   chain.config.joining === null &&
   !hasLeavingMember(chain) &&
   chain.config.members.every(({ serving }) => serving)
@@ -35,13 +40,13 @@ const isCalm = (chain: ChainContext): boolean =>
  * Asks a member to leave if the chain has more members than it should. Members leave one at a time, and only
  * while all are serving, so that enough of them keep serving.
  */
-export function removeSurplusMember(chain: ChainContext): ConfigChange | null {
+export function removeSurplusMember(chain: ChainPlanningContext): ConfigChange | null {
   // If a member drags, it may be the one that has to go, and not the spare that has just come to replace it.
   if (!isCalm(chain) || chain.state.drags.has(chain.config.chain)) return null
   const staying = stayingMembers(chain)
   const wanted = targetMemberCount(chain)
   if (staying.length <= wanted) return null
-  return askToLeaveGracefully(
+  return proposeGracefulLeave(
     chain,
     leastNeededMember(chain, staying),
     `is not needed, because ${wanted} members are wanted`,
@@ -49,11 +54,12 @@ export function removeSurplusMember(chain: ChainContext): ConfigChange | null {
 }
 
 /** Whether a server is joining a full chain in order to replace a member, for placement or load balancing. */
-export function isReplacementJoin(chain: ChainContext, joiner: ServerIncarnation): boolean {
-  if (improvesPlacement(chain, joiner.server)) return true
+export function isReplacementJoin(chain: ChainPlanningContext, joiner: ServerIncarnation): boolean {
+  if (joinImprovesSitePlacement(chain, joiner.server)) return true
   const newcomer: Member = { ...joiner, serving: true, leaving: false }
   return (
-    isBalancing(chain.view) && leastNeededMember(chain, [...stayingMembers(chain), newcomer]) !== newcomer
+    isLoadBalancingEnabled(chain.view) &&
+    leastNeededMember(chain, [...stayingMembers(chain), newcomer]) !== newcomer
   )
 }
 
@@ -66,18 +72,19 @@ export function isReplacementJoin(chain: ChainContext, joiner: ServerIncarnation
  * pieces. They leave and join again, one at a time.
  */
 // Mutant: rotation-without-yielding
-export function moveHead(chain: ChainContext): ConfigChange | null {
+export function planRequestedHeadChange(chain: ChainPlanningContext): ConfigChange | null {
   const { config, view } = chain
   const next = view.orders.heads.get(config.chain)
   if (next === undefined || !isCalm(chain) || config.yielding || config.moving) return null
   const refusal = whyCannotBeHead(view, config, next)
   const reason = `${next} is to be the head of ${config.chain}`
   if (refusal !== null) chain.endMove(refusal)
-  else if (countOutOfOrderMembers(view, toServerIds(config.members), next) > 0) {
-    if (hasAllMembers(chain)) return rejoinOutOfOrderMember(chain, next) ?? beginRotation(chain, reason)
+  else if (countMembersOutOfSiteOrder(view, toServerIds(config.members), next) > 0) {
+    if (hasAllMembers(chain))
+      return rejoinMemberOutOfSiteOrder(chain, next) ?? beginHeadToTailRotation(chain, reason)
     chain.endMove(`${reason}, but a member would have to join again for that, and the chain cannot spare one`)
   } else if (headOf(config)?.server === next) chain.endMove(`${next} is the head of ${config.chain}`)
-  else return beginRotation(chain, reason)
+  else return beginHeadToTailRotation(chain, reason)
   return null
 }
 
@@ -86,12 +93,12 @@ export function moveHead(chain: ChainContext): ConfigChange | null {
  * must first have seen the configuration that asked the head to stop. Otherwise a member could miss one
  * rotation, and then see two at once. Any other change of the configuration cancels the rotation.
  */
-export function rotateChain(chain: ChainContext): ConfigChange | null {
+export function finishHeadToTailRotation(chain: ChainPlanningContext): ConfigChange | null {
   const { config, state, view } = chain
   const [head, next] = config.members
   if (!config.yielding || head === undefined) return null
-  const haveHeard = config.members.every((member) => reportedState(chain, member) !== undefined)
-  if (haveHeard && reportedState(chain, head) === 'yielded') {
+  const haveHeard = config.members.every((member) => reportedReplicaState(chain, member) !== undefined)
+  if (haveHeard && reportedReplicaState(chain, head) === 'yielded') {
     const reason = `${head.server} has ended its writes: it is the tail of ${config.chain}, and ${next?.server} the head`
     return { step: 'rotate', members: rotateHeadToTail(config.members), reason }
   }
@@ -107,7 +114,11 @@ export function rotateChain(chain: ChainContext): ConfigChange | null {
 }
 
 /** Returns the reason why a server cannot become the head of a chain, or null if it can. */
-export function whyCannotBeHead(view: ManagerView, config: ChainConfig, server: ServerId): string | null {
+export function whyCannotBeHead(
+  view: ManagerClusterView,
+  config: ChainConfig,
+  server: ServerId,
+): string | null {
   const member = findMember(config, server)
   if (member === null || !member.serving || member.leaving)
     return `${server} does not serve ${config.chain}, so it cannot be its head`

@@ -8,80 +8,81 @@
  */
 import { type ChainConfig, type Member, toServerIds } from '../../protocol/chain-config.ts'
 import type { ServerId } from '../../protocol/ids.ts'
-import { isChainSteady, rotationBackoffNote } from './balance.ts'
+import { describeHeadChangeBackoff, isChainSteady } from './balance.ts'
 import {
-  askToLeaveGracefully,
-  beginJoin,
-  type ChainContext,
+  type ChainPlanningContext,
   type ConfigChange,
+  proposeGracefulLeave,
+  proposeServerJoin,
   stayingMembers,
   targetMemberCount,
-  toSpareSearch,
+  toSpareServerCriteria,
 } from './chain-context.ts'
-import { chooseSpare, eligibleServers } from './placement.ts'
+import { chooseSpareServer, serversEligibleForNewChain } from './placement.ts'
 import {
-  countInSite,
-  countOutOfOrderMembers,
+  countMembersMissingInSites,
+  countMembersOutOfSiteOrder,
+  countServersInSite,
   isInSiteOrder,
   siteOfServer,
   underfilledSites,
-  unmetPlacementCount,
 } from './sites.ts'
-import { isDraining, isMemberAlive, type ManagerView } from './view.ts'
+import { isMemberAlive, isServerDraining, type ManagerClusterView } from './view.ts'
 
 /** Whether the chain is healthy, no change is in progress, and no operator is moving its head. */
-const isIdle = (chain: ChainContext): boolean =>
+const isIdle = (chain: ChainPlanningContext): boolean =>
   isChainSteady(chain.view, chain) && !chain.view.orders.heads.has(chain.config.chain)
 
 /**
  * Lets a server join a full chain if its site lacks members, for example after that site was lost. When it
  * serves, `removeSurplusMember` removes the member that has held the copy meanwhile.
  */
-export function joinFromUnderfilledSite(chain: ChainContext): ConfigChange | null {
+export function joinFromUnderfilledSite(chain: ChainPlanningContext): ConfigChange | null {
   const { config, load, view } = chain
   const members = toServerIds(config.members)
-  const unplaced = unmetPlacementCount(view, members)
+  const unplaced = countMembersMissingInSites(view, members)
   if (!isIdle(chain) || !hasMemberToSpare(view, members) || unplaced === 0) return null
-  const spare = chooseSpare(toSpareSearch(chain))
-  if (spare === null || unmetPlacementCount(view, [...members, spare.server]) === unplaced) return null
+  const spare = chooseSpareServer(toSpareServerCriteria(chain))
+  if (spare === null || countMembersMissingInSites(view, [...members, spare.server]) === unplaced) return null
   load.addJoin(spare.server)
-  return beginJoin(
+  return proposeServerJoin(
     spare,
     `${config.chain} lacks a member in site ${spare.site}: ${spare.server} joins at its tail`,
   )
 }
 
 /** Whether the server joins a full chain to take the place of a member that is in the wrong site. */
-export function improvesPlacement(chain: ChainContext, server: ServerId): boolean {
+export function joinImprovesSitePlacement(chain: ChainPlanningContext, server: ServerId): boolean {
   const { view } = chain
   const members = toServerIds(stayingMembers(chain))
   return (
     hasMemberToSpare(view, members) &&
-    unmetPlacementCount(view, [...members, server]) < unmetPlacementCount(view, members)
+    countMembersMissingInSites(view, [...members, server]) < countMembersMissingInSites(view, members)
   )
 }
 
 /** Whether some member could leave, and no site would lack more members than before. */
-const hasMemberToSpare = (view: ManagerView, members: readonly ServerId[]): boolean =>
+const hasMemberToSpare = (view: ManagerClusterView, members: readonly ServerId[]): boolean =>
   members.some((server) => {
     const site = siteOfServer(view, server)
     const wanted = view.options.placement?.find((one) => one.site === site)?.members ?? 0
-    return countInSite(view, members, site) > wanted
+    return countServersInSite(view, members, site) > wanted
   })
 
 /** Restores the order of the sites, which a join at the tail or a change of the placement has disturbed. */
-export function restoreSiteOrder(chain: ChainContext): ConfigChange | null {
+export function regroupMembersBySite(chain: ChainPlanningContext): ConfigChange | null {
   const { config, view } = chain
   const members = toServerIds(config.members)
   if (isInSiteOrder(view, members) || !isIdle(chain)) return null
-  if (countOutOfOrderMembers(view, members) > 0 && !hasAllMembers(chain)) return null
+  if (countMembersOutOfSiteOrder(view, members) > 0 && !hasAllMembers(chain)) return null
   return (
-    rejoinOutOfOrderMember(chain) ?? beginRotation(chain, `${config.chain} rotates to put its sites in order`)
+    rejoinMemberOutOfSiteOrder(chain) ??
+    beginHeadToTailRotation(chain, `${config.chain} rotates to put its sites in order`)
   )
 }
 
 /** Whether the chain has all its members, so that it may do without one of them for a moment. */
-export const hasAllMembers = (chain: ChainContext): boolean =>
+export const hasAllMembers = (chain: ChainPlanningContext): boolean =>
   isChainSteady(chain.view, chain) && chain.config.members.length === targetMemberCount(chain)
 
 /**
@@ -90,19 +91,22 @@ export const hasAllMembers = (chain: ChainContext): boolean =>
  *
  * @param head - the member that is to be the head, if any. It never leaves.
  */
-export function rejoinOutOfOrderMember(chain: ChainContext, head?: ServerId): ConfigChange | null {
+export function rejoinMemberOutOfSiteOrder(
+  chain: ChainPlanningContext,
+  head?: ServerId,
+): ConfigChange | null {
   const { config, state, view } = chain
   const members = toServerIds(config.members)
-  const strays = countOutOfOrderMembers(view, members, head)
+  const strays = countMembersOutOfSiteOrder(view, members, head)
   const helps = ({ server }: Member) => {
     const others = members.filter((other) => other !== server)
-    const isReplaceable = server !== head && countInSite(view, others, siteOfServer(view, server)) > 0
-    return isReplaceable && countOutOfOrderMembers(view, [...others, server], head) < strays
+    const isReplaceable = server !== head && countServersInSite(view, others, siteOfServer(view, server)) > 0
+    return isReplaceable && countMembersOutOfSiteOrder(view, [...others, server], head) < strays
   }
   const stray = config.members.findLast(helps)
   if (stray === undefined) return null
   state.rejoins.set(config.chain, stray.server)
-  return askToLeaveGracefully(
+  return proposeGracefulLeave(
     chain,
     stray,
     `is to join again next to the others of site ${siteOfServer(view, stray.server)}`,
@@ -110,21 +114,24 @@ export function rejoinOutOfOrderMember(chain: ChainContext, head?: ServerId): Co
 }
 
 /** Begins a rotation, unless the last one has failed a moment ago. */
-export function beginRotation({ config, state, wait }: ChainContext, reason: string): ConfigChange | null {
+export function beginHeadToTailRotation(
+  { config, state, wait }: ChainPlanningContext,
+  reason: string,
+): ConfigChange | null {
   if (!state.rotationBackoffs.has(config.chain)) return { step: 'yield', reason }
-  wait(rotationBackoffNote(config.chain, state))
+  wait(describeHeadChangeBackoff(config.chain, state))
   return null
 }
 
 /** Returns a warning for operators if the chain does not have the members that the placement asks for. */
-export function placementWarning(view: ManagerView, config: ChainConfig): string | null {
+export function sitePlacementWarning(view: ManagerClusterView, config: ChainConfig): string | null {
   const staying = config.members.filter(
-    (member) => isMemberAlive(view, member) && !isDraining(view, member.server),
+    (member) => isMemberAlive(view, member) && !isServerDraining(view, member.server),
   )
-  const eligible = toServerIds(eligibleServers(view))
+  const eligible = toServerIds(serversEligibleForNewChain(view))
   const stories = underfilledSites(view, toServerIds(staying)).map(({ site, wanted, count }) => {
     const remedy =
-      countInSite(view, eligible, site) < wanted
+      countServersInSite(view, eligible, site) < wanted
         ? `start a server with --site ${site}, or change \`catenary settings --placement\``
         : 'a server there joins as soon as it can'
     return `${config.chain} has ${count} of ${wanted} members in site ${site}: ${remedy}`

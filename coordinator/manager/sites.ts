@@ -8,29 +8,29 @@
  */
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { ServerId } from '../../protocol/ids.ts'
-import type { ManagerView } from './view.ts'
+import type { ManagerClusterView } from './view.ts'
 
-export const siteOfServer = (view: ManagerView, server: ServerId): string | undefined =>
+export const siteOfServer = (view: ManagerClusterView, server: ServerId): string | undefined =>
   view.servers.get(server)?.site
 
 /** Returns a server's failure domain. Zones of different sites differ, even if they have the same name. */
 export const failureDomain = ({ site, zone }: Pick<ServerRegistration, 'site' | 'zone'>): string =>
   site === undefined ? zone : `${site}/${zone}`
 
-export const countInSite = (
-  view: ManagerView,
+export const countServersInSite = (
+  view: ManagerClusterView,
   servers: readonly ServerId[],
   site: string | undefined,
 ): number => servers.filter((server) => siteOfServer(view, server) === site).length
 
 /** Returns the sites in which these servers are fewer than the placement asks for. */
-export const underfilledSites = (view: ManagerView, servers: readonly ServerId[]) =>
+export const underfilledSites = (view: ManagerClusterView, servers: readonly ServerId[]) =>
   (view.options.placement ?? [])
-    .map(({ site, members }) => ({ site, wanted: members, count: countInSite(view, servers, site) }))
+    .map(({ site, members }) => ({ site, wanted: members, count: countServersInSite(view, servers, site) }))
     .filter(({ wanted, count }) => count < wanted)
 
 /** Returns how many members the placement asks for in vain, if a chain consists of these servers. */
-export const unmetPlacementCount = (view: ManagerView, servers: readonly ServerId[]): number =>
+export const countMembersMissingInSites = (view: ManagerClusterView, servers: readonly ServerId[]): number =>
   underfilledSites(view, servers).reduce((sum, { wanted, count }) => sum + wanted - count, 0)
 
 /**
@@ -38,7 +38,7 @@ export const unmetPlacementCount = (view: ManagerView, servers: readonly ServerI
  * them the site of the present tail, because it stays in one piece.
  */
 export function rankSiteForTail(
-  view: ManagerView,
+  view: ManagerClusterView,
   members: readonly ServerId[],
   site: string | undefined,
 ): number {
@@ -50,20 +50,23 @@ export function rankSiteForTail(
 }
 
 /** Returns the site in which the head belongs: the first of the placement that has one of these members. */
-export const preferredHeadSite = (view: ManagerView, members: readonly ServerId[]): string | undefined =>
-  view.options.placement?.find(({ site }) => countInSite(view, members, site) > 0)?.site
+export const preferredHeadSite = (
+  view: ManagerClusterView,
+  members: readonly ServerId[],
+): string | undefined =>
+  view.options.placement?.find(({ site }) => countServersInSite(view, members, site) > 0)?.site
 
 /**
  * Returns the site of each member, or an empty list if a member has none. The order of such a chain is left
  * alone, so that it is not rearranged at every step while an operator gives its servers their sites.
  */
-function sitesOf(view: ManagerView, members: readonly ServerId[]): string[] {
+function sitesOf(view: ManagerClusterView, members: readonly ServerId[]): string[] {
   const sites = members.flatMap((server) => siteOfServer(view, server) ?? [])
   return sites.length === members.length ? sites : []
 }
 
 /** Whether each site is in one piece, and the head is in the site in which it belongs. */
-export function isInSiteOrder(view: ManagerView, members: readonly ServerId[]): boolean {
+export function isInSiteOrder(view: ManagerClusterView, members: readonly ServerId[]): boolean {
   const sites = sitesOf(view, members)
   if (sites.length === 0) return true
   const pieces = sites.filter((site, i) => site !== sites[i - 1])
@@ -76,8 +79,8 @@ export function isInSiteOrder(view: ManagerView, members: readonly ServerId[]): 
  *
  * @param head - the member that is to be the head, if any. The piece of its site must begin with it.
  */
-export function countOutOfOrderMembers(
-  view: ManagerView,
+export function countMembersOutOfSiteOrder(
+  view: ManagerClusterView,
   members: readonly ServerId[],
   head?: ServerId,
 ): number {

@@ -5,25 +5,25 @@
  * to exactly one chain.
  */
 
-import { type ChainConfig, headOf, lastMoveNumber, type SlotMove } from '../../protocol/chain-config.ts'
+import { type ChainConfig, headOf, lastSlotMoveNumber, type SlotMove } from '../../protocol/chain-config.ts'
 import { isChainWanted } from '../../protocol/cluster.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
 import type { ChainStatusNote, SlotMoveOrder } from '../../protocol/orders.ts'
-import { PROTOCOLS, supportsFeature } from '../../protocol/replication.ts'
+import { REPLICATION_PROTOCOLS, supportsFeature } from '../../protocol/replication.ts'
 import {
   countSlots,
   intersectRanges,
   mergeRanges,
-  rangesContainAll,
+  rangesContainAllSlots,
   subtractRanges,
 } from '../../protocol/slots.ts'
 import { describeSlotMove } from './move-progress.ts'
 import {
   type ConfigChangeKind,
   type ConfigProposal,
-  currentReport,
+  currentReplicaReport,
   isMemberAlive,
-  type ManagerView,
+  type ManagerClusterView,
 } from './view.ts'
 
 interface SlotPlan {
@@ -46,7 +46,7 @@ interface Known {
  *
  * @param isOverdue - whether the present move has stalled until its deadline (`move-progress.ts`).
  */
-export function planSlotMoves(view: ManagerView, isOverdue: boolean): SlotPlan {
+export function planSlotMoves(view: ManagerClusterView, isOverdue: boolean): SlotPlan {
   const chains = new Map<ChainId, Known>()
   for (const [chain, { config, dataVersion }] of view.chains)
     if (config !== null) chains.set(chain, { config, expectedVersion: dataVersion })
@@ -61,7 +61,7 @@ const waits = (chain: ChainId, reason: string): SlotPlan => ({
   done: [],
 })
 
-function beginNext(view: ManagerView, chains: ReadonlyMap<ChainId, Known>): SlotPlan {
+function beginNext(view: ManagerClusterView, chains: ReadonlyMap<ChainId, Known>): SlotPlan {
   const done: SlotMoveOrder[] = []
   for (const order of [...(view.slotOrders ?? []), ...leftBehind(view, chains)]) {
     const to = chains.get(order.to)
@@ -74,7 +74,7 @@ function beginNext(view: ManagerView, chains: ReadonlyMap<ChainId, Known>): Slot
       done.push(order)
       continue
     }
-    const last = Math.max(...[...chains.values()].map(({ config }) => lastMoveNumber(config)))
+    const last = Math.max(...[...chains.values()].map(({ config }) => lastSlotMoveNumber(config)))
     const obstacle = whySlotsCannotMove(view) ?? whoLags(view, chains, last)
     if (obstacle !== null) return { ...waits(order.to, obstacle), done }
     const slots = intersectRanges(from.config.slots, order.slots)
@@ -86,7 +86,7 @@ function beginNext(view: ManagerView, chains: ReadonlyMap<ChainId, Known>): Slot
   return { proposal: null, waiting: null, done }
 }
 
-const takesSlots = ({ options }: ManagerView, { chain, removed }: ChainConfig): boolean =>
+const takesSlots = ({ options }: ManagerClusterView, { chain, removed }: ChainConfig): boolean =>
   !removed && isChainWanted(options, chain)
 
 /**
@@ -94,7 +94,7 @@ const takesSlots = ({ options }: ManagerView, { chain, removed }: ChainConfig): 
  * to the surviving chain that has the fewest. This is a fallback, in case the operator's orders were lost or
  * left out some slots.
  */
-function leftBehind(view: ManagerView, chains: ReadonlyMap<ChainId, Known>): SlotMoveOrder[] {
+function leftBehind(view: ManagerClusterView, chains: ReadonlyMap<ChainId, Known>): SlotMoveOrder[] {
   const configs = [...chains.values()].map(({ config }) => config)
   const slots = mergeRanges(configs.flatMap((config) => (takesSlots(view, config) ? [] : config.slots)))
   const [least] = configs
@@ -104,8 +104,8 @@ function leftBehind(view: ManagerView, chains: ReadonlyMap<ChainId, Known>): Slo
 }
 
 /** Returns the reason why slots cannot move in this cluster, or null if they can. */
-export function whySlotsCannotMove({ options }: ManagerView): string | null {
-  if (supportsFeature(PROTOCOLS[options.replication], 'slot-moves')) return null
+export function whySlotsCannotMove({ options }: ManagerClusterView): string | null {
+  if (supportsFeature(REPLICATION_PROTOCOLS[options.replication], 'slot-moves')) return null
   return `slots only move between chains, and this cluster has --replication ${options.replication}`
 }
 
@@ -115,18 +115,18 @@ export function whySlotsCannotMove({ options }: ManagerView): string | null {
  * numbers to detect that it has missed moved keys. After a further move, the client might not notice that
  * this member is behind.
  */
-function whoLags(view: ManagerView, chains: ReadonlyMap<ChainId, Known>, last: number): string | null {
+function whoLags(view: ManagerClusterView, chains: ReadonlyMap<ChainId, Known>, last: number): string | null {
   for (const [chain, { config }] of last === 0 ? [] : chains) {
-    if (lastMoveNumber(config) !== last) continue
+    if (lastSlotMoveNumber(config) !== last) continue
     const reports = view.chains.get(chain)?.reports ?? []
-    const late = config.members.find((member) => currentReport(reports, config, member) === null)
+    const late = config.members.find((member) => currentReplicaReport(reports, config, member) === null)
     if (late !== undefined) return `${late.server} has not heard of the end of move ${last} yet`
   }
   return null
 }
 
 function goOn(
-  view: ManagerView,
+  view: ManagerClusterView,
   chains: ReadonlyMap<ChainId, Known>,
   move: SlotMove,
   isOverdue: boolean,
@@ -138,7 +138,7 @@ function goOn(
   const isOrdered =
     takesSlots(view, to.config) &&
     [...(view.slotOrders ?? []), ...leftBehind(view, chains)].some(
-      (order) => order.to === move.to && rangesContainAll(order.slots, move.slots),
+      (order) => order.to === move.to && rangesContainAllSlots(order.slots, move.slots),
     )
   // Mutant: stalled-move-stays
   const ifUnfinished = isOverdue ? 'cancel' : null
@@ -170,14 +170,19 @@ function goOn(
  * from then on, so the move must be able to end soon: the copy has caught up, and no member of either chain
  * is about to change.
  */
-function handover(view: ManagerView, from: Known, to: ChainConfig, move: SlotMove): ConfigProposal | null {
+function handover(
+  view: ManagerClusterView,
+  from: Known,
+  to: ChainConfig,
+  move: SlotMove,
+): ConfigProposal | null {
   const { config, expectedVersion } = from
   const { chain, epoch, moving, members } = config
   const head = headOf(config)
   if (moving?.handover || head === null) return null
   // Mutant: handover-before-caught-up
   const isCaughtUp =
-    currentReport(view.chains.get(chain)?.reports ?? [], config, head)?.caughtUp === move.number
+    currentReplicaReport(view.chains.get(chain)?.reports ?? [], config, head)?.caughtUp === move.number
   const areReady = [...members, ...to.members].every(
     (one) => one.serving && !one.leaving && isMemberAlive(view, one),
   )
@@ -199,7 +204,7 @@ function handover(view: ManagerView, from: Known, to: ChainConfig, move: SlotMov
 function decisionOf(from: ChainConfig, to: ChainConfig, move: SlotMove): 'end' | 'cancel' | null {
   if (from.moving?.number === move.number && to.moving?.number === move.number) return null
   const [left, has] = from.moving?.number === move.number ? [to, true] : [from, false]
-  if (lastMoveNumber(left) < move.number) return 'cancel'
+  if (lastSlotMoveNumber(left) < move.number) return 'cancel'
   return intersectRanges(left.slots, move.slots).length > 0 === has ? 'end' : 'cancel'
 }
 
@@ -209,10 +214,10 @@ function decisionOf(from: ChainConfig, to: ChainConfig, move: SlotMove): 'end' |
  * Otherwise that chain may have lost the handover in a power cut, and accepted more writes to those slots.
  */
 // Mutant: moved-before-whole
-const isWhole = (view: ManagerView, from: ChainConfig, to: ChainConfig, move: SlotMove): boolean =>
+const isWhole = (view: ManagerClusterView, from: ChainConfig, to: ChainConfig, move: SlotMove): boolean =>
   [from, to].every((config) =>
     config.members.every((member) => {
-      const took = currentReport(view.chains.get(config.chain)?.reports ?? [], config, member)?.took
+      const took = currentReplicaReport(view.chains.get(config.chain)?.reports ?? [], config, member)?.took
       if (took?.move !== move.number) return false
       // Mutant: map-without-epoch
       return took.epoch === from.epoch
@@ -224,8 +229,8 @@ const isWhole = (view: ManagerView, from: ChainConfig, to: ChainConfig, move: Sl
  * log entry that handed the slots over. If the chain is removed later, a client that watches it uses this
  * version to tell whether it has seen all of the chain's changes.
  */
-function withGivenUpTo(view: ManagerView, from: ChainConfig, move: SlotMove): ChainConfig {
-  if (lastMoveNumber(from) >= move.number) return from
+function withGivenUpTo(view: ManagerClusterView, from: ChainConfig, move: SlotMove): ChainConfig {
+  if (lastSlotMoveNumber(from) >= move.number) return from
   const { took } =
     view.chains
       .get(move.to)

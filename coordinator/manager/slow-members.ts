@@ -5,9 +5,9 @@
  */
 import type { ChainConfig, ServerIncarnation } from '../../protocol/chain-config.ts'
 import type { ServerId } from '../../protocol/ids.ts'
-import { activeMembers, reportedHealth, reportedLinkHealth } from './health-reports.ts'
+import { registeredMembersNotLeaving, reportedHealth, reportedLinkHealth } from './health-reports.ts'
 import type { PlannerLimits } from './limits.ts'
-import type { ManagerView, PlannerState, Slowdown, SlownessRecord } from './view.ts'
+import type { ManagerClusterView, PlannerState, SlownessRecord, WriteDelayComparison } from './view.ts'
 
 /** A round trip may be this many times the normal one before the rest counts as a delay. */
 const DISTANCE_TOLERANCE = 1.7
@@ -22,19 +22,22 @@ const LOAD_TOLERANCE = 4
 const DRAG_FADES_MS = 2_000
 
 /** Whether the manager acts on slowness. An operator can turn that off. */
-export const isSlowDemotionEnabled = ({ options }: ManagerView): boolean => options.demoteSlow !== false
+export const isSlowMemberEvictionEnabled = ({ options }: ManagerClusterView): boolean =>
+  options.demoteSlow !== false
 
 /**
  * Updates how long each server has dragged the chain. A report stays true until the next one, so the time
  * since the last call is charged at the rate that was found then.
  */
-export function trackSlowMembers(view: ManagerView, state: PlannerState, config: ChainConfig): void {
+export function trackSlowMembers(view: ManagerClusterView, state: PlannerState, config: ChainConfig): void {
   const { nowMs } = view
-  const found = isSlowDemotionEnabled(view) ? findDragging(view, state.limits, config) : null
+  const found = isSlowMemberEvictionEnabled(view) ? findDragging(view, state.limits, config) : null
   const drags = new Map<ServerId, SlownessRecord>()
   for (const [server, last] of state.drags.get(config.chain) ?? []) {
     const share = Math.min(1, last.share + (nowMs - last.atMs) * last.sharePerMs)
-    const isListed = [...activeMembers(view, config), config.joining].some((one) => one?.server === server)
+    const isListed = [...registeredMembersNotLeaving(view, config), config.joining].some(
+      (one) => one?.server === server,
+    )
     if (share <= 0 || !isListed) continue
     const isProven = last.isProven || share === 1
     drags.set(server, { share, atMs: nowMs, sharePerMs: -1 / DRAG_FADES_MS, isProven, slowdown: null })
@@ -50,17 +53,17 @@ export function trackSlowMembers(view: ManagerView, state: PlannerState, config:
 }
 
 /** Returns how long a server may drag before it is demoted. The worse it drags, the shorter that is. */
-const patienceMs = (limits: PlannerLimits, { withMs, withoutMs }: Slowdown): number =>
+const patienceMs = (limits: PlannerLimits, { withMs, withoutMs }: WriteDelayComparison): number =>
   Math.max(limits.dragPatienceMinMs, (limits.dragPatienceMaxMs * limits.dragMs) / (withMs - withoutMs))
 
 interface Dragging {
   readonly server: ServerId
-  readonly slowdown: Slowdown
+  readonly slowdown: WriteDelayComparison
 }
 
 /** Returns the member or joiner that drags the chain now. */
-function findDragging(view: ManagerView, limits: PlannerLimits, config: ChainConfig): Dragging | null {
-  const members = activeMembers(view, config)
+function findDragging(view: ManagerClusterView, limits: PlannerLimits, config: ChainConfig): Dragging | null {
+  const members = registeredMembersNotLeaving(view, config)
   const member = draggingAmong(view, limits, members)
   if (member !== null || config.joining === null) return member
   // The copying of the data loads a joiner's disk and links, so only the lag of its event loop counts.
@@ -71,7 +74,7 @@ function findDragging(view: ManagerView, limits: PlannerLimits, config: ChainCon
 
 /** Returns the member that drags. If a slow link makes both its ends drag, it is the successor. */
 function draggingAmong(
-  view: ManagerView,
+  view: ManagerClusterView,
   limits: PlannerLimits,
   members: readonly ServerIncarnation[],
 ): Dragging | null {
@@ -87,7 +90,7 @@ function draggingAmong(
 
 /** Whether one of the members would be demoted once the spare serves beside them. */
 export function wouldReplaceSlowMember(
-  view: ManagerView,
+  view: ManagerClusterView,
   limits: PlannerLimits,
   members: readonly ServerIncarnation[],
   spare: ServerIncarnation,
@@ -101,12 +104,12 @@ export function wouldReplaceSlowMember(
  * beside a slow member no spare would seem slow.
  */
 export function wouldSlowChain(
-  view: ManagerView,
+  view: ManagerClusterView,
   limits: PlannerLimits,
   members: readonly ServerIncarnation[],
   spare: ServerIncarnation,
 ): boolean {
-  if (!isSlowDemotionEnabled(view) || members.length === 0) return false
+  if (!isSlowMemberEvictionEnabled(view) || members.length === 0) return false
   const inChain = slowdownOf(view, delayOf(view, [...members, spare]), members)
   const inBestPair = {
     withMs: Math.min(...members.map((member) => delayOf(view, [member, spare]))),
@@ -120,19 +123,25 @@ export function wouldSlowChain(
  * both sides, because a demotion does not shorten them. So a chain across sites keeps a member whose delay is
  * small beside the distance.
  */
-function slowdownOf(view: ManagerView, delayMs: number, remaining: readonly ServerIncarnation[]): Slowdown {
+function slowdownOf(
+  view: ManagerClusterView,
+  delayMs: number,
+  remaining: readonly ServerIncarnation[],
+): WriteDelayComparison {
   const distanceMs = sumOverLinks(remaining, (a, b) => distanceOf(view, a, b))
   return { withMs: distanceMs + delayMs, withoutMs: distanceMs + delayOf(view, remaining) }
 }
 
 /** The factor keeps all members in a chain whose members are all slow. */
-const isDrag = ({ dragMs, dragFactor }: PlannerLimits, { withMs, withoutMs }: Slowdown): boolean =>
-  withMs - withoutMs >= dragMs && withMs >= dragFactor * withoutMs
+const isDrag = (
+  { dragMs, dragFactor }: PlannerLimits,
+  { withMs, withoutMs }: WriteDelayComparison,
+): boolean => withMs - withoutMs >= dragMs && withMs >= dragFactor * withoutMs
 
 /**
  * Estimates what these servers add to a write. They sync at the same time, and their links follow each other.
  */
-function delayOf(view: ManagerView, servers: readonly ServerIncarnation[]): number {
+function delayOf(view: ManagerClusterView, servers: readonly ServerIncarnation[]): number {
   const slowestMs = Math.max(0, ...servers.map(({ server }) => ownDelayOf(view, server)))
   return slowestMs + sumOverLinks(servers, (a, b) => linkDelayOf(view, a, b))
 }
@@ -153,7 +162,7 @@ function sumOverLinks(
  * Returns the delay of a server's disk or event loop. A busy server notices the end of a sync as late as it
  * answers a probe. That part is load, which would move on to the next head, so it does not count.
  */
-function ownDelayOf(view: ManagerView, server: ServerId): number {
+function ownDelayOf(view: ManagerClusterView, server: ServerId): number {
   const report = reportedHealth(view, server)
   if (report === undefined) return 0
   if (!report.isBusy) return Math.max(report.syncMs, report.lagMs)
@@ -162,7 +171,7 @@ function ownDelayOf(view: ManagerView, server: ServerId): number {
 }
 
 /** Returns the part of a round trip that neither distance nor load explains. */
-function linkDelayOf(view: ManagerView, a: ServerId, b: ServerId): number {
+function linkDelayOf(view: ManagerClusterView, a: ServerId, b: ServerId): number {
   const loadMs = (reportedHealth(view, a)?.loadMs ?? 0) + (reportedHealth(view, b)?.loadMs ?? 0)
   const roundTripMs = measured(view, a, b, 'roundTripMs') ?? 0
   return Math.max(0, roundTripMs - DISTANCE_TOLERANCE * distanceOf(view, a, b) - LOAD_TOLERANCE * loadMs)
@@ -176,7 +185,7 @@ function linkDelayOf(view: ManagerView, a: ServerId, b: ServerId): number {
  * - If a server names no site, it is the shortest round trip that was measured. So a server that has always
  *   been far is not slow.
  */
-function distanceOf(view: ManagerView, a: ServerId, b: ServerId): number {
+function distanceOf(view: ManagerClusterView, a: ServerId, b: ServerId): number {
   const [here, there] = [view.servers.get(a)?.site, view.servers.get(b)?.site]
   if (here === undefined || there === undefined) return measured(view, a, b, 'shortestMs') ?? 0
   if (here === there) return 0
@@ -189,7 +198,7 @@ function distanceOf(view: ManagerView, a: ServerId, b: ServerId): number {
 
 /** Returns the lesser of the measurements at both ends of a working link, or null if there is none. */
 function measured(
-  view: ManagerView,
+  view: ManagerClusterView,
   a: ServerId,
   b: ServerId,
   what: 'roundTripMs' | 'shortestMs',
@@ -202,10 +211,10 @@ function measured(
 
 /** Describes a slow server for operators, with the numbers that decided it. */
 export function describeSlowServer(
-  view: ManagerView,
+  view: ManagerClusterView,
   config: ChainConfig,
   server: ServerId,
-  slowdown: Slowdown,
+  slowdown: WriteDelayComparison,
 ): string {
   const { syncMs = 0, lagMs = 0 } = reportedHealth(view, server) ?? {}
   const trips = config.members.flatMap(({ server: other }) => {

@@ -4,16 +4,16 @@ import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, Incarnation, Millis, ServerId } from '../../protocol/ids.ts'
 import type { LeaseFence } from '../../protocol/leases.ts'
 import type {
+  ChainResetOrder,
   ChainStatusNote,
-  DrainOrder,
   OperatorOrders,
-  ResetOrder,
+  ServerDrainMode,
   SlotMoveOrder,
 } from '../../protocol/orders.ts'
-import type { Probation } from '../../protocol/probation.ts'
+import type { ServerDemotionRecord } from '../../protocol/probation.ts'
 import { PLANNER_LIMITS, type PlannerLimits } from './limits.ts'
 
-export const NO_ORDERS: OperatorOrders = { heads: new Map(), balance: false }
+export const NO_OPERATOR_ORDERS: OperatorOrders = { heads: new Map(), balance: false }
 
 export interface ChainView {
   /** The configuration, or null if there is none yet or the znode's content is invalid. */
@@ -23,10 +23,10 @@ export interface ChainView {
   /** dataVersion of the configuration's znode, or -1 if that znode does not exist. */
   readonly dataVersion: number
   readonly reports: readonly ReplicaReport[]
-  readonly reset: ResetOrder | null
+  readonly reset: ChainResetOrder | null
 }
 
-export interface FenceView extends LeaseFence {
+export interface LeaseFenceView extends LeaseFence {
   /** dataVersion of the fence's znode. */
   readonly version: number
   /** The length of the server's lease, as it was read after the fence. It is read only for a raised fence. */
@@ -38,7 +38,7 @@ export interface FenceView extends LeaseFence {
  * because a member that was just added would then look dead. Thanks to this rule, a member that is missing
  * from `servers` has really lost its session. It can return only as a new incarnation.
  */
-export interface ManagerView {
+export interface ManagerClusterView {
   /** The time of the manager's monotonic clock. */
   readonly nowMs: Millis
   readonly electedAtMs: Millis
@@ -51,17 +51,17 @@ export interface ManagerView {
   readonly servers: ReadonlyMap<ServerId, ServerRegistration>
   readonly chains: ReadonlyMap<ChainId, ChainView>
   /** The servers that an operator has ordered to leave all their chains, and how soon each must leave. */
-  readonly drains: ReadonlyMap<ServerId, DrainOrder>
+  readonly drains: ReadonlyMap<ServerId, ServerDrainMode>
   readonly orders: OperatorOrders
   /** The fence of each server that has one. */
-  readonly fences: ReadonlyMap<ServerId, FenceView>
+  readonly fences: ReadonlyMap<ServerId, LeaseFenceView>
   /**
    * What the registered servers have measured in their present incarnations. A server that has not reported
    * yet is missing. Absent: none has.
    */
   readonly health?: ReadonlyMap<ServerId, HealthReport>
   /** The probations that are stored at the coordinators. Absent: there are none. */
-  readonly probations?: readonly Probation[]
+  readonly probations?: readonly ServerDemotionRecord[]
   /** Orders to move slots, the oldest first. Absent: there are none. */
   readonly slotOrders?: readonly SlotMoveOrder[]
 }
@@ -110,23 +110,23 @@ export interface ConfigProposal extends ConfigWrite {
 }
 
 /** A fence to be raised or lifted by compare-and-set. */
-export interface FenceWrite extends LeaseFence {
+export interface LeaseFenceWrite extends LeaseFence {
   readonly server: ServerId
   /** The dataVersion that the fence's znode must still have, or -1 if it must not exist. */
   readonly version: number
 }
 
 /** The state of the slot move that is under way, or that is the next to begin. */
-export interface MoveStatusNote extends ChainStatusNote {
+export interface SlotMoveStatusNote extends ChainStatusNote {
   readonly copiedBytes: number
   readonly isStalled: boolean
 }
 
-export interface Plan {
+export interface ClusterChangePlan {
   /** Each chain has at most one proposal. */
   readonly proposals: readonly ConfigProposal[]
   /** The fences to raise and to lift. They are written before the proposals. */
-  readonly fences: readonly FenceWrite[]
+  readonly fences: readonly LeaseFenceWrite[]
   /** When the next lease ends that a drop waits for, or infinity if there is none. */
   readonly wakeAtMs: number
   /** Chains that are waiting for something, each with the reason. */
@@ -136,14 +136,14 @@ export interface Plan {
   /** The running servers that are on probation, each with the evidence for its demotion. */
   readonly demoted: readonly ChainStatusNote[]
   /** All probations, as the coordinators are to store them. */
-  readonly probations: readonly Probation[]
+  readonly probations: readonly ServerDemotionRecord[]
   /**
    * Chains for which the manager has refused an operator's reset order. The znodes of these orders must be
    * deleted, so that the orders are not obeyed later.
    */
   readonly refusedResets: readonly ChainStatusNote[]
   /** The present slot move, if there is one. A stalled move is also among `waiting`. */
-  readonly move: MoveStatusNote | null
+  readonly move: SlotMoveStatusNote | null
   /** Orders to move slots that have been carried out: their znodes are to be deleted. */
   readonly doneOrders: readonly SlotMoveOrder[]
   /**
@@ -156,7 +156,7 @@ export interface Plan {
 }
 
 /** The delay of a write with and without one server, in milliseconds. */
-export interface Slowdown {
+export interface WriteDelayComparison {
   readonly withMs: number
   readonly withoutMs: number
 }
@@ -171,12 +171,12 @@ export interface SlownessRecord {
   /** Whether `share` has reached 1. This stays true until it has fallen to 0. */
   readonly isProven: boolean
   /** The present effect of the server, or null if it does not drag now. */
-  readonly slowdown: Slowdown | null
+  readonly slowdown: WriteDelayComparison | null
 }
 
 /** A probation, with the times that only this manager knows. */
-export interface ProbationTimers {
-  readonly record: Probation
+export interface RejoinProbationTimers {
+  readonly record: ServerDemotionRecord
   /** When the record was made, or first read. */
   readonly sinceMs: number
   /** Since when the probes of this incarnation have been good, or null if they are not. */
@@ -186,7 +186,7 @@ export interface ProbationTimers {
 }
 
 /** What the manager has seen of the slot move that is under way. */
-export interface MoveProgress {
+export interface SlotMoveProgress {
   move: SlotMove
   /** The newest `steps` that the head of the new chain has reported, or 0. */
   steps: number
@@ -218,7 +218,7 @@ export interface PlannerState {
   gathering: { readonly sinceMs: number; readonly count: number; readonly quietSinceMs: number } | null
   /** When this manager last proposed to end a move of slots. */
   moveEndedMs: number
-  moveWatch: MoveProgress | null
+  moveWatch: SlotMoveProgress | null
   moveBackoff: MoveBackoff | null
   /** Since when each member has been marked as leaving. The key is `chain/server`. */
   readonly leavingSinceMs: Map<string, number>
@@ -234,12 +234,12 @@ export interface PlannerState {
   /** The servers that make each chain slow, or did so a moment ago. */
   readonly drags: Map<ChainId, ReadonlyMap<ServerId, SlownessRecord>>
   /** The last demotion of each server from each chain. The key is `chain/server`. */
-  readonly probations: Map<string, ProbationTimers>
+  readonly probations: Map<string, RejoinProbationTimers>
   /** Whether the probations that earlier managers have stored were taken over. */
   hasReadProbations: boolean
   /** When each server that has failed to join a chain may try again. The key is `chain/server`. */
   readonly backoffs: Map<string, number>
-  /** For each chain, the member that was asked to leave although it works (see `askToLeaveGracefully`). */
+  /** For each chain, the member that was asked to leave although it works (see `proposeGracefulLeave`). */
   readonly releases: Map<ChainId, ServerId>
   /** For each chain, the member that was asked to leave so that it joins again at the tail. */
   readonly rejoins: Map<ChainId, ServerId>
@@ -271,26 +271,28 @@ export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerSta
   rotationBackoffs: new Map(),
 })
 
-export const isDraining = (view: ManagerView, server: ServerId) =>
+export const isServerDraining = (view: ManagerClusterView, server: ServerId) =>
   view.drains.has(server) || view.servers.get(server)?.draining === true
 
 /**
  * Whether the server holds data of another cluster. Such a server must not be used, although it has
  * registered here.
  */
-export const isOfOtherCluster = ({ options }: ManagerView, { clusterId }: ServerRegistration): boolean =>
-  clusterId !== undefined && clusterId !== options.clusterId
+export const isOfOtherCluster = (
+  { options }: ManagerClusterView,
+  { clusterId }: ServerRegistration,
+): boolean => clusterId !== undefined && clusterId !== options.clusterId
 
 /**
  * The longest time until a dead server's session expires. A running server keeps the timeout that its session
  * began with, even if an operator has changed the setting since.
  */
-export const longestSessionTimeoutMs = ({ options, servers }: ManagerView): number =>
+export const longestSessionTimeoutMs = ({ options, servers }: ManagerClusterView): number =>
   Math.max(options.sessionTimeoutMs, ...[...servers.values()].map((server) => server.sessionTimeoutMs ?? 0))
 
 /** Whether the manager was elected so recently that some servers may not have registered yet. */
 export const isInElectionGracePeriod = (
-  view: ManagerView,
+  view: ManagerClusterView,
   { limits }: Pick<PlannerState, 'limits'>,
 ): boolean => view.nowMs - view.electedAtMs < (limits.graceMs ?? longestSessionTimeoutMs(view))
 
@@ -303,7 +305,10 @@ export const isInElectionGracePeriod = (
  * 3. The servers register. None has seen an epoch above 19, so n3 may restore the chain without those writes.
  */
 // Mutant: old-copy-outruns-servers
-export function mayTreeBeStale(view: ManagerView, { limits }: Pick<PlannerState, 'limits'>): boolean {
+export function mayZnodesBeStale(
+  view: ManagerClusterView,
+  { limits }: Pick<PlannerState, 'limits'>,
+): boolean {
   const { nowMs, foundAtMs } = view
   return foundAtMs !== undefined && nowMs - foundAtMs < (limits.graceMs ?? longestSessionTimeoutMs(view))
 }
@@ -313,12 +318,15 @@ export function mayTreeBeStale(view: ManagerView, { limits }: Pick<PlannerState,
  * when it entered the chain.
  */
 export const isMemberAlive = (
-  view: ManagerView,
+  view: ManagerClusterView,
   who: { readonly server: ServerId; readonly incarnation: Incarnation },
 ) => view.servers.get(who.server)?.incarnation === who.incarnation
 
 /** Returns the servers whose members a proposal drops, or replaces by another incarnation. */
-export const serversDroppedBy = ({ chains }: ManagerView, { chain, config }: ConfigProposal): ServerId[] =>
+export const serversDroppedBy = (
+  { chains }: ManagerClusterView,
+  { chain, config }: ConfigProposal,
+): ServerId[] =>
   (chains.get(chain)?.config?.members ?? [])
     .filter(
       (old) =>
@@ -340,7 +348,7 @@ export const newestEpochSeen = ({ holds, seen }: ServerRegistration, chain: Chai
  * Whether any server has seen a chain epoch that is newer than the one stored at the coordinators. If so, the
  * coordinators may have lost changes.
  */
-export const isStoredEpochStale = ({ servers, chains }: ManagerView): boolean =>
+export const isStoredEpochStale = ({ servers, chains }: ManagerClusterView): boolean =>
   [...servers.values()].some((server) =>
     [...chains].some(
       ([chain, { config }]) => config !== null && newestEpochSeen(server, chain) > config.epoch,
@@ -351,7 +359,7 @@ export const isStoredEpochStale = ({ servers, chains }: ManagerView): boolean =>
  * Returns a member's report about its replica, or null if it has no current one. A report from an earlier run
  * (incarnation) of the server, or for another epoch, is stale and must be ignored.
  */
-export const currentReport = (
+export const currentReplicaReport = (
   reports: readonly ReplicaReport[],
   config: ChainConfig,
   who: { readonly server: ServerId; readonly incarnation: Incarnation },

@@ -5,8 +5,8 @@
 
 import { coordinator } from '../../client/coordinator/client.ts'
 import { unbracketedHost } from '../../protocol/address.ts'
-import type { SessionAccess } from '../../runtime/node-control-environment.ts'
-import { type EnsembleRow, parseEnsembleConfig } from '../znodes/ensemble-rows.ts'
+import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
+import { type EnsembleConfigLine, parseEnsembleConfig } from '../znodes/ensemble-rows.ts'
 import type { EnsembleMember } from './options.ts'
 
 const PATIENCE_MS = 10_000
@@ -19,7 +19,7 @@ const PATIENCE_MS = 10_000
  */
 export async function fetchEnsembleMembers(
   servers: readonly string[],
-  access: SessionAccess,
+  access: CoordinatorSecurityOptions,
 ): Promise<readonly EnsembleMember[]> {
   const client = coordinator({ servers: servers.join(','), sessionTimeoutMs: 6000, ...access })
   let timer: NodeJS.Timeout | undefined
@@ -33,14 +33,19 @@ export async function fetchEnsembleMembers(
     const { data } = await Promise.race([read(client), late])
     const config = parseEnsembleConfig(new TextDecoder().decode(data))
     if (config === null) throw new Error(`--join: ${servers.join(', ')} name no members in /zookeeper/config`)
-    return config.rows.map(rowToEnsembleMember)
+    return config.rows.map(configLineToEnsembleMember)
   } finally {
     clearTimeout(timer)
     await client.close()
   }
 }
 
-export const rowToEnsembleMember = ({ number, host, peerPort, clientPort }: EnsembleRow): EnsembleMember => ({
+export const configLineToEnsembleMember = ({
+  number,
+  host,
+  peerPort,
+  clientPort,
+}: EnsembleConfigLine): EnsembleMember => ({
   id: `coordinator-${number}`,
   host: unbracketedHost(host),
   peerPort,

@@ -10,7 +10,7 @@ const BLOCK = 1000
  * which of a session's connections is older. They are reserved in blocks. Each block takes the next value of
  * a durable counter in the data directory (`nextIncarnation`).
  */
-export class ConnectionNumbers {
+export class ConnectionNumberAllocator {
   readonly #data: Pick<DataDirectory, 'nextIncarnation'>
   #next = 0
   #end = 0

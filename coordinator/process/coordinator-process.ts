@@ -8,20 +8,31 @@ import { formatAddress } from '../../protocol/address.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { checkNodeName } from '../../protocol/transport.ts'
 import { openHttpListener } from '../../runtime/http/listener.ts'
-import { nodeControlEnvironment, type SessionAccess } from '../../runtime/node-control-environment.ts'
+import {
+  type CoordinatorSecurityOptions,
+  nodeControlPlaneEnvironment,
+} from '../../runtime/node-control-environment.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { createAccessControl, watchUsers } from '../../runtime/security/access-control.ts'
-import { createLinkAuthentication, warnIfBrokerUsed } from '../../runtime/security/link-authentication.ts'
+import {
+  createLinkAuthentication,
+  warnIfNatsBypassesLinkAuth,
+} from '../../runtime/security/link-authentication.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { NodeTls, type TlsFiles } from '../../runtime/security/tls.ts'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 import { diskSpaceAt } from '../../runtime/storage/disk-space.ts'
-import { checkTransport } from '../../transport/open-client.ts'
+import { checkTransportName } from '../../transport/open-client.ts'
 import type { Manager, ManagerOptions } from '../manager-process/manager-loop.ts'
 import { startManager } from '../manager-process/start-manager.ts'
 import { fetchEnsembleMembers } from './ask-members.ts'
 import { type Coordinator, startCoordinator } from './coordinator.ts'
-import { checkPortsAreFixed, type EnsembleMember, findOwnMember, type ListenerSettings } from './options.ts'
+import {
+  checkPortsAreFixed,
+  type EnsembleMember,
+  findOwnMember,
+  type ZookeeperListenerSettings,
+} from './options.ts'
 import { type CoordinatorStatus, whyCoordinatorNotReady } from './status.ts'
 
 interface CoordinatorProcessOptions {
@@ -32,7 +43,7 @@ interface CoordinatorProcessOptions {
   readonly httpPort: number
   readonly clusterName: string
   readonly transport: string
-  readonly limits?: ListenerSettings
+  readonly limits?: ZookeeperListenerSettings
   /**
    * Client addresses of the ensemble to join. Null if this member starts a new ensemble, or already belongs
    * to one.
@@ -58,7 +69,7 @@ export interface CoordinatorProcess {
   /** The ports at which it listens. `peer` is null if the transport needs none. */
   readonly ports: { readonly client: number; readonly peer: number | null; readonly http: number }
   /** The settings with which a process of this cluster opens a session. */
-  readonly access: SessionAccess
+  readonly access: CoordinatorSecurityOptions
   /** Starts the manager of a process that was started without one. Call it at most once. */
   manage(settings: Pick<ManagerOptions, 'options' | 'limits'>): Manager
   stop(): Promise<void>
@@ -71,11 +82,11 @@ export async function startCoordinatorProcess(
   const { id, logger, join = null, secret = null } = options
   checkNodeName('node', id)
   checkNodeName('cluster', options.clusterName)
-  checkTransport(options.transport)
+  checkTransportName(options.transport)
   findOwnMember(options) // validate the member list before creating a directory
   checkPortsAreFixed({ ...options, joins: join !== null })
   const data = openDataDirectory({ path: options.dataPath, kind: 'coordinator', id, logger })
-  if (secret !== null) warnIfBrokerUsed(options.transport, logger)
+  if (secret !== null) warnIfNatsBypassesLinkAuth(options.transport, logger)
   const tls = NodeTls.of(options.tls ?? null, logger)
   const guard = createAccessControl({ secret, former: options.formerSecret ?? null, tls, logger })
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
@@ -118,7 +129,7 @@ export async function startCoordinatorProcess(
   }
   const limits = options.gatherMs === undefined ? {} : { gatherMs: options.gatherMs }
   if (options.manager !== null) manage({ options: options.manager, limits })
-  const session = watchUsers(guard, addresses, nodeControlEnvironment(logger, access))
+  const session = watchUsers(guard, addresses, nodeControlPlaneEnvironment(logger, access))
   const http = await openHttpListener({
     host: options.httpHost,
     port: options.httpPort,
@@ -168,8 +179,8 @@ function httpAnswers(parts: {
     unhealthy: () => member.status().failure,
     unready: () => whyCoordinatorNotReady(member.status()),
     metrics: async () => {
-      const { coordinatorMetrics } = await import('./metrics.ts')
-      return coordinatorMetrics(() => ({
+      const { createCoordinatorMetricsPage } = await import('./metrics.ts')
+      return createCoordinatorMetricsPage(() => ({
         status: status(),
         operationTimes: member.operationTimes,
         syncTimes: member.syncTimes,
@@ -189,7 +200,7 @@ async function knownMembers(
   { members }: CoordinatorProcessOptions,
   data: { readonly clusterId: string | null },
   join: readonly string[] | null,
-  access: SessionAccess,
+  access: CoordinatorSecurityOptions,
 ): Promise<readonly EnsembleMember[]> {
   if (join === null || data.clusterId !== null) return members
   const others = await fetchEnsembleMembers(join, access)

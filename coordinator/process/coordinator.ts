@@ -10,21 +10,21 @@ import type { Address, Transport } from '../../protocol/transport.ts'
 import { closedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
 import { LatencyHistogram } from '../../runtime/latency.ts'
 import type { Wal } from '../../runtime/storage/wal/wal.ts'
-import { Certificates } from '../../transport/certificates.ts'
+import { CertificateAuthenticator } from '../../transport/certificates.ts'
 import { openServerTransport } from '../../transport/open-server.ts'
 import type { MemberId } from '../raft/ids.ts'
 import { asMemberId } from '../raft/ids.ts'
 import { newestMembership } from '../raft/membership.ts'
-import { ListenerListener } from '../zookeeper/listener.ts'
+import { ZookeeperSocketServer } from '../zookeeper/listener.ts'
 import { CoordinatorMember } from './member.ts'
 import { parseMemberAddresses } from './member-addresses.ts'
 import type { MemberEnvironment, PeerSender } from './member-environment.ts'
 import { type CoordinatorOptions, checkPortsAreFixed, findOwnMember } from './options.ts'
 import { PeerLinks } from './peer-links.ts'
-import { decodeCoordinatorPayload } from './peer-messages.ts'
-import { collectProcessFacts } from './process-facts.ts'
+import { decodeCoordinatorMessageBatch } from './peer-messages.ts'
+import { collectProcessDiagnostics } from './process-facts.ts'
 import { openRaftWal } from './raft-wal.ts'
-import { NODE_ENSEMBLE_CRYPTO } from './secrets.ts'
+import { NODEJS_ENSEMBLE_CRYPTO } from './secrets.ts'
 import { SnapshotFiles } from './snapshot-files.ts'
 import type { MemberStatus } from './status.ts'
 
@@ -83,7 +83,7 @@ class MemberHost implements Coordinator {
   #wal: Wal | null = null
   #transport: Transport | null = null
   #links: PeerLinks | null = null
-  #listener: ListenerListener | null = null
+  #listener: ZookeeperSocketServer | null = null
   #clientAddress: Address | null = null
   #peerAddress: Address | null = null
   /** The snapshot that is being written. */
@@ -131,7 +131,7 @@ class MemberHost implements Coordinator {
     this.#member = member
     checkPortsAreFixed(this.#options, newestMembership(member.raft.memberships).members.length)
     await this.#openPeers(member)
-    const listener = new ListenerListener(member.listener, logger, tls)
+    const listener = new ZookeeperSocketServer(member.listener, logger, tls)
     this.#listener = listener
     this.#clientAddress = await listener.listen(clientListen ?? { host: own.host, port: own.clientPort })
     member.start()
@@ -185,11 +185,11 @@ class MemberHost implements Coordinator {
       ...proof,
       secure,
       // Only processes of the cluster may connect to the peer port, not users of the store.
-      ...(proof === undefined && secure?.mutual && { certificates: new Certificates(null) }),
+      ...(proof === undefined && secure?.mutual && { certificates: new CertificateAuthenticator(null) }),
       events: {
         onPayload: (from, payload, { member: isMember }) => {
           if (!isMember) throw new FrameError('it is no process of this cluster')
-          member.onPayload(asMemberId(from), decodeCoordinatorPayload(payload))
+          member.onPayload(asMemberId(from), decodeCoordinatorMessageBatch(payload))
         },
         onDown: (peer, _reason, isRefused) => member.onLinkLost(asMemberId(peer), isRefused),
         onProtocolError: closedConnectionLogger(
@@ -213,7 +213,7 @@ class MemberHost implements Coordinator {
       wallMs: () => Date.now(),
       atIterationEnd: (run) => void setImmediate(run),
       rng: { next: () => Math.random() },
-      secrets: NODE_ENSEMBLE_CRYPTO,
+      secrets: NODEJS_ENSEMBLE_CRYPTO,
       identity: data,
       peers: this.#peers,
       snapshots: this.#snapshots,
@@ -221,7 +221,7 @@ class MemberHost implements Coordinator {
         this.#snapshotting = this.#snapshots.write(meta, parts).then(() => done(null), done)
       },
       logger,
-      processFacts: collectProcessFacts(this.#options, () => this.#clientAddress?.port ?? 0),
+      processFacts: collectProcessDiagnostics(this.#options, () => this.#clientAddress?.port ?? 0),
       onLeading: (term) => this.#options.onLeading?.(term),
       onFailure: (error) => this.#onFailure(error),
     }

@@ -1,11 +1,11 @@
 import {
+  defineRecordLayout,
   JuteError,
   JuteReader,
   JuteWriter,
-  type RecordOf,
+  type RecordOfLayout,
   readInt32At,
   readRecord,
-  recordLayout,
   writeRecord,
 } from '../../protocol/zookeeper/jute.ts'
 
@@ -34,7 +34,7 @@ export interface EnsembleCrypto {
 const MAGIC = 0x43544e45 // "CTNE" in ASCII; no znode command begins with these bytes
 const FORMAT = 1
 
-const FOUNDING = recordLayout('Founding', [
+const FOUNDING = defineRecordLayout('Founding', [
   ['magic', 'int'],
   ['format', 'int'],
   ['id', 'ustring'],
@@ -45,7 +45,7 @@ const FOUNDING = recordLayout('Founding', [
  * Encodes the log entry that gives a new ensemble its id and secret. If the log has several such entries, the
  * first one is used.
  */
-export function encodeFoundingEntry({ id, secret }: EnsembleIdentity): Uint8Array {
+export function encodeEnsembleIdentityEntry({ id, secret }: EnsembleIdentity): Uint8Array {
   const writer = new JuteWriter()
   writeRecord(writer, FOUNDING, { magic: MAGIC, format: FORMAT, id, secret })
   return writer.take()
@@ -56,9 +56,9 @@ export function encodeFoundingEntry({ id, secret }: EnsembleIdentity): Uint8Arra
  * other entry.
  * @throws {JuteError} if the founding entry has an unknown format.
  */
-export function decodeFoundingEntry(bytes: Uint8Array): EnsembleIdentity | null {
+export function decodeEnsembleIdentityEntry(bytes: Uint8Array): EnsembleIdentity | null {
   if (bytes.length < 4 || readInt32At(bytes, 0) !== MAGIC) return null
-  const { format, id, secret }: RecordOf<typeof FOUNDING> = readRecord(new JuteReader(bytes), FOUNDING)
+  const { format, id, secret }: RecordOfLayout<typeof FOUNDING> = readRecord(new JuteReader(bytes), FOUNDING)
   if (format !== FORMAT || secret === null) throw new JuteError(`unknown founding entry: format ${format}`)
   return { id, secret: secret.slice() }
 }

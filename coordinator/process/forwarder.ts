@@ -11,10 +11,15 @@ import { FrameError } from '../../protocol/frame.ts'
 import { JuteError } from '../../protocol/zookeeper/jute.ts'
 import type { MemberId, ProposalId, Term } from '../raft/ids.ts'
 import { asProposalId } from '../raft/ids.ts'
-import { decodeCommand, encodeCommand, stampTime, type ZnodeCommand } from '../znodes/command.ts'
-import { type EnsembleIdentity, encodeFoundingEntry } from './ensemble.ts'
+import {
+  decodeZnodeCommand,
+  encodeZnodeCommand,
+  stampCommandWithWallTime,
+  type ZnodeCommand,
+} from '../znodes/command.ts'
+import { type EnsembleIdentity, encodeEnsembleIdentityEntry } from './ensemble.ts'
 
-export interface LeaderForwarderServices {
+export interface CommandForwarderDependencies {
   /** Sends a command to the leader, if that is another member. */
   sendCommand(leader: MemberId, command: Uint8Array): void
   /** Tells the coordinator that forwarded a command that we did not add it to the Raft log. */
@@ -43,10 +48,10 @@ interface Leadership {
   readonly term: Term
 }
 
-export class LeaderForwarder {
+export class CommandForwarder {
   readonly #self: MemberId
   readonly #number: number
-  readonly #services: LeaderForwarderServices
+  readonly #services: CommandForwarderDependencies
   /** The last known leader. Pending commands were sent to it. */
   #leadership: Leadership | null = null
   /** True while this coordinator knows of no current leader, for example during an election. */
@@ -70,7 +75,7 @@ export class LeaderForwarder {
   /** Connections whose command to open a session may have been lost. */
   readonly #lostOpenings = new Set<number>()
 
-  constructor(options: { self: MemberId; number: number; services: LeaderForwarderServices }) {
+  constructor(options: { self: MemberId; number: number; services: CommandForwarderDependencies }) {
     this.#self = options.self
     this.#number = options.number
     this.#services = options.services
@@ -96,7 +101,7 @@ export class LeaderForwarder {
   }
 
   #send(command: ZnodeCommand, leader: MemberId): void {
-    const bytes = encodeCommand(command)
+    const bytes = encodeZnodeCommand(command)
     const connection = command.owner?.connection ?? 0
     if (leader === this.#self) this.#add(command.session, { bytes, from: null, connection })
     else this.#services.sendCommand(leader, bytes)
@@ -143,7 +148,14 @@ export class LeaderForwarder {
   expire(sessions: readonly bigint[]): void {
     for (const session of sessions) {
       const op = { type: 'expire-session' } as const
-      const bytes = encodeCommand({ timeWallMs: 0, session, owner: null, order: 0, identities: null, op })
+      const bytes = encodeZnodeCommand({
+        timeWallMs: 0,
+        session,
+        owner: null,
+        order: 0,
+        identities: null,
+        op,
+      })
       this.#candidates.push({ bytes, from: null, connection: 0 })
     }
   }
@@ -156,7 +168,14 @@ export class LeaderForwarder {
     const timeWallMs = this.#services.wallMs()
     for (const path of paths) {
       const op = { type: 'reap', path } as const
-      const bytes = encodeCommand({ timeWallMs, session: 0n, owner: null, order: 0, identities: null, op })
+      const bytes = encodeZnodeCommand({
+        timeWallMs,
+        session: 0n,
+        owner: null,
+        order: 0,
+        identities: null,
+        op,
+      })
       this.#candidates.push({ bytes, from: null, connection: 0 })
     }
   }
@@ -164,7 +183,7 @@ export class LeaderForwarder {
   /** Proposes to abort the running `reconfig` (a change of the set of coordinators). */
   abandonReconfig(): void {
     const op = { type: 'abandon-reconfig' } as const
-    const bytes = encodeCommand({
+    const bytes = encodeZnodeCommand({
       timeWallMs: 0,
       session: 0n,
       owner: null,
@@ -176,7 +195,7 @@ export class LeaderForwarder {
   }
 
   found(ensemble: EnsembleIdentity): void {
-    this.#candidates.push({ bytes: encodeFoundingEntry(ensemble), from: null, connection: 0 })
+    this.#candidates.push({ bytes: encodeEnsembleIdentityEntry(ensemble), from: null, connection: 0 })
   }
 
   /**
@@ -188,7 +207,7 @@ export class LeaderForwarder {
     this.#candidates = []
     const wallMs = this.#services.wallMs()
     return this.#proposing.map(({ bytes, connection }, position) => {
-      if (connection !== 0) stampTime(bytes, wallMs)
+      if (connection !== 0) stampCommandWithWallTime(bytes, wallMs)
       return { id: asProposalId(position), command: bytes }
     })
   }
@@ -257,7 +276,7 @@ const isOpening = ({ op }: ZnodeCommand): boolean =>
 
 function decodeForwarded(bytes: Uint8Array): ZnodeCommand {
   try {
-    return decodeCommand(bytes)
+    return decodeZnodeCommand(bytes)
   } catch (cause) {
     if (cause instanceof JuteError) throw new FrameError('a forwarded command cannot be read', { cause })
     throw cause

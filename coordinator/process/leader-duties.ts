@@ -5,30 +5,30 @@
 import { newestMembership, type RaftMember } from '../raft/membership.ts'
 import { ZNODE_LIMITS } from '../znodes/limits.ts'
 import { expiredZnodePaths } from '../znodes/reaper.ts'
-import type { LeaderForwarder } from './forwarder.ts'
-import { initialRaftMember, type OwnPorts, withPorts } from './member-addresses.ts'
+import type { CommandForwarder } from './forwarder.ts'
+import { type CoordinatorPorts, initialRaftMember, raftMemberWithPorts } from './member-addresses.ts'
 import type { MemberEnvironment } from './member-environment.ts'
-import type { MemberSettings } from './options.ts'
+import type { CoordinatorMemberSettings } from './options.ts'
 import type { RaftHost } from './raft-host.ts'
-import { Reconfigurer } from './reconfigurer.ts'
-import type { SessionKeeper } from './session-keeper.ts'
-import type { StateMachine } from './state-machine.ts'
+import { EnsembleReconfigurer } from './reconfigurer.ts'
+import type { LeaderSessionExpirer } from './session-keeper.ts'
+import type { CoordinatorStateMachine } from './state-machine.ts'
 
 const CONTAINER_CHECK_MS = 60_000
 const RECONFIG_PATIENCE_MS = 30_000
 
 interface LeaderParts {
-  readonly settings: MemberSettings
+  readonly settings: CoordinatorMemberSettings
   readonly ports: MemberEnvironment
-  readonly machine: StateMachine
-  readonly sessions: SessionKeeper
-  readonly forwarder: LeaderForwarder
+  readonly machine: CoordinatorStateMachine
+  readonly sessions: LeaderSessionExpirer
+  readonly forwarder: CommandForwarder
   readonly raftHost: RaftHost
 }
 
-export class LeaderDuties {
+export class LeaderBackgroundTasks {
   readonly #parts: LeaderParts
-  readonly #reconfigurer: Reconfigurer
+  readonly #reconfigurer: EnsembleReconfigurer
   #reapedMs = 0
   /** Whether a tick has passed since the last check for expired sessions. */
   #expiryDue = false
@@ -38,18 +38,18 @@ export class LeaderDuties {
    */
   #foundedInTerm = -1
   /** The ports of the only member of an ensemble, until they have been compared with those in the log. */
-  #ownPorts: OwnPorts | null = null
+  #ownPorts: CoordinatorPorts | null = null
 
   constructor(parts: LeaderParts) {
     this.#parts = parts
-    this.#reconfigurer = new Reconfigurer(parts.settings.reconfigPatienceMs ?? RECONFIG_PATIENCE_MS)
+    this.#reconfigurer = new EnsembleReconfigurer(parts.settings.reconfigPatienceMs ?? RECONFIG_PATIENCE_MS)
   }
 
   /**
    * Has the log store the ports at which the only member listens. They may differ at each start, and clients
    * and later members learn them from the log.
    */
-  storePorts(ports: OwnPorts): void {
+  storePorts(ports: CoordinatorPorts): void {
     this.#ownPorts = ports
   }
 
@@ -110,6 +110,8 @@ export class LeaderDuties {
   #withOwnPorts(members: readonly RaftMember[]): readonly RaftMember[] {
     const ports = this.#ownPorts
     this.#ownPorts = null
-    return ports === null || members.length > 1 ? members : members.map((member) => withPorts(member, ports))
+    return ports === null || members.length > 1
+      ? members
+      : members.map((member) => raftMemberWithPorts(member, ports))
   }
 }

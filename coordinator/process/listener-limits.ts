@@ -1,8 +1,8 @@
-import { PACKET_BYTES_MAX } from '../../protocol/zookeeper/frames.ts'
+import { DEFAULT_PACKET_BYTES_MAX } from '../../protocol/zookeeper/frames.ts'
 import { SUPERUSER } from '../znodes/identities.ts'
-import { DEFAULT_FOUR_LETTER_WORDS } from '../zookeeper/four-letter-words.ts'
+import { DEFAULT_ENABLED_ADMIN_COMMANDS } from '../zookeeper/four-letter-words.ts'
 import type { ListenerLimits } from '../zookeeper/service.ts'
-import type { MemberSettings } from './options.ts'
+import type { CoordinatorMemberSettings } from './options.ts'
 
 const ZOOKEEPER_TICK_MS = 500
 /**
@@ -20,7 +20,10 @@ const HELD_BYTES_MAX = 256 * 1024 * 1024
 
 /** The least and the greatest session timeout that clients are granted. */
 export function sessionTimeoutBounds(
-  settings: Pick<MemberSettings, 'zookeeperTickMs' | 'minSessionTimeoutMs' | 'maxSessionTimeoutMs'>,
+  settings: Pick<
+    CoordinatorMemberSettings,
+    'zookeeperTickMs' | 'minSessionTimeoutMs' | 'maxSessionTimeoutMs'
+  >,
 ): ListenerLimits['sessionTimeout'] {
   const { zookeeperTickMs: tickMs = ZOOKEEPER_TICK_MS } = settings
   const { minSessionTimeoutMs = 2 * tickMs, maxSessionTimeoutMs = Math.max(20 * tickMs, LONG_SESSION_MS) } =
@@ -29,14 +32,16 @@ export function sessionTimeoutBounds(
 }
 
 /** The limits for a member's clients. */
-export function listenerLimits(settings: MemberSettings): ListenerLimits & { readonly tickMs: number } {
+export function zookeeperListenerLimits(
+  settings: CoordinatorMemberSettings,
+): ListenerLimits & { readonly tickMs: number } {
   const tickMs = settings.zookeeperTickMs ?? ZOOKEEPER_TICK_MS
   return {
     tickMs,
     sessionTimeout: sessionTimeoutBounds(settings),
     maxClientConnections: settings.maxClientConnections ?? MAX_CLIENT_CONNECTIONS,
-    packetBytesMax: settings.packetBytesMax ?? PACKET_BYTES_MAX,
-    fourLetterWords: settings.fourLetterWords ?? DEFAULT_FOUR_LETTER_WORDS,
+    packetBytesMax: settings.packetBytesMax ?? DEFAULT_PACKET_BYTES_MAX,
+    fourLetterWords: settings.fourLetterWords ?? DEFAULT_ENABLED_ADMIN_COMMANDS,
     superDigest: settings.superDigest ?? null,
     trusted: [...(settings.trusted ?? []), ...(settings.superDigest === undefined ? [] : [SUPERUSER])],
     checkTicket: settings.checkTicket,

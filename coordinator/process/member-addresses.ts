@@ -5,9 +5,9 @@ import type { Address } from '../../protocol/transport.ts'
 import { asMemberId } from '../raft/ids.ts'
 import type { RaftMember } from '../raft/membership.ts'
 import {
-  type EnsembleRow,
-  formatEnsembleRow,
-  parseEnsembleRow,
+  type EnsembleConfigLine,
+  formatEnsembleConfigLine,
+  parseEnsembleConfigLine,
   placeholderElectionPort,
 } from '../znodes/ensemble-rows.ts'
 import { type EnsembleMember, parseMemberNumber } from './options.ts'
@@ -18,7 +18,7 @@ import { type EnsembleMember, parseMemberNumber } from './options.ts'
  */
 export function initialRaftMember(member: Pick<EnsembleMember, 'id'> & Partial<EnsembleMember>): RaftMember {
   const { id, host = id, peerPort = 1, clientPort = 1 } = member
-  const ensembleRow: EnsembleRow = {
+  const ensembleRow: EnsembleConfigLine = {
     number: parseMemberNumber(id),
     host: bracketedHost(host),
     peerPort: peerPort || 1,
@@ -35,14 +35,14 @@ export function initialRaftMember(member: Pick<EnsembleMember, 'id'> & Partial<E
  * `server.N=`. The role in the text is always `participant`, because the real role is stored separately, in
  * `voter`.
  */
-const rowText = (row: EnsembleRow): string =>
-  formatEnsembleRow({ ...row, role: 'participant' }).replace(/^[^=]*=/, '')
+const rowText = (row: EnsembleConfigLine): string =>
+  formatEnsembleConfigLine({ ...row, role: 'participant' }).replace(/^[^=]*=/, '')
 
 /**
  * Converts a line of `/zookeeper/config` to a Raft member. A new member's id gets the same prefix as the ids
  * in `like`: if they include `coordinator-1`, then number 4 becomes `coordinator-4`.
  */
-export function toRaftMember(row: EnsembleRow, like: readonly RaftMember[]): RaftMember {
+export function toRaftMember(row: EnsembleConfigLine, like: readonly RaftMember[]): RaftMember {
   const known = like.find(({ id }) => parseMemberNumber(id) === row.number)
   const name = (like[0]?.id ?? 'coordinator-1').replace(/\d+$/, '')
   return {
@@ -56,9 +56,9 @@ export function toRaftMember(row: EnsembleRow, like: readonly RaftMember[]): Raf
  * Gives each member an election port that differs from its peer port, as ZooKeeper's clients require.
  * Returns null if no member needs this correction.
  */
-export function withElectionPorts(members: readonly RaftMember[]): readonly RaftMember[] | null {
+export function withDistinctElectionPorts(members: readonly RaftMember[]): readonly RaftMember[] | null {
   const corrected = members.map((member) => {
-    const row = parseEnsembleRow(`server.${parseMemberNumber(member.id)}=${member.address}`)
+    const row = parseEnsembleConfigLine(`server.${parseMemberNumber(member.id)}=${member.address}`)
     if (row === null || row.peerPort !== row.electionPort) return member
     return { ...member, address: rowText({ ...row, electionPort: placeholderElectionPort(row.peerPort) }) }
   })
@@ -66,14 +66,14 @@ export function withElectionPorts(members: readonly RaftMember[]): readonly Raft
 }
 
 /** The ports at which a coordinator listens. `peerPort` is null if the transport needs none. */
-export interface OwnPorts {
+export interface CoordinatorPorts {
   readonly peerPort: number | null
   readonly clientPort: number
 }
 
 /** Returns a member with these ports in its address. If it has them already, returns the same object. */
-export function withPorts(member: RaftMember, ports: OwnPorts): RaftMember {
-  const row = parseEnsembleRow(`server.${parseMemberNumber(member.id)}=${member.address}`)
+export function raftMemberWithPorts(member: RaftMember, ports: CoordinatorPorts): RaftMember {
+  const row = parseEnsembleConfigLine(`server.${parseMemberNumber(member.id)}=${member.address}`)
   if (row === null) return member
   const [peerPort, clientPort] = [ports.peerPort ?? row.peerPort, ports.clientPort]
   if (row.peerPort === peerPort && row.clientPort === clientPort) return member
@@ -85,9 +85,9 @@ export function withPorts(member: RaftMember, ports: OwnPorts): RaftMember {
  * Converts Raft members to the lines of `/zookeeper/config`. A voter becomes a `participant`, and any other
  * member an `observer`.
  */
-export function toEnsembleRows(members: readonly RaftMember[]): EnsembleRow[] {
+export function toEnsembleConfigLines(members: readonly RaftMember[]): EnsembleConfigLine[] {
   return members.flatMap(({ id, voter, address }) => {
-    const row = parseEnsembleRow(`server.${parseMemberNumber(id)}=${address}`)
+    const row = parseEnsembleConfigLine(`server.${parseMemberNumber(id)}=${address}`)
     return row === null ? [] : [{ ...row, role: voter ? 'participant' : 'observer' } as const]
   })
 }
@@ -97,7 +97,7 @@ export function parseMemberAddresses({
   id,
   address,
 }: RaftMember): { readonly peer: Address; readonly client: Address } | null {
-  const row = parseEnsembleRow(`server.${parseMemberNumber(id)}=${address}`)
+  const row = parseEnsembleConfigLine(`server.${parseMemberNumber(id)}=${address}`)
   if (row === null) return null
   return {
     peer: { host: unbracketedHost(row.host), port: row.peerPort },

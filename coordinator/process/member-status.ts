@@ -1,16 +1,16 @@
 /** Collects a coordinator's status, for `/status` and for ZooKeeper's admin commands such as `srvr`. */
 import { asLogIndex } from '../raft/ids.ts'
-import { type Raft, raftStatus } from '../raft/state.ts'
+import { type RaftNodeState, raftStatus } from '../raft/state.ts'
 import type { WatchTable } from '../znodes/watches.ts'
-import type { ServerFacts } from '../zookeeper/server-view.ts'
+import type { ZookeeperServerStats } from '../zookeeper/server-view.ts'
 import type { ZookeeperListener } from '../zookeeper/service.ts'
-import type { StateMachine } from './state-machine.ts'
+import type { CoordinatorStateMachine } from './state-machine.ts'
 import type { MemberStatus } from './status.ts'
 
 /** The parts of a member that its status is read from. */
 export interface MemberStatusSource {
-  readonly raft: Raft
-  readonly machine: StateMachine
+  readonly raft: RaftNodeState
+  readonly machine: CoordinatorStateMachine
   readonly watches: WatchTable
   readonly listener: ZookeeperListener
   readonly elections: number
@@ -54,7 +54,7 @@ export function buildMemberStatus(view: MemberStatusSource): MemberStatus {
 
 const TERMS_MAX = 9
 
-function recentTerms({ log }: Raft): MemberStatus['recentTerms'] {
+function recentTerms({ log }: RaftNodeState): MemberStatus['recentTerms'] {
   const from = Math.max(log.base.lastIndex + 1, log.last - TERMS_MAX + 1)
   if (from > log.last) return []
   return log.slice(asLogIndex(from), log.last).map(({ index, term }) => ({ index, term }))
@@ -76,20 +76,20 @@ function latencyByOperation({ traffic }: ZookeeperListener): MemberStatus['laten
 
 const rounded = (ms: number) => Math.round(ms * 1000) / 1000
 
-function ephemeralCount({ tree }: StateMachine): number {
+function ephemeralCount({ tree }: CoordinatorStateMachine): number {
   let count = 0
   for (const session of tree.sessions.values()) count += session.ephemerals.size
   return count
 }
 
 /** Collects the numbers that ZooKeeper's admin commands (four-letter words such as `srvr`) report. */
-export function collectServerFacts({
+export function collectZookeeperServerStats({
   raft,
   machine,
   elections,
   upMs,
   serving,
-}: MemberStatusSource): ServerFacts {
+}: MemberStatusSource): ZookeeperServerStats {
   const { tree } = machine
   const { peers, commit, snapshot } = raftStatus(raft)
   return {
@@ -111,7 +111,7 @@ export function collectServerFacts({
   }
 }
 
-function modeOf(raft: Raft): 'leader' | 'follower' | 'observer' | 'standalone' {
+function modeOf(raft: RaftNodeState): 'leader' | 'follower' | 'observer' | 'standalone' {
   if (raft.role.type !== 'leader' && !raft.voters.includes(raft.self)) return 'observer'
   if (raft.voters.length === 1) return 'standalone'
   return raft.role.type === 'leader' ? 'leader' : 'follower'

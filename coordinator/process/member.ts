@@ -10,36 +10,42 @@
 
 import { FrameError } from '../../protocol/frame.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import type { Timer } from '../../protocol/timers.ts'
+import type { TimerHandle } from '../../protocol/timers.ts'
 import { JuteError } from '../../protocol/zookeeper/jute.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
-import { asMemberId, asReadId, type MemberId, type ReadId, type WriteId } from '../raft/ids.ts'
+import {
+  asMemberId,
+  asReadIndexRequestId,
+  type DiskWriteId,
+  type MemberId,
+  type ReadIndexRequestId,
+} from '../raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS } from '../raft/limits.ts'
 import { newestMembership } from '../raft/membership.ts'
-import type { Raft } from '../raft/state.ts'
+import type { RaftNodeState } from '../raft/state.ts'
 import type { ZnodeCommand } from '../znodes/command.ts'
 import type { RequestQueueEvent, RequestQueueOutbox } from '../znodes/queue-events.ts'
 import { RequestQueue } from '../znodes/request-queue.ts'
 import { treeMemoryBytes, type ZnodeTree } from '../znodes/tree.ts'
 import { WatchTable } from '../znodes/watches.ts'
-import { NO_PROCESS_FACTS } from '../zookeeper/server-view.ts'
-import { type ListenerServices, ZookeeperListener } from '../zookeeper/service.ts'
-import { ConnectionNumbers } from './connection-numbers.ts'
+import { EMPTY_PROCESS_DIAGNOSTICS } from '../zookeeper/server-view.ts'
+import { ZookeeperListener, type ZookeeperListenerDependencies } from '../zookeeper/service.ts'
+import { ConnectionNumberAllocator } from './connection-numbers.ts'
 import type { EnsembleIdentity } from './ensemble.ts'
-import { LeaderForwarder, type LeaderForwarderServices } from './forwarder.ts'
+import { CommandForwarder, type CommandForwarderDependencies } from './forwarder.ts'
 import { handOverLeadership } from './hand-over.ts'
-import { LeaderDuties } from './leader-duties.ts'
-import { listenerLimits } from './listener-limits.ts'
-import type { OwnPorts } from './member-addresses.ts'
+import { LeaderBackgroundTasks } from './leader-duties.ts'
+import { zookeeperListenerLimits } from './listener-limits.ts'
+import type { CoordinatorPorts } from './member-addresses.ts'
 import type { MemberEnvironment, RecoveredRaftState } from './member-environment.ts'
-import { buildMemberStatus, collectServerFacts, type MemberStatusSource } from './member-status.ts'
-import { type MemberSettings, parseMemberNumber } from './options.ts'
-import type { CoordinatorMessage, CoordinatorPayload } from './peer-messages.ts'
+import { buildMemberStatus, collectZookeeperServerStats, type MemberStatusSource } from './member-status.ts'
+import { type CoordinatorMemberSettings, parseMemberNumber } from './options.ts'
+import type { CoordinatorMessage, CoordinatorMessageBatch } from './peer-messages.ts'
 import { RaftHost, type RaftHostCallbacks } from './raft-host.ts'
-import { SessionKeeper } from './session-keeper.ts'
+import { LeaderSessionExpirer } from './session-keeper.ts'
 import { SnapshotTaker } from './snapshot-taker.ts'
-import { StateMachine } from './state-machine.ts'
+import { CoordinatorStateMachine } from './state-machine.ts'
 import type { MemberStatus } from './status.ts'
 
 const TICK_MS = 50
@@ -55,20 +61,20 @@ const REDIALS_MAX = 4
 export class CoordinatorMember {
   /** Accepts the connections of clients. */
   readonly listener: ZookeeperListener
-  readonly #settings: MemberSettings
+  readonly #settings: CoordinatorMemberSettings
   readonly #ports: MemberEnvironment
   readonly #self: MemberId
-  readonly #machine = new StateMachine()
+  readonly #machine = new CoordinatorStateMachine()
   readonly #watches = new WatchTable()
-  readonly #sessions = new SessionKeeper(() => this.#machine.tree.sessions.values())
-  readonly #numbers: ConnectionNumbers
-  readonly #forwarder: LeaderForwarder
+  readonly #sessions = new LeaderSessionExpirer(() => this.#machine.tree.sessions.values())
+  readonly #numbers: ConnectionNumberAllocator
+  readonly #forwarder: CommandForwarder
   readonly #queue: RequestQueue
   readonly #raftHost: RaftHost
-  readonly #duties: LeaderDuties
+  readonly #duties: LeaderBackgroundTasks
   readonly #snapshots: SnapshotTaker
-  #learnt: Raft['memberships'] | null = null
-  #ticker: Timer | null = null
+  #learnt: RaftNodeState['memberships'] | null = null
+  #ticker: TimerHandle | null = null
   #wasFull = false
   readonly #startedMs: number
   #elections = 0
@@ -91,7 +97,7 @@ export class CoordinatorMember {
    * Requests for a linearizable read that failed because no Raft leader confirmed them. They are retried at
    * the next tick.
    */
-  #refusedReads: ReadId[] = []
+  #refusedReads: ReadIndexRequestId[] = []
   #failure: Error | null = null
   #stopped = false
 
@@ -99,7 +105,7 @@ export class CoordinatorMember {
    * @throws {JuteError} if the snapshot cannot be read. Also throws the error of `adoptCluster` if the data
    * belongs to another ensemble.
    */
-  constructor(settings: MemberSettings, ports: MemberEnvironment, recovered: RecoveredRaftState) {
+  constructor(settings: CoordinatorMemberSettings, ports: MemberEnvironment, recovered: RecoveredRaftState) {
     this.#settings = settings
     this.#ports = ports
     this.#startedMs = ports.timers.nowMs()
@@ -107,8 +113,8 @@ export class CoordinatorMember {
     const number = parseMemberNumber(settings.id)
     if (recovered.snapshot !== null) this.#machine.restore(recovered.snapshot)
     if (this.#machine.ensemble !== null) ports.identity.adoptCluster(this.#machine.ensemble.id)
-    this.#numbers = new ConnectionNumbers(ports.identity)
-    this.#forwarder = new LeaderForwarder({ self: this.#self, number, services: this.#ways })
+    this.#numbers = new ConnectionNumberAllocator(ports.identity)
+    this.#forwarder = new CommandForwarder({ self: this.#self, number, services: this.#ways })
     this.#queue = new RequestQueue({
       member: number,
       tree: this.#machine.tree,
@@ -116,7 +122,7 @@ export class CoordinatorMember {
       watches: this.#watches,
     })
     this.listener = new ZookeeperListener({
-      limits: listenerLimits(settings),
+      limits: zookeeperListenerLimits(settings),
       ports,
       logger: ports.logger,
       services: this.#listenerServices,
@@ -132,7 +138,7 @@ export class CoordinatorMember {
       rng: ports.rng,
       user: this.#raftUser,
     })
-    this.#duties = new LeaderDuties({
+    this.#duties = new LeaderBackgroundTasks({
       settings,
       ports,
       machine: this.#machine,
@@ -166,7 +172,7 @@ export class CoordinatorMember {
    * @param ports - where this member listens.
    * @returns whether it is the only voter.
    */
-  standIfAlone(ports: OwnPorts): boolean {
+  standIfAlone(ports: CoordinatorPorts): boolean {
     const { voters, limits } = this.raft
     if (voters.length !== 1 || voters[0] !== this.#self) return false
     this.#duties.storePorts(ports)
@@ -183,7 +189,7 @@ export class CoordinatorMember {
   // Inputs.
 
   /** @throws {FrameError} if the payload is malformed, or its sender is not a member of this ensemble. */
-  onPayload(from: MemberId, { ensembleId, messages }: CoordinatorPayload): void {
+  onPayload(from: MemberId, { ensembleId, messages }: CoordinatorMessageBatch): void {
     if (this.#stopped) return
     const isMember = this.#knows(from)
     // Reject members of another ensemble: one of them could win an election here, with its foreign log.
@@ -243,7 +249,7 @@ export class CoordinatorMember {
   }
 
   /** The storage reports: every write up to this one would survive a power cut. */
-  onDurable(write: WriteId): void {
+  onDurable(write: DiskWriteId): void {
     this.#raftHost.onDurable(write)
   }
 
@@ -379,7 +385,7 @@ export class CoordinatorMember {
     this.#queue.step({ type: 'applied', command, result })
   }
 
-  #restore(snapshot: Parameters<StateMachine['restore']>[0]): void {
+  #restore(snapshot: Parameters<CoordinatorStateMachine['restore']>[0]): void {
     this.#machine.restore(snapshot)
     if (this.#machine.ensemble !== null) this.#adopt(this.#machine.ensemble)
     this.#queue.step({ type: 'restored', tree: this.#machine.tree })
@@ -411,7 +417,7 @@ export class CoordinatorMember {
     }
   }
 
-  readonly #ways: LeaderForwarderServices = {
+  readonly #ways: CommandForwarderDependencies = {
     sendCommand: (leader, command) => this.#ports.peers.send(leader, { type: 'forward', command }),
     sendRejected: (member, connection) => this.#ports.peers.send(member, { type: 'rejected', connection }),
     heard: (session) => this.#sessions.heard(session, this.#nowMs),
@@ -422,7 +428,7 @@ export class CoordinatorMember {
 
   readonly #queueOutbox: RequestQueueOutbox = {
     forward: (command) => this.#forwarder.forward(this.#ofOperator(command)),
-    askReadIndex: (token) => this.#raftHost.askRead(asReadId(token)),
+    askReadIndex: (token) => this.#raftHost.askRead(asReadIndexRequestId(token)),
     connected: (connection, session, timeoutMs) => this.listener.connected(connection, session, timeoutMs),
     refused: (connection) => this.listener.refused(connection),
     reply: (connection, xid, zxid, err, response) =>
@@ -436,7 +442,7 @@ export class CoordinatorMember {
     },
   }
 
-  readonly #listenerServices: ListenerServices = {
+  readonly #listenerServices: ZookeeperListenerDependencies = {
     step: (event: RequestQueueEvent) => {
       if (event.type === 'connection-lost') this.#forwarder.drop(event.connection)
       this.#queue.step(event)
@@ -452,8 +458,8 @@ export class CoordinatorMember {
     passwordOf: (session) => this.#ports.secrets.passwordOf(this.#ensemble, session),
     isPasswordOf: (session, password) => this.#ports.secrets.isPasswordOf(this.#ensemble, session, password),
     view: () => ({
-      facts: collectServerFacts(this.#view),
-      processFacts: this.#ports.processFacts ?? NO_PROCESS_FACTS,
+      facts: collectZookeeperServerStats(this.#view),
+      processFacts: this.#ports.processFacts ?? EMPTY_PROCESS_DIAGNOSTICS,
       sessions: [...this.#machine.tree.sessions.values()],
       watches: this.#watches,
       wallOffsetMs: this.#ports.wallMs() - this.#nowMs,
@@ -490,7 +496,7 @@ export class CoordinatorMember {
 
   // Read-only access to the state.
 
-  get raft(): Raft {
+  get raft(): RaftNodeState {
     return this.#raftHost.raft
   }
 

@@ -10,8 +10,8 @@ import {
   counter,
   gauge,
   type MetricFamily,
-  MetricPage,
   type MetricSample,
+  PrometheusMetricsPage,
 } from '../../runtime/metrics/metric-page.ts'
 import { MANAGER_METRICS } from '../manager-process/metrics.ts'
 import { type CoordinatorStatus, whyCoordinatorNotReady } from './status.ts'
@@ -23,10 +23,10 @@ export interface CoordinatorMetricsSource extends CertificateMetricsSource {
   readonly syncTimes: LatencyHistogram
 }
 
-export const coordinatorMetrics = (
+export const createCoordinatorMetricsPage = (
   look: () => CoordinatorMetricsSource,
-): MetricPage<CoordinatorMetricsSource> =>
-  new MetricPage([...MEMBER, ...CERTIFICATE_METRICS, ...RAFT, ...MANAGER_METRICS], look)
+): PrometheusMetricsPage<CoordinatorMetricsSource> =>
+  new PrometheusMetricsPage([...MEMBER, ...CERTIFICATE_METRICS, ...RAFT, ...MANAGER_METRICS], look)
 
 type NumberIn<Status> = { [Name in keyof Status]: Status[Name] extends number ? Name : never }[keyof Status]
 

@@ -4,7 +4,7 @@
  * memory or the stack.
  */
 import { FrameError } from '../../protocol/frame.ts'
-import { PAYLOAD_ITEMS_MAX } from '../../protocol/limits.ts'
+import { PAYLOAD_LIST_ITEMS_MAX } from '../../protocol/limits.ts'
 
 /**
  * Maximum nesting of arrays. Our payloads need four levels (messages, fields, entries and their parts), and
@@ -56,7 +56,8 @@ export function checkMsgpackShape(payload: Uint8Array): void {
       at += bytes
     } else {
       items += count
-      if (count > payload.length - at || items > PAYLOAD_ITEMS_MAX) throw new FrameError('an array that long')
+      if (count > payload.length - at || items > PAYLOAD_LIST_ITEMS_MAX)
+        throw new FrameError('an array that long')
       if (open.push(count) > DEPTH_MAX) throw new FrameError('arrays within arrays')
     }
     if (at > payload.length) throw cut()

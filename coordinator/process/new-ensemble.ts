@@ -9,16 +9,16 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
-import { asLogIndex, asMemberId, asTerm, asWriteId } from '../raft/ids.ts'
+import { asDiskWriteId, asLogIndex, asMemberId, asTerm } from '../raft/ids.ts'
 import { encodeMembership, type RaftMember } from '../raft/membership.ts'
-import { type CommandOp, encodeCommand } from '../znodes/command.ts'
+import { encodeZnodeCommand, type ZnodeCommandOp } from '../znodes/command.ts'
 import { parentPath } from '../znodes/paths.ts'
 import { nodeAt } from '../znodes/tree.ts'
 import { parseMemberNumber } from './options.ts'
 import { openRaftWal } from './raft-wal.ts'
-import { NODE_ENSEMBLE_CRYPTO } from './secrets.ts'
+import { NODEJS_ENSEMBLE_CRYPTO } from './secrets.ts'
 import { SnapshotFiles } from './snapshot-files.ts'
-import { StateMachine } from './state-machine.ts'
+import { CoordinatorStateMachine } from './state-machine.ts'
 
 /** Reads and writes the znodes in the data directory of a coordinator that is not running. */
 export interface OfflineZnodeTree {
@@ -42,7 +42,7 @@ interface NewEnsemble {
  * @throws if the directory is in use or holds no data of this coordinator, or if its log or snapshots cannot
  * be opened.
  */
-export async function createNewEnsemble(options: {
+export async function createEnsembleFromDataDirectory(options: {
   readonly id: string
   readonly dataPath: string
   readonly revise: (tree: OfflineZnodeTree) => Promise<void>
@@ -78,14 +78,14 @@ export async function createNewEnsemble(options: {
       await state.edit(revise)
       const member: RaftMember = { ...own, id: asMemberId(id), voter: true }
       state.append(encodeMembership([member]))
-      const ensemble = NODE_ENSEMBLE_CRYPTO.newEnsemble()
+      const ensemble = NODEJS_ENSEMBLE_CRYPTO.newEnsemble()
       state.machine.refound(ensemble)
       const { meta, parts } = state.snapshot()
       await snapshots.write(meta, parts)
       // If this function crashes after this point, a coordinator will refuse to start with the half-changed
       // directory. The operator can then run the command again.
-      storage.persist({ write: asWriteId(1), hardState: { term: meta.lastTerm, votedFor: null } })
-      storage.installed(asWriteId(2), meta)
+      storage.persist({ write: asDiskWriteId(1), hardState: { term: meta.lastTerm, votedFor: null } })
+      storage.installed(asDiskWriteId(2), meta)
       await wal.flush()
       if (failure !== null) throw failure
       data.moveToCluster(ensemble.id)
@@ -102,7 +102,7 @@ export async function createNewEnsemble(options: {
 
 /** The state machine of a stopped coordinator. Entries are applied to it directly, without Raft. */
 class StoppedState {
-  readonly machine = new StateMachine()
+  readonly machine = new CoordinatorStateMachine()
   readonly #member: number
   readonly #term: number
 
@@ -111,7 +111,7 @@ class StoppedState {
     this.#term = term
   }
 
-  append(command: Uint8Array): ReturnType<StateMachine['apply']> {
+  append(command: Uint8Array): ReturnType<CoordinatorStateMachine['apply']> {
     const index = asLogIndex(this.machine.applied.lastIndex + 1)
     return this.machine.apply({ index, term: asTerm(this.#term), command })
   }
@@ -122,9 +122,9 @@ class StoppedState {
     const owner = { member: this.#member, connection: Number.MAX_SAFE_INTEGER }
     let session = 0n
     let order = 0
-    const run = (op: CommandOp) =>
+    const run = (op: ZnodeCommandOp) =>
       this.append(
-        encodeCommand({ timeWallMs: Date.now(), session, owner, order: order++, identities: null, op }),
+        encodeZnodeCommand({ timeWallMs: Date.now(), session, owner, order: order++, identities: null, op }),
       )
     session = run({ type: 'create-session', timeoutMs: 1000 }).result.opened
     await work({

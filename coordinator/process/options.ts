@@ -21,7 +21,7 @@ export interface EnsembleMember {
 }
 
 /** The settings of one coordinator, whether it runs in a real process or in the simulator. */
-export interface MemberSettings {
+export interface CoordinatorMemberSettings {
   readonly id: string
   /**
    * All members, including this one. Every member must be given the same list. The list is used only until
@@ -56,7 +56,7 @@ export interface MemberSettings {
   readonly maxClientConnections?: number
   /**
    * ZooKeeper's `jute.maxbuffer`: the maximum size of a packet. A larger packet closes its connection. At
-   * most `PACKET_BYTES_CEILING`. Default: 1,048,575.
+   * most `CONFIGURABLE_PACKET_BYTES_MAX`. Default: 1,048,575.
    */
   readonly packetBytesMax?: number
   /**
@@ -105,8 +105,8 @@ export interface MemberSettings {
 }
 
 /** The settings that concern the ZooKeeper listener. */
-export type ListenerSettings = Pick<
-  MemberSettings,
+export type ZookeeperListenerSettings = Pick<
+  CoordinatorMemberSettings,
   | 'zookeeperTickMs'
   | 'minSessionTimeoutMs'
   | 'maxSessionTimeoutMs'
@@ -119,7 +119,7 @@ export type ListenerSettings = Pick<
   | 'treeBytesMax'
 >
 
-export interface CoordinatorOptions extends MemberSettings {
+export interface CoordinatorOptions extends CoordinatorMemberSettings {
   readonly members: readonly EnsembleMember[]
   readonly clusterName: string
   /** The coordinator's data directory. The caller opens it, and closes it after `stop`. */

@@ -7,7 +7,11 @@ import type { Transport } from '../../protocol/transport.ts'
 import { raftEntryBytes } from '../raft/entry.ts'
 import type { MemberId } from '../raft/ids.ts'
 import { asMemberId } from '../raft/ids.ts'
-import { type CoordinatorMessage, encodeCoordinatorPayload, toWireArray } from './peer-messages.ts'
+import {
+  type CoordinatorMessage,
+  coordinatorMessageToArray,
+  encodeCoordinatorMessageBatch,
+} from './peer-messages.ts'
 
 /**
  * A batch is sent when it reaches this size. Even with one more maximum-size message, it stays far below the
@@ -38,7 +42,7 @@ export class PeerLinks {
       batch = { arrays: [], bytes: 0 }
       this.#batches.set(to, batch)
     }
-    batch.arrays.push(toWireArray(message))
+    batch.arrays.push(coordinatorMessageToArray(message))
     batch.bytes += bytesOf(message)
     if (batch.bytes >= PAYLOAD_BYTES) this.#sendBatch(to, batch)
   }
@@ -56,7 +60,7 @@ export class PeerLinks {
   }
 
   #sendBatch(to: MemberId, batch: Batch): void {
-    if (!this.#transport.send(to, encodeCoordinatorPayload(this.#ensembleId(), batch.arrays)))
+    if (!this.#transport.send(to, encodeCoordinatorMessageBatch(this.#ensembleId(), batch.arrays)))
       this.#refused.add(asMemberId(to))
     batch.arrays = []
     batch.bytes = 0

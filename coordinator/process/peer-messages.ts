@@ -1,7 +1,7 @@
 /** Payloads between coordinators: the messages of Raft, and those that serve clients. */
 import { Packr } from 'msgpackr'
 import { FrameError } from '../../protocol/frame.ts'
-import { fromWire, type RaftMessage, toWire } from '../raft/messages.ts'
+import { type RaftMessage, raftMessageFromArray, raftMessageToArray } from '../raft/messages.ts'
 import { checkMsgpackShape } from './msgpack-shape.ts'
 
 export type CoordinatorMessage =
@@ -25,10 +25,10 @@ const CODES = { forward: 100, rejected: 101, heard: 102 } as const
 const packr = new Packr({ useRecords: false, int64AsType: 'number', copyBuffers: true })
 
 /** Encodes a message as an array: its type code, then its fields in a fixed order. */
-export function toWireArray(message: CoordinatorMessage): unknown[] {
+export function coordinatorMessageToArray(message: CoordinatorMessage): unknown[] {
   switch (message.type) {
     case 'raft':
-      return toWire(message.message)
+      return raftMessageToArray(message.message)
     case 'forward':
       return [CODES.forward, message.command]
     case 'rejected':
@@ -39,7 +39,7 @@ export function toWireArray(message: CoordinatorMessage): unknown[] {
 }
 
 /** A batch of messages from one coordinator to another. */
-export interface CoordinatorPayload {
+export interface CoordinatorMessageBatch {
   /**
    * The sender's ensemble id, or empty if it does not know it yet. Payloads from another ensemble must be
    * ignored.
@@ -48,13 +48,13 @@ export interface CoordinatorPayload {
   readonly messages: readonly CoordinatorMessage[]
 }
 
-export const encodeCoordinatorPayload = (
+export const encodeCoordinatorMessageBatch = (
   ensembleId: string,
   arrays: readonly (readonly unknown[])[],
 ): Uint8Array => packr.pack([ensembleId, ...arrays])
 
 /** @throws {FrameError} not a payload of a coordinator. */
-export function decodeCoordinatorPayload(payload: Uint8Array): CoordinatorPayload {
+export function decodeCoordinatorMessageBatch(payload: Uint8Array): CoordinatorMessageBatch {
   // Use a plain Uint8Array. msgpackr returns bytes in the class of its input, and the callers do not expect a
   // Buffer.
   const source = new Uint8Array(payload.buffer, payload.byteOffset, payload.byteLength)
@@ -77,7 +77,7 @@ function fromWireArray(array: unknown): CoordinatorMessage {
   if (code === CODES.heard && value instanceof Uint8Array && value.length % 8 === 0) {
     return { type: 'heard', sessions: [...new BigInt64Array(value.slice().buffer)] }
   }
-  const message = fromWire(array)
+  const message = raftMessageFromArray(array)
   if (message === null) throw new FrameError(`not a message of a coordinator: code ${String(code)}`)
   return { type: 'raft', message }
 }

@@ -7,11 +7,14 @@ import { bracketedHost } from '../../protocol/address.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { diskSpaceAt } from '../../runtime/storage/disk-space.ts'
 import { placeholderElectionPort } from '../znodes/ensemble-rows.ts'
-import type { NameValuePairs, ProcessFacts } from '../zookeeper/server-view.ts'
-import { listenerLimits } from './listener-limits.ts'
+import type { NameValuePairs, ProcessDiagnostics } from '../zookeeper/server-view.ts'
+import { zookeeperListenerLimits } from './listener-limits.ts'
 import { type CoordinatorOptions, findOwnMember, parseMemberNumber } from './options.ts'
 
-export function collectProcessFacts(options: CoordinatorOptions, clientPort: () => number): ProcessFacts {
+export function collectProcessDiagnostics(
+  options: CoordinatorOptions,
+  clientPort: () => number,
+): ProcessDiagnostics {
   const walPath = join(options.data.path, 'wal')
   const snapshots = join(options.data.path, 'snapshots')
   return {
@@ -45,7 +48,7 @@ function fileDescriptors(): { readonly open: number; readonly max: number } | nu
 }
 
 function configurationOf(options: CoordinatorOptions, clientPort: number): NameValuePairs {
-  const { sessionTimeout, maxClientConnections, packetBytesMax, tickMs } = listenerLimits(options)
+  const { sessionTimeout, maxClientConnections, packetBytesMax, tickMs } = zookeeperListenerLimits(options)
   const { path } = options.data
   return [
     ['clientPort', clientPort],

@@ -5,19 +5,19 @@ import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import type {
   HardState,
   Proposal,
+  ProposalRejectReason,
   RaftEvent,
   RaftOutbox,
-  RejectReason,
+  RaftRoleName,
   Rng,
-  RoleName,
-  SnapshotPart,
+  SnapshotChunkFromDisk,
 } from '../raft/events.ts'
-import type { LogIndex, MemberId, ProposalId, ReadId, Term, WriteId } from '../raft/ids.ts'
+import type { DiskWriteId, LogIndex, MemberId, ProposalId, ReadIndexRequestId, Term } from '../raft/ids.ts'
 import { asProposalId } from '../raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../raft/limits.ts'
 import type { Membership, RaftMember } from '../raft/membership.ts'
 import type { RaftMessage } from '../raft/messages.ts'
-import { createRaft, type Raft } from '../raft/state.ts'
+import { createRaft, type RaftNodeState } from '../raft/state.ts'
 import { step } from '../raft/step.ts'
 import type { RaftStorage } from './raft-storage.ts'
 import { MessagesAwaitingDisk } from './waiting-messages.ts'
@@ -34,11 +34,11 @@ export interface SnapshotStore {
     readonly meta: SnapshotMeta | null
     readonly offset: number
     readonly bytesMax: number
-  }): SnapshotPart | null
+  }): SnapshotChunkFromDisk | null
   /** Whether a chunk for this follower is worth reading now. If not, Raft asks again later. Default: true. */
   isWantedBy?(follower: MemberId): boolean
   /** Stores a chunk of the leader's snapshot. Offset 0 begins a new snapshot. */
-  stage(part: SnapshotPart): void
+  stage(part: SnapshotChunkFromDisk): void
   /**
    * Completes the received snapshot, and makes it durable before returning. Returns the state machine's
    * bytes.
@@ -55,15 +55,15 @@ export interface RaftHostCallbacks {
   restore(snapshot: { readonly meta: SnapshotMeta; readonly payload: Uint8Array }): void
   /** This member is the leader, and has appended the proposal to its log. */
   proposed(id: ProposalId, at: { readonly index: LogIndex; readonly term: Term }): void
-  rejected(id: ProposalId, reason: RejectReason): void
+  rejected(id: ProposalId, reason: ProposalRejectReason): void
   /**
    * Reports that a linearizable read may now be served. Every entry that was committed when the read was
    * requested has been passed to `commit`.
    */
-  readReady(id: ReadId): void
+  readReady(id: ReadIndexRequestId): void
   /** No leader has confirmed the read. It may be retried at the next tick. */
-  readRefused(id: ReadId): void
-  roleChanged(role: RoleName, term: Term, leader: MemberId | null): void
+  readRefused(id: ReadIndexRequestId): void
+  roleChanged(role: RaftRoleName, term: Term, leader: MemberId | null): void
   /**
    * Asks the owner to call `endIteration` at the end of this event loop iteration, because work is pending.
    */
@@ -94,7 +94,7 @@ interface RaftHostOptions {
 const NOBODYS_PROPOSAL = asProposalId(-1)
 
 export class RaftHost implements RaftOutbox {
-  readonly raft: Raft
+  readonly raft: RaftNodeState
   readonly #storage: RaftStorage
   readonly #snapshots: SnapshotStore
   readonly #user: RaftHostCallbacks
@@ -108,7 +108,7 @@ export class RaftHost implements RaftOutbox {
    * Requests for linearizable reads. They are passed to Raft together, at the end of this event loop
    * iteration.
    */
-  #reads: ReadId[] = []
+  #reads: ReadIndexRequestId[] = []
   #stopped = false
 
   constructor(options: RaftHostOptions) {
@@ -155,12 +155,12 @@ export class RaftHost implements RaftOutbox {
    * Requests a linearizable read, which `readReady` or `readRefused` answers. The reads of one event loop
    * iteration are batched.
    */
-  askRead(id: ReadId): void {
+  askRead(id: ReadIndexRequestId): void {
     this.#reads.push(id)
     this.#user.touched()
   }
 
-  onDurable(write: WriteId): void {
+  onDurable(write: DiskWriteId): void {
     if (this.#stopped) return
     this.#messages.onDurable(write)
     this.step({ type: 'durable', write })
@@ -184,7 +184,7 @@ export class RaftHost implements RaftOutbox {
     this.#storage.persist(record)
   }
 
-  send(to: MemberId, message: RaftMessage, after: WriteId): void {
+  send(to: MemberId, message: RaftMessage, after: DiskWriteId): void {
     this.#messages.send(to, message, after)
   }
 
@@ -196,15 +196,15 @@ export class RaftHost implements RaftOutbox {
     this.#user.proposed(id, at)
   }
 
-  rejectProposal(id: ProposalId, _leader: MemberId | null, reason: RejectReason): void {
+  rejectProposal(id: ProposalId, _leader: MemberId | null, reason: ProposalRejectReason): void {
     this.#user.rejected(id, reason)
   }
 
-  readReady(id: ReadId): void {
+  readReady(id: ReadIndexRequestId): void {
     this.#user.readReady(id)
   }
 
-  readRefused(id: ReadId): void {
+  readRefused(id: ReadIndexRequestId): void {
     this.#user.readRefused(id)
   }
 
@@ -217,7 +217,7 @@ export class RaftHost implements RaftOutbox {
    * Store the leader's snapshot on disk first, and only then delete the log that it replaces. A crash between
    * the two steps is harmless.
    */
-  installSnapshot(part: SnapshotPart, write: WriteId): void {
+  installSnapshot(part: SnapshotChunkFromDisk, write: DiskWriteId): void {
     const payload = this.#stage(part)
     if (payload === null) return
     this.#user.restore({ meta: part.meta, payload })
@@ -225,7 +225,7 @@ export class RaftHost implements RaftOutbox {
   }
 
   /** @returns the whole snapshot, if this part was the last one. */
-  #stage(part: SnapshotPart): Uint8Array | null {
+  #stage(part: SnapshotChunkFromDisk): Uint8Array | null {
     return this.#trying(() => {
       this.#snapshots.stage(part)
       return part.done ? this.#snapshots.finishStaged(part.meta) : null
@@ -255,7 +255,7 @@ export class RaftHost implements RaftOutbox {
     this.step({ type: 'compacted', meta })
   }
 
-  roleChanged(role: RoleName, term: Term, leader: MemberId | null): void {
+  roleChanged(role: RaftRoleName, term: Term, leader: MemberId | null): void {
     this.#user.roleChanged(role, term, leader)
   }
 }

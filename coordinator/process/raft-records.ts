@@ -18,7 +18,7 @@ export type RaftRecord =
   /** This member's own snapshot covers all entries up to its index. */
   | { readonly type: 'compacted'; readonly meta: SnapshotMeta }
 
-export const RECORD_TYPES = {
+export const RAFT_RECORD_TYPES = {
   'hard-state': 1,
   entry: 2,
   truncate: 3,
@@ -26,7 +26,7 @@ export const RECORD_TYPES = {
   compacted: 5,
 } as const satisfies Record<RaftRecord['type'], number>
 
-export function encodeRecordPayload(record: RaftRecord): Uint8Array {
+export function encodeRaftRecordPayload(record: RaftRecord): Uint8Array {
   switch (record.type) {
     case 'hard-state':
       return twoNumbers(record.hardState.term, 0, encoder.encode(record.hardState.votedFor ?? ''))
@@ -49,29 +49,29 @@ export function encodeRecordPayload(record: RaftRecord): Uint8Array {
 }
 
 /** Decodes a record, or returns null if the bytes are not a valid record. */
-export function decodeRecord(type: number, payload: Uint8Array): RaftRecord | null {
+export function decodeRaftRecord(type: number, payload: Uint8Array): RaftRecord | null {
   if (payload.length < NUMBERS_BYTES) return null
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)
   const [first, second] = [view.getFloat64(0), view.getFloat64(8)]
   const rest = payload.subarray(NUMBERS_BYTES)
   const meta: SnapshotMeta = { lastIndex: asLogIndex(first), lastTerm: asTerm(second) }
   switch (type) {
-    case RECORD_TYPES['hard-state']: {
+    case RAFT_RECORD_TYPES['hard-state']: {
       const vote = decoder.decode(rest)
       return {
         type: 'hard-state',
         hardState: { term: asTerm(first), votedFor: vote === '' ? null : asMemberId(vote) },
       }
     }
-    case RECORD_TYPES.entry: {
+    case RAFT_RECORD_TYPES.entry: {
       const command = rest.length === 0 ? null : rest.subarray(1)
       return { type: 'entry', entry: { term: asTerm(first), index: asLogIndex(second), command } }
     }
-    case RECORD_TYPES.truncate:
+    case RAFT_RECORD_TYPES.truncate:
       return { type: 'truncate', from: asLogIndex(first) }
-    case RECORD_TYPES.installed:
+    case RAFT_RECORD_TYPES.installed:
       return { type: 'installed', meta }
-    case RECORD_TYPES.compacted:
+    case RAFT_RECORD_TYPES.compacted:
       return { type: 'compacted', meta }
     default:
       return null

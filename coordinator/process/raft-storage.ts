@@ -5,13 +5,18 @@
 import { WalCorruptError } from '../../runtime/storage/wal/errors.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
-import type { HardState, PersistRecord } from '../raft/events.ts'
-import type { LogIndex, WriteId } from '../raft/ids.ts'
+import type { HardState, RaftDiskWrite } from '../raft/events.ts'
+import type { DiskWriteId, LogIndex } from '../raft/ids.ts'
 import { EMPTY_HARD_STATE, EMPTY_SNAPSHOT } from '../raft/state.ts'
-import { decodeRecord, encodeRecordPayload, type RaftRecord, RECORD_TYPES } from './raft-records.ts'
+import {
+  decodeRaftRecord,
+  encodeRaftRecordPayload,
+  RAFT_RECORD_TYPES,
+  type RaftRecord,
+} from './raft-records.ts'
 
 /** The write-ahead log, as the storage uses it. Positions are consecutive. */
-export interface RecordLog {
+export interface RaftRecordLog {
   readonly lastPosition: number
   /**
    * Appends a record and returns its position. The record becomes durable only after this call has returned.
@@ -43,7 +48,7 @@ interface Mark {
 }
 
 export class RaftStorage {
-  readonly #log: RecordLog
+  readonly #log: RaftRecordLog
   readonly #where: string
   #hardState: HardState = EMPTY_HARD_STATE
   /**
@@ -52,11 +57,11 @@ export class RaftStorage {
    */
   #marks: Mark[] = []
   /** Writes that are not reported durable yet. */
-  #writes: { readonly write: WriteId; readonly position: number }[] = []
+  #writes: { readonly write: DiskWriteId; readonly position: number }[] = []
   /** The entries to drop once the records that replace them are durable. */
   #drop: { readonly afterPosition: number; readonly upTo: LogIndex } | null = null
 
-  private constructor(log: RecordLog, where: string) {
+  private constructor(log: RaftRecordLog, where: string) {
     this.#log = log
     this.#where = where
   }
@@ -71,7 +76,7 @@ export class RaftStorage {
    * `records`.
    */
   static recover(options: {
-    readonly log: RecordLog
+    readonly log: RaftRecordLog
     readonly where: string
     readonly records: Iterable<WalRecord>
     readonly snapshot: SnapshotMeta
@@ -84,7 +89,7 @@ export class RaftStorage {
     const entries: LogEntry[] = []
     let needed = EMPTY_SNAPSHOT
     for (const { type, payload, position } of records) {
-      const record = decodeRecord(type, payload)
+      const record = decodeRaftRecord(type, payload)
       if (record === null) throw this.#corrupt(position, `record ${position} has unknown type ${type}`)
       switch (record.type) {
         case 'hard-state':
@@ -131,7 +136,7 @@ export class RaftStorage {
    * Appends one of Raft's writes to the log: first the term and vote, then the truncation, then the new
    * entries. Each part is optional.
    */
-  persist({ write, hardState, truncateFrom, entries = [] }: PersistRecord): void {
+  persist({ write, hardState, truncateFrom, entries = [] }: RaftDiskWrite): void {
     if (hardState !== undefined) {
       this.#hardState = hardState
       this.#append({ type: 'hard-state', hardState })
@@ -155,7 +160,7 @@ export class RaftStorage {
   }
 
   /** Records that the leader's snapshot, which is already on disk, has replaced the log. */
-  installed(write: WriteId, meta: SnapshotMeta): void {
+  installed(write: DiskWriteId, meta: SnapshotMeta): void {
     this.#marks = []
     this.#append({ type: 'installed', meta })
     this.#writes.push({ write, position: this.#log.lastPosition })
@@ -191,7 +196,7 @@ export class RaftStorage {
   }
 
   #append(record: RaftRecord): number {
-    return this.#log.append(RECORD_TYPES[record.type], encodeRecordPayload(record))
+    return this.#log.append(RAFT_RECORD_TYPES[record.type], encodeRaftRecordPayload(record))
   }
 
   #truncateMarks(from: LogIndex): void {
@@ -203,7 +208,7 @@ export class RaftStorage {
   /**
    * Called when all records up to this position are durable. Calls `report` with the newest write among them.
    */
-  onDurable(position: number, report: (write: WriteId) => void): void {
+  onDurable(position: number, report: (write: DiskWriteId) => void): void {
     let count = 0
     while ((this.#writes[count]?.position ?? Infinity) <= position) count += 1
     const newest = this.#writes[count - 1]

@@ -1,6 +1,6 @@
 import { type FsyncPolicy, openWal, type Wal } from '../../runtime/storage/wal/wal.ts'
 import type { SnapshotMeta } from '../raft/entry.ts'
-import type { WriteId } from '../raft/ids.ts'
+import type { DiskWriteId } from '../raft/ids.ts'
 import { RaftStorage, type StoredRaftState } from './raft-storage.ts'
 
 interface RaftWalOptions {
@@ -11,7 +11,7 @@ interface RaftWalOptions {
   /**
    * Every write up to this one would survive a power cut. Never called from inside a method of the storage.
    */
-  readonly onDurable: (write: WriteId) => void
+  readonly onDurable: (write: DiskWriteId) => void
   readonly onFailure: (error: Error) => void
   /** Receives the duration of each fdatasync. */
   readonly syncTimes?: { add(ms: number): void }

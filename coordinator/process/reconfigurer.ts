@@ -6,9 +6,9 @@
 import type { LogIndex, MemberId } from '../raft/ids.ts'
 import type { Membership, RaftMember } from '../raft/membership.ts'
 import { newestMembership } from '../raft/membership.ts'
-import type { LeaderState, Raft } from '../raft/state.ts'
-import { parseEnsembleRows } from '../znodes/ensemble-rows.ts'
-import { toRaftMember, withElectionPorts } from './member-addresses.ts'
+import type { LeaderState, RaftNodeState } from '../raft/state.ts'
+import { parseEnsembleConfigLines } from '../znodes/ensemble-rows.ts'
+import { toRaftMember, withDistinctElectionPorts } from './member-addresses.ts'
 
 type ReconfigStep =
   | { readonly type: 'change'; readonly members: readonly RaftMember[] }
@@ -21,7 +21,7 @@ type ReconfigStep =
  */
 const ROUND_MS = 500
 
-export class Reconfigurer {
+export class EnsembleReconfigurer {
   /**
    * A change is aborted after this time. That happens if a new member does not catch up, or if too few voters
    * would be reachable after a removal.
@@ -44,7 +44,7 @@ export class Reconfigurer {
   }
 
   /** Returns what the leader should do now, if anything. Call it often. */
-  next(raft: Raft, wanted: string | null, nowMs: number): ReconfigStep | null {
+  next(raft: RaftNodeState, wanted: string | null, nowMs: number): ReconfigStep | null {
     const { role, memberships } = raft
     const current = newestMembership(memberships)
     if (wanted === null || role.type !== 'leader') {
@@ -60,7 +60,7 @@ export class Reconfigurer {
     }
     if (this.#abandoned) return null
     if (!isSteady(raft, role)) return null
-    const goal = (parseEnsembleRows(wanted) ?? []).map((row) => toRaftMember(row, current.members))
+    const goal = (parseEnsembleConfigLines(wanted) ?? []).map((row) => toRaftMember(row, current.members))
     const step = this.#step(raft, role, { goal, now: current.members }, nowMs)
     this.#abandoned = step?.type === 'abandon'
     return step
@@ -72,14 +72,14 @@ export class Reconfigurer {
    */
   #correction(current: Membership): ReconfigStep | null {
     if (current === this.#proper) return null
-    const members = withElectionPorts(current.members)
+    const members = withDistinctElectionPorts(current.members)
     if (members !== null) return { type: 'change', members }
     this.#proper = current
     return null
   }
 
   #step(
-    raft: Raft,
+    raft: RaftNodeState,
     leader: LeaderState,
     { goal, now }: { readonly goal: readonly RaftMember[]; readonly now: readonly RaftMember[] },
     nowMs: number,
@@ -98,7 +98,7 @@ export class Reconfigurer {
    * the removal was decided.
    */
   #retirement(
-    raft: Raft,
+    raft: RaftNodeState,
     leader: LeaderState,
     { goal, now }: { readonly goal: readonly RaftMember[]; readonly now: readonly RaftMember[] },
     nowMs: number,
@@ -119,7 +119,7 @@ export class Reconfigurer {
     return { type: 'change', members: wanted === undefined ? others : [...others, wanted] }
   }
 
-  #keepsPace(raft: Raft, leader: LeaderState, id: MemberId, nowMs: number): boolean {
+  #keepsPace(raft: RaftNodeState, leader: LeaderState, id: MemberId, nowMs: number): boolean {
     const progress = leader.progress.get(id)
     if (progress === undefined || progress.mode.type === 'snapshot') return false
     const round = this.#rounds.get(id)
@@ -130,7 +130,7 @@ export class Reconfigurer {
 }
 
 /** Whether the last change is committed, so that the next one may begin. */
-const isSteady = ({ commit, memberships }: Raft, { noopIndex, transfer }: LeaderState): boolean =>
+const isSteady = ({ commit, memberships }: RaftNodeState, { noopIndex, transfer }: LeaderState): boolean =>
   newestMembership(memberships).index <= commit && noopIndex <= commit && transfer === null
 
 /**

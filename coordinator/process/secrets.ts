@@ -4,7 +4,7 @@ import type { EnsembleCrypto, EnsembleIdentity } from './ensemble.ts'
 const SECRET_BYTES = 32
 const PASSWORD_BYTES = 16
 
-export const NODE_ENSEMBLE_CRYPTO: EnsembleCrypto = {
+export const NODEJS_ENSEMBLE_CRYPTO: EnsembleCrypto = {
   newEnsemble: () => ({ id: randomUUID(), secret: randomBytes(SECRET_BYTES) }),
   passwordOf,
   isPasswordOf: (ensemble, session, password) =>

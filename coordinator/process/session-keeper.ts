@@ -2,9 +2,9 @@
  * Runs at the leader, and decides when a session expires. All members report their active sessions to it.
  * Times come from this process's monotonic clock.
  */
-import type { ApplyResult } from '../znodes/apply.ts'
+import type { ZnodeCommandResult } from '../znodes/apply.ts'
 import type { ZnodeCommand } from '../znodes/command.ts'
-import { SessionClock } from '../znodes/session-clock.ts'
+import { SessionActivityTracker } from '../znodes/session-clock.ts'
 import type { Session } from '../znodes/tree.ts'
 
 /**
@@ -15,8 +15,8 @@ import type { Session } from '../znodes/tree.ts'
  */
 const STALL_MS = 500
 
-export class SessionKeeper {
-  readonly #clock = new SessionClock()
+export class LeaderSessionExpirer {
+  readonly #clock = new SessionActivityTracker()
   readonly #sessions: () => Iterable<Session>
   #leads = false
   #lookedMs = 0
@@ -40,7 +40,7 @@ export class SessionKeeper {
     if (this.#leads) this.#clock.touch(session, nowMs)
   }
 
-  onApplied({ op }: ZnodeCommand, { opened, closed }: ApplyResult, nowMs: number): void {
+  onApplied({ op }: ZnodeCommand, { opened, closed }: ZnodeCommandResult, nowMs: number): void {
     if (!this.#leads) return
     if (opened !== 0n && 'timeoutMs' in op) this.#clock.open(opened, op.timeoutMs, nowMs)
     for (const session of closed) this.#clock.close(session)

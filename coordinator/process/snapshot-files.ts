@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { FormatError } from '../../runtime/storage/format-error.ts'
 import { syncDirectory } from '../../runtime/storage/wal/segments.ts'
 import type { SnapshotMeta } from '../raft/entry.ts'
-import type { SnapshotPart } from '../raft/events.ts'
+import type { SnapshotChunkFromDisk } from '../raft/events.ts'
 import { asLogIndex, asTerm } from '../raft/ids.ts'
 import { EMPTY_SNAPSHOT } from '../raft/state.ts'
 
@@ -112,7 +112,7 @@ export class SnapshotFiles {
     readonly meta: SnapshotMeta | null
     readonly offset: number
     readonly bytesMax: number
-  }): SnapshotPart | null {
+  }): SnapshotChunkFromDisk | null {
     const goesOn = wanted.meta !== null && fs.existsSync(this.#file(wanted.meta))
     const meta = goesOn && wanted.meta !== null ? wanted.meta : this.#newest
     if (meta.lastIndex === 0) return null
@@ -129,7 +129,7 @@ export class SnapshotFiles {
   }
 
   /** Stores a chunk of the leader's snapshot. Each chunk is synced, so that the last sync is short. */
-  stage({ offset, bytes }: SnapshotPart): void {
+  stage({ offset, bytes }: SnapshotChunkFromDisk): void {
     if (offset === 0) {
       this.#dropStaged()
       this.#staged = { fd: fs.openSync(join(this.#directory, STAGED), 'w'), bytes: 0 }

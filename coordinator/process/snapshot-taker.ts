@@ -1,15 +1,15 @@
 import type { SnapshotMeta } from '../raft/entry.ts'
 import type { MemberEnvironment } from './member-environment.ts'
-import type { MemberSettings } from './options.ts'
-import type { StateMachine, StateSnapshot } from './state-machine.ts'
+import type { CoordinatorMemberSettings } from './options.ts'
+import type { CoordinatorStateMachine, StateMachineSnapshot } from './state-machine.ts'
 
 const SNAPSHOT_ENTRIES = 25_000
 const SNAPSHOT_BYTES = 64 * 1024 * 1024
 
 interface SnapshotTakerOptions {
-  readonly settings: MemberSettings
+  readonly settings: CoordinatorMemberSettings
   readonly ports: MemberEnvironment
-  readonly machine: StateMachine
+  readonly machine: CoordinatorStateMachine
   /** Called when the snapshot is durable, so that the entries that it covers may be deleted. */
   readonly taken: (meta: SnapshotMeta) => void
   readonly failed: (error: Error) => void
@@ -43,7 +43,7 @@ export class SnapshotTaker {
    * Encodes the next part of the snapshot, and then yields to the event loop, so that a large tree does not
    * block the clients.
    */
-  #copySlice(snapshot: StateSnapshot, parts: Uint8Array[]): void {
+  #copySlice(snapshot: StateMachineSnapshot, parts: Uint8Array[]): void {
     if (this.#stopped) return
     const slice = snapshot.next()
     if (slice === 'void') this.#isBusy = false

@@ -5,25 +5,25 @@
 
 import { invariant } from '../../protocol/invariants.ts'
 import {
+  defineRecordLayout,
   JuteError,
   JuteReader,
   JuteWriter,
   readRecord,
-  recordLayout,
   writeRecord,
 } from '../../protocol/zookeeper/jute.ts'
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import { asLogIndex } from '../raft/ids.ts'
 import { decodeMembership, encodeMembership, type Membership } from '../raft/membership.ts'
 import { EMPTY_SNAPSHOT } from '../raft/state.ts'
-import { type ApplyResult, applyToTree } from '../znodes/apply.ts'
-import { decodeCommand, type ZnodeCommand } from '../znodes/command.ts'
+import { applyCommandToTree, type ZnodeCommandResult } from '../znodes/apply.ts'
+import { decodeZnodeCommand, type ZnodeCommand } from '../znodes/command.ts'
 import { IncrementalSnapshot } from '../znodes/incremental-snapshot.ts'
-import { applyConfiguration } from '../znodes/reconfig.ts'
-import { restoreTree } from '../znodes/snapshot.ts'
-import { newTree, type ZnodeTree } from '../znodes/tree.ts'
-import { decodeFoundingEntry, type EnsembleIdentity } from './ensemble.ts'
-import { toEnsembleRows } from './member-addresses.ts'
+import { applyEnsembleMembership } from '../znodes/reconfig.ts'
+import { decodeTreeSnapshot } from '../znodes/snapshot.ts'
+import { newTreeWithBuiltInZnodes, type ZnodeTree } from '../znodes/tree.ts'
+import { decodeEnsembleIdentityEntry, type EnsembleIdentity } from './ensemble.ts'
+import { toEnsembleConfigLines } from './member-addresses.ts'
 
 /**
  * A command that does nothing. It is applied in place of log entries that are not znode commands: a leader's
@@ -39,20 +39,20 @@ const NOTHING: ZnodeCommand = {
 }
 
 /** The header of a snapshot. The encoded znodes come after it. */
-const HEADER = recordLayout('StateHeader', [
+const HEADER = defineRecordLayout('StateHeader', [
   ['format', 'int'],
   ['ensembleId', 'ustring'],
   ['secret', 'buffer'],
 ])
 const FORMAT = 2
 /** The list of coordinators, and the target list of a membership change (`reconfig`) in progress. */
-const MEMBERS = recordLayout('Members', [
+const MEMBERS = defineRecordLayout('Members', [
   ['index', 'long'],
   ['members', 'buffer'],
   ['reconfig', 'ustring'],
 ])
 
-export interface StateSnapshot {
+export interface StateMachineSnapshot {
   readonly meta: SnapshotMeta
   /**
    * Returns the next part of the snapshot, which takes a few milliseconds to encode. Returns null at the end.
@@ -61,8 +61,8 @@ export interface StateSnapshot {
   next(): Uint8Array | null | 'void'
 }
 
-export class StateMachine {
-  #tree: ZnodeTree = newTree()
+export class CoordinatorStateMachine {
+  #tree: ZnodeTree = newTreeWithBuiltInZnodes()
   #ensemble: EnsembleIdentity | null = null
   #applied: SnapshotMeta = EMPTY_SNAPSHOT
   #membership: Membership | null = null
@@ -100,19 +100,19 @@ export class StateMachine {
    */
   apply({ index, term, command: bytes }: LogEntry): {
     readonly command: ZnodeCommand
-    readonly result: ApplyResult
+    readonly result: ZnodeCommandResult
   } {
-    const founding = bytes === null ? null : decodeFoundingEntry(bytes)
+    const founding = bytes === null ? null : decodeEnsembleIdentityEntry(bytes)
     this.#ensemble ??= founding
     const members = decodeMembership(bytes)
     const isOurs = bytes === null || founding !== null || members !== null
-    const command = isOurs ? NOTHING : decodeCommand(bytes)
+    const command = isOurs ? NOTHING : decodeZnodeCommand(bytes)
     this.#walk?.keep(command)
-    let result = applyToTree(this.#tree, index, command)
+    let result = applyCommandToTree(this.#tree, index, command)
     if (members !== null) {
       this.#membership = { index, members }
-      const rows = toEnsembleRows(members)
-      result = { ...result, ...applyConfiguration(this.#tree, { rows, zxid: index }) }
+      const rows = toEnsembleConfigLines(members)
+      result = { ...result, ...applyEnsembleMembership(this.#tree, { rows, zxid: index }) }
     }
     this.#applied = { lastIndex: index, lastTerm: term }
     this.#entriesSince += 1
@@ -133,7 +133,7 @@ export class StateMachine {
    * between. A snapshot that was begun earlier is cancelled. The count of entries since the last snapshot is
    * reset.
    */
-  beginSnapshot(): StateSnapshot {
+  beginSnapshot(): StateMachineSnapshot {
     const walk = new IncrementalSnapshot(this.#tree)
     this.#walk = walk
     this.#entriesSince = 0
@@ -185,7 +185,7 @@ export class StateMachine {
     if (format !== FORMAT) throw new JuteError(`unknown snapshot format: ${format}`)
     const stored = readRecord(reader, MEMBERS)
     const members = decodeMembership(stored.members)
-    const tree = restoreTree(payload.subarray(4 + headerBytes))
+    const tree = decodeTreeSnapshot(payload.subarray(4 + headerBytes))
     invariant(
       'StateMachineSafety',
       tree.zxid === meta.lastIndex,

@@ -3,15 +3,15 @@
  * type.
  */
 import * as v from 'valibot'
-import type { Parsed } from '../../protocol/json.ts'
-import { diskSchema } from '../../protocol/status.ts'
+import type { SchemaOutput } from '../../protocol/json.ts'
+import { diskSpaceSchema } from '../../protocol/status.ts'
 import { managerStatusSchema } from '../manager-process/status.ts'
 
 const number = v.number()
 const text = v.string()
 
 /** The part of a coordinator's status that covers Raft, the znodes and the clients. */
-export type MemberStatus = Parsed<typeof memberStatusSchema>
+export type MemberStatus = SchemaOutput<typeof memberStatusSchema>
 const memberStatusSchema = v.object({
   member: text,
   /** The error that has stopped this member, or `null` if it is running. */
@@ -59,13 +59,13 @@ const memberStatusSchema = v.object({
   ),
 })
 
-export type CoordinatorStatus = Parsed<typeof coordinatorStatusSchema>
+export type CoordinatorStatus = SchemaOutput<typeof coordinatorStatusSchema>
 export const coordinatorStatusSchema = v.object({
   ...memberStatusSchema.entries,
   version: text,
   /** The client addresses of all members. */
   ensemble: v.array(text),
-  disk: diskSchema,
+  disk: diskSpaceSchema,
   /** The manager's status, or null if this process runs no manager. */
   manager: v.nullable(managerStatusSchema),
 })

@@ -1,11 +1,11 @@
-import type { MemberId, WriteId } from '../raft/ids.ts'
-import { NO_WRITE } from '../raft/ids.ts'
+import type { DiskWriteId, MemberId } from '../raft/ids.ts'
+import { NO_DISK_WRITE } from '../raft/ids.ts'
 import type { RaftMessage } from '../raft/messages.ts'
 
 interface WaitingMessage {
   readonly to: MemberId
   readonly message: RaftMessage
-  readonly after: WriteId
+  readonly after: DiskWriteId
 }
 
 /**
@@ -14,7 +14,7 @@ interface WaitingMessage {
  */
 export class MessagesAwaitingDisk {
   readonly #send: (to: MemberId, message: RaftMessage) => void
-  #durable = NO_WRITE
+  #durable = NO_DISK_WRITE
   /** Messages that wait for a disk write, oldest first. */
   #waiting: WaitingMessage[] = []
 
@@ -22,12 +22,12 @@ export class MessagesAwaitingDisk {
     this.#send = send
   }
 
-  send(to: MemberId, message: RaftMessage, after: WriteId): void {
+  send(to: MemberId, message: RaftMessage, after: DiskWriteId): void {
     if (after <= this.#durable) this.#send(to, message)
     else this.#waiting.push({ to, message, after })
   }
 
-  onDurable(write: WriteId): void {
+  onDurable(write: DiskWriteId): void {
     this.#durable = write
     let count = 0
     for (const { to, message, after } of this.#waiting) {

@@ -6,23 +6,31 @@ import { invariant } from '../../protocol/invariants.ts'
 import { type LogEntry, raftEntryBytes } from './entry.ts'
 import type { RaftOutbox } from './events.ts'
 import type { LogIndex, MemberId } from './ids.ts'
-import { asLogIndex, NO_INDEX } from './ids.ts'
+import { asLogIndex, NO_LOG_INDEX } from './ids.ts'
 import type { RaftLog } from './log.ts'
 import type { AppendConflict, AppendEntries, AppendMatched } from './messages.ts'
-import type { Raft } from './state.ts'
-import { appendToLog, commitUpTo, newestPendingWrite, truncateLog } from './state.ts'
+import type { RaftNodeState } from './state.ts'
+import { appendToLog, commitUpTo, newestPendingDiskWrite, truncateLog } from './state.ts'
 
-export function onAppendEntries(raft: Raft, from: MemberId, message: AppendEntries, out: RaftOutbox): void {
+export function onAppendEntries(
+  raft: RaftNodeState,
+  from: MemberId,
+  message: AppendEntries,
+  out: RaftOutbox,
+): void {
   const outcome = conflictOf(raft, message) ?? accept(raft, message, out)
   // The reply waits for all pending disk writes, not only for those that this message caused. It also
   // acknowledges entries from earlier messages, and those must be durable too.
   // Mutant: acks-before-the-disk
-  const afterWrite = newestPendingWrite(raft)
+  const afterWrite = newestPendingDiskWrite(raft)
   out.send(from, { type: 'append-reply', term: raft.term, round: message.round, outcome }, afterWrite)
 }
 
 /** Returns the conflict with the leader's log at `prevIndex`, or `null` if the logs agree there. */
-function conflictOf({ log, commit }: Raft, { prevIndex, prevTerm }: AppendEntries): AppendConflict | null {
+function conflictOf(
+  { log, commit }: RaftNodeState,
+  { prevIndex, prevTerm }: AppendEntries,
+): AppendConflict | null {
   // `prevIndex` lies inside our snapshot, so there is no conflict. A snapshot holds only committed entries,
   // and every leader has all of those (LeaderCompleteness).
   if (prevIndex < log.base.lastIndex) return null
@@ -37,7 +45,11 @@ function conflictOf({ log, commit }: Raft, { prevIndex, prevTerm }: AppendEntrie
   return { type: 'conflict', prevIndex, xTerm: ours, xIndex: log.firstOfTermAt(prevIndex), xLen: log.last }
 }
 
-function accept(raft: Raft, { prevIndex, entries, commit }: AppendEntries, out: RaftOutbox): AppendMatched {
+function accept(
+  raft: RaftNodeState,
+  { prevIndex, entries, commit }: AppendEntries,
+  out: RaftOutbox,
+): AppendMatched {
   const agreed = asLogIndex(prevIndex + entries.length)
   const fresh = entries.slice(countHeld(raft.log, entries))
   if (fresh.length > 0) appendFresh(raft, fresh, out)
@@ -73,14 +85,14 @@ function countHeld(log: RaftLog, entries: readonly LogEntry[]): number {
  * Appends entries. If the first one conflicts with an entry in our log, that entry and all later ones are
  * deleted first.
  */
-function appendFresh(raft: Raft, entries: readonly LogEntry[], out: RaftOutbox): void {
-  const from = entries[0]?.index ?? NO_INDEX
+function appendFresh(raft: RaftNodeState, entries: readonly LogEntry[], out: RaftOutbox): void {
+  const from = entries[0]?.index ?? NO_LOG_INDEX
   const truncates = from <= raft.log.last
   if (truncates) truncate(raft, from)
   appendToLog(raft, entries, out, truncates ? from : null)
 }
 
-function truncate(raft: Raft, from: LogIndex): void {
+function truncate(raft: RaftNodeState, from: LogIndex): void {
   invariant(
     'LeaderAppendOnly',
     raft.role.type !== 'leader',

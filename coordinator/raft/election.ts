@@ -12,18 +12,18 @@ import type { RaftLog } from './log.ts'
 import { newestMembership, votersIn } from './membership.ts'
 import type { PreVoteReply, PreVoteRequest, VoteReply, VoteRequest } from './messages.ts'
 import { newFollowerProgress } from './progress.ts'
-import { refuseLeaderReads } from './read-index.ts'
+import { refuseReadsOnStepDown } from './read-index.ts'
 import { replicateToAll } from './replication.ts'
-import type { LeaderState, Raft } from './state.ts'
+import type { LeaderState, RaftNodeState } from './state.ts'
 import {
   appendToLog,
   isVoter,
-  newestPendingWrite,
+  newestPendingDiskWrite,
   otherVoters,
+  persistHardState,
   quorumSize,
   randomElectionTimeout,
   replicationTargets,
-  setHardState,
 } from './state.ts'
 
 /**
@@ -37,7 +37,7 @@ const TURN_TICKS = 2
  * the same term and at least the same index. "The longest log wins" would be wrong: a log with the terms 5 6
  * 7 is longer than one with 5 8, but the entry of term 8 may be committed.
  */
-export function isUpToDate(
+export function isCandidateLogUpToDate(
   candidate: { readonly lastTerm: Term; readonly lastIndex: LogIndex },
   log: RaftLog,
 ): boolean {
@@ -47,12 +47,12 @@ export function isUpToDate(
 }
 
 /** Whether we are the leader, or received a message from the leader within the minimum election timeout. */
-export function hasLiveLeader(raft: Raft): boolean {
+export function hasLiveLeader(raft: RaftNodeState): boolean {
   if (raft.role.type === 'leader') return true // a leader that loses its majority steps down by itself
   return raft.leader !== null && raft.electionElapsed < raft.limits.electionTicksMin
 }
 
-export function onElectionTick(raft: Raft, out: RaftOutbox): void {
+export function onElectionTick(raft: RaftNodeState, out: RaftOutbox): void {
   raft.electionElapsed += 1
   if (raft.vacancy !== null) {
     raft.vacancy.ticks += 1
@@ -72,7 +72,7 @@ export function onElectionTick(raft: Raft, out: RaftOutbox): void {
  * Departs: Raft notices a dead leader only by the election timeout. A wrong report still deposes nobody,
  * because a pre-vote needs a majority of members that have all lost the leader.
  */
-export function onMemberProcessEnded(raft: Raft, member: MemberId, out: RaftOutbox): void {
+export function onMemberProcessEnded(raft: RaftNodeState, member: MemberId, out: RaftOutbox): void {
   if (raft.role.type !== 'follower' || raft.leader !== member) return
   raft.leader = null
   raft.vacancy = { leader: member, term: raft.term, ticks: 0 }
@@ -85,7 +85,7 @@ export function onMemberProcessEnded(raft: Raft, member: MemberId, out: RaftOutb
  * turns repeat, because a pre-vote fails if the others have not had the news yet, or have longer logs. They
  * end after one election timeout, or when a real election begins, which must have time for its disk writes.
  */
-function standInTurn(raft: Raft, out: RaftOutbox): void {
+function standInTurn(raft: RaftNodeState, out: RaftOutbox): void {
   const { vacancy } = raft
   if (vacancy === null) return
   if (raft.leader !== null || raft.term !== vacancy.term || vacancy.ticks > raft.limits.electionTicksMin) {
@@ -102,7 +102,7 @@ function standInTurn(raft: Raft, out: RaftOutbox): void {
  * removal is committed. The reason: the remaining voters may all have shorter logs, and then only this member
  * can be elected (thesis §4.2.2).
  */
-function mayStand(raft: Raft): boolean {
+function mayStand(raft: RaftNodeState): boolean {
   if (isVoter(raft)) return true
   const before = raft.memberships.at(-2)
   return (
@@ -113,12 +113,17 @@ function mayStand(raft: Raft): boolean {
 }
 
 /** Becomes a follower in `term`. If we have already voted in that term, the vote is kept. */
-export function becomeFollower(raft: Raft, term: Term, leader: MemberId | null, out: RaftOutbox): void {
+export function becomeFollower(
+  raft: RaftNodeState,
+  term: Term,
+  leader: MemberId | null,
+  out: RaftOutbox,
+): void {
   if (term > raft.term) {
-    setHardState(raft, { term, votedFor: null }, out)
+    persistHardState(raft, { term, votedFor: null }, out)
     raft.leader = null
   }
-  if (raft.role.type === 'leader') refuseLeaderReads(raft.role, out)
+  if (raft.role.type === 'leader') refuseReadsOnStepDown(raft.role, out)
   if (raft.role.type !== 'follower') restartElectionTimer(raft)
   raft.role = { type: 'follower' }
   raft.leader = leader
@@ -128,7 +133,7 @@ export function becomeFollower(raft: Raft, term: Term, leader: MemberId | null, 
  * Asks the voters whether we could win an election, before we raise our term. So a member that was
  * partitioned cannot force a healthy leader to step down (thesis §9.6).
  */
-function startPreVote(raft: Raft, out: RaftOutbox): void {
+function startPreVote(raft: RaftNodeState, out: RaftOutbox): void {
   restartElectionTimer(raft)
   raft.leader = null
   raft.role = { type: 'pre-candidate', grants: new Set(isVoter(raft) ? [raft.self] : []) }
@@ -137,22 +142,33 @@ function startPreVote(raft: Raft, out: RaftOutbox): void {
     out.send(
       to,
       { type: 'pre-vote-request', term, lastIndex: log.last, lastTerm: log.lastTerm },
-      newestPendingWrite(raft),
+      newestPendingDiskWrite(raft),
     )
   }
   if (raft.role.grants.size >= quorumSize(raft)) startElection(raft, { transfer: false }, out)
 }
 
-export function onPreVoteRequest(raft: Raft, from: MemberId, request: PreVoteRequest, out: RaftOutbox): void {
-  const granted = request.term >= raft.term && !hasLiveLeader(raft) && isUpToDate(request, raft.log)
+export function onPreVoteRequest(
+  raft: RaftNodeState,
+  from: MemberId,
+  request: PreVoteRequest,
+  out: RaftOutbox,
+): void {
+  const granted =
+    request.term >= raft.term && !hasLiveLeader(raft) && isCandidateLogUpToDate(request, raft.log)
   out.send(
     from,
     { type: 'pre-vote-reply', term: raft.term, forTerm: request.term, granted },
-    newestPendingWrite(raft),
+    newestPendingDiskWrite(raft),
   )
 }
 
-export function onPreVoteReply(raft: Raft, from: MemberId, reply: PreVoteReply, out: RaftOutbox): void {
+export function onPreVoteReply(
+  raft: RaftNodeState,
+  from: MemberId,
+  reply: PreVoteReply,
+  out: RaftOutbox,
+): void {
   // Ignore a refusal or a stale reply.
   if (raft.role.type !== 'pre-candidate' || !reply.granted || reply.forTerm !== raft.term) return
   if (!raft.voters.includes(from)) return
@@ -170,14 +186,18 @@ export function onPreVoteReply(raft: Raft, from: MemberId, reply: PreVoteReply, 
  *
  * Departs: Raft assumes that a round trip is much shorter than the election timeout (Raft §5.6).
  */
-function distanceTicks({ electionElapsed, limits }: Raft): number {
+function distanceTicks({ electionElapsed, limits }: RaftNodeState): number {
   return electionElapsed > limits.electionTicksMin / 2 ? electionElapsed : 0
 }
 
-function startElection(raft: Raft, { transfer }: { readonly transfer: boolean }, out: RaftOutbox): void {
+function startElection(
+  raft: RaftNodeState,
+  { transfer }: { readonly transfer: boolean },
+  out: RaftOutbox,
+): void {
   restartElectionTimer(raft)
   raft.leader = null
-  const voteWrite = setHardState(raft, { term: asTerm(raft.term + 1), votedFor: raft.self }, out)
+  const voteWrite = persistHardState(raft, { term: asTerm(raft.term + 1), votedFor: raft.self }, out)
   // The candidate counts its own vote only when that vote is on disk.
   raft.role = { type: 'candidate', grants: new Set(), voteWrite }
   const { term, log } = raft
@@ -189,24 +209,29 @@ function startElection(raft: Raft, { transfer }: { readonly transfer: boolean },
       lastTerm: log.lastTerm,
       transfer,
     }
-    out.send(to, request, newestPendingWrite(raft))
+    out.send(to, request, newestPendingDiskWrite(raft))
   }
 }
 
 /** Handles a vote request of our own term. */
-export function onVoteRequest(raft: Raft, from: MemberId, request: VoteRequest, out: RaftOutbox): void {
+export function onVoteRequest(
+  raft: RaftNodeState,
+  from: MemberId,
+  request: VoteRequest,
+  out: RaftOutbox,
+): void {
   // Mutant: votes-twice
   const free = raft.votedFor === null || raft.votedFor === from
-  const granted = free && raft.leader === null && isUpToDate(request, raft.log)
+  const granted = free && raft.leader === null && isCandidateLogUpToDate(request, raft.log)
   if (granted) {
     if (raft.role.type === 'pre-candidate') becomeFollower(raft, raft.term, null, out)
     raft.electionElapsed = 0
-    if (raft.votedFor === null) setHardState(raft, { term: raft.term, votedFor: from }, out)
+    if (raft.votedFor === null) persistHardState(raft, { term: raft.term, votedFor: from }, out)
   }
-  out.send(from, { type: 'vote-reply', term: raft.term, granted }, newestPendingWrite(raft))
+  out.send(from, { type: 'vote-reply', term: raft.term, granted }, newestPendingDiskWrite(raft))
 }
 
-export function onVoteReply(raft: Raft, from: MemberId, reply: VoteReply, out: RaftOutbox): void {
+export function onVoteReply(raft: RaftNodeState, from: MemberId, reply: VoteReply, out: RaftOutbox): void {
   // Ignore a stale reply, a refusal, and a reply from a non-voter.
   if (raft.role.type !== 'candidate' || !reply.granted || !raft.voters.includes(from)) return
   raft.role.grants.add(from)
@@ -214,13 +239,13 @@ export function onVoteReply(raft: Raft, from: MemberId, reply: VoteReply, out: R
 }
 
 /** Counts a candidate's vote for itself, now that the vote is on disk. */
-export function onVoteDurable(raft: Raft, out: RaftOutbox): void {
+export function onOwnVoteDurable(raft: RaftNodeState, out: RaftOutbox): void {
   if (raft.role.type !== 'candidate' || !raft.writes.isDurable(raft.role.voteWrite)) return
   if (isVoter(raft)) raft.role.grants.add(raft.self)
   if (raft.role.grants.size >= quorumSize(raft)) becomeLeader(raft, out)
 }
 
-function becomeLeader(raft: Raft, out: RaftOutbox): void {
+function becomeLeader(raft: RaftNodeState, out: RaftOutbox): void {
   const noopIndex = asLogIndex(raft.log.last + 1)
   const leader: LeaderState = {
     type: 'leader',
@@ -246,7 +271,7 @@ function becomeLeader(raft: Raft, out: RaftOutbox): void {
  * A leader steps down if no majority has answered within an election timeout, so that its clients try another
  * member (thesis §6.2).
  */
-export function checkQuorum(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
+export function checkQuorum(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
   leader.quorumElapsed += 1
   if (leader.quorumElapsed < raft.limits.electionTicksMin) return
   leader.quorumElapsed = 0
@@ -259,20 +284,21 @@ export function checkQuorum(raft: Raft, leader: LeaderState, out: RaftOutbox): v
 }
 
 /** Resigns as leader, and stays in the same term. */
-export const stepDown = (raft: Raft, out: RaftOutbox): void => becomeFollower(raft, raft.term, null, out)
+export const stepDown = (raft: RaftNodeState, out: RaftOutbox): void =>
+  becomeFollower(raft, raft.term, null, out)
 
 /**
  * Handles the leader's request that we take over the leadership. We start an election without a pre-vote, and
  * the voters may vote for us although their leader is alive (thesis §3.10).
  */
-export function onTimeoutNow(raft: Raft, from: MemberId, out: RaftOutbox): void {
+export function onTimeoutNow(raft: RaftNodeState, from: MemberId, out: RaftOutbox): void {
   // The leader may have aborted the leadership transfer since it sent this message. Obeying it is still safe,
   // because it only causes an election.
   if (raft.role.type !== 'follower' || raft.leader !== from || !mayStand(raft)) return
   startElection(raft, { transfer: true }, out)
 }
 
-export function restartElectionTimer(raft: Raft): void {
+export function restartElectionTimer(raft: RaftNodeState): void {
   raft.electionElapsed = 0
   raft.electionTimeout = randomElectionTimeout(raft.rng, raft.limits)
 }
@@ -282,8 +308,8 @@ export function restartElectionTimer(raft: Raft): void {
  *
  * @throws {RangeError} if the timeouts contradict each other.
  */
-export function setTimeouts(
-  raft: Raft,
+export function setRaftTimeouts(
+  raft: RaftNodeState,
   timeouts: Pick<RaftLimits, 'electionTicksMin' | 'electionTicksMax' | 'heartbeatTicks'>,
 ): void {
   const { electionTicksMin, electionTicksMax, heartbeatTicks } = raft.limits

@@ -31,7 +31,7 @@ type Run = PackedRun | readonly LogEntry[]
  *
  * An entry that the list has returned is never modified.
  */
-export class EntryList {
+export class PackedLogEntryList {
   /**
    * The older entries, in groups (runs) of `COMMANDS_PER_BUFFER`. The first `#skipped` entries of the first
    * run have been deleted.

@@ -1,5 +1,5 @@
 import type { LogEntry, SnapshotMeta } from './entry.ts'
-import type { LogIndex, MemberId, ProposalId, ReadId, Term, WriteId } from './ids.ts'
+import type { DiskWriteId, LogIndex, MemberId, ProposalId, ReadIndexRequestId, Term } from './ids.ts'
 import type { RaftMember } from './membership.ts'
 import type { RaftMessage } from './messages.ts'
 
@@ -35,12 +35,12 @@ export type RaftEvent =
   /**
    * All writes up to this id, from `persist` or `installSnapshot`, are on disk and would survive a power cut.
    */
-  | { readonly type: 'durable'; readonly write: WriteId }
+  | { readonly type: 'durable'; readonly write: DiskWriteId }
   /**
    * Requests a linearizable read. It is answered once, by `readReady` or `readRefused`, perhaps in a later
    * step.
    */
-  | { readonly type: 'read-index'; readonly id: ReadId }
+  | { readonly type: 'read-index'; readonly id: ReadIndexRequestId }
   /**
    * The state machine has a durable snapshot at this index, so the log before it may be deleted. A stale
    * index is ignored. The caller must not delete those entries from disk until every earlier truncation is
@@ -52,7 +52,7 @@ export type RaftEvent =
    * chunk (offset 0) of a newer one. Not answering is allowed: the leader asks again after
    * `snapshotRetryTicks`.
    */
-  | ({ readonly type: 'snapshot-chunk-read'; readonly to: MemberId } & SnapshotPart)
+  | ({ readonly type: 'snapshot-chunk-read'; readonly to: MemberId } & SnapshotChunkFromDisk)
   /**
    * Hands leadership to another member. Only a leader acts on this. It aborts the transfer after
    * `electionTicksMax`.
@@ -70,7 +70,7 @@ export type RaftEvent =
    */
   | { readonly type: 'change-membership'; readonly id: ProposalId; readonly members: readonly RaftMember[] }
 
-export interface SnapshotPart {
+export interface SnapshotChunkFromDisk {
   readonly meta: SnapshotMeta
   readonly offset: number
   readonly bytes: Uint8Array
@@ -82,16 +82,16 @@ export interface SnapshotPart {
  * One write to the local disk. Its parts are stored in this order: the term and vote, the truncation, the new
  * entries.
  */
-export interface PersistRecord {
-  readonly write: WriteId
+export interface RaftDiskWrite {
+  readonly write: DiskWriteId
   readonly hardState?: HardState
   /** Drop this index and all after it, before `entries` are appended. */
   readonly truncateFrom?: LogIndex
   readonly entries?: readonly LogEntry[]
 }
 
-export type RoleName = 'follower' | 'pre-candidate' | 'candidate' | 'leader'
-export type RejectReason =
+export type RaftRoleName = 'follower' | 'pre-candidate' | 'candidate' | 'leader'
+export type ProposalRejectReason =
   | 'not-leader'
   | 'transferring'
   | 'overloaded'
@@ -109,12 +109,12 @@ export interface RaftOutbox {
    * Write this record to disk. Once it is there, send Raft a `durable` event with its write id, or with a
    * later one. Write ids are consecutive from 1.
    */
-  persist(record: PersistRecord): void
+  persist(record: RaftDiskWrite): void
   /**
    * Send a message, but only after the disk write `afterWrite` and all earlier writes are durable. If
    * `afterWrite` is 0, send it immediately.
    */
-  send(to: MemberId, message: RaftMessage, afterWrite: WriteId): void
+  send(to: MemberId, message: RaftMessage, afterWrite: DiskWriteId): void
   /**
    * Apply newly committed entries, no-ops included. Indexes are consecutive from the snapshot's `lastIndex +
    * 1`. Each entry is delivered once, and again only after a restart. The entries are durable on a majority,
@@ -128,14 +128,14 @@ export interface RaftOutbox {
    */
   proposed(id: ProposalId, at: { readonly index: LogIndex; readonly term: Term }): void
   /** The proposal was not appended. `leader` is the member to ask instead, if known. */
-  rejectProposal(id: ProposalId, leader: MemberId | null, reason: RejectReason): void
+  rejectProposal(id: ProposalId, leader: MemberId | null, reason: ProposalRejectReason): void
   /**
    * The linearizable read `id` may now be served. It must see all entries up to `index`, and those have been
    * passed to `commit`.
    */
-  readReady(id: ReadId, index: LogIndex): void
+  readReady(id: ReadIndexRequestId, index: LogIndex): void
   /** No leader confirmed the read in time. A read has no effect, so it is safe to retry. */
-  readRefused(id: ReadId): void
+  readRefused(id: ReadIndexRequestId): void
   /**
    * Read at most `bytesMax` bytes from `offset` of the snapshot `meta`, or of the newest snapshot if `meta`
    * is null.
@@ -150,7 +150,7 @@ export interface RaftOutbox {
    * is durable when both steps are finished. The snapshot must be durable before the log is deleted. A crash
    * between the two steps is harmless.
    */
-  installSnapshot(part: SnapshotPart, write: WriteId): void
+  installSnapshot(part: SnapshotChunkFromDisk, write: DiskWriteId): void
   /** Called at the end of a step in which the role, the term or the leader changed. */
-  roleChanged(role: RoleName, term: Term, leader: MemberId | null): void
+  roleChanged(role: RaftRoleName, term: Term, leader: MemberId | null): void
 }

@@ -13,19 +13,19 @@ export type LogIndex = Brand<number, 'LogIndex'>
  * Identifies one of Raft's disk writes. The numbers are consecutive, and start at 1 after each restart. 0
  * means "no write to wait for".
  */
-export type WriteId = Brand<number, 'WriteId'>
+export type DiskWriteId = Brand<number, 'DiskWriteId'>
 /** Correlates a proposal with its answer. Never leaves the process. */
 export type ProposalId = Brand<number, 'ProposalId'>
 /** Correlates a linearizable read with its answer. Never leaves the process. */
-export type ReadId = Brand<number, 'ReadId'>
+export type ReadIndexRequestId = Brand<number, 'ReadIndexRequestId'>
 
 export const asMemberId = (id: string) => id as MemberId
 export const asTerm = (n: number) => n as Term
 export const asLogIndex = (n: number) => n as LogIndex
-export const asWriteId = (n: number) => n as WriteId
+export const asDiskWriteId = (n: number) => n as DiskWriteId
 export const asProposalId = (n: number) => n as ProposalId
-export const asReadId = (n: number) => n as ReadId
+export const asReadIndexRequestId = (n: number) => n as ReadIndexRequestId
 
 export const NO_TERM = asTerm(0)
-export const NO_INDEX = asLogIndex(0)
-export const NO_WRITE = asWriteId(0)
+export const NO_LOG_INDEX = asLogIndex(0)
+export const NO_DISK_WRITE = asDiskWriteId(0)

@@ -1,8 +1,8 @@
 import { invariant } from '../../protocol/invariants.ts'
 import { type LogEntry, raftEntryBytes, type SnapshotMeta } from './entry.ts'
-import { EntryList } from './entry-list.ts'
+import { PackedLogEntryList } from './entry-list.ts'
 import type { LogIndex, Term } from './ids.ts'
-import { asLogIndex, NO_INDEX } from './ids.ts'
+import { asLogIndex, NO_LOG_INDEX } from './ids.ts'
 
 /**
  * The replicated log in memory. Its oldest entries are deleted once a snapshot covers them. The log begins
@@ -12,7 +12,7 @@ import { asLogIndex, NO_INDEX } from './ids.ts'
 export class RaftLog {
   #snapshot: SnapshotMeta
   #base: SnapshotMeta
-  #entries = new EntryList()
+  #entries = new PackedLogEntryList()
   /**
    * For each entry, the total size of all entries up to it. The size of a range of entries is the difference
    * of two of these totals.
@@ -93,7 +93,7 @@ export class RaftLog {
    */
   firstOfTermAt(index: LogIndex): LogIndex {
     const term = this.termAt(index)
-    return term === null ? NO_INDEX : this.#firstWhere((other) => other >= term)
+    return term === null ? NO_LOG_INDEX : this.#firstWhere((other) => other >= term)
   }
 
   /** Returns the index of the last entry with this term, or `null` if no entry in memory has that term. */
@@ -152,7 +152,7 @@ export class RaftLog {
   reset(snapshot: SnapshotMeta): void {
     this.#snapshot = snapshot
     this.#base = snapshot
-    this.#entries = new EntryList()
+    this.#entries = new PackedLogEntryList()
     this.#bytesThrough = []
     this.#bytesThroughBase = 0
   }

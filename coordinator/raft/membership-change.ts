@@ -4,13 +4,13 @@
  * that a new member has caught up before it becomes a voter, and that the remaining members are alive.
  */
 import { restartElectionTimer, stepDown } from './election.ts'
-import type { RaftOutbox, RejectReason } from './events.ts'
+import type { ProposalRejectReason, RaftOutbox } from './events.ts'
 import type { MemberId, ProposalId } from './ids.ts'
-import { asLogIndex, NO_WRITE } from './ids.ts'
+import { asLogIndex, NO_DISK_WRITE } from './ids.ts'
 import type { RaftMember } from './membership.ts'
 import { countChangedVoters, encodeMembership, newestMembership } from './membership.ts'
 import { replicateToAll } from './replication.ts'
-import type { LeaderState, Raft } from './state.ts'
+import type { LeaderState, RaftNodeState } from './state.ts'
 import { appendToLog, isVoter } from './state.ts'
 
 /**
@@ -19,7 +19,7 @@ import { appendToLog, isVoter } from './state.ts'
  * entry.
  */
 export function onChangeMembership(
-  raft: Raft,
+  raft: RaftNodeState,
   { id, members }: { readonly id: ProposalId; readonly members: readonly RaftMember[] },
   out: RaftOutbox,
 ): void {
@@ -33,7 +33,7 @@ export function onChangeMembership(
   replicateToAll(raft, raft.role, out)
 }
 
-function refusal(raft: Raft, members: readonly RaftMember[]): RejectReason | null {
+function refusal(raft: RaftNodeState, members: readonly RaftMember[]): ProposalRejectReason | null {
   const { role, commit } = raft
   if (role.type !== 'leader') return 'not-leader'
   if (role.transfer !== null) return 'transferring'
@@ -51,7 +51,7 @@ function refusal(raft: Raft, members: readonly RaftMember[]): RejectReason | nul
  * Runs at the leader after every step. It replicates to new members, forgets members that a committed change
  * removed, and resigns if it was removed itself.
  */
-export function advanceMembership(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
+export function advanceMembershipChange(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
   const { memberships, commit } = raft
   const { index, members } = newestMembership(memberships)
   if (index > commit) return // keep replicating to removed members, so that they learn of their removal
@@ -64,7 +64,7 @@ export function advanceMembership(raft: Raft, leader: LeaderState, out: RaftOutb
   const [best] = [...leader.progress]
     .filter(([id]) => raft.voters.includes(id))
     .sort(([, a], [, b]) => b.match - a.match)
-  if (best !== undefined) out.send(best[0], { type: 'timeout-now', term: raft.term }, NO_WRITE)
+  if (best !== undefined) out.send(best[0], { type: 'timeout-now', term: raft.term }, NO_DISK_WRITE)
   restartElectionTimer(raft)
   stepDown(raft, out)
 }

@@ -7,7 +7,7 @@
 import * as v from 'valibot'
 import type { LogEntry } from './entry.ts'
 import type { LogIndex, MemberId } from './ids.ts'
-import { asLogIndex, asMemberId, NO_INDEX } from './ids.ts'
+import { asLogIndex, asMemberId, NO_LOG_INDEX } from './ids.ts'
 
 /** One member in a configuration. */
 export interface RaftMember {
@@ -31,7 +31,7 @@ export interface Membership {
 
 /** The initial configuration of a new ensemble. */
 export const initialMembership = (voters: readonly MemberId[]): Membership => ({
-  index: NO_INDEX,
+  index: NO_LOG_INDEX,
   members: sorted(voters.map((id) => ({ id, voter: true, address: '' }))),
 })
 
@@ -109,7 +109,7 @@ export function truncateMembershipHistory(
 
 /** Returns the newest configuration of a history. */
 export function newestMembership(history: readonly Membership[]): Membership {
-  return history.at(-1) ?? { index: NO_INDEX, members: [] }
+  return history.at(-1) ?? { index: NO_LOG_INDEX, members: [] }
 }
 
 /**

@@ -342,7 +342,7 @@ for (const [type, shape] of Object.entries(SHAPES)) {
  * Encodes a message as `[code, ...fields]`, which holds only numbers, booleans, nulls, bytes and arrays of
  * them. Byte arrays are shared, not copied.
  */
-export function toWire(message: RaftMessage): unknown[] {
+export function raftMessageToArray(message: RaftMessage): unknown[] {
   const shape = BY_TYPE.get(message.type)
   if (shape === undefined) throw new RangeError(`unknown message ${message.type}`)
   const named = message as unknown as Record<string, unknown>
@@ -350,10 +350,10 @@ export function toWire(message: RaftMessage): unknown[] {
 }
 
 /**
- * Decodes an array from `toWire`, or returns `null` if it is invalid. Byte arrays are shared, not copied.
+ * Decodes an array from `raftMessageToArray`, or returns `null` if it is invalid. Byte arrays are shared, not copied.
  * Elements after the known fields come from a newer release, and are safe to ignore.
  */
-export function fromWire(array: unknown): RaftMessage | null {
+export function raftMessageFromArray(array: unknown): RaftMessage | null {
   if (!Array.isArray(array)) return null
   const shape = BY_CODE.get(array[0])
   if (shape === undefined || array.length <= shape.fields.length) return null

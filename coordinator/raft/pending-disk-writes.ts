@@ -1,13 +1,13 @@
-import type { LogIndex, WriteId } from './ids.ts'
-import { asLogIndex, asWriteId, NO_INDEX, NO_WRITE } from './ids.ts'
+import type { DiskWriteId, LogIndex } from './ids.ts'
+import { asDiskWriteId, asLogIndex, NO_DISK_WRITE, NO_LOG_INDEX } from './ids.ts'
 
 /** Tracks the pending disk writes, and how much of the log would survive a power cut. */
 export class PendingDiskWrites {
-  #issued = NO_WRITE
-  #durable = NO_WRITE
+  #issued = NO_DISK_WRITE
+  #durable = NO_DISK_WRITE
   #durableLast: LogIndex
   /** Writes that extend the log, oldest first. */
-  #pending: { readonly write: WriteId; last: LogIndex }[] = []
+  #pending: { readonly write: DiskWriteId; last: LogIndex }[] = []
 
   /** Starts with the entries that a restart found on disk, which are durable. */
   constructor(durableLast: LogIndex) {
@@ -20,17 +20,17 @@ export class PendingDiskWrites {
   }
 
   /** The newest write that is not durable yet, or null if all writes are durable. */
-  get lastPending(): WriteId | null {
+  get lastPending(): DiskWriteId | null {
     return this.#issued > this.#durable ? this.#issued : null
   }
 
-  issue(): WriteId {
-    this.#issued = asWriteId(this.#issued + 1)
+  issue(): DiskWriteId {
+    this.#issued = asDiskWriteId(this.#issued + 1)
     return this.#issued
   }
 
   /** Returns the id for a new write that extends the log to index `last`. */
-  issueLog(last: LogIndex): WriteId {
+  issueLog(last: LogIndex): DiskWriteId {
     const write = this.issue()
     this.#pending.push({ write, last })
     return write
@@ -50,8 +50,8 @@ export class PendingDiskWrites {
    * Records that a snapshot replaces the log. No entry counts as durable until the snapshot's write is
    * durable.
    */
-  replaced(last: LogIndex): WriteId {
-    this.#durableLast = NO_INDEX
+  replaced(last: LogIndex): DiskWriteId {
+    this.#durableLast = NO_LOG_INDEX
     this.#pending = []
     return this.issueLog(last)
   }
@@ -60,7 +60,7 @@ export class PendingDiskWrites {
    * Records that all writes up to `write` are durable. Stale and repeated reports are harmless.
    * @throws {RangeError} if the write was never issued.
    */
-  onDurable(write: WriteId): void {
+  onDurable(write: DiskWriteId): void {
     if (write > this.#issued)
       throw new RangeError(`durable: write ${write} was not issued; the last is ${this.#issued}`)
     if (write <= this.#durable) return
@@ -71,7 +71,7 @@ export class PendingDiskWrites {
     }
   }
 
-  isDurable(write: WriteId): boolean {
+  isDurable(write: DiskWriteId): boolean {
     return write <= this.#durable
   }
 }

@@ -2,7 +2,7 @@
 
 import type { SnapshotMeta } from './entry.ts'
 import type { LogIndex } from './ids.ts'
-import { asLogIndex, NO_INDEX } from './ids.ts'
+import { asLogIndex, NO_LOG_INDEX } from './ids.ts'
 
 /** The state of a snapshot that is being sent to a follower, one chunk at a time. */
 export interface SnapshotTransfer {
@@ -43,9 +43,9 @@ export interface FollowerProgress {
 
 export function newFollowerProgress(last: LogIndex): FollowerProgress {
   return {
-    match: NO_INDEX,
+    match: NO_LOG_INDEX,
     next: asLogIndex(last + 1),
-    sentCommit: NO_INDEX,
+    sentCommit: NO_LOG_INDEX,
     round: 0,
     heard: true, // so that a new leader does not step down at its first majority check
     mode: { type: 'probing', awaitingReply: false },

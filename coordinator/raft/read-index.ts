@@ -6,14 +6,14 @@
  */
 
 import type { RaftOutbox } from './events.ts'
-import type { LogIndex, MemberId, ReadId } from './ids.ts'
-import { NO_WRITE } from './ids.ts'
+import type { LogIndex, MemberId, ReadIndexRequestId } from './ids.ts'
+import { NO_DISK_WRITE } from './ids.ts'
 import type { ReadIndexReply, ReadIndexRequest } from './messages.ts'
 import { announceCommit, sendHeartbeats } from './replication.ts'
-import type { LeaderState, PendingReadIndex, Raft } from './state.ts'
-import { newestPendingWrite, reachedByQuorum } from './state.ts'
+import type { LeaderState, PendingReadIndex, RaftNodeState } from './state.ts'
+import { highestValueReachedByQuorum, newestPendingDiskWrite } from './state.ts'
 
-export function onReadIndex(raft: Raft, id: ReadId, out: RaftOutbox): void {
+export function onReadIndex(raft: RaftNodeState, id: ReadIndexRequestId, out: RaftOutbox): void {
   const { reads, limits, role } = raft
   if (role.type === 'leader') {
     if (pendingAt(role) >= limits.pendingReadsMax) return out.readRefused(id)
@@ -24,7 +24,7 @@ export function onReadIndex(raft: Raft, id: ReadId, out: RaftOutbox): void {
   reads.waiting.push(id)
 }
 
-const forwardedBy = ({ reads }: Raft): number =>
+const forwardedBy = ({ reads }: RaftNodeState): number =>
   reads.answered.reduce(
     (sum, { ids }) => sum + ids.length,
     reads.waiting.length + (reads.asked?.ids.length ?? 0),
@@ -39,7 +39,7 @@ const pendingAt = ({ reads }: LeaderState): number =>
  * commit index is new enough for them.
  */
 export function onReadIndexRequest(
-  raft: Raft,
+  raft: RaftNodeState,
   from: MemberId,
   { incarnation, batch }: ReadIndexRequest,
   out: RaftOutbox,
@@ -48,7 +48,7 @@ export function onReadIndexRequest(
     out.send(
       from,
       { type: 'read-index-reply', term: raft.term, incarnation, batch, index: null },
-      newestPendingWrite(raft),
+      newestPendingDiskWrite(raft),
     )
     return
   }
@@ -63,7 +63,7 @@ export function onReadIndexRequest(
  * Runs at the leader at the end of every step. Answers the reads that a quorum has confirmed, and starts the
  * next heartbeat round.
  */
-export function serveReads(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
+export function serveQuorumConfirmedReads(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
   answerConfirmed(raft, leader, out)
   const { reads } = leader
   if (reads.confirming !== null || reads.waiting.length === 0) return
@@ -76,10 +76,10 @@ export function serveReads(raft: Raft, leader: LeaderState, out: RaftOutbox): vo
   answerConfirmed(raft, leader, out) // a single voter is a quorum by itself
 }
 
-function answerConfirmed(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
+function answerConfirmed(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
   const { confirming } = leader.reads
   if (confirming === null) return
-  const confirmed = reachedByQuorum(raft, (voter) =>
+  const confirmed = highestValueReachedByQuorum(raft, (voter) =>
     voter === raft.self ? leader.round : (leader.progress.get(voter)?.round ?? 0),
   )
   // Mutant: reads-without-a-round
@@ -88,19 +88,23 @@ function answerConfirmed(raft: Raft, leader: LeaderState, out: RaftOutbox): void
   for (const request of confirming.requests) answer(raft, request, confirming.index, out)
 }
 
-function answer(raft: Raft, request: PendingReadIndex, index: LogIndex, out: RaftOutbox): void {
+function answer(raft: RaftNodeState, request: PendingReadIndex, index: LogIndex, out: RaftOutbox): void {
   if (request.type === 'local') return out.readReady(request.id, index)
   const { incarnation, batch } = request
   announceCommit(raft, request.from, index, out)
-  out.send(request.from, { type: 'read-index-reply', term: raft.term, incarnation, batch, index }, NO_WRITE)
+  out.send(
+    request.from,
+    { type: 'read-index-reply', term: raft.term, incarnation, batch, index },
+    NO_DISK_WRITE,
+  )
 }
 
 /**
  * Answers a follower's request without a round of heartbeats (thesis §6.4.1). The caller must hold the
  * leader's lease, and must have committed an entry of its own term.
  */
-export function answerUnderLease(
-  raft: Raft,
+export function answerReadIndexUnderLease(
+  raft: RaftNodeState,
   from: MemberId,
   { incarnation, batch }: ReadIndexRequest,
   out: RaftOutbox,
@@ -112,7 +116,7 @@ export function answerUnderLease(
  * Called when a leader steps down: refuses the pending reads of its own clients. Reads that a follower
  * forwarded need no reply, because the follower refuses them itself when it learns of the next leader.
  */
-export function refuseLeaderReads({ reads }: LeaderState, out: RaftOutbox): void {
+export function refuseReadsOnStepDown({ reads }: LeaderState, out: RaftOutbox): void {
   for (const request of [...(reads.confirming?.requests ?? []), ...reads.waiting]) {
     if (request.type === 'local') out.readRefused(request.id)
   }
@@ -122,7 +126,12 @@ export function refuseLeaderReads({ reads }: LeaderState, out: RaftOutbox): void
  * Runs at a follower. Handles the leader's reply, which gives the commit index that our pending reads must
  * wait for.
  */
-export function onReadIndexReply(raft: Raft, from: MemberId, reply: ReadIndexReply, out: RaftOutbox): void {
+export function onReadIndexReply(
+  raft: RaftNodeState,
+  from: MemberId,
+  reply: ReadIndexReply,
+  out: RaftOutbox,
+): void {
   const { reads } = raft
   if (reads.asked === null || reads.asked.leader !== from) return
   // Ignore a stale reply: one for an earlier batch of reads, or for a batch that we sent before a restart.
@@ -137,7 +146,7 @@ export function onReadIndexReply(raft: Raft, from: MemberId, reply: ReadIndexRep
  * Runs at the end of every step, for the reads that a follower forwards. Serves the reads whose index is
  * committed, refuses those that were sent to a former leader, and sends the next batch.
  */
-export function forwardReads(raft: Raft, out: RaftOutbox): void {
+export function advanceForwardedReads(raft: RaftNodeState, out: RaftOutbox): void {
   const { reads } = raft
   while (reads.answered[0] !== undefined && reads.answered[0].index <= raft.commit) {
     const reached = reads.answered.shift()
@@ -156,9 +165,9 @@ export function forwardReads(raft: Raft, out: RaftOutbox): void {
   }
 }
 
-function sendBatch(raft: Raft, leader: MemberId, out: RaftOutbox): void {
+function sendBatch(raft: RaftNodeState, leader: MemberId, out: RaftOutbox): void {
   const { incarnation, batch } = raft.reads
-  const after = raft.readsSkipDisk ? NO_WRITE : newestPendingWrite(raft)
+  const after = raft.readsSkipDisk ? NO_DISK_WRITE : newestPendingDiskWrite(raft)
   out.send(leader, { type: 'read-index-request', term: raft.term, incarnation, batch }, after)
 }
 
@@ -166,7 +175,7 @@ function sendBatch(raft: Raft, leader: MemberId, out: RaftOutbox): void {
  * Runs at a follower on each tick. Resends a batch that may have been lost, and refuses reads that have timed
  * out.
  */
-export function onForwardedReadsTick(raft: Raft, out: RaftOutbox): void {
+export function onForwardedReadsTick(raft: RaftNodeState, out: RaftOutbox): void {
   const { reads, limits } = raft
   for (const answered of reads.answered) answered.ticks += 1
   while ((reads.answered[0]?.ticks ?? 0) >= limits.readTicksMax) {

@@ -5,17 +5,17 @@
  */
 import { invariant } from '../../protocol/invariants.ts'
 import type { LogEntry } from './entry.ts'
-import type { Proposal, RaftOutbox, RejectReason } from './events.ts'
+import type { Proposal, ProposalRejectReason, RaftOutbox } from './events.ts'
 import type { LogIndex, MemberId } from './ids.ts'
-import { asLogIndex, NO_TERM, NO_WRITE } from './ids.ts'
+import { asLogIndex, NO_DISK_WRITE, NO_TERM } from './ids.ts'
 import type { RaftLog } from './log.ts'
 import type { AppendConflict, AppendReply } from './messages.ts'
 import type { FollowerProgress } from './progress.ts'
 import { becomePipelining, becomeProbing, becomeSnapshotting } from './progress.ts'
-import type { LeaderState, Raft } from './state.ts'
-import { appendToLog, commitUpTo, reachedByQuorum } from './state.ts'
+import type { LeaderState, RaftNodeState } from './state.ts'
+import { appendToLog, commitUpTo, highestValueReachedByQuorum } from './state.ts'
 
-export function onPropose(raft: Raft, commands: readonly Proposal[], out: RaftOutbox): void {
+export function onPropose(raft: RaftNodeState, commands: readonly Proposal[], out: RaftOutbox): void {
   if (raft.role.type !== 'leader') {
     for (const { id } of commands) out.rejectProposal(id, raft.leader, 'not-leader')
     return
@@ -41,11 +41,11 @@ export function onPropose(raft: Raft, commands: readonly Proposal[], out: RaftOu
 }
 
 function rejection(
-  raft: Raft,
+  raft: RaftNodeState,
   leader: LeaderState,
   command: Uint8Array,
   uncommitted: { readonly entries: number; readonly bytes: number },
-): RejectReason | null {
+): ProposalRejectReason | null {
   if (leader.transfer !== null) return 'transferring'
   if (command.length > raft.limits.commandBytesMax) return 'too-large'
   const { uncommittedEntriesMax, uncommittedBytesMax } = raft.limits
@@ -54,12 +54,12 @@ function rejection(
   return full ? 'overloaded' : null
 }
 
-export function replicateToAll(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
+export function replicateToAll(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
   for (const to of leader.progress.keys()) replicateTo(raft, leader, to, out)
 }
 
 /** Sends a follower as many entries as the limits allow, and the commit index if it has advanced. */
-export function replicateTo(raft: Raft, leader: LeaderState, to: MemberId, out: RaftOutbox): void {
+export function replicateTo(raft: RaftNodeState, leader: LeaderState, to: MemberId, out: RaftOutbox): void {
   const progress = leader.progress.get(to)
   if (progress === undefined || progress.mode.type === 'snapshot') return
   if (progress.next <= raft.log.base.lastIndex) return beginSnapshot(raft, to, progress, out)
@@ -80,7 +80,7 @@ export function replicateTo(raft: Raft, leader: LeaderState, to: MemberId, out: 
 
 /** Sends a follower the commit index, unless it was sent one of at least `index`. */
 // Mutant: read-waits-for-heartbeat
-export function announceCommit(raft: Raft, to: MemberId, index: LogIndex, out: RaftOutbox): void {
+export function announceCommit(raft: RaftNodeState, to: MemberId, index: LogIndex, out: RaftOutbox): void {
   if (raft.role.type !== 'leader') return
   const progress = raft.role.progress.get(to)
   if (progress?.mode.type === 'pipelining' && progress.sentCommit < index)
@@ -89,7 +89,7 @@ export function announceCommit(raft: Raft, to: MemberId, index: LogIndex, out: R
 
 /** Returns the size limit of the next batch, or `null` if nothing is left to send or the pipeline is full. */
 function roomInPipeline(
-  raft: Raft,
+  raft: RaftNodeState,
   progress: FollowerProgress,
 ): { entriesMax: number; bytesMax: number } | null {
   if (progress.next > raft.log.last) return null
@@ -101,7 +101,7 @@ function roomInPipeline(
 }
 
 function sendAppend(
-  raft: Raft,
+  raft: RaftNodeState,
   leader: LeaderState,
   to: MemberId,
   progress: FollowerProgress,
@@ -119,11 +119,11 @@ function sendAppend(
   out.send(
     to,
     { type: 'append-entries', term, round: leader.round, prevIndex, prevTerm, commit, entries },
-    NO_WRITE,
+    NO_DISK_WRITE,
   )
 }
 
-export function onHeartbeatTick(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
+export function onHeartbeatTick(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
   leader.heartbeatElapsed += 1
   if (leader.heartbeatElapsed >= raft.limits.heartbeatTicks) sendHeartbeats(raft, leader, out)
 }
@@ -132,7 +132,7 @@ export function onHeartbeatTick(raft: Raft, leader: LeaderState, out: RaftOutbox
  * Starts a new heartbeat round. A heartbeat has `prevIndex = next - 1`, so its reply shows whether all
  * earlier entries arrived. This detects lost entries even when no new entry follows them.
  */
-export function sendHeartbeats(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
+export function sendHeartbeats(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
   leader.heartbeatElapsed = 0
   leader.round += 1
   for (const [to, progress] of leader.progress) {
@@ -142,7 +142,7 @@ export function sendHeartbeats(raft: Raft, leader: LeaderState, out: RaftOutbox)
 }
 
 export function onAppendReply(
-  raft: Raft,
+  raft: RaftNodeState,
   leader: LeaderState,
   from: MemberId,
   reply: AppendReply,
@@ -171,7 +171,7 @@ export function recordFollowerContact(progress: FollowerProgress, round: number)
  * harm.
  */
 export function onAppendMatched(
-  raft: Raft,
+  raft: RaftNodeState,
   leader: LeaderState,
   from: MemberId,
   index: LogIndex,
@@ -193,7 +193,7 @@ export function onAppendMatched(
 }
 
 function onConflict(
-  raft: Raft,
+  raft: RaftNodeState,
   leader: LeaderState,
   from: MemberId,
   conflict: AppendConflict,
@@ -224,10 +224,10 @@ export function nextIndexAfterConflict(log: RaftLog, conflict: AppendConflict): 
  * committed by counting copies, and it commits all entries before it. An entry of an older term can still be
  * overwritten even if a majority has it (Raft §5.4.2, Figure 8).
  */
-export function advanceCommit(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
+export function advanceCommit(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
   const { durableLast } = raft.writes
   const reached = asLogIndex(
-    reachedByQuorum(raft, (voter) =>
+    highestValueReachedByQuorum(raft, (voter) =>
       voter === raft.self ? durableLast : (leader.progress.get(voter)?.match ?? 0),
     ),
   )
@@ -238,7 +238,7 @@ export function advanceCommit(raft: Raft, leader: LeaderState, out: RaftOutbox):
   if (raft.hasEagerFollowers) replicateToAll(raft, leader, out) // their clients wait for the commit index
 }
 
-function beginSnapshot(raft: Raft, to: MemberId, progress: FollowerProgress, out: RaftOutbox): void {
+function beginSnapshot(raft: RaftNodeState, to: MemberId, progress: FollowerProgress, out: RaftOutbox): void {
   becomeSnapshotting(progress)
   out.readSnapshot(to, { meta: null, offset: 0, bytesMax: raft.limits.snapshotChunkBytesMax })
 }

@@ -5,19 +5,19 @@
  */
 import { invariant } from '../../protocol/invariants.ts'
 import type { SnapshotMeta } from './entry.ts'
-import type { RaftOutbox, SnapshotPart } from './events.ts'
+import type { RaftOutbox, SnapshotChunkFromDisk } from './events.ts'
 import type { LogIndex, MemberId } from './ids.ts'
-import { NO_WRITE } from './ids.ts'
+import { NO_DISK_WRITE } from './ids.ts'
 import { membershipAt, newestMembership } from './membership.ts'
 import type { SnapshotChunk, SnapshotReply } from './messages.ts'
 import type { FollowerProgress, SnapshotTransfer } from './progress.ts'
 import { becomeProbing } from './progress.ts'
 import { onAppendMatched, recordFollowerContact } from './replication.ts'
-import type { IncomingSnapshot, LeaderState, Raft } from './state.ts'
-import { adoptMemberships, commitUpTo, newestPendingWrite } from './state.ts'
+import type { IncomingSnapshot, LeaderState, RaftNodeState } from './state.ts'
+import { commitUpTo, newestPendingDiskWrite, setMembershipHistory } from './state.ts'
 
 /** Deletes the entries that the new snapshot `meta` covers, except a few for followers that lag a little. */
-export function onLogCompacted(raft: Raft, meta: SnapshotMeta): void {
+export function onLogCompacted(raft: RaftNodeState, meta: SnapshotMeta): void {
   const { log, limits } = raft
   if (meta.lastIndex <= log.snapshot.lastIndex) return // a newer snapshot came from the leader meanwhile
   invariant(
@@ -36,7 +36,7 @@ export function onLogCompacted(raft: Raft, meta: SnapshotMeta): void {
  * A leader deletes nothing here while a follower can still use older entries. Otherwise a follower whose
  * snapshot takes longer than `bytesMax` bytes last would get one snapshot after another.
  */
-export function trimRaftLogToBytes({ log, limits, role }: Raft, bytesMax: number): void {
+export function trimRaftLogToBytes({ log, limits, role }: RaftNodeState, bytesMax: number): void {
   const { base, snapshot } = log
   if (log.bytesBetween(base.lastIndex, snapshot.lastIndex) <= bytesMax * (1 + 1 / 8)) return
   for (const progress of role.type === 'leader' ? role.progress.values() : []) {
@@ -55,7 +55,7 @@ function neededAfter({ mode, match }: FollowerProgress): LogIndex {
 }
 
 /** Runs at the leader on each tick. Resends a chunk if the chunk or its reply seems to be lost. */
-export function onSnapshotTick(raft: Raft, leader: LeaderState, out: RaftOutbox): void {
+export function onSnapshotResendTick(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
   for (const [to, progress] of leader.progress) {
     if (progress.mode.type !== 'snapshot') continue
     const { transfer } = progress.mode
@@ -64,7 +64,7 @@ export function onSnapshotTick(raft: Raft, leader: LeaderState, out: RaftOutbox)
   }
 }
 
-function readChunk(raft: Raft, to: MemberId, transfer: SnapshotTransfer, out: RaftOutbox): void {
+function readChunk(raft: RaftNodeState, to: MemberId, transfer: SnapshotTransfer, out: RaftOutbox): void {
   transfer.reading = true
   transfer.ticks = 0
   const { meta, offset } = transfer
@@ -75,7 +75,12 @@ function readChunk(raft: Raft, to: MemberId, transfer: SnapshotTransfer, out: Ra
  * Runs at the leader: sends a chunk that the runtime has read.
  * @throws {RangeError} if the chunk is larger than requested.
  */
-export function onSnapshotChunkRead(raft: Raft, to: MemberId, part: SnapshotPart, out: RaftOutbox): void {
+export function onSnapshotChunkRead(
+  raft: RaftNodeState,
+  to: MemberId,
+  part: SnapshotChunkFromDisk,
+  out: RaftOutbox,
+): void {
   if (raft.role.type !== 'leader') return
   const mode = raft.role.progress.get(to)?.mode
   if (mode?.type !== 'snapshot' || !mode.transfer.reading) return // the chunk is no longer needed
@@ -113,7 +118,7 @@ export function onSnapshotChunkRead(raft: Raft, to: MemberId, part: SnapshotPart
     bytes,
     done,
   }
-  out.send(to, chunk, NO_WRITE)
+  out.send(to, chunk, NO_DISK_WRITE)
 }
 
 /**
@@ -121,7 +126,7 @@ export function onSnapshotChunkRead(raft: Raft, to: MemberId, part: SnapshotPart
  * next offset that it needs.
  */
 export function onSnapshotReply(
-  raft: Raft,
+  raft: RaftNodeState,
   leader: LeaderState,
   from: MemberId,
   reply: SnapshotReply,
@@ -149,7 +154,12 @@ export function onSnapshotReply(
 }
 
 /** Runs at a follower: stores the next chunk. A delayed or duplicate chunk changes nothing. */
-export function onSnapshotChunk(raft: Raft, from: MemberId, chunk: SnapshotChunk, out: RaftOutbox): void {
+export function onSnapshotChunk(
+  raft: RaftNodeState,
+  from: MemberId,
+  chunk: SnapshotChunk,
+  out: RaftOutbox,
+): void {
   const { meta, round, serial } = chunk
   const installed = takeChunk(raft, chunk, out)
   const nextOffset = continuing(raft, meta)?.nextOffset ?? 0
@@ -158,12 +168,12 @@ export function onSnapshotChunk(raft: Raft, from: MemberId, chunk: SnapshotChunk
   out.send(
     from,
     { type: 'snapshot-reply', term, round, serial, lastIndex, installed, nextOffset },
-    newestPendingWrite(raft),
+    newestPendingDiskWrite(raft),
   )
 }
 
 /** Stores a chunk if it is needed. Returns whether we now hold everything that the snapshot covers. */
-function takeChunk(raft: Raft, chunk: SnapshotChunk, out: RaftOutbox): boolean {
+function takeChunk(raft: RaftNodeState, chunk: SnapshotChunk, out: RaftOutbox): boolean {
   const { meta, offset, bytes, done } = chunk
   if (meta.lastIndex <= raft.commit) return true
   if (raft.log.termAt(meta.lastIndex) === meta.lastTerm) {
@@ -178,12 +188,12 @@ function takeChunk(raft: Raft, chunk: SnapshotChunk, out: RaftOutbox): boolean {
   if (incoming === null || incoming.nextOffset !== offset) return false
   incoming.nextOffset += bytes.length
   if (!done) {
-    out.installSnapshot({ meta, offset, bytes, done }, NO_WRITE)
+    out.installSnapshot({ meta, offset, bytes, done }, NO_DISK_WRITE)
     return false
   }
   raft.incoming = null
   raft.log.reset(meta)
-  adoptMemberships(raft, [chunk.membership ?? newestMembership(raft.memberships)])
+  setMembershipHistory(raft, [chunk.membership ?? newestMembership(raft.memberships)])
   raft.staleLogFrom = null // installing the snapshot also deletes the stale log
   raft.commit = meta.lastIndex
   out.installSnapshot({ meta, offset, bytes, done }, raft.writes.replaced(meta.lastIndex))
@@ -195,7 +205,7 @@ function takeChunk(raft: Raft, chunk: SnapshotChunk, out: RaftOutbox): boolean {
  * transfer never continues in a later term: the new leader's snapshot at the same index holds the same state,
  * but its bytes may differ.
  */
-function continuing(raft: Raft, meta: SnapshotMeta): IncomingSnapshot | null {
+function continuing(raft: RaftNodeState, meta: SnapshotMeta): IncomingSnapshot | null {
   const { incoming, term } = raft
   return incoming !== null && incoming.term === term && incoming.meta.lastIndex === meta.lastIndex
     ? incoming
@@ -206,6 +216,6 @@ function continuing(raft: Raft, meta: SnapshotMeta): IncomingSnapshot | null {
  * Whether the snapshot `meta` replaces the one that we are receiving. Within one term, only a newer snapshot
  * does. A chunk of an older snapshot is just a delayed message.
  */
-function supersedes({ incoming, term }: Raft, meta: SnapshotMeta): boolean {
+function supersedes({ incoming, term }: RaftNodeState, meta: SnapshotMeta): boolean {
   return incoming === null || incoming.term < term || incoming.meta.lastIndex < meta.lastIndex
 }

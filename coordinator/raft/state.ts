@@ -1,7 +1,7 @@
 import type { LogEntry, SnapshotMeta } from './entry.ts'
-import type { HardState, RaftOutbox, Rng, RoleName } from './events.ts'
-import type { LogIndex, MemberId, ReadId, Term, WriteId } from './ids.ts'
-import { asLogIndex, asTerm, asWriteId, NO_INDEX } from './ids.ts'
+import type { HardState, RaftOutbox, RaftRoleName, Rng } from './events.ts'
+import type { DiskWriteId, LogIndex, MemberId, ReadIndexRequestId, Term } from './ids.ts'
+import { asDiskWriteId, asLogIndex, asTerm, NO_LOG_INDEX } from './ids.ts'
 import type { RaftLimits } from './limits.ts'
 import { checkRaftLimits } from './limits.ts'
 import { isLogReplacedBySnapshot, RaftLog } from './log.ts'
@@ -18,7 +18,7 @@ import type { FollowerProgress } from './progress.ts'
 import { newFollowerProgress } from './progress.ts'
 
 /** One member of the ensemble. Only `step` changes it. */
-export interface Raft {
+export interface RaftNodeState {
   readonly self: MemberId
   limits: RaftLimits
   /** Whether the leader sends each new commit index at once (see `RaftOptions`). */
@@ -73,7 +73,7 @@ interface Vacancy {
 export type RoleState =
   | { readonly type: 'follower' }
   | { readonly type: 'pre-candidate'; readonly grants: Set<MemberId> }
-  | { readonly type: 'candidate'; readonly grants: Set<MemberId>; readonly voteWrite: WriteId }
+  | { readonly type: 'candidate'; readonly grants: Set<MemberId>; readonly voteWrite: DiskWriteId }
   | LeaderState
 
 export interface LeaderState {
@@ -102,7 +102,7 @@ export interface LeaderState {
  * leader itself, or from a follower, for a batch of its clients' reads.
  */
 export type PendingReadIndex =
-  | { readonly type: 'local'; readonly id: ReadId }
+  | { readonly type: 'local'; readonly id: ReadIndexRequestId }
   | {
       readonly type: 'forwarded'
       readonly from: MemberId
@@ -128,13 +128,13 @@ interface LeaderReads {
 interface ForwardedReads {
   readonly incarnation: number
   batch: number
-  waiting: ReadId[]
-  asked: { readonly leader: MemberId; readonly ids: readonly ReadId[]; ticks: number } | null
+  waiting: ReadIndexRequestId[]
+  asked: { readonly leader: MemberId; readonly ids: readonly ReadIndexRequestId[]; ticks: number } | null
   /**
    * Batches of reads that the leader has confirmed. Each is served once this member has committed the log up
    * to its `index`.
    */
-  answered: { readonly index: LogIndex; readonly ids: readonly ReadId[]; ticks: number }[]
+  answered: { readonly index: LogIndex; readonly ids: readonly ReadIndexRequestId[]; ticks: number }[]
 }
 
 export interface IncomingSnapshot {
@@ -175,7 +175,7 @@ interface RaftOptions {
 
 /** The persistent term and vote of a member that has never run. */
 export const EMPTY_HARD_STATE: HardState = { term: asTerm(0), votedFor: null }
-export const EMPTY_SNAPSHOT: SnapshotMeta = { lastIndex: NO_INDEX, lastTerm: asTerm(0) }
+export const EMPTY_SNAPSHOT: SnapshotMeta = { lastIndex: NO_LOG_INDEX, lastTerm: asTerm(0) }
 
 /**
  * Creates a member at startup or after a restart: a follower that knows only what was on its disk. The state
@@ -184,7 +184,7 @@ export const EMPTY_SNAPSHOT: SnapshotMeta = { lastIndex: NO_INDEX, lastTerm: asT
  *
  * @throws {RangeError} if the limits contradict each other, or a member is named twice.
  */
-export function createRaft(options: RaftOptions): Raft {
+export function createRaft(options: RaftOptions): RaftNodeState {
   const { self, voters, hardState, snapshot, rng, limits } = options
   checkRaftLimits(limits)
   if (new Set(voters).size !== voters.length)
@@ -229,18 +229,21 @@ export function randomElectionTimeout(rng: Rng, limits: RaftLimits): number {
   return electionTicksMin + Math.floor(rng.next() * (electionTicksMax - electionTicksMin + 1))
 }
 
-export const quorumSize = (raft: Raft): number => Math.floor(raft.voters.length / 2) + 1
-export const otherVoters = (raft: Raft): readonly MemberId[] =>
+export const quorumSize = (raft: RaftNodeState): number => Math.floor(raft.voters.length / 2) + 1
+export const otherVoters = (raft: RaftNodeState): readonly MemberId[] =>
   raft.voters.filter((voter) => voter !== raft.self)
 /** The members to which a leader sends the log: everybody else, learners included. */
-export const replicationTargets = (raft: Raft): readonly MemberId[] =>
+export const replicationTargets = (raft: RaftNodeState): readonly MemberId[] =>
   newestMembership(raft.memberships)
     .members.map(({ id }) => id)
     .filter((id) => id !== raft.self)
-export const isVoter = (raft: Raft): boolean => raft.voters.includes(raft.self)
+export const isVoter = (raft: RaftNodeState): boolean => raft.voters.includes(raft.self)
 
 /** Returns the highest value that a majority of voters has reached. For the values 9, 7 and 4, it is 7. */
-export function reachedByQuorum(raft: Raft, reached: (voter: MemberId) => number): number {
+export function highestValueReachedByQuorum(
+  raft: RaftNodeState,
+  reached: (voter: MemberId) => number,
+): number {
   const values = raft.voters.map(reached).sort((a, b) => b - a)
   return values[quorumSize(raft) - 1] ?? 0
 }
@@ -249,7 +252,7 @@ export function reachedByQuorum(raft: Raft, reached: (voter: MemberId) => number
  * Writes the term and the vote to disk. Messages that depend on them must wait for this write (Raft, Figure
  * 2).
  */
-export function setHardState(raft: Raft, hardState: HardState, out: RaftOutbox): WriteId {
+export function persistHardState(raft: RaftNodeState, hardState: HardState, out: RaftOutbox): DiskWriteId {
   raft.term = hardState.term
   raft.votedFor = hardState.votedFor
   const write = raft.writes.issue()
@@ -262,13 +265,13 @@ export function setHardState(raft: Raft, hardState: HardState, out: RaftOutbox):
  * `truncateFrom` is the index of the first of them.
  */
 export function appendToLog(
-  raft: Raft,
+  raft: RaftNodeState,
   entries: readonly LogEntry[],
   out: RaftOutbox,
   truncateFrom: LogIndex | null = null,
 ): void {
   raft.log.append(entries)
-  adoptMemberships(raft, extendMembershipHistory(raft.memberships, entries))
+  setMembershipHistory(raft, extendMembershipHistory(raft.memberships, entries))
   const write = raft.writes.issueLog(raft.log.last)
   const drop = raft.staleLogFrom ?? truncateFrom
   raft.staleLogFrom = null
@@ -278,17 +281,17 @@ export function appendToLog(
 /**
  * Drops this entry and all after it from the log in memory, with the configurations among them (thesis §4.1).
  */
-export function truncateLog(raft: Raft, from: LogIndex): void {
+export function truncateLog(raft: RaftNodeState, from: LogIndex): void {
   raft.log.truncateFrom(from)
   raft.writes.truncated(asLogIndex(from - 1))
-  adoptMemberships(raft, truncateMembershipHistory(raft.memberships, from))
+  setMembershipHistory(raft, truncateMembershipHistory(raft.memberships, from))
 }
 
 /**
  * Switches to the newest configuration. A configuration is used as soon as it is in the log, committed or
  * not.
  */
-export function adoptMemberships(raft: Raft, memberships: readonly Membership[]): void {
+export function setMembershipHistory(raft: RaftNodeState, memberships: readonly Membership[]): void {
   if (memberships === raft.memberships) return
   raft.memberships = memberships
   raft.voters = votersIn(newestMembership(memberships))
@@ -299,7 +302,7 @@ export function adoptMemberships(raft: Raft, memberships: readonly Membership[])
 }
 
 /** Advances the commit index, and passes the newly committed entries to the state machine. */
-export function commitUpTo(raft: Raft, index: LogIndex, out: RaftOutbox): void {
+export function commitUpTo(raft: RaftNodeState, index: LogIndex, out: RaftOutbox): void {
   if (index <= raft.commit) return
   const entries = raft.log.slice(asLogIndex(raft.commit + 1), index)
   raft.commit = index
@@ -310,12 +313,13 @@ export function commitUpTo(raft: Raft, index: LogIndex, out: RaftOutbox): void {
  * Returns the newest write that is not durable yet, or 0. A message that depends on our persistent state must
  * wait for this write.
  */
-export const newestPendingWrite = (raft: Raft): WriteId => raft.writes.lastPending ?? asWriteId(0)
+export const newestPendingDiskWrite = (raft: RaftNodeState): DiskWriteId =>
+  raft.writes.lastPending ?? asDiskWriteId(0)
 
 /** A member's state, for status pages and metrics. */
 export interface RaftStatus {
   readonly self: MemberId
-  readonly role: RoleName
+  readonly role: RaftRoleName
   readonly term: Term
   readonly leader: MemberId | null
   readonly voters: readonly MemberId[]
@@ -338,7 +342,7 @@ export interface RaftStatus {
   }[]
 }
 
-export function raftStatus(raft: Raft): RaftStatus {
+export function raftStatus(raft: RaftNodeState): RaftStatus {
   const progress = raft.role.type === 'leader' ? [...raft.role.progress] : []
   return {
     self: raft.self,

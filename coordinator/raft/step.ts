@@ -11,25 +11,25 @@ import {
   hasLiveLeader,
   onElectionTick,
   onMemberProcessEnded,
+  onOwnVoteDurable,
   onPreVoteReply,
   onPreVoteRequest,
   onTimeoutNow,
-  onVoteDurable,
   onVoteReply,
   onVoteRequest,
 } from './election.ts'
 import type { RaftEvent, RaftOutbox } from './events.ts'
-import type { MemberId, WriteId } from './ids.ts'
-import { NO_INDEX } from './ids.ts'
-import { advanceMembership, onChangeMembership } from './membership-change.ts'
+import type { DiskWriteId, MemberId } from './ids.ts'
+import { NO_LOG_INDEX } from './ids.ts'
+import { advanceMembershipChange, onChangeMembership } from './membership-change.ts'
 import type { AppendEntries, AppendReply, RaftMessage, SnapshotChunk, SnapshotReply } from './messages.ts'
 import {
-  forwardReads,
+  advanceForwardedReads,
   onForwardedReadsTick,
   onReadIndex,
   onReadIndexReply,
   onReadIndexRequest,
-  serveReads,
+  serveQuorumConfirmedReads,
 } from './read-index.ts'
 import { advanceCommit, onAppendReply, onHeartbeatTick, onPropose } from './replication.ts'
 import {
@@ -37,28 +37,28 @@ import {
   onSnapshotChunk,
   onSnapshotChunkRead,
   onSnapshotReply,
-  onSnapshotTick,
+  onSnapshotResendTick,
 } from './snapshot.ts'
-import type { Raft } from './state.ts'
-import { newestPendingWrite } from './state.ts'
-import { continueTransfer, onTransferLeadership, onTransferTick } from './transfer.ts'
+import type { RaftNodeState } from './state.ts'
+import { newestPendingDiskWrite } from './state.ts'
+import { continueLeadershipTransfer, onLeadershipTransferTick, onTransferLeadership } from './transfer.ts'
 
 /**
  * Applies one event. The same state and event always give the same effects. Mutates only `raft` and `out`.
  */
-export function step(raft: Raft, event: RaftEvent, out: RaftOutbox): void {
+export function step(raft: RaftNodeState, event: RaftEvent, out: RaftOutbox): void {
   const { term, leader } = raft
   const role = raft.role.type
   dispatch(raft, event, out)
-  if (raft.role.type === 'leader') advanceMembership(raft, raft.role, out)
-  forwardReads(raft, out)
-  if (raft.role.type === 'leader') serveReads(raft, raft.role, out)
+  if (raft.role.type === 'leader') advanceMembershipChange(raft, raft.role, out)
+  advanceForwardedReads(raft, out)
+  if (raft.role.type === 'leader') serveQuorumConfirmedReads(raft, raft.role, out)
   if (raft.role.type !== role || raft.term !== term || raft.leader !== leader) {
     out.roleChanged(raft.role.type, raft.term, raft.leader)
   }
 }
 
-function dispatch(raft: Raft, event: RaftEvent, out: RaftOutbox): void {
+function dispatch(raft: RaftNodeState, event: RaftEvent, out: RaftOutbox): void {
   switch (event.type) {
     case 'tick':
       return onTick(raft, out)
@@ -85,24 +85,24 @@ function dispatch(raft: Raft, event: RaftEvent, out: RaftOutbox): void {
   }
 }
 
-function onTick(raft: Raft, out: RaftOutbox): void {
+function onTick(raft: RaftNodeState, out: RaftOutbox): void {
   onForwardedReadsTick(raft, out)
   if (raft.role.type !== 'leader') return onElectionTick(raft, out)
   const leader = raft.role
   checkQuorum(raft, leader, out)
   if (raft.role !== leader) return // the leader has stepped down
-  onTransferTick(raft, leader)
-  onSnapshotTick(raft, leader, out)
+  onLeadershipTransferTick(raft, leader)
+  onSnapshotResendTick(raft, leader, out)
   onHeartbeatTick(raft, leader, out)
 }
 
-function onDurable(raft: Raft, write: WriteId, out: RaftOutbox): void {
+function onDurable(raft: RaftNodeState, write: DiskWriteId, out: RaftOutbox): void {
   raft.writes.onDurable(write)
-  onVoteDurable(raft, out)
+  onOwnVoteDurable(raft, out)
   if (raft.role.type === 'leader') advanceCommit(raft, raft.role, out)
 }
 
-function onMessage(raft: Raft, from: MemberId, message: RaftMessage, out: RaftOutbox): void {
+function onMessage(raft: RaftNodeState, from: MemberId, message: RaftMessage, out: RaftOutbox): void {
   // A pre-vote is a trial election for a term that may never begin. So it does not change our term (thesis
   // §9.6).
   if (message.type === 'pre-vote-request') return onPreVoteRequest(raft, from, message, out)
@@ -121,7 +121,7 @@ function onMessage(raft: Raft, from: MemberId, message: RaftMessage, out: RaftOu
 }
 
 /** Handles a message of our own term. */
-function onCurrentMessage(raft: Raft, from: MemberId, message: RaftMessage, out: RaftOutbox): void {
+function onCurrentMessage(raft: RaftNodeState, from: MemberId, message: RaftMessage, out: RaftOutbox): void {
   switch (message.type) {
     case 'pre-vote-request':
       return onPreVoteRequest(raft, from, message, out)
@@ -152,7 +152,7 @@ function onCurrentMessage(raft: Raft, from: MemberId, message: RaftMessage, out:
 }
 
 /** Accepts `from` as the leader. Only the elected leader sends entries or snapshots in our term. */
-function followLeader(raft: Raft, from: MemberId, out: RaftOutbox): void {
+function followLeader(raft: RaftNodeState, from: MemberId, out: RaftOutbox): void {
   const only = raft.role.type !== 'leader' && (raft.leader === null || raft.leader === from)
   invariant(
     'ElectionSafety',
@@ -165,7 +165,7 @@ function followLeader(raft: Raft, from: MemberId, out: RaftOutbox): void {
 }
 
 function onFollowerReply(
-  raft: Raft,
+  raft: RaftNodeState,
   from: MemberId,
   reply: AppendReply | SnapshotReply,
   out: RaftOutbox,
@@ -173,17 +173,21 @@ function onFollowerReply(
   if (raft.role.type !== 'leader') return // the reply came after we stepped down
   if (reply.type === 'append-reply') onAppendReply(raft, raft.role, from, reply, out)
   else onSnapshotReply(raft, raft.role, from, reply, out)
-  continueTransfer(raft, raft.role, from, out)
+  continueLeadershipTransfer(raft, raft.role, from, out)
 }
 
 /**
  * Handles a message of an older term, which changes no state here. A stale candidate or leader gets a reply
  * with our term (Raft §5.1).
  */
-function onStaleMessage(raft: Raft, from: MemberId, message: RaftMessage, out: RaftOutbox): void {
+function onStaleMessage(raft: RaftNodeState, from: MemberId, message: RaftMessage, out: RaftOutbox): void {
   switch (message.type) {
     case 'vote-request':
-      return out.send(from, { type: 'vote-reply', term: raft.term, granted: false }, newestPendingWrite(raft))
+      return out.send(
+        from,
+        { type: 'vote-reply', term: raft.term, granted: false },
+        newestPendingDiskWrite(raft),
+      )
     case 'append-entries':
     case 'snapshot-chunk':
       return deposeStaleLeader(raft, from, message, out)
@@ -202,17 +206,17 @@ function onStaleMessage(raft: Raft, from: MemberId, message: RaftMessage, out: R
  * 3. The leader mistakes it for the reply to a new request.
  */
 function deposeStaleLeader(
-  raft: Raft,
+  raft: RaftNodeState,
   from: MemberId,
   message: AppendEntries | SnapshotChunk,
   out: RaftOutbox,
 ): void {
   const { term } = raft
-  const after = newestPendingWrite(raft)
+  const after = newestPendingDiskWrite(raft)
   if (message.type === 'append-entries') {
-    const outcome = { type: 'matched', index: NO_INDEX } as const
+    const outcome = { type: 'matched', index: NO_LOG_INDEX } as const
     return out.send(from, { type: 'append-reply', term, round: 0, outcome }, after)
   }
-  const nothing = { round: 0, serial: 0, lastIndex: NO_INDEX, installed: false, nextOffset: 0 }
+  const nothing = { round: 0, serial: 0, lastIndex: NO_LOG_INDEX, installed: false, nextOffset: 0 }
   out.send(from, { type: 'snapshot-reply', term, ...nothing }, after)
 }

@@ -2,20 +2,20 @@
 
 import type { RaftOutbox } from './events.ts'
 import type { MemberId } from './ids.ts'
-import { NO_WRITE } from './ids.ts'
+import { NO_DISK_WRITE } from './ids.ts'
 import { replicateTo } from './replication.ts'
-import type { LeaderState, Raft } from './state.ts'
+import type { LeaderState, RaftNodeState } from './state.ts'
 
 /**
  * Starts to transfer the leadership to the member `to`. From now on proposals are rejected, so that this
  * member can catch up with our log. A second transfer request replaces the first.
  */
-export function onTransferLeadership(raft: Raft, to: MemberId, out: RaftOutbox): void {
+export function onTransferLeadership(raft: RaftNodeState, to: MemberId, out: RaftOutbox): void {
   // Ignore the request at a follower, or if the target is the leader itself, an unknown member or a learner.
   if (raft.role.type !== 'leader' || to === raft.self || !raft.voters.includes(to)) return
   raft.role.transfer = { to, ticks: 0 }
   replicateTo(raft, raft.role, to, out)
-  continueTransfer(raft, raft.role, to, out)
+  continueLeadershipTransfer(raft, raft.role, to, out)
 }
 
 /**
@@ -23,13 +23,18 @@ export function onTransferLeadership(raft: Raft, to: MemberId, out: RaftOutbox):
  * makes it start an election. This is repeated after each of its replies, because the message may have been
  * lost.
  */
-export function continueTransfer(raft: Raft, leader: LeaderState, from: MemberId, out: RaftOutbox): void {
+export function continueLeadershipTransfer(
+  raft: RaftNodeState,
+  leader: LeaderState,
+  from: MemberId,
+  out: RaftOutbox,
+): void {
   if (leader.transfer?.to !== from || leader.progress.get(from)?.match !== raft.log.last) return
-  out.send(from, { type: 'timeout-now', term: raft.term }, NO_WRITE)
+  out.send(from, { type: 'timeout-now', term: raft.term }, NO_DISK_WRITE)
 }
 
 /** Aborts the transfer if the target does not take over in time. We stay the leader. */
-export function onTransferTick(raft: Raft, leader: LeaderState): void {
+export function onLeadershipTransferTick(raft: RaftNodeState, leader: LeaderState): void {
   if (leader.transfer === null) return
   leader.transfer.ticks += 1
   if (leader.transfer.ticks >= raft.limits.electionTicksMax) leader.transfer = null

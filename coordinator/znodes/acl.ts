@@ -2,13 +2,17 @@
  * Access control lists (ACLs) say who may do what with a znode. This file stores and checks them as ZooKeeper
  * does: each znode has its own list, and inherits nothing from its parent.
  */
-import { PERMS } from '../../protocol/zookeeper/ops.ts'
+import { ACL_PERMISSION_BITS } from '../../protocol/zookeeper/ops.ts'
 import type { Acl, AclIdentity } from '../../protocol/zookeeper/records.ts'
-import { type Identities, identityUserName, parseIdentities, SUPERUSER } from './identities.ts'
-import { isInNetwork, parseNetwork } from './networks.ts'
+import { type AuthIdentities, identityUserName, parseIdentities, SUPERUSER } from './identities.ts'
+import { isAddressInCidrNetwork, parseCidrNetwork } from './networks.ts'
 
-export const OPEN_ACL: readonly Acl[] = [{ perms: PERMS.all, id: { scheme: 'world', id: 'anyone' } }]
-export const READ_ONLY_ACL: readonly Acl[] = [{ perms: PERMS.read, id: { scheme: 'world', id: 'anyone' } }]
+export const OPEN_ACL: readonly Acl[] = [
+  { perms: ACL_PERMISSION_BITS.all, id: { scheme: 'world', id: 'anyone' } },
+]
+export const READ_ONLY_ACL: readonly Acl[] = [
+  { perms: ACL_PERMISSION_BITS.read, id: { scheme: 'world', id: 'anyone' } },
+]
 
 /**
  * For each authentication scheme, a function that checks the syntax of an id. The scheme `auth` is not
@@ -17,7 +21,7 @@ export const READ_ONLY_ACL: readonly Acl[] = [{ perms: PERMS.read, id: { scheme:
 const ID_FORMS: Readonly<Record<string, (id: string) => boolean>> = {
   world: (id) => id === 'anyone',
   digest: (id) => id.split(':').length === 2,
-  ip: (id) => parseNetwork(id) !== null,
+  ip: (id) => parseCidrNetwork(id) !== null,
   x509: (id) => id !== '',
 }
 
@@ -26,7 +30,10 @@ const ID_FORMS: Readonly<Record<string, (id: string) => boolean>> = {
  * duplicates are dropped, and the order is kept. Returns `null` if the ACL is malformed, or uses `auth` on a
  * connection that has not authenticated.
  */
-export function resolveAcl(acl: readonly Acl[], identities: Identities | null): readonly Acl[] | null {
+export function validateAndExpandAcl(
+  acl: readonly Acl[],
+  identities: AuthIdentities | null,
+): readonly Acl[] | null {
   if (identities === null) return acl.length === 0 ? null : deduplicateAcl(acl)
   const list: Acl[] = []
   for (const entry of acl) {
@@ -56,14 +63,18 @@ export function deduplicateAcl(acl: readonly Acl[]): readonly Acl[] {
 }
 
 function isOpen([first, ...others]: readonly Acl[]): boolean {
-  return first?.perms === PERMS.all && first.id.scheme === 'world' && others.length === 0
+  return first?.perms === ACL_PERMISSION_BITS.all && first.id.scheme === 'world' && others.length === 0
 }
 
 /**
  * Whether the ACL grants any of `perms` to any of the identities. If `identities` is null, everything is
  * allowed.
  */
-export function isAllowed(acl: readonly Acl[], perms: number, identities: Identities | null): boolean {
+export function isAllowedByAcl(
+  acl: readonly Acl[],
+  perms: number,
+  identities: AuthIdentities | null,
+): boolean {
   if (acl === OPEN_ACL || identities === null) return true
   const shown = parseIdentities(identities)
   if (shown.some(({ scheme }) => scheme === SUPERUSER.scheme)) return true
@@ -74,12 +85,12 @@ function names({ scheme, id }: AclIdentity, shown: readonly AclIdentity[]): bool
   if (scheme === 'world') return id === 'anyone'
   return shown.some((identity) => {
     if (identity.scheme !== scheme) return false
-    return scheme === 'ip' ? isInNetwork(identity.id, id) : identity.id === id
+    return scheme === 'ip' ? isAddressInCidrNetwork(identity.id, id) : identity.id === id
   })
 }
 
 /** Hides the password digests in an ACL, for clients that may read a znode but not administer it. */
-export const withoutDigests = (acl: readonly Acl[]): readonly Acl[] =>
+export const aclWithoutPasswordDigests = (acl: readonly Acl[]): readonly Acl[] =>
   acl.map((entry) => {
     if (entry.id.scheme !== 'digest') return entry
     return { perms: entry.perms, id: { scheme: 'digest', id: `${identityUserName(entry.id)}:x` } }

@@ -4,15 +4,15 @@
  */
 import { invariant, unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
-import type { WriteRequest, ZkResponse } from '../../protocol/zookeeper/ops.ts'
+import type { ZkResponse, ZkWriteRequest } from '../../protocol/zookeeper/ops.ts'
 import type { ZnodeCommand } from './command.ts'
 import { deleteIfExpired } from './reaper.ts'
 import { abandonReconfig, beginReconfig, type ReconfigProgress } from './reconfig.ts'
 import type { ZnodeTransaction } from './transaction.ts'
-import type { Session, SessionOwner, TreeEdit, ZnodeChange, ZnodeTree } from './tree.ts'
-import { applyMulti, applyOp, endSession, setAcl } from './writes.ts'
+import type { Session, SessionOwnerConnection, TreeEdit, ZnodeChange, ZnodeTree } from './tree.ts'
+import { applyMulti, applyZnodeWriteOp, endSession, setAcl } from './writes.ts'
 
-export interface ApplyResult {
+export interface ZnodeCommandResult {
   readonly zxid: number
   /**
    * Each connection numbers its commands, and they are applied only in that order. `ignored-duplicate`: the
@@ -36,23 +36,23 @@ export interface ApplyResult {
   readonly reconfig?: ReconfigProgress
 }
 
-type Effects = Partial<Omit<ApplyResult, 'zxid'>>
+type Effects = Partial<Omit<ZnodeCommandResult, 'zxid'>>
 
 /**
  * Applies one committed entry. `zxid` is its Raft log index. The same tree and entry always give the same
  * result and the same new tree.
  *
  * @example
- * const result = apply(tree, entry.index, decodeCommand(entry.bytes))
+ * const result = apply(tree, entry.index, decodeZnodeCommand(entry.bytes))
  */
-export function applyToTree(tree: ZnodeTree, zxid: number, command: ZnodeCommand): ApplyResult {
+export function applyCommandToTree(tree: ZnodeTree, zxid: number, command: ZnodeCommand): ZnodeCommandResult {
   invariant('ZxidMonotone', zxid > tree.zxid, () => `entry ${zxid} after ${tree.zxid}`)
   const effects = applyCommand(tree, zxid, command)
   tree.zxid = zxid
   // List the fields one by one, instead of using `...`. An object built with a spread takes several times the
   // memory, and one result is created for every log entry.
   const { status = 'applied', err = 0, response = null, opened = 0n, changes = [], closed = [] } = effects
-  const result: ApplyResult = { zxid, status, err, response, opened, changes, closed }
+  const result: ZnodeCommandResult = { zxid, status, err, response, opened, changes, closed }
   return effects.reconfig === undefined ? result : { ...result, reconfig: effects.reconfig }
 }
 
@@ -80,7 +80,7 @@ function applyCommand(tree: ZnodeTree, zxid: number, command: ZnodeCommand): Eff
   return applyRequest(txn, op)
 }
 
-function applyRequest(txn: ZnodeTransaction, op: WriteRequest): Effects {
+function applyRequest(txn: ZnodeTransaction, op: ZkWriteRequest): Effects {
   switch (op.type) {
     case 'closeSession':
       return finishSession(txn, { type: 'closeSession' })
@@ -97,7 +97,7 @@ function applyRequest(txn: ZnodeTransaction, op: WriteRequest): Effects {
     case 'delete':
     case 'setData':
     case 'check': {
-      const { err, response } = applyOp(txn, op)
+      const { err, response } = applyZnodeWriteOp(txn, op)
       return { err, response, changes: txn.changes }
     }
     default:
@@ -144,7 +144,7 @@ export const buildSessionId = (from: {
   return BigInt.asIntN(64, (member << 56n) | (BigInt.asUintN(40, time) << 16n) | BigInt.asUintN(16, zxid))
 }
 
-function resumeSession(session: Session, owner: SessionOwner | null, timeoutMs: number): Effects {
+function resumeSession(session: Session, owner: SessionOwnerConnection | null, timeoutMs: number): Effects {
   if (owner === null) return { err: ZK_ERRORS.BadArguments }
   if (isOwner(session, owner)) return { opened: session.id } // the command was forwarded twice
   // An old connection must not get the session back. Its delayed writes could then be applied after the
@@ -162,7 +162,7 @@ function resumeSession(session: Session, owner: SessionOwner | null, timeoutMs: 
   return { opened: session.id }
 }
 
-function isOwner(session: Session, owner: SessionOwner | null): boolean {
+function isOwner(session: Session, owner: SessionOwnerConnection | null): boolean {
   return (
     owner !== null && session.owner.member === owner.member && session.owner.connection === owner.connection
   )

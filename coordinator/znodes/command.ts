@@ -1,24 +1,24 @@
 import {
-  encodeWithWriter,
+  defineRecordLayout,
+  encodeWithSharedWriter,
   JuteError,
   JuteReader,
   type RecordLayout,
-  type RecordOf,
+  type RecordOfLayout,
   readRecord,
-  recordLayout,
-  writeFields,
   writeInt64At,
   writeRecord,
+  writeUntypedRecord,
 } from '../../protocol/zookeeper/jute.ts'
-import { OPS, type WriteOpName, type WriteRequest } from '../../protocol/zookeeper/ops.ts'
+import { type WriteOpName, ZK_OPERATIONS, type ZkWriteRequest } from '../../protocol/zookeeper/ops.ts'
 import { EMPTY_RECORD, PATH_RECORD } from '../../protocol/zookeeper/records.ts'
-import { asIdentities, type Identities } from './identities.ts'
-import type { SessionOwner } from './tree.ts'
+import { type AuthIdentities, asAuthIdentities } from './identities.ts'
+import type { SessionOwnerConnection } from './tree.ts'
 
 /** The content of a log entry: one change to the tree or to its sessions. */
 export interface ZnodeCommand {
   /**
-   * Wall clock time, which the leader sets when it proposes the command (`stampTime`). It becomes the
+   * Wall clock time, which the leader sets when it proposes the command (`stampCommandWithWallTime`). It becomes the
    * creation or modification time of the znodes that the command writes.
    */
   readonly timeWallMs: number
@@ -28,7 +28,7 @@ export interface ZnodeCommand {
    * The connection that sent the request, or `null` for a command of the ensemble itself (expire-session,
    * reap and noop).
    */
-  readonly owner: SessionOwner | null
+  readonly owner: SessionOwnerConnection | null
   /**
    * The number of this write among the writes of its connection: 1, 2, ... A command that is not the next in
    * this order is ignored. So a coordinator can safely forward a command twice. 0 for create-session,
@@ -39,24 +39,24 @@ export interface ZnodeCommand {
    * Who the client was authenticated as when the request arrived. ACLs are checked against these identities.
    * If `null`, ACLs are not checked: the command is not a client's request.
    */
-  readonly identities: Identities | null
-  readonly op: CommandOp
+  readonly identities: AuthIdentities | null
+  readonly op: ZnodeCommandOp
 }
 
-export type CommandOp =
-  | WriteRequest
-  | ({ readonly type: 'create-session' } & RecordOf<typeof TIMEOUT>)
+export type ZnodeCommandOp =
+  | ZkWriteRequest
+  | ({ readonly type: 'create-session' } & RecordOfLayout<typeof TIMEOUT>)
   /**
    * Moves an existing session to the connection `owner`, with a newly negotiated timeout. The session's
    * password was checked before this command was created.
    */
-  | ({ readonly type: 'resume-session' } & RecordOf<typeof TIMEOUT>)
+  | ({ readonly type: 'resume-session' } & RecordOfLayout<typeof TIMEOUT>)
   | { readonly type: 'expire-session' }
   /**
    * Deletes a container or TTL znode that has expired. The expiry is checked again when the command is
    * applied.
    */
-  | ({ readonly type: 'reap' } & RecordOf<typeof PATH_RECORD>)
+  | ({ readonly type: 'reap' } & RecordOfLayout<typeof PATH_RECORD>)
   /**
    * The leader aborts the running change of the set of coordinators, because too few of the requested ones
    * are reachable.
@@ -64,16 +64,19 @@ export type CommandOp =
   | { readonly type: 'abandon-reconfig' }
   | { readonly type: 'noop' }
 
-const TIMEOUT = recordLayout('Timeout', [['timeoutMs', 'int']])
+const TIMEOUT = defineRecordLayout('Timeout', [['timeoutMs', 'int']])
 
-const clientOp = <N extends WriteOpName>(name: N) => ({ code: OPS[name].code, layout: OPS[name].request })
+const clientOp = <N extends WriteOpName>(name: N) => ({
+  code: ZK_OPERATIONS[name].code,
+  layout: ZK_OPERATIONS[name].request,
+})
 
 /**
  * Codes of the operations in the log. Client operations keep ZooKeeper's codes. Our own codes are -1000 and
  * below.
  */
 const COMMAND_OPS: {
-  readonly [N in CommandOp['type']]: { readonly code: number; readonly layout: RecordLayout }
+  readonly [N in ZnodeCommandOp['type']]: { readonly code: number; readonly layout: RecordLayout }
 } = {
   create: clientOp('create'),
   create2: clientOp('create2'),
@@ -94,14 +97,14 @@ const COMMAND_OPS: {
   'abandon-reconfig': { code: -1005, layout: EMPTY_RECORD },
 }
 
-const names = Object.keys(COMMAND_OPS) as CommandOp['type'][]
+const names = Object.keys(COMMAND_OPS) as ZnodeCommandOp['type'][]
 const byCode = new Map(names.map((name) => [COMMAND_OPS[name].code, name]))
 
 /**
  * The format numbers of an encoded command. Format 1 is for commands without a client's identities.
  */
 const FORMATS = { anonymous: 1, identified: 2 } as const
-const HEADER = recordLayout('CommandHeader', [
+const HEADER = defineRecordLayout('CommandHeader', [
   ['format', 'int'],
   ['timeWallMs', 'long'],
   ['session', 'id'],
@@ -112,10 +115,10 @@ const HEADER = recordLayout('CommandHeader', [
 ])
 const TIME_OFFSET = 4
 
-export function encodeCommand(command: ZnodeCommand): Uint8Array {
+export function encodeZnodeCommand(command: ZnodeCommand): Uint8Array {
   const { owner, op, identities } = command
   const row = COMMAND_OPS[op.type]
-  return encodeWithWriter((writer) => {
+  return encodeWithSharedWriter((writer) => {
     writeRecord(writer, HEADER, {
       format: identities === null ? FORMATS.anonymous : FORMATS.identified,
       timeWallMs: command.timeWallMs,
@@ -126,7 +129,7 @@ export function encodeCommand(command: ZnodeCommand): Uint8Array {
       code: row.code,
     })
     if (identities !== null) writer.ustring(identities)
-    writeFields(writer, row.layout, op)
+    writeUntypedRecord(writer, row.layout, op)
   })
 }
 
@@ -135,21 +138,21 @@ export function encodeCommand(command: ZnodeCommand): Uint8Array {
  *
  * @throws {JuteError} if the bytes are not a command in a known format.
  */
-export function decodeCommand(bytes: Uint8Array): ZnodeCommand {
+export function decodeZnodeCommand(bytes: Uint8Array): ZnodeCommand {
   const reader = new JuteReader(bytes)
   const { format, timeWallMs, session, member, connection, order, code } = readRecord(reader, HEADER)
   if (format !== FORMATS.anonymous && format !== FORMATS.identified)
     throw new JuteError(`unknown command format: ${format}`)
-  const identities = format === FORMATS.anonymous ? null : asIdentities(reader.ustring())
+  const identities = format === FORMATS.anonymous ? null : asAuthIdentities(reader.ustring())
   const type = byCode.get(code)
   if (type === undefined) throw new JuteError(`unknown command: ${code}`)
-  const op = { type, ...readRecord(reader, COMMAND_OPS[type].layout) } as CommandOp
+  const op = { type, ...readRecord(reader, COMMAND_OPS[type].layout) } as ZnodeCommandOp
   if (reader.remaining > 0) throw new JuteError(`${reader.remaining} bytes after the command`)
   const owner = member === 0 ? null : { member, connection }
   return { timeWallMs, session, owner, order, identities, op }
 }
 
 /** Writes the leader's wall clock into an encoded command, in place, without decoding it. */
-export function stampTime(command: Uint8Array, timeWallMs: number): void {
+export function stampCommandWithWallTime(command: Uint8Array, timeWallMs: number): void {
   writeInt64At(command, TIME_OFFSET, timeWallMs)
 }

@@ -1,20 +1,20 @@
 import { unreachable } from '../../protocol/invariants.ts'
 import type { MultiOp } from '../../protocol/zookeeper/multi.ts'
-import { CREATE_FLAGS, PERMS, type ResponseOf } from '../../protocol/zookeeper/ops.ts'
-import { isAllowed, resolveAcl } from './acl.ts'
-import { isPathLike, isValidPath, parentPath, sequenceSuffix } from './paths.ts'
+import { ACL_PERMISSION_BITS, CREATE_FLAGS, type ZkResponseOfOp } from '../../protocol/zookeeper/ops.ts'
+import { isAllowedByAcl, validateAndExpandAcl } from './acl.ts'
+import { hasSlashAndNoNul, isValidPath, parentPath, sequenceSuffix } from './paths.ts'
 import { fitsQuota } from './quota.ts'
 import { addNode, errorOutcome, type OpOutcome, okOutcome, type ZnodeTransaction } from './transaction.ts'
-import { newZnode, nodeAt, type ZnodeLifetime, znodeStat } from './tree.ts'
+import { newZnode, nodeAt, type ZnodeAutoDeleteMode, znodeStat } from './tree.ts'
 
 export type CreateRequest = Extract<MultiOp, { readonly acl: unknown }>
 
-type Created = ResponseOf<'create' | 'create2' | 'createContainer' | 'createTTL'>
+type Created = ZkResponseOfOp<'create' | 'create2' | 'createContainer' | 'createTTL'>
 
 interface CreateMode {
   readonly ephemeral: boolean
   readonly sequential: boolean
-  readonly lifetime: ZnodeLifetime
+  readonly lifetime: ZnodeAutoDeleteMode
 }
 
 const ORDINARY: CreateMode = { ephemeral: false, sequential: false, lifetime: 'endless' }
@@ -62,12 +62,12 @@ function plainModeOf(flags: number): CreateMode | null {
 export function createNode(txn: ZnodeTransaction, request: CreateRequest): OpOutcome<Created> {
   const { tree, zxid, timeWallMs, identities } = txn
   const mode = createModeOf(request)
-  if (mode === null || !isPathLike(request.path)) return errorOutcome('BadArguments')
-  const acl = resolveAcl(request.acl, identities)
+  if (mode === null || !hasSlashAndNoNul(request.path)) return errorOutcome('BadArguments')
+  const acl = validateAndExpandAcl(request.acl, identities)
   if (acl === null) return errorOutcome('InvalidAcl')
   const parent = nodeAt(tree, parentPath(request.path))
   if (parent === undefined) return errorOutcome('NoNode')
-  if (!isAllowed(parent.acl, PERMS.create, identities)) return errorOutcome('NoAuth')
+  if (!isAllowedByAcl(parent.acl, ACL_PERMISSION_BITS.create, identities)) return errorOutcome('NoAuth')
   const path = mode.sequential ? request.path + sequenceSuffix(parent.createCount) : request.path
   if (!isValidPath(path)) return errorOutcome('BadArguments')
   if (tree.nodes.has(path)) return errorOutcome('NodeExists')

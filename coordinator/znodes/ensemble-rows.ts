@@ -3,7 +3,7 @@
  * `server.4=host:peer:election:participant;clientHost:clientPort`.
  */
 
-export interface EnsembleRow {
+export interface EnsembleConfigLine {
   /** The member's number is between 1 and 127. */
   readonly number: number
   readonly host: string
@@ -37,7 +37,7 @@ const NUMBER_MAX = 127
  * Parses one `server.N=...` line of `/zookeeper/config`, or returns null if it is invalid. The default role
  * is participant. The default client host is 0.0.0.0.
  */
-export function parseEnsembleRow(text: string): EnsembleRow | null {
+export function parseEnsembleConfigLine(text: string): EnsembleConfigLine | null {
   const [, number, host, peer, election, role, clientHost = '0.0.0.0', client] = ROW.exec(text.trim()) ?? []
   if (number === undefined || host === undefined) return null
   const row = {
@@ -55,33 +55,33 @@ export function parseEnsembleRow(text: string): EnsembleRow | null {
   return usable ? row : null
 }
 
-export function formatEnsembleRow(row: EnsembleRow): string {
+export function formatEnsembleConfigLine(row: EnsembleConfigLine): string {
   const { number, host, peerPort, electionPort, role, clientHost, clientPort } = row
   return `server.${number}=${host}:${peerPort}:${electionPort}:${role};${clientHost}:${clientPort}`
 }
 
 /** Formats the rows, one per line, sorted by member number. */
-export const formatEnsembleRows = (rows: readonly EnsembleRow[]): string =>
+export const formatEnsembleConfigLines = (rows: readonly EnsembleConfigLine[]): string =>
   [...rows]
     .sort((a, b) => a.number - b.number)
-    .map(formatEnsembleRow)
+    .map(formatEnsembleConfigLine)
     .join('\n')
 
 /** The data of `/zookeeper/config`. */
 export interface EnsembleConfig {
-  readonly rows: readonly EnsembleRow[]
+  readonly rows: readonly EnsembleConfigLine[]
   /** zxid of the log entry that holds this configuration. */
   readonly version: number
 }
 
 export const ensembleConfigToText = ({ rows, version }: EnsembleConfig): string =>
-  `${formatEnsembleRows(rows)}\nversion=${version.toString(16)}`
+  `${formatEnsembleConfigLines(rows)}\nversion=${version.toString(16)}`
 
 /** Parses the data of `/zookeeper/config`, or returns null if it is invalid. */
 export function parseEnsembleConfig(text: string): EnsembleConfig | null {
   const lines = text.split('\n').filter((line) => line.trim() !== '')
   const [, version] = /^version=([0-9a-f]{1,13})$/i.exec(lines.pop() ?? '') ?? []
-  const rows = lines.map(parseEnsembleRow)
+  const rows = lines.map(parseEnsembleConfigLine)
   if (version === undefined || !rows.every((row) => row !== null) || rows.length === 0) return null
   return { rows, version: Number.parseInt(version, 16) }
 }
@@ -92,40 +92,40 @@ const partsOf = (text: string): string[] => text.split(/[,\n]/).filter((part) =>
  * Whether the text is a list of `server.N=...` entries with valid syntax. The ranges of the numbers are not
  * checked.
  */
-export const hasEnsembleRowSyntax = (text: string): boolean =>
+export const hasEnsembleConfigLineSyntax = (text: string): boolean =>
   partsOf(text).every((part) => ROW.test(part.trim()))
 
 /**
  * Parses rows separated by commas or newlines. Returns null if a row is invalid, or a member number occurs
  * twice.
  */
-export function parseEnsembleRows(text: string): readonly EnsembleRow[] | null {
-  const rows = partsOf(text).map(parseEnsembleRow)
+export function parseEnsembleConfigLines(text: string): readonly EnsembleConfigLine[] | null {
+  const rows = partsOf(text).map(parseEnsembleConfigLine)
   if (!rows.every((row) => row !== null)) return null
   return new Set(rows.map(({ number }) => number)).size === rows.length ? rows : null
 }
 
 /** Returns the members that a `reconfig` request asks for, or null if the request is invalid. */
-export function rowsAfterReconfig(
-  current: readonly EnsembleRow[],
+export function configLinesAfterReconfig(
+  current: readonly EnsembleConfigLine[],
   {
     joining,
     leaving,
     newMembers,
   }: { readonly joining: string; readonly leaving: string; readonly newMembers: string },
-): readonly EnsembleRow[] | null {
+): readonly EnsembleConfigLine[] | null {
   const whole = newMembers !== ''
   if (whole === (joining !== '' || leaving !== '')) return null
-  const rows = whole ? parseEnsembleRows(newMembers) : changedRows(current, joining, leaving)
+  const rows = whole ? parseEnsembleConfigLines(newMembers) : changedRows(current, joining, leaving)
   return rows?.some(({ role }) => role === 'participant') ? rows : null
 }
 
 function changedRows(
-  current: readonly EnsembleRow[],
+  current: readonly EnsembleConfigLine[],
   joining: string,
   leaving: string,
-): readonly EnsembleRow[] | null {
-  const added = parseEnsembleRows(joining)
+): readonly EnsembleConfigLine[] | null {
+  const added = parseEnsembleConfigLines(joining)
   const gone = leaving.split(',').filter((part) => part.trim() !== '')
   if (added === null || gone.some((part) => !/^\s*\d{1,3}\s*$/.test(part))) return null
   const numbers = new Set([...added.map(({ number }) => number), ...gone.map(Number)])

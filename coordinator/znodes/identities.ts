@@ -5,46 +5,46 @@ import type { AclIdentity } from '../../protocol/zookeeper/records.ts'
  * kept as one string, because it is stored in the log with every write. It is parsed only if an ACL is not
  * open to everyone.
  */
-export type Identities = string & { readonly brand: 'Identities' }
+export type AuthIdentities = string & { readonly brand: 'Identities' }
 
 const SEPARATOR = '\0'
 
 /** The superuser's identity. It may do everything, whatever the ACL says. */
 export const SUPERUSER: AclIdentity = { scheme: 'super', id: '' }
 
-export const NO_IDENTITIES = '' as Identities
+export const NO_IDENTITIES = '' as AuthIdentities
 
 /** The `ip` identity that every connection starts with. An IPv4-mapped IPv6 address is converted to IPv4. */
-export const identitiesOfAddress = (address: string): Identities =>
+export const identitiesOfIpAddress = (address: string): AuthIdentities =>
   withIdentity(NO_IDENTITIES, { scheme: 'ip', id: plainAddress(address) })
 
 const plainAddress = (address: string): string =>
   address.replace(/^::ffff:(?=\d+\.\d+\.\d+\.\d+$)/i, '').replace(/%.*$/, '')
 
 /** Adds an identity, unless it is there already. No part of `id` may hold a NUL. */
-export function withIdentity(identities: Identities, { scheme, id }: AclIdentity): Identities {
+export function withIdentity(identities: AuthIdentities, { scheme, id }: AclIdentity): AuthIdentities {
   const entry = `${scheme}:${id}`
   const entries = entriesOf(identities)
-  return entries.includes(entry) ? identities : asIdentities([...entries, entry].join(SEPARATOR))
+  return entries.includes(entry) ? identities : asAuthIdentities([...entries, entry].join(SEPARATOR))
 }
 
-/** Casts the text that is stored in a log entry to `Identities`, without checking it. */
-export const asIdentities = (text: string): Identities => text as Identities
+/** Casts the text that is stored in a log entry to `AuthIdentities`, without checking it. */
+export const asAuthIdentities = (text: string): AuthIdentities => text as AuthIdentities
 
 /** Parses the identities, in the order in which they were added. */
-export function parseIdentities(identities: Identities): AclIdentity[] {
+export function parseIdentities(identities: AuthIdentities): AclIdentity[] {
   return entriesOf(identities).map((entry) => {
     const colon = entry.indexOf(':')
     return { scheme: entry.slice(0, colon), id: entry.slice(colon + 1) }
   })
 }
 
-export const hasAnyIdentity = (identities: Identities, wanted: readonly AclIdentity[]): boolean =>
+export const hasAnyIdentity = (identities: AuthIdentities, wanted: readonly AclIdentity[]): boolean =>
   parseIdentities(identities).some((shown) =>
     wanted.some(({ scheme, id }) => shown.scheme === scheme && shown.id === id),
   )
 
-const entriesOf = (identities: Identities): string[] =>
+const entriesOf = (identities: AuthIdentities): string[] =>
   identities === NO_IDENTITIES ? [] : identities.split(SEPARATOR)
 
 /**

@@ -5,9 +5,9 @@
  */
 import { JuteWriter } from '../../protocol/zookeeper/jute.ts'
 import type { ZnodeCommand } from './command.ts'
-import { parentPath, QUOTA_ROOT, QUOTA_STATS_NAME, ROOT } from './paths.ts'
-import { CONFIG_PATH } from './reconfig.ts'
-import { writeTreeHeader, writeTreeNode } from './snapshot.ts'
+import { parentPath, QUOTA_ROOT, QUOTA_STATS_NAME, ROOT_ZNODE_PATH } from './paths.ts'
+import { ENSEMBLE_CONFIG_PATH } from './reconfig.ts'
+import { writeSnapshotHeaderAndSessions, writeZnodeToSnapshot } from './snapshot.ts'
 import { nodeAt, type Znode, type ZnodeTree } from './tree.ts'
 
 /**
@@ -39,7 +39,7 @@ export class IncrementalSnapshot {
     this.#paths = [...tree.nodes.keys()]
     this.#nodes = [...tree.nodes.values()]
     this.#head = new JuteWriter()
-    writeTreeHeader(this.#head, tree)
+    writeSnapshotHeaderAndSessions(this.#head, tree)
   }
 
   /** Returns the next slice of the snapshot, or null at its end. */
@@ -52,7 +52,7 @@ export class IncrementalSnapshot {
       const path = this.#paths[this.#next]
       this.#next += 1
       if (node === undefined || path === undefined) continue
-      writeTreeNode(writer, path, this.#kept.get(node) ?? node)
+      writeZnodeToSnapshot(writer, path, this.#kept.get(node) ?? node)
       this.#kept.delete(node)
     }
     return writer.take()
@@ -62,7 +62,7 @@ export class IncrementalSnapshot {
   keep({ op, session }: ZnodeCommand): void {
     switch (op.type) {
       case 'noop': // also used for a change of the coordinators, which rewrites `/zookeeper/config`
-        return this.#keepNode(CONFIG_PATH)
+        return this.#keepNode(ENSEMBLE_CONFIG_PATH)
       case 'create-session':
       case 'resume-session':
       case 'abandon-reconfig':
@@ -89,7 +89,7 @@ export class IncrementalSnapshot {
     this.#keepNode(parentPath(path))
     if (path.startsWith(QUOTA_ROOT)) this.#keepNode(`${parentPath(path)}/${QUOTA_STATS_NAME}`)
     if (this.#tree.governed.size === 0) return
-    for (let above = path; above !== ROOT; above = parentPath(above))
+    for (let above = path; above !== ROOT_ZNODE_PATH; above = parentPath(above))
       this.#keepNode(`${QUOTA_ROOT}${above}/${QUOTA_STATS_NAME}`)
   }
 

@@ -1,14 +1,14 @@
 import { unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
-import type { LocalRequest, RequestOf, ZkResponse } from '../../protocol/zookeeper/ops.ts'
+import type { ZkNonWriteRequest, ZkRequestOfOp, ZkResponse } from '../../protocol/zookeeper/ops.ts'
 import { ADD_WATCH_MODES, WATCHER_TYPES, type WatcherType } from '../../protocol/zookeeper/ops.ts'
-import type { Identities } from './identities.ts'
+import type { AuthIdentities } from './identities.ts'
 import {
+  answerMultiRead,
   countDescendants,
   listOwnEphemerals,
   readAcl,
   readFromTree,
-  readMulti,
   whoAmI,
   type ZnodeReadRequest,
 } from './reads.ts'
@@ -38,7 +38,7 @@ interface LocalContext {
   /**
    * Who the client was authenticated as when the request arrived. ACLs are checked against these identities.
    */
-  readonly identities: Identities
+  readonly identities: AuthIdentities
   readonly notify: (notification: WatchNotification) => void
 }
 
@@ -49,9 +49,9 @@ interface LocalContext {
 const TOO_MANY_WATCHES = errorReply(ZK_ERRORS.ThrottledOp, true)
 
 /** Answers a request that needs neither the log nor the leader, from the present state of the tree. */
-export function serveLocally(
+export function serveRequestWithoutLeader(
   context: LocalContext,
-  request: Exclude<LocalRequest, { type: 'sync' }>,
+  request: Exclude<ZkNonWriteRequest, { type: 'sync' }>,
 ): LocalReply {
   const { tree, session, identities } = context
   switch (request.type) {
@@ -74,7 +74,7 @@ export function serveLocally(
     case 'getChildren2':
       return readAndWatch(context, request)
     case 'multiRead':
-      return { thenClose: false, ...readMulti(tree, request, identities) }
+      return { thenClose: false, ...answerMultiRead(tree, request, identities) }
     case 'getACL':
       return { thenClose: false, ...readAcl(tree, request.path, identities) }
     case 'getAllChildrenNumber':
@@ -105,7 +105,10 @@ function readAndWatch(context: LocalContext, request: ZnodeReadRequest): LocalRe
 }
 
 /** Adds a persistent watch. The znode need not exist. */
-function addWatch({ watches, connection }: LocalContext, { mode, path }: RequestOf<'addWatch'>): LocalReply {
+function addWatch(
+  { watches, connection }: LocalContext,
+  { mode, path }: ZkRequestOfOp<'addWatch'>,
+): LocalReply {
   const isRecursive = mode === ADD_WATCH_MODES.persistentRecursive
   if (!isRecursive && mode !== ADD_WATCH_MODES.persistent) return errorReply(ZK_ERRORS.MarshallingError)
   if (!watches.addPersistent(isRecursive ? 'recursive' : 'persistent', path, connection))
@@ -118,7 +121,7 @@ const isWatcherType = (type: number): type is WatcherType => watcherTypes.includ
 
 function removeOrCheck(
   { watches, connection }: LocalContext,
-  { type, path, watcherType }: RequestOf<'removeWatches' | 'checkWatches'>,
+  { type, path, watcherType }: ZkRequestOfOp<'removeWatches' | 'checkWatches'>,
 ): LocalReply {
   if (!isWatcherType(watcherType)) return errorReply(ZK_ERRORS.MarshallingError)
   const found =

@@ -8,7 +8,7 @@ interface Network {
 }
 
 /** Parses `address` or `address/bits`. Returns `null` for any other text. */
-export function parseNetwork(text: string): Network | null {
+export function parseCidrNetwork(text: string): Network | null {
   const [address = '', bitsText, ...more] = text.split('/')
   const bytes = address.includes(':') ? ipv6Bytes(address) : ipv4Bytes(address)
   if (bytes === null || more.length > 0) return null
@@ -19,10 +19,10 @@ export function parseNetwork(text: string): Network | null {
 }
 
 /** Whether `address` belongs to `network`, both as text. False where one of them is malformed. */
-export function isInNetwork(address: string, network: string): boolean {
+export function isAddressInCidrNetwork(address: string, network: string): boolean {
   if (address === network) return true
-  const wanted = parseNetwork(network)
-  const own = parseNetwork(address)
+  const wanted = parseCidrNetwork(network)
+  const own = parseCidrNetwork(address)
   if (wanted === null || own === null || own.bytes.length !== wanted.bytes.length) return false
   return wanted.bytes.every((byte, i) => {
     const bits = Math.min(8, Math.max(0, wanted.bits - i * 8))

@@ -1,6 +1,6 @@
 /** Paths of znodes: absolute, `/`-separated, case-sensitive. */
 
-export const ROOT = '/'
+export const ROOT_ZNODE_PATH = '/'
 const SLASH = 0x2f
 const DOT = 0x2e
 /** Nodes that exist from the start and cannot be deleted. */
@@ -21,12 +21,12 @@ const STATS_END = `/${QUOTA_STATS_NAME}`
  * Returns the subtree that a quota's `zookeeper_limits` znode limits: `/app` for
  * `/zookeeper/quota/app/zookeeper_limits`. Returns `null` for any other path. The root cannot have limits.
  */
-export const subtreeOfQuotaLimits = (path: string): string | null => quotaOwner(path, LIMITS_END)
+export const subtreeOfQuotaLimitsZnode = (path: string): string | null => quotaOwner(path, LIMITS_END)
 /**
  * Returns the subtree whose usage a quota's `zookeeper_stats` znode counts: `/app` for
  * `/zookeeper/quota/app/zookeeper_stats`. Returns `null` for any other path.
  */
-export const subtreeOfQuotaStats = (path: string): string | null => quotaOwner(path, STATS_END)
+export const subtreeOfQuotaStatsZnode = (path: string): string | null => quotaOwner(path, STATS_END)
 
 function quotaOwner(path: string, end: string): string | null {
   if (!path.startsWith(QUOTA_BEGIN) || !path.endsWith(end)) return null
@@ -39,17 +39,17 @@ function quotaOwner(path: string, end: string): string | null {
  */
 export function parentPath(path: string): string {
   const slash = path.lastIndexOf('/')
-  return slash <= 0 ? ROOT : path.slice(0, slash)
+  return slash <= 0 ? ROOT_ZNODE_PATH : path.slice(0, slash)
 }
 
 export const lastPathSegment = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
 
 /** A first, weak check of a path. It runs before the parent is looked up; `isValidPath` is the full check. */
-export const isPathLike = (path: string): boolean => path.includes('/') && !path.includes('\0')
+export const hasSlashAndNoNul = (path: string): boolean => path.includes('/') && !path.includes('\0')
 
 /** ZooKeeper's rules for the full path of a node. */
 export function isValidPath(path: string): boolean {
-  if (path === ROOT) return true
+  if (path === ROOT_ZNODE_PATH) return true
   if (!path.startsWith('/')) return false
   let dots = 0
   let length = 0 // length of the current path segment

@@ -1,9 +1,9 @@
 import type { ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import type { ZkRequest, ZkResponse } from '../../protocol/zookeeper/ops.ts'
 import type { WatcherEvent } from '../../protocol/zookeeper/records.ts'
-import type { ApplyResult } from './apply.ts'
+import type { ZnodeCommandResult } from './apply.ts'
 import type { ZnodeCommand } from './command.ts'
-import type { Identities } from './identities.ts'
+import type { AuthIdentities } from './identities.ts'
 import type { ZnodeTree } from './tree.ts'
 
 /** An input of the request queue. `connection` numbers always increase, also across restarts. */
@@ -20,7 +20,7 @@ export type RequestQueueEvent =
       readonly passwordMatches: boolean
       readonly timeoutMs: number
       readonly lastZxidSeen: number
-      readonly identities: Identities
+      readonly identities: AuthIdentities
     }
   /**
    * The client has sent an auth request. `identities` lists all identities that the client now has, or is
@@ -31,7 +31,7 @@ export type RequestQueueEvent =
       readonly type: 'auth'
       readonly connection: number
       readonly xid: number
-      readonly identities: Identities | null
+      readonly identities: AuthIdentities | null
     }
   /** A client's request. `bytes` is the size of its packet, which counts towards the limits. */
   | {
@@ -50,7 +50,7 @@ export type RequestQueueEvent =
       readonly thenClose: boolean
     }
   /** An entry was applied to the tree just now; nothing else has been applied since. */
-  | { readonly type: 'applied'; readonly command: ZnodeCommand; readonly result: ApplyResult }
+  | { readonly type: 'applied'; readonly command: ZnodeCommand; readonly result: ZnodeCommandResult }
   /**
    * Answers `askReadIndex(token)`: this coordinator has now applied all entries that were committed at the
    * time of that call.

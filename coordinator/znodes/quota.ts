@@ -9,11 +9,11 @@ import {
   QUOTA_LIMITS_NAME,
   QUOTA_ROOT,
   QUOTA_STATS_NAME,
-  ROOT,
-  subtreeOfQuotaLimits,
-  subtreeOfQuotaStats,
+  ROOT_ZNODE_PATH,
+  subtreeOfQuotaLimitsZnode,
+  subtreeOfQuotaStatsZnode,
 } from './paths.ts'
-import { nodeAt, replaceData, type TreeEdit, type ZnodeTree } from './tree.ts'
+import { nodeAt, replaceZnodeData, type TreeEdit, type ZnodeTree } from './tree.ts'
 
 interface Usage {
   readonly count: number
@@ -55,7 +55,8 @@ export function updateQuotaUsage(edit: TreeEdit, path: string, change: Usage): v
  * Creating a quota's `zookeeper_limits` or `zookeeper_stats` znode makes us count the usage of its subtree
  * from scratch. Returns that subtree's path, or null if `path` is neither kind of znode.
  */
-const countedFrom = (path: string): string | null => subtreeOfQuotaLimits(path) ?? subtreeOfQuotaStats(path)
+const countedFrom = (path: string): string | null =>
+  subtreeOfQuotaLimitsZnode(path) ?? subtreeOfQuotaStatsZnode(path)
 
 /**
  * Returns the path whose quota applies to this znode: the nearest one at or above it that has limits. Returns
@@ -63,7 +64,7 @@ const countedFrom = (path: string): string | null => subtreeOfQuotaLimits(path) 
  */
 function governingPath(tree: ZnodeTree, path: string): string | null {
   if (tree.governed.size === 0) return null
-  for (let at = path; at !== ROOT; at = parentPath(at)) {
+  for (let at = path; at !== ROOT_ZNODE_PATH; at = parentPath(at)) {
     if (tree.governed.has(at)) return at
   }
   return null
@@ -73,8 +74,8 @@ function setStats({ tree, undo }: TreeEdit, governed: string, { count, bytes }: 
   const node = nodeAt(tree, `${QUOTA_ROOT}${governed}/${QUOTA_STATS_NAME}`)
   if (node === undefined) return
   const { data } = node
-  replaceData(tree, node, encoder.encode(`count=${count},bytes=${bytes}`))
-  undo.push(() => replaceData(tree, node, data))
+  replaceZnodeData(tree, node, encoder.encode(`count=${count},bytes=${bytes}`))
+  undo.push(() => replaceZnodeData(tree, node, data))
 }
 
 /** Counts the znodes and bytes of a subtree, including `top` itself. */
@@ -87,7 +88,7 @@ function usageOf(tree: ZnodeTree, top: string): Usage {
     if (node === undefined) continue
     count += 1
     bytes += node.data?.length ?? 0
-    for (const name of node.children) paths.push(`${path === ROOT ? '' : path}/${name}`)
+    for (const name of node.children) paths.push(`${path === ROOT_ZNODE_PATH ? '' : path}/${name}`)
   }
   return { count, bytes }
 }

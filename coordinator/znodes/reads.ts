@@ -1,13 +1,13 @@
 import { unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import type { MultiReadResult } from '../../protocol/zookeeper/multi.ts'
-import { PERMS, type RequestOf, type ZkResponse } from '../../protocol/zookeeper/ops.ts'
-import { isAllowed, withoutDigests } from './acl.ts'
-import { type Identities, identityUserName, parseIdentities } from './identities.ts'
+import { ACL_PERMISSION_BITS, type ZkRequestOfOp, type ZkResponse } from '../../protocol/zookeeper/ops.ts'
+import { aclWithoutPasswordDigests, isAllowedByAcl } from './acl.ts'
+import { type AuthIdentities, identityUserName, parseIdentities } from './identities.ts'
 import { ZNODE_LIMITS } from './limits.ts'
 import { nodeAt, type ZnodeTree, znodeStat } from './tree.ts'
 
-export type ZnodeReadRequest = RequestOf<'exists' | 'getData' | 'getChildren' | 'getChildren2'>
+export type ZnodeReadRequest = ZkRequestOfOp<'exists' | 'getData' | 'getChildren' | 'getChildren2'>
 
 export interface ZnodeReadResult {
   readonly err: ZkErrorCode
@@ -23,12 +23,12 @@ const refused = (err: ZkErrorCode): ZnodeReadResult => ({ err, response: null })
 export function readFromTree(
   tree: ZnodeTree,
   request: ZnodeReadRequest,
-  identities: Identities,
+  identities: AuthIdentities,
 ): ZnodeReadResult {
   const node = nodeAt(tree, request.path)
   if (node === undefined) return refused(ZK_ERRORS.NoNode)
   if (request.type === 'exists') return { err: 0, response: { type: 'exists', stat: znodeStat(node) } }
-  if (!isAllowed(node.acl, PERMS.read, identities)) return refused(ZK_ERRORS.NoAuth)
+  if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.read, identities)) return refused(ZK_ERRORS.NoAuth)
   switch (request.type) {
     case 'getData':
       return { err: 0, response: { type: 'getData', data: node.data, stat: znodeStat(node) } }
@@ -48,10 +48,10 @@ export function readFromTree(
  * Answers a `multiRead`: several reads in one request. Each read succeeds or fails on its own. Reads that
  * would make the reply too long are refused. No watch is set.
  */
-export function readMulti(
+export function answerMultiRead(
   tree: ZnodeTree,
-  { ops }: RequestOf<'multiRead'>,
-  identities: Identities,
+  { ops }: ZkRequestOfOp<'multiRead'>,
+  identities: AuthIdentities,
 ): ZnodeReadResult {
   let bytes = 0
   const results = ops.map((op): MultiReadResult => {
@@ -66,18 +66,21 @@ export function readMulti(
 
 const bytesOf = (names: readonly string[]) => names.reduce((sum, { length }) => sum + length + 4, 0)
 
-export function readAcl(tree: ZnodeTree, path: string, identities: Identities): ZnodeReadResult {
+export function readAcl(tree: ZnodeTree, path: string, identities: AuthIdentities): ZnodeReadResult {
   const node = nodeAt(tree, path)
   if (node === undefined) return refused(ZK_ERRORS.NoNode)
-  if (!isAllowed(node.acl, PERMS.read | PERMS.admin, identities)) return refused(ZK_ERRORS.NoAuth)
-  const acl = isAllowed(node.acl, PERMS.admin, identities) ? node.acl : withoutDigests(node.acl)
+  if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.read | ACL_PERMISSION_BITS.admin, identities))
+    return refused(ZK_ERRORS.NoAuth)
+  const acl = isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.admin, identities)
+    ? node.acl
+    : aclWithoutPasswordDigests(node.acl)
   return { err: 0, response: { type: 'getACL', acl, stat: znodeStat(node) } }
 }
 
-export function countDescendants(tree: ZnodeTree, path: string, identities: Identities): ZnodeReadResult {
+export function countDescendants(tree: ZnodeTree, path: string, identities: AuthIdentities): ZnodeReadResult {
   const node = nodeAt(tree, path)
   if (node === undefined) return refused(ZK_ERRORS.NoNode)
-  if (!isAllowed(node.acl, PERMS.read, identities)) return refused(ZK_ERRORS.NoAuth)
+  if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.read, identities)) return refused(ZK_ERRORS.NoAuth)
   return { err: 0, response: { type: 'getAllChildrenNumber', total: node.descendants } }
 }
 
@@ -91,7 +94,7 @@ export function listOwnEphemerals(tree: ZnodeTree, session: bigint, prefix: stri
 }
 
 /** Lists the client's identities. For a digest identity only the user name is returned. */
-export function whoAmI(identities: Identities): ZnodeReadResult {
+export function whoAmI(identities: AuthIdentities): ZnodeReadResult {
   const shown = parseIdentities(identities).map((id) => ({ scheme: id.scheme, user: identityUserName(id) }))
   return { err: 0, response: { type: 'whoAmI', identities: shown } }
 }

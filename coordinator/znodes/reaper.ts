@@ -9,7 +9,7 @@ import type { TreeEdit, Znode, ZnodeTree } from './tree.ts'
  * A container znode is normally deleted after its last child. One that never had a child is deleted after
  * this time.
  */
-export const UNUSED_CONTAINER_MS = 5 * 60_000
+export const UNUSED_CONTAINER_TTL_MS = 5 * 60_000
 
 /**
  * Whether a znode has expired. Only a znode without children can expire. A container expires if it once had
@@ -19,7 +19,7 @@ export function isZnodeExpired(node: Znode, nowWallMs: number): boolean {
   if (node.children.size > 0) return false
   switch (node.lifetime) {
     case 'container':
-      return node.createCount > 0 || nowWallMs - node.ctimeWallMs > UNUSED_CONTAINER_MS
+      return node.createCount > 0 || nowWallMs - node.ctimeWallMs > UNUSED_CONTAINER_TTL_MS
     case 'ttl':
       return nowWallMs - node.mtimeWallMs > node.ttlMs
     default:

@@ -4,22 +4,22 @@
  * from the current members to the requested ones, one member at a time.
  */
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
-import { PERMS, type RequestOf, type ZkResponse } from '../../protocol/zookeeper/ops.ts'
-import { isAllowed } from './acl.ts'
+import { ACL_PERMISSION_BITS, type ZkRequestOfOp, type ZkResponse } from '../../protocol/zookeeper/ops.ts'
+import { isAllowedByAcl } from './acl.ts'
 import {
+  configLinesAfterReconfig,
   type EnsembleConfig,
-  type EnsembleRow,
+  type EnsembleConfigLine,
   ensembleConfigToText,
-  formatEnsembleRows,
-  hasEnsembleRowSyntax,
+  formatEnsembleConfigLines,
+  hasEnsembleConfigLineSyntax,
   parseEnsembleConfig,
-  rowsAfterReconfig,
 } from './ensemble-rows.ts'
 import type { ZnodeTransaction } from './transaction.ts'
-import { nodeAt, replaceData, type ZnodeChange, type ZnodeTree, znodeStat } from './tree.ts'
-import { nextVersion } from './writes.ts'
+import { nodeAt, replaceZnodeData, type ZnodeChange, type ZnodeTree, znodeStat } from './tree.ts'
+import { nextZnodeVersion } from './writes.ts'
 
-export const CONFIG_PATH = '/zookeeper/config'
+export const ENSEMBLE_CONFIG_PATH = '/zookeeper/config'
 
 /** How a log entry affects a `reconfig` (a change of the set of coordinators). */
 export type ReconfigProgress =
@@ -40,7 +40,7 @@ const encoder = new TextEncoder()
 
 /** Returns the content of `/zookeeper/config`, or null if the ensemble has not stored its members yet. */
 function currentConfig(tree: ZnodeTree): EnsembleConfig | null {
-  const data = nodeAt(tree, CONFIG_PATH)?.data
+  const data = nodeAt(tree, ENSEMBLE_CONFIG_PATH)?.data
   return data === null || data === undefined ? null : parseEnsembleConfig(decoder.decode(data))
 }
 
@@ -50,34 +50,37 @@ function currentConfig(tree: ZnodeTree): EnsembleConfig | null {
  */
 export function beginReconfig(
   { tree, identities }: ZnodeTransaction,
-  request: RequestOf<'reconfig'>,
+  request: ZkRequestOfOp<'reconfig'>,
 ): ReconfigEffects {
-  const node = nodeAt(tree, CONFIG_PATH)
-  const mayAsk = node !== undefined && isAllowed(node.acl, PERMS.write, identities)
+  const node = nodeAt(tree, ENSEMBLE_CONFIG_PATH)
+  const mayAsk = node !== undefined && isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.write, identities)
   const current = currentConfig(tree)
   if (current === null) return { err: mayAsk ? ZK_ERRORS.ReconfigInProgress : ZK_ERRORS.NoAuth }
   // Run the checks in ZooKeeper's order, with the ACL last. The tests of kazoo (a Python client) depend on
   // it: they send invalid requests without authenticating, and expect the validation errors.
   if (request.currentConfigId !== -1 && request.currentConfigId !== current.version)
     return { err: ZK_ERRORS.BadVersion }
-  const rows = rowsAfterReconfig(current.rows, {
+  const rows = configLinesAfterReconfig(current.rows, {
     joining: request.joining ?? '',
     leaving: request.leaving ?? '',
     newMembers: request.newMembers ?? '',
   })
-  const isSense = [request.joining, request.newMembers].every((text) => hasEnsembleRowSyntax(text ?? ''))
+  const isSense = [request.joining, request.newMembers].every((text) =>
+    hasEnsembleConfigLineSyntax(text ?? ''),
+  )
   if (!isSense) return { err: ZK_ERRORS.BadArguments }
   if (!mayAsk) return { err: ZK_ERRORS.NoAuth }
   if (rows === null) return { err: ZK_ERRORS.BadArguments }
   if (tree.reconfig !== null) return { err: ZK_ERRORS.ReconfigInProgress }
-  if (formatEnsembleRows(rows) === formatEnsembleRows(current.rows)) return { response: configResponse(tree) }
-  tree.reconfig = formatEnsembleRows(rows)
+  if (formatEnsembleConfigLines(rows) === formatEnsembleConfigLines(current.rows))
+    return { response: buildReconfigResponse(tree) }
+  tree.reconfig = formatEnsembleConfigLines(rows)
   return { reconfig: { type: 'begun' } }
 }
 
 /** Builds the response to a finished `reconfig`: the content of `/zookeeper/config`. */
-export function configResponse(tree: ZnodeTree): ZkResponse | null {
-  const node = nodeAt(tree, CONFIG_PATH)
+export function buildReconfigResponse(tree: ZnodeTree): ZkResponse | null {
+  const node = nodeAt(tree, ENSEMBLE_CONFIG_PATH)
   return node === undefined ? null : { type: 'reconfig', data: node.data, stat: znodeStat(node) }
 }
 
@@ -85,19 +88,19 @@ export function configResponse(tree: ZnodeTree): ZkResponse | null {
  * Applies a committed change of the Raft members: updates `/zookeeper/config`, and ends the running
  * `reconfig` if its requested members have been reached.
  */
-export function applyConfiguration(
+export function applyEnsembleMembership(
   tree: ZnodeTree,
-  { rows, zxid }: { readonly rows: readonly EnsembleRow[]; readonly zxid: number },
+  { rows, zxid }: { readonly rows: readonly EnsembleConfigLine[]; readonly zxid: number },
 ): ReconfigEffects {
-  const node = nodeAt(tree, CONFIG_PATH)
+  const node = nodeAt(tree, ENSEMBLE_CONFIG_PATH)
   if (node === undefined) return {}
-  replaceData(tree, node, encoder.encode(ensembleConfigToText({ rows, version: zxid })))
-  node.dataVersion = nextVersion(node.dataVersion)
+  replaceZnodeData(tree, node, encoder.encode(ensembleConfigToText({ rows, version: zxid })))
+  node.dataVersion = nextZnodeVersion(node.dataVersion)
   node.mzxid = zxid
   const changes: ZnodeChange[] = [
-    { type: 'data-changed', path: CONFIG_PATH, acl: node.acl, parentAcl: node.acl },
+    { type: 'data-changed', path: ENSEMBLE_CONFIG_PATH, acl: node.acl, parentAcl: node.acl },
   ]
-  if (tree.reconfig !== formatEnsembleRows(rows)) return { changes }
+  if (tree.reconfig !== formatEnsembleConfigLines(rows)) return { changes }
   tree.reconfig = null
   return { changes, reconfig: { type: 'ended', err: 0 } }
 }

@@ -14,21 +14,21 @@
 import { invariant, unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import {
+  ACL_PERMISSION_BITS,
   isWriteRequest,
-  PERMS,
-  SYNC_CONNECTED,
-  type WriteRequest,
+  SYNC_CONNECTED_STATE,
   type ZkRequest,
+  type ZkWriteRequest,
 } from '../../protocol/zookeeper/ops.ts'
-import { isAllowed } from './acl.ts'
-import type { ApplyResult } from './apply.ts'
+import { isAllowedByAcl } from './acl.ts'
+import type { ZnodeCommandResult } from './apply.ts'
 import type { ZnodeCommand } from './command.ts'
-import { type Identities, NO_IDENTITIES } from './identities.ts'
+import { type AuthIdentities, NO_IDENTITIES } from './identities.ts'
 import { ZNODE_LIMITS } from './limits.ts'
-import { errorReply, type LocalReply, serveLocally, successReply } from './local-requests.ts'
+import { errorReply, type LocalReply, serveRequestWithoutLeader, successReply } from './local-requests.ts'
 import type { RequestQueueEvent, RequestQueueOutbox } from './queue-events.ts'
-import { configResponse } from './reconfig.ts'
-import type { SessionOwner, ZnodeTree } from './tree.ts'
+import { buildReconfigResponse } from './reconfig.ts'
+import type { SessionOwnerConnection, ZnodeTree } from './tree.ts'
 import { type WatchNotification, WatchTable } from './watches.ts'
 
 interface Pending {
@@ -39,7 +39,7 @@ interface Pending {
   /**
    * Who the client was authenticated as when the request arrived. ACLs are checked against these identities.
    */
-  readonly identities: Identities
+  readonly identities: AuthIdentities
   /** For a write: the command that was forwarded to the leader. */
   command: ZnodeCommand | null
   /**
@@ -64,7 +64,7 @@ interface Connection {
    */
   opening: ZnodeCommand | null
   session: bigint
-  identities: Identities
+  identities: AuthIdentities
   /** Sequence number of this connection's last write that was forwarded to the leader. */
   order: number
   /** Number of this connection's `sync` requests that are not answered yet. */
@@ -182,7 +182,7 @@ export class RequestQueue {
     }
     const older = this.#bySession.get(session)
     if (older !== undefined) this.#close(older)
-    const owner: SessionOwner = { member: this.#member, connection: id }
+    const owner: SessionOwnerConnection = { member: this.#member, connection: id }
     const type = session === 0n ? 'create-session' : 'resume-session'
     const opening: ZnodeCommand = {
       timeWallMs: 0,
@@ -281,7 +281,7 @@ export class RequestQueue {
     }
   }
 
-  #forward(connection: Connection, item: Pending, op: WriteRequest): void {
+  #forward(connection: Connection, item: Pending, op: ZkWriteRequest): void {
     connection.order += 1
     item.command = {
       timeWallMs: 0,
@@ -294,7 +294,7 @@ export class RequestQueue {
     this.#out.forward(item.command)
   }
 
-  #onApplied(command: ZnodeCommand, result: ApplyResult): void {
+  #onApplied(command: ZnodeCommand, result: ZnodeCommandResult): void {
     const { zxid } = result
     const inTurn = zxid === this.#tree.zxid && zxid > this.#firedZxid
     invariant('WatchBeforeRead', inTurn, () => `heard of ${zxid} at ${this.#tree.zxid}`)
@@ -317,7 +317,7 @@ export class RequestQueue {
    * ended. Only one can run at a time, so there is at most one such client.
    */
   #onReconfigured(err: ZkErrorCode): void {
-    const response = err === 0 ? configResponse(this.#tree) : null
+    const response = err === 0 ? buildReconfigResponse(this.#tree) : null
     for (const connection of [...this.#connections.values()]) {
       const item = connection.pending.find(({ underWay, answer }) => underWay && answer === null)
       if (item === undefined) continue
@@ -336,7 +336,7 @@ export class RequestQueue {
     if (connection !== undefined && connection !== opener) this.#failAll(connection, ZK_ERRORS.SessionMoved)
   }
 
-  #onOwnApplied(connection: Connection, command: ZnodeCommand, result: ApplyResult): void {
+  #onOwnApplied(connection: Connection, command: ZnodeCommand, result: ZnodeCommandResult): void {
     const { op } = command
     if (op.type === 'create-session' || op.type === 'resume-session') {
       if (connection.opening !== null) this.#onOpened(connection, op.timeoutMs, result)
@@ -379,7 +379,7 @@ export class RequestQueue {
    * Departs: a ZooKeeper server that is behind the client just disconnects it. After a restore, that client
    * would retry for ever.
    */
-  #onOpened(connection: Connection, timeoutMs: number, result: ApplyResult): void {
+  #onOpened(connection: Connection, timeoutMs: number, result: ZnodeCommandResult): void {
     connection.opening = null
     // Mutant: session-of-a-lost-history
     const hasSeenMore = result.zxid <= connection.zxid
@@ -472,14 +472,14 @@ export class RequestQueue {
       identities,
       notify: this.#notify,
     }
-    return serveLocally(context, request)
+    return serveRequestWithoutLeader(context, request)
   }
 
   /** Sends a watch event to a connection, unless the connection may not read the znode. */
   readonly #notify = ({ connection, type, path, acl }: WatchNotification): void => {
     const identities = this.#connections.get(connection)?.identities ?? NO_IDENTITIES
-    if (acl !== null && !isAllowed(acl, PERMS.read, identities)) return
-    this.#out.notify(connection, { type, state: SYNC_CONNECTED, path })
+    if (acl !== null && !isAllowedByAcl(acl, ACL_PERMISSION_BITS.read, identities)) return
+    this.#out.notify(connection, { type, state: SYNC_CONNECTED_STATE, path })
   }
 
   #forwardAgain({ pending }: Connection): void {

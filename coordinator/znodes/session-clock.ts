@@ -4,7 +4,7 @@
  */
 
 /** Returns the session timeout that the server grants: the requested timeout, clamped to the bounds. */
-export const negotiateTimeout = (
+export const negotiateSessionTimeout = (
   askedMs: number,
   bounds: { readonly minMs: number; readonly maxMs: number },
 ) => Math.min(bounds.maxMs, Math.max(bounds.minMs, askedMs))
@@ -14,7 +14,7 @@ interface Deadline {
   heardMs: number
 }
 
-export class SessionClock {
+export class SessionActivityTracker {
   readonly #sessions = new Map<bigint, Deadline>()
 
   /**

@@ -1,41 +1,41 @@
 import {
+  defineRecordLayout,
   JuteError,
   JuteReader,
   JuteWriter,
-  type RecordOf,
+  type RecordOfLayout,
   readRecord,
-  recordLayout,
   vectorOf,
   writeRecord,
 } from '../../protocol/zookeeper/jute.ts'
 import { ACL } from '../../protocol/zookeeper/records.ts'
 import { deduplicateAcl } from './acl.ts'
-import { BUILT_IN_PATHS, isValidPath, parentPath, ROOT } from './paths.ts'
+import { BUILT_IN_PATHS, isValidPath, parentPath, ROOT_ZNODE_PATH } from './paths.ts'
 import {
-  attachNode,
+  addZnodeToPathIndex,
+  attachZnodeToParent,
   emptyTree,
-  indexNode,
   newZnode,
   type Znode,
-  type ZnodeLifetime,
+  type ZnodeAutoDeleteMode,
   type ZnodeTree,
 } from './tree.ts'
 
 const MAGIC = 0x43544e5a // "CTNZ" in ASCII
 const FORMAT = 2
 
-const CONNECTION = recordLayout('Connection', [
+const CONNECTION = defineRecordLayout('Connection', [
   ['member', 'int'],
   ['connection', 'long'],
 ])
-const SESSION = recordLayout('Session', [
+const SESSION = defineRecordLayout('Session', [
   ['id', 'id'],
   ['timeoutMs', 'int'],
   ['owner', CONNECTION],
   ['order', 'long'],
   ['newestConnections', vectorOf(CONNECTION)],
 ])
-const NODE = recordLayout('Node', [
+const NODE = defineRecordLayout('Node', [
   ['path', 'ustring'],
   ['data', 'buffer'],
   ['acl', vectorOf(ACL)],
@@ -50,7 +50,7 @@ const NODE = recordLayout('Node', [
   ['createCount', 'int'],
   ['lifetime', 'long'], // 0 for an ordinary znode, -1 for a container, otherwise the TTL in milliseconds
 ])
-const HEADER = recordLayout('SnapshotHeader', [
+const HEADER = defineRecordLayout('SnapshotHeader', [
   ['magic', 'int'],
   ['format', 'int'],
   ['zxid', 'long'],
@@ -62,10 +62,10 @@ const HEADER = recordLayout('SnapshotHeader', [
  * Encodes the whole tree at `tree.zxid`, sessions included. Lists of children are not written, because they
  * can be rebuilt from the order of the znodes.
  */
-export function snapshotTree(tree: ZnodeTree): Uint8Array {
+export function encodeTreeSnapshot(tree: ZnodeTree): Uint8Array {
   const writer = new JuteWriter(64 * 1024)
-  writeTreeHeader(writer, tree)
-  for (const [path, node] of tree.nodes) writeTreeNode(writer, path, node)
+  writeSnapshotHeaderAndSessions(writer, tree)
+  for (const [path, node] of tree.nodes) writeZnodeToSnapshot(writer, path, node)
   return writer.take()
 }
 
@@ -73,7 +73,7 @@ export function snapshotTree(tree: ZnodeTree): Uint8Array {
  * Writes the header and the sessions. The znodes must follow in the order of `tree.nodes`, in their current
  * state.
  */
-export function writeTreeHeader(writer: JuteWriter, tree: ZnodeTree): void {
+export function writeSnapshotHeaderAndSessions(writer: JuteWriter, tree: ZnodeTree): void {
   writeRecord(writer, HEADER, {
     magic: MAGIC,
     format: FORMAT,
@@ -90,16 +90,16 @@ export function writeTreeHeader(writer: JuteWriter, tree: ZnodeTree): void {
   }
 }
 
-export function writeTreeNode(writer: JuteWriter, path: string, node: Znode): void {
+export function writeZnodeToSnapshot(writer: JuteWriter, path: string, node: Znode): void {
   writeRecord(writer, NODE, { path, ...node, lifetime: storedLifetime(node) })
 }
 
 /**
- * Rebuilds the tree from the result of `snapshotTree`. The tree keeps no reference to `bytes`.
+ * Rebuilds the tree from the result of `encodeTreeSnapshot`. The tree keeps no reference to `bytes`.
  *
  * @throws {JuteError} if the format is unknown, the bytes are truncated, or the znodes do not form a tree.
  */
-export function restoreTree(bytes: Uint8Array): ZnodeTree {
+export function decodeTreeSnapshot(bytes: Uint8Array): ZnodeTree {
   const reader = new JuteReader(bytes)
   const header = readRecord(reader, HEADER)
   if (header.magic !== MAGIC) throw new JuteError('not a snapshot of a znode tree')
@@ -120,16 +120,16 @@ export function restoreTree(bytes: Uint8Array): ZnodeTree {
 
 const CONTAINER = -1
 
-function storedLifetime({ lifetime, ttlMs }: { lifetime: ZnodeLifetime; ttlMs: number }): number {
+function storedLifetime({ lifetime, ttlMs }: { lifetime: ZnodeAutoDeleteMode; ttlMs: number }): number {
   return lifetime === 'container' ? CONTAINER : ttlMs
 }
 
-function restoredLifetime(stored: number): { lifetime: ZnodeLifetime; ttlMs: number } {
+function restoredLifetime(stored: number): { lifetime: ZnodeAutoDeleteMode; ttlMs: number } {
   if (stored === 0) return { lifetime: 'endless', ttlMs: 0 }
   return stored === CONTAINER ? { lifetime: 'container', ttlMs: 0 } : { lifetime: 'ttl', ttlMs: stored }
 }
 
-function restoreNode(tree: ZnodeTree, stored: RecordOf<typeof NODE>): void {
+function restoreNode(tree: ZnodeTree, stored: RecordOfLayout<typeof NODE>): void {
   const { path, data, acl, lifetime, ...fields } = stored
   if (!isValidPath(path) || acl.length === 0) throw new JuteError(`bad node in snapshot: ${path}`)
   if (tree.nodes.has(path)) throw new JuteError(`node twice in snapshot: ${path}`)
@@ -139,13 +139,13 @@ function restoreNode(tree: ZnodeTree, stored: RecordOf<typeof NODE>): void {
     data: data?.slice() ?? null,
     acl: deduplicateAcl(acl),
   })
-  if (path === ROOT) {
-    indexNode(tree, path, node)
+  if (path === ROOT_ZNODE_PATH) {
+    addZnodeToPathIndex(tree, path, node)
     return
   }
   if (!tree.nodes.has(parentPath(path))) throw new JuteError(`node before its parent in snapshot: ${path}`)
   if (node.ephemeralOwner !== 0n && !tree.sessions.has(node.ephemeralOwner)) {
     throw new JuteError(`ephemeral without its session in snapshot: ${path}`)
   }
-  attachNode(tree, path, node)
+  attachZnodeToParent(tree, path, node)
 }

@@ -1,13 +1,19 @@
 import { invariant } from '../../protocol/invariants.ts'
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
 import { OPEN_ACL, READ_ONLY_ACL } from './acl.ts'
-import { BUILT_IN_PATHS, lastPathSegment, parentPath, ROOT, subtreeOfQuotaLimits } from './paths.ts'
+import {
+  BUILT_IN_PATHS,
+  lastPathSegment,
+  parentPath,
+  ROOT_ZNODE_PATH,
+  subtreeOfQuotaLimitsZnode,
+} from './paths.ts'
 
 /**
  * When a znode is deleted automatically: never (`endless`), after its last child is deleted (`container`), or
  * when it was not written within its TTL (`ttl`). Ephemerals are marked by `ephemeralOwner` instead.
  */
-export type ZnodeLifetime = 'endless' | 'container' | 'ttl'
+export type ZnodeAutoDeleteMode = 'endless' | 'container' | 'ttl'
 
 /** One znode. Versions are ZooKeeper's counters, signed 32-bit. */
 export interface Znode {
@@ -28,7 +34,7 @@ export interface Znode {
    * child. ZooKeeper's `cversion` is also computed from it (see `znodeStat`).
    */
   createCount: number
-  readonly lifetime: ZnodeLifetime
+  readonly lifetime: ZnodeAutoDeleteMode
   /** Lifetime of a TTL znode; 0 for all others. */
   readonly ttlMs: number
   readonly children: Set<string>
@@ -42,7 +48,7 @@ export interface Znode {
  * The connection from which a session's requests come: a coordinator's number, and the number of a connection
  * there.
  */
-export interface SessionOwner {
+export interface SessionOwnerConnection {
   readonly member: number
   /** Connection numbers of a member always increase, also across restarts. */
   readonly connection: number
@@ -52,7 +58,7 @@ export interface SessionOwner {
 export interface Session {
   readonly id: bigint
   timeoutMs: number
-  owner: SessionOwner
+  owner: SessionOwnerConnection
   /**
    * Sequence number of the last write that was applied from the session's current connection (`owner`). It
    * restarts at 0 when the session moves to a new connection.
@@ -123,15 +129,15 @@ export const emptyTree = (zxid: number): ZnodeTree => ({
  * Creates a tree with only the four built-in znodes, such as `/` and `/zookeeper`. Their zxids, times and
  * versions are 0.
  */
-export function newTree(): ZnodeTree {
+export function newTreeWithBuiltInZnodes(): ZnodeTree {
   const tree = emptyTree(0)
   for (const path of BUILT_IN_PATHS) {
     const acl = path === '/zookeeper/config' ? READ_ONLY_ACL : OPEN_ACL
     const node = newZnode({ acl, data: new Uint8Array(0) })
-    indexNode(tree, path, node)
+    addZnodeToPathIndex(tree, path, node)
     // As in ZooKeeper, the built-in znodes are not counted in their parent's `createCount`. So the root of a
     // new tree shows a `cversion` of -1.
-    if (path !== ROOT) hang(tree, path, node)
+    if (path !== ROOT_ZNODE_PATH) hang(tree, path, node)
   }
   return tree
 }
@@ -160,7 +166,7 @@ export function newZnode(fields: Partial<Omit<Znode, 'children' | 'parent' | 'de
 
 /** The node at a path; the empty string is an alias of the root. */
 export const nodeAt = (tree: ZnodeTree, path: string): Znode | undefined =>
-  tree.nodes.get(path === '' ? ROOT : path)
+  tree.nodes.get(path === '' ? ROOT_ZNODE_PATH : path)
 
 /** Returns a znode's metadata (versions, times, sizes) as ZooKeeper's `Stat` record, which clients see. */
 export function znodeStat(node: Znode): Stat {
@@ -180,12 +186,12 @@ export function znodeStat(node: Znode): Stat {
 }
 
 /** Adds a znode to the index of paths, but not to its parent's children. */
-export function indexNode(tree: ZnodeTree, path: string, node: Znode): void {
+export function addZnodeToPathIndex(tree: ZnodeTree, path: string, node: Znode): void {
   tree.nodes.set(path, node)
   tree.dataBytes += sizeOf(path, node)
 }
 
-export function replaceData(tree: ZnodeTree, node: Znode, data: Uint8Array | null): void {
+export function replaceZnodeData(tree: ZnodeTree, node: Znode, data: Uint8Array | null): void {
   tree.dataBytes += (data?.length ?? 0) - (node.data?.length ?? 0)
   node.data = data
 }
@@ -213,11 +219,11 @@ function countAbove(node: Znode, by: 1 | -1): void {
  * Puts a node under its parent and, if it is ephemeral, under its session. The caller updates the counters
  * that clients see.
  */
-export function attachNode(tree: ZnodeTree, path: string, node: Znode): void {
-  indexNode(tree, path, node)
+export function attachZnodeToParent(tree: ZnodeTree, path: string, node: Znode): void {
+  addZnodeToPathIndex(tree, path, node)
   hang(tree, path, node)
   if (node.lifetime !== 'endless') tree.mortal.add(path)
-  const governed = subtreeOfQuotaLimits(path)
+  const governed = subtreeOfQuotaLimitsZnode(path)
   if (governed !== null) tree.governed.add(governed)
   if (node.ephemeralOwner === 0n) return
   const session = tree.sessions.get(node.ephemeralOwner)
@@ -225,14 +231,14 @@ export function attachNode(tree: ZnodeTree, path: string, node: Znode): void {
   session.ephemerals.add(path)
 }
 
-export function detachNode(tree: ZnodeTree, path: string, node: Znode): void {
+export function detachZnodeFromParent(tree: ZnodeTree, path: string, node: Znode): void {
   tree.nodes.delete(path)
   tree.dataBytes -= sizeOf(path, node)
   countAbove(node, -1)
   node.parent?.children.delete(lastPathSegment(path))
   node.parent = null
   tree.mortal.delete(path)
-  const governed = subtreeOfQuotaLimits(path)
+  const governed = subtreeOfQuotaLimitsZnode(path)
   if (governed !== null) tree.governed.delete(governed)
   if (node.ephemeralOwner !== 0n) tree.sessions.get(node.ephemeralOwner)?.ephemerals.delete(path)
 }

@@ -1,4 +1,4 @@
-import { parentPath, ROOT } from './paths.ts'
+import { parentPath, ROOT_ZNODE_PATH } from './paths.ts'
 
 /** The modes of a watch, as bits. A connection may watch one path in several modes at once. */
 export const WATCH_MODES = { standard: 1, persistent: 2, recursive: 4 } as const
@@ -115,7 +115,7 @@ export class WatchIndex {
       if ((modes & WATCH_MODES.standard) !== 0) this.remove(path, connection, WATCH_MODES.standard)
     }
     if (this.#recursive === 0) return concerned
-    for (let at = path; at !== ROOT; ) {
+    for (let at = path; at !== ROOT_ZNODE_PATH; ) {
       at = parentPath(at)
       for (const [connection, modes] of this.#byPath.get(at) ?? [])
         if ((modes & WATCH_MODES.recursive) !== 0) concerned.add(connection)

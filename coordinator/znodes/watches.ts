@@ -5,8 +5,13 @@
  * never with `children-changed`.
  */
 import { unreachable } from '../../protocol/invariants.ts'
-import type { RequestOf } from '../../protocol/zookeeper/ops.ts'
-import { EVENT_TYPES, type EventType, WATCHER_TYPES, type WatcherType } from '../../protocol/zookeeper/ops.ts'
+import type { ZkRequestOfOp } from '../../protocol/zookeeper/ops.ts'
+import {
+  WATCH_EVENT_TYPES,
+  WATCHER_TYPES,
+  type WatchEventTypeCode,
+  type WatcherType,
+} from '../../protocol/zookeeper/ops.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import { ZNODE_LIMITS } from './limits.ts'
 import { parentPath } from './paths.ts'
@@ -19,7 +24,7 @@ type PersistentMode = 'persistent' | 'recursive'
 /** An event to send to one connection of this member, if it may read the node. */
 export interface WatchNotification {
   readonly connection: number
-  readonly type: EventType
+  readonly type: WatchEventTypeCode
   readonly path: string
   /**
    * ACL of the znode, or its last ACL if it was just deleted. `null` if it was deleted earlier, so that its
@@ -172,25 +177,30 @@ export class WatchTable {
   fire(change: ZnodeChange, notify: Notify): void {
     const { path, acl, parentAcl } = change
     const { data, child } = this.#tables
-    const tell = (connections: ReadonlySet<number>, type: EventType, at: string, of: readonly Acl[]) => {
+    const tell = (
+      connections: ReadonlySet<number>,
+      type: WatchEventTypeCode,
+      at: string,
+      of: readonly Acl[],
+    ) => {
       for (const connection of connections) notify({ connection, type, path: at, acl: of })
     }
     const tellParent = () => {
       const parent = parentPath(path)
-      tell(child.take(parent), EVENT_TYPES.childrenChanged, parent, parentAcl)
+      tell(child.take(parent), WATCH_EVENT_TYPES.childrenChanged, parent, parentAcl)
     }
     switch (change.type) {
       case 'data-changed':
-        tell(data.take(path), EVENT_TYPES.dataChanged, path, acl)
+        tell(data.take(path), WATCH_EVENT_TYPES.dataChanged, path, acl)
         break
       case 'created':
-        tell(data.take(path), EVENT_TYPES.created, path, acl)
+        tell(data.take(path), WATCH_EVENT_TYPES.created, path, acl)
         tellParent()
         break
       case 'deleted': {
         // A connection with a data watch and a child watch on the znode gets only one `deleted` event.
         const watchers = new Set([...data.take(path), ...child.take(path)])
-        tell(watchers, EVENT_TYPES.deleted, path, acl)
+        tell(watchers, WATCH_EVENT_TYPES.deleted, path, acl)
         tellParent()
         break
       }
@@ -207,15 +217,15 @@ export class WatchTable {
   restore(
     tree: ZnodeTree,
     connection: number,
-    request: RequestOf<'setWatches' | 'setWatches2'>,
+    request: ZkRequestOfOp<'setWatches' | 'setWatches2'>,
     notify: Notify,
   ): boolean {
     const { relativeZxid } = request
-    const { dataChanged, created, childrenChanged } = EVENT_TYPES
+    const { dataChanged, created, childrenChanged } = WATCH_EVENT_TYPES
     const missed: {
       readonly kind: WatchKind
       readonly paths: readonly string[]
-      readonly eventOf: (node: Znode | undefined) => EventType | null
+      readonly eventOf: (node: Znode | undefined) => WatchEventTypeCode | null
     }[] = [
       {
         kind: 'data',
@@ -252,9 +262,9 @@ export class WatchTable {
 function missedEvent(
   changedZxid: number | undefined,
   relativeZxid: number,
-  changed: EventType,
-): EventType | null {
-  if (changedZxid === undefined) return EVENT_TYPES.deleted
+  changed: WatchEventTypeCode,
+): WatchEventTypeCode | null {
+  if (changedZxid === undefined) return WATCH_EVENT_TYPES.deleted
   // Mutant: missed-events-not-told
   return changedZxid > relativeZxid ? changed : null
 }

@@ -5,31 +5,31 @@
 import { invariant, unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import type { MultiOp, MultiResult } from '../../protocol/zookeeper/multi.ts'
-import { PERMS, type RequestOf, type ResponseOf } from '../../protocol/zookeeper/ops.ts'
-import { isAllowed, resolveAcl } from './acl.ts'
+import { ACL_PERMISSION_BITS, type ZkRequestOfOp, type ZkResponseOfOp } from '../../protocol/zookeeper/ops.ts'
+import { isAllowedByAcl, validateAndExpandAcl } from './acl.ts'
 import { createNode } from './creates.ts'
-import { BUILT_IN_PATHS, isPathLike, isValidPath, parentPath } from './paths.ts'
+import { BUILT_IN_PATHS, hasSlashAndNoNul, isValidPath, parentPath } from './paths.ts'
 import { fitsQuota, updateQuotaUsage } from './quota.ts'
 import {
   errorOutcome,
   type OpOutcome,
   okOutcome,
   removeNode,
-  rollBack,
+  rollBackTreeEdit,
   type ZnodeTransaction,
 } from './transaction.ts'
-import { nodeAt, replaceData, znodeStat } from './tree.ts'
+import { nodeAt, replaceZnodeData, znodeStat } from './tree.ts'
 
 /**
  * Applies all operations or none. On the first failure every operation answers with an error, and nothing has
  * changed.
  */
-export function applyMulti(txn: ZnodeTransaction, ops: readonly MultiOp[]): ResponseOf<'multi'> {
+export function applyMulti(txn: ZnodeTransaction, ops: readonly MultiOp[]): ZkResponseOfOp<'multi'> {
   const results: MultiResult[] = []
   for (const op of ops) {
-    const outcome = applyOp(txn, op)
+    const outcome = applyZnodeWriteOp(txn, op)
     if (outcome.err !== 0) {
-      rollBack(txn)
+      rollBackTreeEdit(txn)
       return { type: 'multi', results: failureResults(ops.length, results.length, outcome.err) }
     }
     results.push(outcome.response)
@@ -44,7 +44,7 @@ function failureResults(count: number, failedIndex: number, err: ZkErrorCode): M
   })
 }
 
-export function applyOp(
+export function applyZnodeWriteOp(
   txn: ZnodeTransaction,
   op: MultiOp,
 ): OpOutcome<Exclude<MultiResult, { type: 'error' }>> {
@@ -65,13 +65,16 @@ export function applyOp(
   }
 }
 
-function deleteNode(txn: ZnodeTransaction, request: RequestOf<'delete'>): OpOutcome<ResponseOf<'delete'>> {
+function deleteNode(
+  txn: ZnodeTransaction,
+  request: ZkRequestOfOp<'delete'>,
+): OpOutcome<ZkResponseOfOp<'delete'>> {
   const { tree, identities } = txn
   const { path, version } = request
-  if (!isPathLike(path) || BUILT_IN_PATHS.includes(path)) return errorOutcome('BadArguments')
+  if (!hasSlashAndNoNul(path) || BUILT_IN_PATHS.includes(path)) return errorOutcome('BadArguments')
   const parent = nodeAt(tree, parentPath(path))
   if (parent === undefined) return errorOutcome('NoNode')
-  if (!isAllowed(parent.acl, PERMS.delete, identities)) return errorOutcome('NoAuth')
+  if (!isAllowedByAcl(parent.acl, ACL_PERMISSION_BITS.delete, identities)) return errorOutcome('NoAuth')
   const node = tree.nodes.get(path)
   if (node === undefined) return errorOutcome('NoNode')
   if (!versionMatches(version, node.dataVersion)) return errorOutcome('BadVersion')
@@ -80,24 +83,27 @@ function deleteNode(txn: ZnodeTransaction, request: RequestOf<'delete'>): OpOutc
   return okOutcome({ type: 'delete' })
 }
 
-function setData(txn: ZnodeTransaction, request: RequestOf<'setData'>): OpOutcome<ResponseOf<'setData'>> {
+function setData(
+  txn: ZnodeTransaction,
+  request: ZkRequestOfOp<'setData'>,
+): OpOutcome<ZkResponseOfOp<'setData'>> {
   const { tree } = txn
   const { path, version } = request
   if (!isValidPath(path)) return errorOutcome('BadArguments')
   const node = nodeAt(tree, path)
   if (node === undefined) return errorOutcome('NoNode')
-  if (!isAllowed(node.acl, PERMS.write, txn.identities)) return errorOutcome('NoAuth')
+  if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.write, txn.identities)) return errorOutcome('NoAuth')
   const growth = { count: 0, bytes: (request.data?.length ?? 0) - (node.data?.length ?? 0) }
   if (!fitsQuota(tree, path, growth)) return errorOutcome('QuotaExceeded')
   if (!versionMatches(version, node.dataVersion)) return errorOutcome('BadVersion')
   const { data, dataVersion, mzxid, mtimeWallMs } = node
-  replaceData(tree, node, request.data?.slice() ?? null)
-  node.dataVersion = nextVersion(dataVersion)
+  replaceZnodeData(tree, node, request.data?.slice() ?? null)
+  node.dataVersion = nextZnodeVersion(dataVersion)
   node.mzxid = txn.zxid
   node.mtimeWallMs = txn.timeWallMs
   txn.changes.push({ type: 'data-changed', path, acl: node.acl, parentAcl: node.acl })
   txn.undo.push(() => {
-    replaceData(tree, node, data)
+    replaceZnodeData(tree, node, data)
     Object.assign(node, { dataVersion, mzxid, mtimeWallMs })
   })
   updateQuotaUsage(txn, path, growth)
@@ -105,25 +111,31 @@ function setData(txn: ZnodeTransaction, request: RequestOf<'setData'>): OpOutcom
 }
 
 /** Changes an access list. That fires no watch, and is never part of a multi. */
-export function setAcl(txn: ZnodeTransaction, request: RequestOf<'setACL'>): OpOutcome<ResponseOf<'setACL'>> {
+export function setAcl(
+  txn: ZnodeTransaction,
+  request: ZkRequestOfOp<'setACL'>,
+): OpOutcome<ZkResponseOfOp<'setACL'>> {
   const { path, version } = request
   if (!isValidPath(path)) return errorOutcome('BadArguments')
-  const acl = resolveAcl(request.acl, txn.identities)
+  const acl = validateAndExpandAcl(request.acl, txn.identities)
   if (acl === null) return errorOutcome('InvalidAcl')
   const node = nodeAt(txn.tree, path)
   if (node === undefined) return errorOutcome('NoNode')
-  if (!isAllowed(node.acl, PERMS.admin, txn.identities)) return errorOutcome('NoAuth')
+  if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.admin, txn.identities)) return errorOutcome('NoAuth')
   if (!versionMatches(version, node.aclVersion)) return errorOutcome('BadVersion')
   node.acl = acl
-  node.aclVersion = nextVersion(node.aclVersion)
+  node.aclVersion = nextZnodeVersion(node.aclVersion)
   return okOutcome({ type: 'setACL', stat: znodeStat(node) })
 }
 
-function checkVersion(txn: ZnodeTransaction, request: RequestOf<'check'>): OpOutcome<ResponseOf<'check'>> {
+function checkVersion(
+  txn: ZnodeTransaction,
+  request: ZkRequestOfOp<'check'>,
+): OpOutcome<ZkResponseOfOp<'check'>> {
   if (!isValidPath(request.path)) return errorOutcome('BadArguments')
   const node = nodeAt(txn.tree, request.path)
   if (node === undefined) return errorOutcome('NoNode')
-  if (!isAllowed(node.acl, PERMS.read, txn.identities)) return errorOutcome('NoAuth')
+  if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.read, txn.identities)) return errorOutcome('NoAuth')
   if (!versionMatches(request.version, node.dataVersion)) return errorOutcome('BadVersion')
   return okOutcome({ type: 'check' })
 }
@@ -131,7 +143,7 @@ function checkVersion(txn: ZnodeTransaction, request: RequestOf<'check'>): OpOut
 const versionMatches = (wanted: number, actual: number): boolean => wanted === -1 || wanted === actual
 
 /** Counters wrap at 32 bits and skip -1, which means "any version". */
-export function nextVersion(version: number): number {
+export function nextZnodeVersion(version: number): number {
   const next = (version + 1) | 0
   return next === -1 ? 0 : next
 }

@@ -2,7 +2,7 @@
  * Formats the answers to ZooKeeper's admin commands (four-letter words such as `stat`). Clients and
  * monitoring tools parse them, so the format is ZooKeeper's.
  */
-import type { AdminCommandView, ConnectionView, NameValuePairs } from './server-view.ts'
+import type { AdminCommandDataSource, ConnectionView, NameValuePairs } from './server-view.ts'
 
 /** Clients match this line with a regular expression, so keep its format. */
 export const ZOOKEEPER_VERSION_TEXT = '3.8.0-catenary, built on 01/01/2025 00:00 UTC'
@@ -16,7 +16,7 @@ export const sumBy = <Item>(items: Iterable<Item>, numberOf: (item: Item) => num
 const hex = (value: number | bigint): string =>
   `0x${(typeof value === 'bigint' ? BigInt.asUintN(64, value) : value).toString(16)}`
 
-const outstanding = ({ connections }: AdminCommandView) =>
+const outstanding = ({ connections }: AdminCommandDataSource) =>
   sumBy(connections, ({ traffic }) => traffic.outstanding)
 
 /** Prints a double as Java does. */
@@ -25,10 +25,10 @@ function decimal(value: number): string {
   return Number.isInteger(rounded) ? `${rounded}.0` : String(rounded)
 }
 
-export const formatPairs = (pairs: NameValuePairs): string =>
+export const formatNameValueLines = (pairs: NameValuePairs): string =>
   pairs.map(([name, value]) => `${name}=${value}\n`).join('')
 
-export function formatServerStats(view: AdminCommandView): string {
+export function formatServerStats(view: AdminCommandDataSource): string {
   const { facts, traffic, connections } = view
   const { latency } = traffic
   const times = `${Math.round(latency.minMs)}/${decimal(latency.meanMs)}/${Math.round(latency.maxMs)}`
@@ -51,10 +51,10 @@ function briefly({ remote, isReading, traffic }: ConnectionView): string {
   return ` /${remote}[${isReading ? 1 : 0}](queued=${queued},recved=${received},sent=${sent}`
 }
 
-export const formatClientList = ({ connections }: AdminCommandView): string =>
+export const formatClientList = ({ connections }: AdminCommandDataSource): string =>
   connections.map((connection) => `${briefly(connection)})\n`).join('')
 
-export const formatConnectionDetails = ({ connections, wallOffsetMs }: AdminCommandView): string =>
+export const formatConnectionDetails = ({ connections, wallOffsetMs }: AdminCommandDataSource): string =>
   connections.map((connection) => `${inFull(connection, wallOffsetMs)})\n`).join('')
 
 function inFull(connection: ConnectionView, wallOffsetMs: number): string {
@@ -79,7 +79,7 @@ function inFull(connection: ConnectionView, wallOffsetMs: number): string {
   return parts.join(',')
 }
 
-export function formatMonitorValues(view: AdminCommandView): string {
+export function formatMntrOutput(view: AdminCommandDataSource): string {
   const { facts, traffic, watches, connections } = view
   const lines: (readonly [name: string, value: string | number])[] = [
     ['version', ZOOKEEPER_VERSION_TEXT],
@@ -125,7 +125,7 @@ export function formatMonitorValues(view: AdminCommandView): string {
  * Answers the admin command `dump`: lists all sessions, their ephemeral znodes, and this coordinator's
  * connections.
  */
-export function formatSessionDump({ sessions, connections }: AdminCommandView): string {
+export function formatSessionDump({ sessions, connections }: AdminCommandDataSource): string {
   const owners = sessions.filter(({ ephemerals }) => ephemerals.size > 0)
   const connected = connections.filter(({ session }) => session !== 0n)
   return [
@@ -142,13 +142,13 @@ export function formatSessionDump({ sessions, connections }: AdminCommandView): 
   ].join('\n')
 }
 
-export function formatWatchSummary({ watches }: AdminCommandView): string {
+export function formatWatchSummary({ watches }: AdminCommandDataSource): string {
   const { connections, paths } = watches.breadth()
   return `${connections} connections watching ${paths} paths\nTotal watches:${watches.count}\n`
 }
 
 /** Lists the watches by session. The output may be long. */
-export function formatWatchesBySession({ watches, connections }: AdminCommandView): string {
+export function formatWatchesBySession({ watches, connections }: AdminCommandDataSource): string {
   const lines: string[] = []
   for (const { greeting, session } of connections) {
     const paths = watches.pathsOf(greeting?.number ?? -1)
@@ -160,7 +160,7 @@ export function formatWatchesBySession({ watches, connections }: AdminCommandVie
 }
 
 /** Lists the watches by path. The output may be long. */
-export function formatWatchesByPath({ watches, connections }: AdminCommandView): string {
+export function formatWatchesByPath({ watches, connections }: AdminCommandDataSource): string {
   const byPath = new Map<string, string[]>()
   for (const { greeting, session } of connections) {
     for (const path of watches.pathsOf(greeting?.number ?? -1)) {

@@ -1,6 +1,6 @@
-import { digestIdOf } from '../../protocol/zookeeper/digest.ts'
-import type { RequestOf } from '../../protocol/zookeeper/ops.ts'
-import { type Identities, parseIdentities, SUPERUSER, withIdentity } from '../znodes/identities.ts'
+import { aclDigestId } from '../../protocol/zookeeper/digest.ts'
+import type { ZkRequestOfOp } from '../../protocol/zookeeper/ops.ts'
+import { type AuthIdentities, parseIdentities, SUPERUSER, withIdentity } from '../znodes/identities.ts'
 
 /**
  * Maximum number of identities (logins) that one connection may have. The limit is needed because all of them
@@ -15,13 +15,13 @@ const ID_BYTES_MAX = 1024
  * @param superDigest - the `user:digest` of an administrator who may do everything.
  */
 export function authenticateIdentity(
-  identities: Identities,
-  { scheme, auth }: Pick<RequestOf<'auth'>, 'scheme' | 'auth'>,
+  identities: AuthIdentities,
+  { scheme, auth }: Pick<ZkRequestOfOp<'auth'>, 'scheme' | 'auth'>,
   superDigest: string | null,
-): Identities | null {
+): AuthIdentities | null {
   if (scheme === 'ip') return identities // every connection already has its `ip` identity
   if (scheme !== 'digest' || (auth?.length ?? 0) > ID_BYTES_MAX) return null
-  const id = digestIdOf(auth ?? new Uint8Array(0))
+  const id = aclDigestId(auth ?? new Uint8Array(0))
   if (id.includes('\0')) return null
   const grown = withIdentity(id === superDigest ? withIdentity(identities, SUPERUSER) : identities, {
     scheme,

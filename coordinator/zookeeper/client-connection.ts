@@ -6,9 +6,9 @@ import { JuteError } from '../../protocol/zookeeper/jute.ts'
 import type { AclIdentity } from '../../protocol/zookeeper/records.ts'
 import type { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
 import { detectUnexpectedTls } from '../../transport/tls-mistakes.ts'
-import type { Identities } from '../znodes/identities.ts'
-import { argumentBytes, isFourLetterWord } from './four-letter-words.ts'
-import { ConnectionTraffic } from './traffic.ts'
+import type { AuthIdentities } from '../znodes/identities.ts'
+import { adminCommandArgumentBytes, isFourLetterWord } from './four-letter-words.ts'
+import { ConnectionTrafficCounters } from './traffic.ts'
 
 /**
  * While a connection has more unsent bytes than this, its further requests are not handled (backpressure).
@@ -51,7 +51,7 @@ export interface ListenerEnvironment {
  * Callbacks of a connection. They are triggered by the socket's events, never by a call of the connection's
  * owner.
  */
-export interface ConnectionEvents {
+export interface ClientConnectionCallbacks {
   /**
    * One of ZooKeeper's four-letter admin commands, such as `stat`, has arrived. `argument` holds the bytes
    * that follow it.
@@ -74,7 +74,7 @@ interface Greeting {
   /** Whether the request had a readOnly flag. The answer must then have one, too. */
   readonly readOnlyAware: boolean
   /** All identities that the client has authenticated with. */
-  identities: Identities
+  identities: AuthIdentities
 }
 
 /** One client's connection. It divides bytes into packets, sends packets, and limits both. */
@@ -95,10 +95,10 @@ export class ClientConnection {
   /** Id of the session; 0n: none yet. */
   session = 0n
   timeoutMs = 0
-  readonly traffic = new ConnectionTraffic()
+  readonly traffic = new ConnectionTrafficCounters()
   readonly #socket: ClientSocket
   readonly #ports: ListenerEnvironment
-  readonly #events: ConnectionEvents
+  readonly #events: ClientConnectionCallbacks
   readonly #splitter: PacketSplitter
   readonly #held: BufferMemoryLimit
   #head: Uint8Array | null = new Uint8Array(0)
@@ -123,7 +123,7 @@ export class ClientConnection {
     /** Identities that the client has without logging in, such as the one from its TLS certificate. */
     readonly shown: readonly AclIdentity[]
     readonly ports: ListenerEnvironment
-    readonly events: ConnectionEvents
+    readonly events: ClientConnectionCallbacks
     /** Maximum size of a packet from the client. */
     readonly packetBytesMax: number
     /** Tracks the buffer memory of all connections together. */
@@ -220,7 +220,7 @@ export class ClientConnection {
       this.#head = null
       return head
     }
-    const end = 4 + argumentBytes(word)
+    const end = 4 + adminCommandArgumentBytes(word)
     if (head.length < end) return null
     this.#head = null
     this.#events.word(this, word, head.subarray(4, end))

@@ -23,7 +23,7 @@ const TRIALS_MAX = 1000
 const TRIAL_PACKETS_MAX = 8
 const TRIAL_PACKET_BYTES_MAX = 4096
 
-export class ConnectionSlots {
+export class ClientConnectionLimiter {
   readonly #perAddressMax: number
   readonly #perAddress = new Map<string, number>()
   readonly #networks = new ConnectionsPerAddress(UNAUTHENTICATED_MAX / 2, UNAUTHENTICATED_MAX)

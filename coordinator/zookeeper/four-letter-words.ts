@@ -6,8 +6,8 @@
 import {
   formatClientList,
   formatConnectionDetails,
-  formatMonitorValues,
-  formatPairs,
+  formatMntrOutput,
+  formatNameValueLines,
   formatServerStats,
   formatSessionDump,
   formatWatchesByPath,
@@ -15,19 +15,23 @@ import {
   formatWatchSummary,
   ZOOKEEPER_VERSION_TEXT,
 } from './admin-output.ts'
-import type { AdminCommandView } from './server-view.ts'
+import type { AdminCommandDataSource } from './server-view.ts'
 
 /**
  * The state that ZooKeeper's admin commands can change: the listener's counters, and the trace mask.
  * ZooKeeper uses that mask to choose what to log; we only store it.
  */
-export interface AdminCommandEffects {
+export interface AdminCommandMutableState {
   resetServer(): void
   resetConnections(): void
   traceMask: bigint
 }
 
-type Answer = (view: AdminCommandView, effects: AdminCommandEffects, argument: Uint8Array) => string
+type Answer = (
+  view: AdminCommandDataSource,
+  effects: AdminCommandMutableState,
+  argument: Uint8Array,
+) => string
 
 const NOT_SERVING = 'This ZooKeeper instance is not currently serving requests\n'
 const VERSION_LINE = `Zookeeper version: ${ZOOKEEPER_VERSION_TEXT}\n`
@@ -37,14 +41,14 @@ const MASK_BYTES = 8
  * ZooKeeper's default trace mask, whose bits choose what it logs: requests, server packets, sessions and
  * warnings.
  */
-export const TRACE_MASK = 306n
+export const DEFAULT_TRACE_MASK = 306n
 
 /** The admin commands (four-letter words) that are answered even while there is no leader. */
 const ANYTIME: Readonly<Record<string, Answer>> = {
   ruok: () => 'imok',
   isro: ({ facts }) => (facts.serving ? 'rw' : 'null'),
   envi: ({ processFacts }) =>
-    `Environment:\n${formatPairs([['zookeeper.version', ZOOKEEPER_VERSION_TEXT], ...processFacts.environment()])}`,
+    `Environment:\n${formatNameValueLines([['zookeeper.version', ZOOKEEPER_VERSION_TEXT], ...processFacts.environment()])}`,
   gtmk: (_, effects) => String(effects.traceMask),
   stmk: (_, effects, argument) => {
     effects.traceMask = new DataView(argument.buffer, argument.byteOffset).getBigInt64(0)
@@ -56,8 +60,8 @@ const WHILE_SERVING: Readonly<Record<string, Answer>> = {
   srvr: (view) => VERSION_LINE + formatServerStats(view),
   stat: (view) => `${VERSION_LINE}Clients:\n${formatClientList(view)}\n${formatServerStats(view)}`,
   cons: (view) => `${formatConnectionDetails(view)}\n`,
-  conf: ({ processFacts }) => formatPairs(processFacts.configuration()),
-  mntr: formatMonitorValues,
+  conf: ({ processFacts }) => formatNameValueLines(processFacts.configuration()),
+  mntr: formatMntrOutput,
   dump: formatSessionDump,
   wchs: formatWatchSummary,
   wchc: formatWatchesBySession,
@@ -86,13 +90,13 @@ export const FOUR_LETTER_WORDS: readonly string[] = [...Object.keys(ANYTIME), ..
  * two that clients need: `isro`, to find a server that has a leader, and `envi`, from which the Python client
  * kazoo reads the version.
  */
-export const DEFAULT_FOUR_LETTER_WORDS: readonly string[] = ['srvr', 'isro', 'envi']
+export const DEFAULT_ENABLED_ADMIN_COMMANDS: readonly string[] = ['srvr', 'isro', 'envi']
 
 export const isFourLetterWord = (word: string): boolean =>
   FOUR_LETTER_WORDS.includes(word) || SILENT.has(word)
 
 /** Number of argument bytes that follow an admin command (four-letter word). Only `stmk` has an argument. */
-export const argumentBytes = (word: string): number => (word === 'stmk' ? MASK_BYTES : 0)
+export const adminCommandArgumentBytes = (word: string): number => (word === 'stmk' ? MASK_BYTES : 0)
 
 /**
  * Returns the answer to one of ZooKeeper's four-letter admin commands, such as `stat`.
@@ -107,8 +111,8 @@ export function answerFourLetterWord(
     effects,
   }: {
     readonly allowed: readonly string[]
-    readonly view: AdminCommandView
-    readonly effects: AdminCommandEffects
+    readonly view: AdminCommandDataSource
+    readonly effects: AdminCommandMutableState
   },
 ): string {
   if (!FOUR_LETTER_WORDS.includes(word) || !(allowed.includes(word) || allowed.includes('*')))

@@ -3,13 +3,13 @@ import type { Server, Socket } from 'node:net'
 import type { Logger } from 'pino'
 import type { Address } from '../../protocol/transport.ts'
 import type { NodeTls } from '../../runtime/security/tls.ts'
-import { CERTIFIED_MEMBER_ID } from '../../runtime/security/znode-access.ts'
+import { MEMBER_CERTIFICATE_ACL_ID } from '../../runtime/security/znode-access.ts'
 import { isClusterMemberSocket } from '../../transport/certificates.ts'
 import { listen } from '../../transport/listen.ts'
 import { createSocketServer } from '../../transport/socket-server.ts'
 import type { ZookeeperListener } from './service.ts'
 
-export class ListenerListener {
+export class ZookeeperSocketServer {
   readonly #listener: ZookeeperListener
   readonly #logger: Logger
   readonly #server: Server
@@ -33,7 +33,7 @@ export class ListenerListener {
     socket.on('error', () => {}) // a `close` event follows every error
     const connection = this.#listener.accept(
       socket,
-      isClusterMemberSocket(socket) ? [CERTIFIED_MEMBER_ID] : [],
+      isClusterMemberSocket(socket) ? [MEMBER_CERTIFICATE_ACL_ID] : [],
     )
     if (connection === null) {
       socket.destroy()

@@ -1,13 +1,13 @@
 /** The data from which ZooKeeper's admin commands (four-letter words such as `stat`) are answered. */
 import type { Session } from '../znodes/tree.ts'
 import type { WatchTable } from '../znodes/watches.ts'
-import type { ConnectionTraffic, ListenerTraffic } from './traffic.ts'
+import type { ConnectionTrafficCounters, ListenerTrafficCounters } from './traffic.ts'
 
 /** A list of names and values, as the admin commands `conf` and `envi` print it. */
 export type NameValuePairs = readonly (readonly [name: string, value: string | number])[]
 
 /** A coordinator's role and counters, for ZooKeeper's admin commands such as `srvr`. */
-export interface ServerFacts {
+export interface ZookeeperServerStats {
   readonly serving: boolean
   readonly mode: 'leader' | 'follower' | 'observer' | 'standalone'
   readonly zxid: number
@@ -27,7 +27,7 @@ export interface ServerFacts {
 }
 
 /** Settings, environment and disk usage of the coordinator's process, for ZooKeeper's admin commands. */
-export interface ProcessFacts {
+export interface ProcessDiagnostics {
   configuration(): NameValuePairs
   environment(): NameValuePairs
   /** Size of snapshots and log on the disk. */
@@ -37,7 +37,7 @@ export interface ProcessFacts {
   fileDescriptors(): { readonly open: number; readonly max: number } | null
 }
 
-export const NO_PROCESS_FACTS: ProcessFacts = {
+export const EMPTY_PROCESS_DIAGNOSTICS: ProcessDiagnostics = {
   configuration: () => [],
   environment: () => [],
   dataBytes: () => 0,
@@ -55,16 +55,16 @@ export interface ConnectionView {
   /** Id of the session; 0n: none yet. */
   readonly session: bigint
   readonly timeoutMs: number
-  readonly traffic: ConnectionTraffic
+  readonly traffic: ConnectionTrafficCounters
 }
 
-export interface AdminCommandView {
-  readonly facts: ServerFacts
-  readonly processFacts: ProcessFacts
+export interface AdminCommandDataSource {
+  readonly facts: ZookeeperServerStats
+  readonly processFacts: ProcessDiagnostics
   readonly connections: readonly ConnectionView[]
   readonly sessions: readonly Session[]
   readonly watches: WatchTable
-  readonly traffic: ListenerTraffic
+  readonly traffic: ListenerTrafficCounters
   /** The difference between the wall clock and the monotonic clock. */
   readonly wallOffsetMs: number
 }

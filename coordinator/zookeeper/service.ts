@@ -4,46 +4,50 @@
  * sockets.
  */
 
-import { TICKET_SCHEME } from '../../protocol/access.ts'
+import { ADMIN_TICKET_AUTH_SCHEME } from '../../protocol/access.ts'
 import type { TicketVerdict } from '../../protocol/ticket.ts'
-import type { Timer } from '../../protocol/timers.ts'
+import type { TimerHandle } from '../../protocol/timers.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
-import type { RequestOf, ZkRequest, ZkResponse } from '../../protocol/zookeeper/ops.ts'
+import type { ZkRequest, ZkRequestOfOp, ZkResponse } from '../../protocol/zookeeper/ops.ts'
 import {
   decodeConnectRequest,
   decodeRequest,
   encodeConnectResponse,
-  encodeNotification,
   encodeReply,
+  encodeWatchNotification,
 } from '../../protocol/zookeeper/packets.ts'
 import type { AclIdentity, WatcherEvent } from '../../protocol/zookeeper/records.ts'
 import { CLUSTER_ROOT_PATH } from '../../runtime/cluster-znodes.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
 import {
+  type AuthIdentities,
   hasAnyIdentity,
-  type Identities,
-  identitiesOfAddress,
+  identitiesOfIpAddress,
   NO_IDENTITIES,
   SUPERUSER,
   withIdentity,
 } from '../znodes/identities.ts'
 import type { RequestQueueEvent } from '../znodes/queue-events.ts'
-import { negotiateTimeout } from '../znodes/session-clock.ts'
+import { negotiateSessionTimeout } from '../znodes/session-clock.ts'
 import { authenticateIdentity } from './authentication.ts'
 import {
   ClientConnection,
+  type ClientConnectionCallbacks,
   type ClientSocket,
-  type ConnectionEvents,
   type ListenerEnvironment,
 } from './client-connection.ts'
-import { ConnectionSlots } from './connection-slots.ts'
-import { type AdminCommandEffects, answerFourLetterWord, TRACE_MASK } from './four-letter-words.ts'
-import type { AdminCommandView } from './server-view.ts'
-import { ListenerTraffic } from './traffic.ts'
+import { ClientConnectionLimiter } from './connection-slots.ts'
+import {
+  type AdminCommandMutableState,
+  answerFourLetterWord,
+  DEFAULT_TRACE_MASK,
+} from './four-letter-words.ts'
+import type { AdminCommandDataSource } from './server-view.ts'
+import { ListenerTrafficCounters } from './traffic.ts'
 
 /** The parts of the coordinator that the listener needs. */
-export interface ListenerServices {
+export interface ZookeeperListenerDependencies {
   /** Gives an event to the request queue. */
   step(event: RequestQueueEvent): void
   /** Whether clients can get sessions, now or after the present election. */
@@ -62,7 +66,7 @@ export interface ListenerServices {
    * Returns the coordinator's state for ZooKeeper's admin commands, such as `stat`. The listener adds its
    * connections and traffic counters.
    */
-  view(): Omit<AdminCommandView, 'connections' | 'traffic'>
+  view(): Omit<AdminCommandDataSource, 'connections' | 'traffic'>
   /**
    * Asks the coordinator to call `flush` at the end of this event loop iteration, because the listener has
    * output to send.
@@ -103,7 +107,7 @@ interface ListenerOptions {
   readonly limits: ListenerLimits
   readonly ports: ListenerEnvironment
   readonly logger: Logger
-  readonly services: ListenerServices
+  readonly services: ZookeeperListenerDependencies
 }
 
 /** Time for a new connection to send its ConnectRequest. */
@@ -121,25 +125,25 @@ const NO_PASSWORD = new Uint8Array(16)
 
 export class ZookeeperListener {
   readonly #options: ListenerOptions
-  readonly #services: ListenerServices
+  readonly #services: ZookeeperListenerDependencies
   /** All connections. */
   readonly #sockets = new Set<ClientConnection>()
   /** Connections that have sent their handshake (ConnectRequest), by connection number. */
   readonly #connections = new Map<number, ClientConnection>()
   /** Closed connections that still have unsent bytes, and the deadline at which each is destroyed. */
   readonly #closing = new Map<ClientConnection, number>()
-  readonly #slots: ConnectionSlots
+  readonly #slots: ClientConnectionLimiter
   readonly #held: BufferMemoryLimit
   /** Connections with output that is to be sent at the end of this event loop iteration. */
   readonly #dirty = new Set<ClientConnection>()
-  readonly #sweeper: Timer
-  readonly traffic = new ListenerTraffic()
+  readonly #sweeper: TimerHandle
+  readonly traffic = new ListenerTrafficCounters()
 
   constructor(options: ListenerOptions) {
     this.#options = options
     this.#services = options.services
     this.#held = new BufferMemoryLimit(options.limits.heldBytesMax)
-    this.#slots = new ConnectionSlots(options.limits.maxClientConnections)
+    this.#slots = new ClientConnectionLimiter(options.limits.maxClientConnections)
     const { timers } = options.ports
     this.#sweeper = timers.every(SWEEP_MS, () => this.#sweep(timers.nowMs()))
   }
@@ -184,14 +188,14 @@ export class ZookeeperListener {
     return connection
   }
 
-  #isTrusted(identities: Identities): boolean {
+  #isTrusted(identities: AuthIdentities): boolean {
     return hasAnyIdentity(identities, this.#options.limits.trusted)
   }
 
   /**
    * Gives processes of the cluster the rights of an administrator, so that no access list can lock them out.
    */
-  #withRights(identities: Identities): Identities {
+  #withRights(identities: AuthIdentities): AuthIdentities {
     return this.#isTrusted(identities) ? withIdentity(identities, SUPERUSER) : identities
   }
 
@@ -204,7 +208,7 @@ export class ZookeeperListener {
     this.#slots.free(connection)
   }
 
-  readonly #connectionEvents: ConnectionEvents = {
+  readonly #connectionEvents: ClientConnectionCallbacks = {
     word: (connection, word, argument) => this.#answerWord(connection, word, argument),
     packet: (connection, packet) => this.#onPacket(connection, packet),
     malformed: (connection, reason) => this.#giveUp(connection, reason),
@@ -225,8 +229,8 @@ export class ZookeeperListener {
     this.#closing.set(connection, this.#nowMs + CLOSING_MS)
   }
 
-  readonly #wordEffects: AdminCommandEffects = {
-    traceMask: TRACE_MASK,
+  readonly #wordEffects: AdminCommandMutableState = {
+    traceMask: DEFAULT_TRACE_MASK,
     resetServer: () => this.traffic.reset(),
     resetConnections: () => {
       for (const { traffic } of this.#sockets) traffic.reset()
@@ -307,11 +311,12 @@ export class ZookeeperListener {
    */
   #authenticated(
     connection: ClientConnection,
-    identities: Identities,
-    request: RequestOf<'auth'>,
-  ): Identities | 'busy' | null {
+    identities: AuthIdentities,
+    request: ZkRequestOfOp<'auth'>,
+  ): AuthIdentities | 'busy' | null {
     const { superDigest, checkTicket, trusted } = this.#options.limits
-    if (request.scheme !== TICKET_SCHEME) return authenticateIdentity(identities, request, superDigest)
+    if (request.scheme !== ADMIN_TICKET_AUTH_SCHEME)
+      return authenticateIdentity(identities, request, superDigest)
     const login = new TextDecoder().decode(request.auth?.subarray(0, TICKET_BYTES_MAX))
     const verdict = checkTicket?.(login) ?? 'refused'
     if (verdict !== 'admin') return verdict === 'busy' ? verdict : null
@@ -319,7 +324,7 @@ export class ZookeeperListener {
     return trusted.reduce(withIdentity, identities)
   }
 
-  #onAuth(connection: ClientConnection, xid: number, request: RequestOf<'auth'>): void {
+  #onAuth(connection: ClientConnection, xid: number, request: ZkRequestOfOp<'auth'>): void {
     const { greeting } = connection
     if (greeting === null) return
     const identities = this.#authenticated(connection, greeting.identities, request)
@@ -366,7 +371,7 @@ export class ZookeeperListener {
       connection: number,
       session: sessionId,
       passwordMatches: sessionId === 0n || this.#services.isPasswordOf(sessionId, password),
-      timeoutMs: negotiateTimeout(timeoutMs, this.#options.limits.sessionTimeout),
+      timeoutMs: negotiateSessionTimeout(timeoutMs, this.#options.limits.sessionTimeout),
       lastZxidSeen,
       identities,
     })
@@ -410,7 +415,7 @@ export class ZookeeperListener {
 
   notify(number: number, event: WatcherEvent): void {
     const connection = this.#taker(number)
-    if (connection !== null) this.#send(connection, encodeNotification(event))
+    if (connection !== null) this.#send(connection, encodeWatchNotification(event))
   }
 
   /**
@@ -503,8 +508,8 @@ export class ZookeeperListener {
   }
 }
 
-const identitiesOf = ({ shown, address }: ClientConnection): Identities =>
-  shown.reduce(withIdentity, identitiesOfAddress(address))
+const identitiesOf = ({ shown, address }: ClientConnection): AuthIdentities =>
+  shown.reduce(withIdentity, identitiesOfIpAddress(address))
 
 const createsTtl = (request: ZkRequest): boolean =>
   request.type === 'createTTL' ||

@@ -48,7 +48,7 @@ interface Waiting {
 }
 
 /** The counters of one connection. Times come from the process's monotonic clock. */
-export class ConnectionTraffic {
+export class ConnectionTrafficCounters {
   received = 0
   sent = 0
   /** The abbreviated name of the connection's last operation, or `NA` before its first request. */
@@ -117,7 +117,7 @@ export class ConnectionTraffic {
 }
 
 /** The counters of all connections since the listener opened, or since the last reset. */
-export class ListenerTraffic {
+export class ListenerTrafficCounters {
   received = 0
   sent = 0
   readonly latency = new LatencyStats()

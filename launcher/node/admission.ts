@@ -10,9 +10,9 @@ import { ClusterSecret } from '../../runtime/security/secret.ts'
 import type { NodeTls } from '../../runtime/security/tls.ts'
 import { checkNodeReachable, classifyHost } from './dial-back.ts'
 import {
-  type JoinApplication,
-  type JoinRefusal,
-  REQUEST_BYTES_MAX,
+  JOIN_REQUEST_BYTES_MAX,
+  type JoinRefusalReason,
+  type JoinRequestPayload,
   readHttpBody,
   readJoinRequest,
 } from './join-messages.ts'
@@ -36,11 +36,11 @@ export function joinRequestRoute(options: {
 
   return async (request, response) => {
     const remote = formatRemoteAddress(request.socket)
-    const refuse = (refusal: JoinRefusal) => {
+    const refuse = (refusal: JoinRefusalReason) => {
       logRefusal(remote, refusal)
       response.writeHead(403, { connection: 'close' }).end(refusal)
     }
-    const join = readJoinRequest((await readHttpBody(request, REQUEST_BYTES_MAX)) ?? '', keys)
+    const join = readJoinRequest((await readHttpBody(request, JOIN_REQUEST_BYTES_MAX)) ?? '', keys)
     if (typeof join === 'string') return refuse(join)
     if (running.has(join.id) || running.size >= JOINS_MAX) return refuse('busy')
     running.add(join.id)
@@ -53,7 +53,7 @@ export function joinRequestRoute(options: {
   }
 }
 
-async function addressProblem(application: JoinApplication, ownHost: string, tls: NodeTls | null) {
+async function addressProblem(application: JoinRequestPayload, ownHost: string, tls: NodeTls | null) {
   const { host } = application
   const [kind, ownKind] = await Promise.all([classifyHost(host), classifyHost(ownHost)])
   // On one machine such nodes would reach each other, but a node on another machine would not reach both.

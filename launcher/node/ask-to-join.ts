@@ -7,11 +7,11 @@ import { dialSocket } from '../../transport/dial-socket.ts'
 import { tlsFailureText } from '../../transport/tls-mistakes.ts'
 import {
   buildJoinRequest,
-  JOIN_PATH,
-  type JoinApplication,
+  JOIN_HTTP_PATH,
+  JOIN_REPLY_BYTES_MAX,
   type JoinDecision,
-  type JoinRefusal,
-  REPLY_BYTES_MAX,
+  type JoinRefusalReason,
+  type JoinRequestPayload,
   readHttpBody,
 } from './join-messages.ts'
 import type { JoinToken } from './token.ts'
@@ -24,9 +24,9 @@ const NEW_TOKEN = '`catenary node token --data DIR` prints a new one on any runn
 export class NoAnswerError extends Error {}
 
 /** @throws if the cluster refuses the node, or does not prove that it knows the token. */
-export async function askToJoin(
+export async function askToJoinCluster(
   token: JoinToken,
-  application: JoinApplication,
+  application: JoinRequestPayload,
   tls: NodeTls | null,
 ): Promise<Extract<JoinDecision, { secret: string }>> {
   const where = formatAddress(token.address)
@@ -37,7 +37,7 @@ export async function askToJoin(
         : 'the cluster does not use TLS: leave out --tls-cert, or restart all its nodes with it',
     )
   const expired = `the token has expired at ${new Date(token.expires * 1000).toISOString()}`
-  const refusals: Readonly<Record<JoinRefusal, string>> = {
+  const refusals: Readonly<Record<JoinRefusalReason, string>> = {
     'no-request': `the node at ${where} does not understand this one: do they run the same version?`,
     'other-cluster': `the node at ${where} belongs to another cluster than the token. ${NEW_TOKEN}`,
     'wrong-token': `the node at ${where} does not accept the token. ${NEW_TOKEN}`,
@@ -68,11 +68,11 @@ async function post({ address }: JoinToken, body: string, tls: NodeTls | null): 
   const timer = setTimeout(() => socket.destroy(new Error(`no answer in ${ANSWER_MS / 1000} s`)), ANSWER_MS)
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      const options = { ...address, method: 'POST', path: JOIN_PATH, createConnection: () => socket }
+      const options = { ...address, method: 'POST', path: JOIN_HTTP_PATH, createConnection: () => socket }
       socket.on('error', reject)
       httpRequest(options, resolve).on('error', reject).end(body)
     })
-    return (await readHttpBody(response, REPLY_BYTES_MAX)) ?? ''
+    return (await readHttpBody(response, JOIN_REPLY_BYTES_MAX)) ?? ''
   } finally {
     clearTimeout(timer)
     socket.destroy()

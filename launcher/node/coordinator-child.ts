@@ -7,12 +7,12 @@ import { createInterface } from 'node:readline'
 import type { DestinationStream, Logger } from 'pino'
 import { bracketedHost } from '../../protocol/address.ts'
 import type { TlsFiles } from '../../runtime/security/tls.ts'
-import { NODE_ARGS } from '../node-args.ts'
+import { NODEJS_MEMORY_FLAGS } from '../node-args.ts'
 import type { NodeDirectory } from './node-directory.ts'
 import { coordinatorIdForNode } from './roster.ts'
-import { clientAddresses } from './sessions.ts'
+import { coordinatorClientAddresses } from './sessions.ts'
 
-export interface CoordinatorChildOptions {
+export interface CoordinatorChildProcessOptions {
   /** The script of the program `catenary`. */
   readonly program: string
   readonly tls: TlsFiles | null
@@ -27,15 +27,15 @@ const PAUSE_MS_MIN = 250
 const PAUSE_MS_MAX = 10_000
 const STOP_MS = 10_000
 
-export class CoordinatorChild {
+export class CoordinatorChildProcess {
   readonly #directory: NodeDirectory
-  readonly #options: CoordinatorChildOptions
+  readonly #options: CoordinatorChildProcessOptions
   #child: ChildProcess | null = null
   #isWanted = false
   #restart: NodeJS.Timeout | undefined
   #pauseMs = PAUSE_MS_MIN
 
-  constructor(directory: NodeDirectory, options: CoordinatorChildOptions) {
+  constructor(directory: NodeDirectory, options: CoordinatorChildProcessOptions) {
     this.#directory = directory
     this.#options = options
   }
@@ -63,14 +63,20 @@ export class CoordinatorChild {
   #spawn(): void {
     const { program, logger, log } = this.#options
     const startedMs = performance.now()
-    const child = spawn(process.execPath, [...NODE_ARGS.coordinator, program, ...this.#arguments()], {
-      // The IPC channel carries no messages. The child sees it close when the node exits.
-      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-      // Ctrl-C must not reach the child, because the data server needs it to leave its chains.
-      detached: true,
-      // The node's variables would be taken as options of the child.
-      env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('CATENARY_'))),
-    })
+    const child = spawn(
+      process.execPath,
+      [...NODEJS_MEMORY_FLAGS.coordinator, program, ...this.#arguments()],
+      {
+        // The IPC channel carries no messages. The child sees it close when the node exits.
+        stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+        // Ctrl-C must not reach the child, because the data server needs it to leave its chains.
+        detached: true,
+        // The node's variables would be taken as options of the child.
+        env: Object.fromEntries(
+          Object.entries(process.env).filter(([name]) => !name.startsWith('CATENARY_')),
+        ),
+      },
+    )
     this.#child = child
     if (child.stdout) createInterface(child.stdout).on('line', (line) => log.write(`${line}\n`))
     if (child.stderr)
@@ -96,7 +102,8 @@ export class CoordinatorChild {
         .map(({ id, host, peerPort, clientPort }) => `${id}=${bracketedHost(host)}:${peerPort}:${clientPort}`)
         .join(','),
       // With `--join`, a coordinator that has lost its directory does not found a second ensemble.
-      join: state.coordinator === 'founding' ? null : clientAddresses(state.coordinators).join(','),
+      join:
+        state.coordinator === 'founding' ? null : coordinatorClientAddresses(state.coordinators).join(','),
       'http-port': state.ports['coordinator-http-port'],
       // The first node serves at once, and does not wait for more servers.
       'gather-time': 0,

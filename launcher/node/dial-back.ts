@@ -13,7 +13,7 @@ import type { NodeTls } from '../../runtime/security/tls.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import { listen } from '../../transport/listen.ts'
 import { tlsFailureText } from '../../transport/tls-mistakes.ts'
-import type { JoinApplication } from './join-messages.ts'
+import type { JoinRequestPayload } from './join-messages.ts'
 import { type NodePorts, PORT_NAMES } from './node-directory.ts'
 
 const DIAL_MS = 5000
@@ -27,7 +27,7 @@ const DIALLED = ['port', 'http-port', 'coordinator-port', 'peer-port'] as const
  */
 export async function withPortsListening<Result>(
   { host, ports, tls }: { readonly host: string; readonly ports: NodePorts; readonly tls: NodeTls | null },
-  work: (application: JoinApplication) => Promise<Result>,
+  work: (application: JoinRequestPayload) => Promise<Result>,
 ): Promise<Result> {
   const [challenge, answer] = [randomBytes(16).toString('hex'), randomBytes(16).toString('hex')]
   const servers: Server[] = []
@@ -71,7 +71,7 @@ function listenProblem({ code, message }: NodeJS.ErrnoException, address: Addres
  * them.
  */
 export async function checkNodeReachable(
-  application: JoinApplication,
+  application: JoinRequestPayload,
   tls: NodeTls | null,
 ): Promise<string | null> {
   const { host, ports, challenge, answer } = application

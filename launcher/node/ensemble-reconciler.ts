@@ -6,20 +6,20 @@
 import type { Logger } from 'pino'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { rowToEnsembleMember } from '../../coordinator/process/ask-members.ts'
+import { configLineToEnsembleMember } from '../../coordinator/process/ask-members.ts'
 import {
-  type EnsembleRow,
-  formatEnsembleRow,
+  type EnsembleConfigLine,
+  formatEnsembleConfigLine,
   parseEnsembleConfig,
   placeholderElectionPort,
 } from '../../coordinator/znodes/ensemble-rows.ts'
-import { CONFIG_PATH } from '../../coordinator/znodes/reconfig.ts'
+import { ENSEMBLE_CONFIG_PATH } from '../../coordinator/znodes/reconfig.ts'
 import { bracketedHost } from '../../protocol/address.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { asError } from '../../runtime/as-error.ts'
-import type { SessionAccess } from '../../runtime/node-control-environment.ts'
-import type { CoordinatorChild } from './coordinator-child.ts'
-import { type EnsembleStep, nextEnsembleStep } from './ensemble-step.ts'
+import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
+import type { CoordinatorChildProcess } from './coordinator-child.ts'
+import { chooseEnsembleReconcileAction, type EnsembleReconcileAction } from './ensemble-step.ts'
 import type { NodeDirectory } from './node-directory.ts'
 import { addToRoster, type NodeRoster, readEnsembleAndRoster } from './roster.ts'
 import { withTemporarySession } from './sessions.ts'
@@ -27,9 +27,9 @@ import { withTemporarySession } from './sessions.ts'
 interface KeeperParts {
   readonly number: number
   readonly client: CoordinatorClient
-  readonly access: SessionAccess
+  readonly access: CoordinatorSecurityOptions
   readonly directory: NodeDirectory
-  readonly child: CoordinatorChild
+  readonly child: CoordinatorChildProcess
   readonly logger: Logger
   readonly say: (text: string) => void
 }
@@ -39,7 +39,7 @@ const CATCH_UP_MS = 5000
 
 export class EnsembleReconciler {
   /** The ensemble and the roster, as last read. */
-  seen: { readonly rows: readonly EnsembleRow[]; readonly roster: NodeRoster } | null = null
+  seen: { readonly rows: readonly EnsembleConfigLine[]; readonly roster: NodeRoster } | null = null
   readonly #parts: KeeperParts
   #timer: NodeJS.Timeout | undefined
   #isWorking = false
@@ -49,7 +49,7 @@ export class EnsembleReconciler {
 
   constructor(parts: KeeperParts) {
     this.#parts = parts
-    parts.client.watchData(CONFIG_PATH, (znode) => {
+    parts.client.watchData(ENSEMBLE_CONFIG_PATH, (znode) => {
       const config = znode && parseEnsembleConfig(new TextDecoder().decode(znode.data))
       if (config === null || this.#isStopped) return
       // Store the addresses at once, because a round may wait long for its `reconfig`.
@@ -63,9 +63,9 @@ export class EnsembleReconciler {
     clearTimeout(this.#timer)
   }
 
-  #remember(rows: readonly EnsembleRow[]): void {
+  #remember(rows: readonly EnsembleConfigLine[]): void {
     try {
-      this.#parts.directory.update({ coordinators: rows.map(rowToEnsembleMember) })
+      this.#parts.directory.update({ coordinators: rows.map(configLineToEnsembleMember) })
     } catch (error) {
       this.#complain(error) // the next round tries again
     }
@@ -90,17 +90,17 @@ export class EnsembleReconciler {
     const { config, roster } = await readEnsembleAndRoster(client)
     if (this.#isStopped) return true
     this.seen = { rows: config.rows, roster }
-    directory.update({ coordinators: config.rows.map(rowToEnsembleMember) })
-    const step = nextEnsembleStep(config.rows, roster, { ...directory.state, number })
+    directory.update({ coordinators: config.rows.map(configLineToEnsembleMember) })
+    const step = chooseEnsembleReconcileAction(config.rows, roster, { ...directory.state, number })
     if (step !== null) await this.#take(step, config.version)
     return step === null
   }
 
-  async #take(step: EnsembleStep, version: number): Promise<void> {
+  async #take(step: EnsembleReconcileAction, version: number): Promise<void> {
     const { client, directory, child, say } = this.#parts
     switch (step.type) {
       case 'add':
-        return void (await client.reconfig({ joining: formatEnsembleRow(this.#learnerRow), version }))
+        return void (await client.reconfig({ joining: formatEnsembleConfigLine(this.#learnerRow), version }))
       case 'start':
         directory.update({ coordinator: 'member' })
         return child.start()
@@ -108,7 +108,7 @@ export class EnsembleReconciler {
         // The leader promotes one learner at a time. If the second were dead, two voters would remain.
         if (!(await this.#haveCaughtUp(step.learners))) return
         const joining = step.learners
-          .map((row) => formatEnsembleRow({ ...row, role: 'participant' }))
+          .map((row) => formatEnsembleConfigLine({ ...row, role: 'participant' }))
           .join(',')
         return void (await client.reconfig({ joining, version }))
       }
@@ -121,7 +121,7 @@ export class EnsembleReconciler {
     }
   }
 
-  get #learnerRow(): EnsembleRow {
+  get #learnerRow(): EnsembleConfigLine {
     const { host, ports } = this.#parts.directory.state
     return {
       number: this.#parts.number,
@@ -135,11 +135,11 @@ export class EnsembleReconciler {
   }
 
   /** A coordinator answers `sync` only when it has applied everything that was committed before. */
-  async #haveCaughtUp(learners: readonly EnsembleRow[]): Promise<boolean> {
+  async #haveCaughtUp(learners: readonly EnsembleConfigLine[]): Promise<boolean> {
     const { access } = this.#parts
     const answers = learners.map((row) =>
       withTemporarySession(
-        { members: [rowToEnsembleMember(row)], access, timeoutMs: CATCH_UP_MS },
+        { members: [configLineToEnsembleMember(row)], access, timeoutMs: CATCH_UP_MS },
         (client) => client.sync(),
       ),
     )

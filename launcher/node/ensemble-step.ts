@@ -1,37 +1,39 @@
 /** Decides what one node does next about the ensemble. The decision depends only on the present state. */
-import type { EnsembleRow } from '../../coordinator/znodes/ensemble-rows.ts'
+import type { EnsembleConfigLine } from '../../coordinator/znodes/ensemble-rows.ts'
 import { unbracketedHost } from '../../protocol/address.ts'
-import type { NodeState } from './node-directory.ts'
+import type { PersistedNodeState } from './node-directory.ts'
 import type { NodeRoster } from './roster.ts'
 
 export const ENSEMBLE_SIZE = 3
 /** The number of a coordinator is part of its session ids, and cannot be greater. */
 const NUMBER_MAX = 127
 
-export type EnsembleStep =
+export type EnsembleReconcileAction =
   /** Add this node's coordinator to the ensemble, as a learner. */
   | { readonly type: 'add' }
   /** Start the coordinator, because the ensemble has it. */
   | { readonly type: 'start' }
   /** Give these learners their votes, if all of them have caught up. */
-  | { readonly type: 'promote'; readonly learners: readonly EnsembleRow[] }
+  | { readonly type: 'promote'; readonly learners: readonly EnsembleConfigLine[] }
   /** Stop the coordinator for good, because an operator has removed it. */
   | { readonly type: 'retire' }
 
-export type OwnNode = Pick<NodeState, 'host' | 'ports' | 'coordinator'> & { readonly number: number }
+export type LocalNodeInfo = Pick<PersistedNodeState, 'host' | 'ports' | 'coordinator'> & {
+  readonly number: number
+}
 
-export function nextEnsembleStep(
-  rows: readonly EnsembleRow[],
+export function chooseEnsembleReconcileAction(
+  rows: readonly EnsembleConfigLine[],
   roster: NodeRoster,
-  node: OwnNode,
-): EnsembleStep | null {
+  node: LocalNodeInfo,
+): EnsembleReconcileAction | null {
   if (node.coordinator === 'removed') return null
-  const own = rows.find((row) => row.number === node.number && usesNodeAddress(node, row))
+  const own = rows.find((row) => row.number === node.number && hasPortConflictWithNode(node, row))
   // An observer that an operator has added belongs to no node. It is neither counted nor promoted.
   const members = rows.filter((row) => row.role === 'participant' || isCoordinatorInRoster(row, roster))
   if (own === undefined) {
     if (node.coordinator !== 'none') return { type: 'retire' }
-    const clashes = rows.some((row) => row.number === node.number || usesNodeAddress(node, row))
+    const clashes = rows.some((row) => row.number === node.number || hasPortConflictWithNode(node, row))
     return members.length < ENSEMBLE_SIZE && node.number <= NUMBER_MAX && !clashes ? { type: 'add' } : null
   }
   if (node.coordinator === 'none') return { type: 'start' }
@@ -41,13 +43,13 @@ export function nextEnsembleStep(
   return { type: 'promote', learners: members.filter((row) => row.role === 'observer') }
 }
 
-export const isCoordinatorInRoster = (row: EnsembleRow, roster: NodeRoster): boolean =>
+export const isCoordinatorInRoster = (row: EnsembleConfigLine, roster: NodeRoster): boolean =>
   roster.some(({ number, host }) => number === row.number && host === unbracketedHost(row.host))
 
 /** Whether a coordinator has a port that this node's coordinator would listen on. */
-export const usesNodeAddress = (
-  { host, ports }: Pick<NodeState, 'host' | 'ports'>,
-  row: EnsembleRow,
+export const hasPortConflictWithNode = (
+  { host, ports }: Pick<PersistedNodeState, 'host' | 'ports'>,
+  row: EnsembleConfigLine,
 ): boolean =>
   unbracketedHost(row.host) === host &&
   (row.peerPort === ports['peer-port'] || row.clientPort === ports['coordinator-port'])

@@ -4,42 +4,42 @@
  * with it and the result of a key exchange, so a token that leaks later does not decrypt a recorded reply.
  */
 import * as v from 'valibot'
-import { count, type Parsed, parseJson, port } from '../../protocol/json.ts'
+import { countSchema, parseJson, portSchema, type SchemaOutput } from '../../protocol/json.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { decryptText, deriveKey, encryptText, KeyExchange } from './encryption.ts'
-import { coordinatorsSchema } from './node-directory.ts'
+import { coordinatorListSchema } from './node-directory.ts'
 import { deriveTokenKey, type JoinToken } from './token.ts'
 
-export const JOIN_PATH = '/join'
-export const REQUEST_BYTES_MAX = 2048
-export const REPLY_BYTES_MAX = 65_536
+export const JOIN_HTTP_PATH = '/join'
+export const JOIN_REQUEST_BYTES_MAX = 2048
+export const JOIN_REPLY_BYTES_MAX = 65_536
 
 /** Where the new node listens, and the random words with which it shows that it does (see dial-back.ts). */
-export type JoinApplication = Parsed<typeof applicationSchema>
+export type JoinRequestPayload = SchemaOutput<typeof applicationSchema>
 const applicationSchema = v.object({
   host: v.string(),
-  ports: v.pipe(v.array(port), v.maxLength(8)),
+  ports: v.pipe(v.array(portSchema), v.maxLength(8)),
   challenge: v.string(),
   answer: v.string(),
 })
 
-export type JoinDecision = Parsed<typeof verdictSchema>
+export type JoinDecision = SchemaOutput<typeof verdictSchema>
 const verdictSchema = v.union([
-  v.object({ secret: v.string(), coordinators: coordinatorsSchema }),
+  v.object({ secret: v.string(), coordinators: coordinatorListSchema }),
   v.object({ problem: v.string() }),
 ])
 
 /** The reasons for which a request is refused before it is trusted. They are sent in plain text. */
-export type JoinRefusal = 'no-request' | 'other-cluster' | 'wrong-token' | 'expired' | 'busy'
+export type JoinRefusalReason = 'no-request' | 'other-cluster' | 'wrong-token' | 'expired' | 'busy'
 
 const publicKey = v.pipe(v.string(), v.maxLength(100))
-const requestSchema = v.object({ cluster: v.string(), expires: count, publicKey, sealed: v.string() })
+const requestSchema = v.object({ cluster: v.string(), expires: countSchema, publicKey, sealed: v.string() })
 const replySchema = v.object({ publicKey, sealed: v.string() })
 
 /**
  * Makes the request of a new node. `readReply` returns null unless the reply's sender knows the token's key.
  */
-export function buildJoinRequest({ cluster, expires, key }: JoinToken, application: JoinApplication) {
+export function buildJoinRequest({ cluster, expires, key }: JoinToken, application: JoinRequestPayload) {
   const exchange = new KeyExchange()
   const { publicKey } = exchange
   const sealed = encryptText(requestKey(key, publicKey), JSON.stringify(application))
@@ -56,10 +56,10 @@ export function buildJoinRequest({ cluster, expires, key }: JoinToken, applicati
 }
 
 /** A request whose sender has a valid token, or a copy of such a request. */
-export interface JoinRequest {
+export interface AuthenticatedJoinRequest {
   /** The sender's public key, which is new in every request. */
   readonly id: string
-  readonly application: JoinApplication
+  readonly application: JoinRequestPayload
   reply(verdict: JoinDecision): string
 }
 
@@ -67,7 +67,7 @@ export interface JoinRequest {
 export function readJoinRequest(
   text: string,
   { secret, cluster }: { readonly secret: ClusterSecret; readonly cluster: string },
-): JoinRequest | JoinRefusal {
+): AuthenticatedJoinRequest | JoinRefusalReason {
   const request = parseJson(requestSchema, text)
   if (request === null) return 'no-request'
   if (request.cluster !== cluster) return 'other-cluster'

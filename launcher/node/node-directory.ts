@@ -5,24 +5,24 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
-import { type Parsed, parseJsonOrThrow, port, positiveCount } from '../../protocol/json.ts'
+import { parseJsonOrThrow, portSchema, positiveCountSchema, type SchemaOutput } from '../../protocol/json.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
 import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
-import { checkDirectoryFormat, DIRECTORY_FORMAT } from '../../runtime/storage/directory-format.ts'
+import { checkDirectoryFormat, DIRECTORY_FORMAT_VERSION } from '../../runtime/storage/directory-format.ts'
 import { type DirectoryLock, lockDirectory } from '../../runtime/storage/directory-lock.ts'
 import { restrictToOwner } from '../../runtime/storage/private-files.ts'
-import { makeToken } from './token.ts'
+import { createJoinToken } from './token.ts'
 
 /** The ports of a node, by the names of their options. */
-export type NodePorts = Parsed<typeof portsSchema>
+export type NodePorts = SchemaOutput<typeof portsSchema>
 const portsSchema = v.object({
-  port,
-  'http-port': port,
-  'redis-port': port,
-  'coordinator-port': port,
-  'peer-port': port,
-  'coordinator-http-port': port,
+  port: portSchema,
+  'http-port': portSchema,
+  'redis-port': portSchema,
+  'coordinator-port': portSchema,
+  'peer-port': portSchema,
+  'coordinator-http-port': portSchema,
 })
 
 export const DEFAULT_PORTS: NodePorts = {
@@ -35,21 +35,21 @@ export const DEFAULT_PORTS: NodePorts = {
 }
 export const PORT_NAMES = v.keyof(portsSchema).options
 
-export const coordinatorsSchema = v.pipe(
-  v.array(v.object({ id: v.string(), host: v.string(), peerPort: port, clientPort: port })),
+export const coordinatorListSchema = v.pipe(
+  v.array(v.object({ id: v.string(), host: v.string(), peerPort: portSchema, clientPort: portSchema })),
   v.minLength(1),
 )
 
 /** The content of `node.json`. */
-export type NodeState = Parsed<typeof stateSchema>
+export type PersistedNodeState = SchemaOutput<typeof stateSchema>
 const stateSchema = v.object({
-  format: v.literal(DIRECTORY_FORMAT),
+  format: v.literal(DIRECTORY_FORMAT_VERSION),
   /** The name of the cluster in its tokens. */
   cluster: v.string(),
   /** A random name of this directory, by which it finds its record in the roster again after a crash. */
   id: v.string(),
   /** The server is `n<number>`, and the coordinator `coordinator-<number>`. Null until the roster has it. */
-  number: v.nullable(positiveCount),
+  number: v.nullable(positiveCountSchema),
   host: v.string(),
   ports: portsSchema,
   usesTls: v.boolean(),
@@ -59,7 +59,7 @@ const stateSchema = v.object({
    */
   coordinator: v.picklist(['none', 'founding', 'member', 'removed']),
   /** The ensemble, as last seen. A restart needs no other address. */
-  coordinators: coordinatorsSchema,
+  coordinators: coordinatorListSchema,
   /** Whether the node has never been ready, and so has not yet printed what to do next. */
   isNew: v.boolean(),
 })
@@ -74,7 +74,7 @@ export class NodeDirectory {
   readonly serverPath: string
   readonly coordinatorPath: string
   readonly #stateFile: string
-  #state: NodeState | null = null
+  #state: PersistedNodeState | null = null
   #lock: DirectoryLock | null = null
 
   /**
@@ -95,7 +95,7 @@ export class NodeDirectory {
     return this.#state !== null
   }
 
-  get state(): NodeState {
+  get state(): PersistedNodeState {
     if (this.#state !== null) return this.#state
     throw new Error(`${this.path} is not the data directory of a node: it has no node.json`)
   }
@@ -104,7 +104,7 @@ export class NodeDirectory {
   token(ttlMs?: number): string {
     const { cluster, usesTls, host, ports } = this.state
     const address = { host, port: ports['http-port'] }
-    return makeToken(readSecretFile(this.secretFile), { cluster, usesTls, address }, ttlMs)
+    return createJoinToken(readSecretFile(this.secretFile), { cluster, usesTls, address }, ttlMs)
   }
 
   /** @throws if the directory has files that a new node must not be mixed with. */
@@ -124,7 +124,7 @@ export class NodeDirectory {
   }
 
   /** Creates and locks the directory of a new node. */
-  create(state: NodeState, { secret, password }: { secret: string; password?: string }): void {
+  create(state: PersistedNodeState, { secret, password }: { secret: string; password?: string }): void {
     this.#attempt(() => mkdirSync(this.path, { recursive: true, mode: 0o700 }))
     this.lock()
     this.checkEmpty()
@@ -135,7 +135,7 @@ export class NodeDirectory {
   }
 
   /** Changes `node.json` durably. */
-  update(change: Partial<NodeState>): void {
+  update(change: Partial<PersistedNodeState>): void {
     const next = { ...this.state, ...change }
     if (JSON.stringify(next) !== JSON.stringify(this.state)) this.#write(next)
   }
@@ -144,7 +144,7 @@ export class NodeDirectory {
     this.#lock?.release()
   }
 
-  #write(state: NodeState): void {
+  #write(state: PersistedNodeState): void {
     writeFileAtomically(this.#stateFile, `${JSON.stringify(state, null, 2)}\n`)
     this.#state = state
   }

@@ -7,23 +7,23 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { formatAddress } from '../../protocol/address.ts'
 import { ClusterSecret, readSecretFile } from '../../runtime/security/secret.ts'
 import type { NodeTls } from '../../runtime/security/tls.ts'
-import { deriveZnodeAccess } from '../../runtime/security/znode-access.ts'
-import { DIRECTORY_FORMAT } from '../../runtime/storage/directory-format.ts'
+import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
+import { DIRECTORY_FORMAT_VERSION } from '../../runtime/storage/directory-format.ts'
 import { findFreePorts } from '../free-ports.ts'
-import { askToJoin, NoAnswerError } from './ask-to-join.ts'
+import { askToJoinCluster, NoAnswerError } from './ask-to-join.ts'
 import { checkNodeReachable, classifyHost, withPortsListening } from './dial-back.ts'
-import { usesNodeAddress } from './ensemble-step.ts'
+import { hasPortConflictWithNode } from './ensemble-step.ts'
 import {
   DEFAULT_PORTS,
   type NodeDirectory,
   type NodePorts,
-  type NodeState,
+  type PersistedNodeState,
   PORT_NAMES,
   readTrimmedFile,
 } from './node-directory.ts'
 import { coordinatorIdForNode, readEnsembleAndRoster } from './roster.ts'
-import { clientAddresses, withTemporarySession } from './sessions.ts'
-import { CLUSTER_ID_BYTES, type JoinToken, parseToken } from './token.ts'
+import { coordinatorClientAddresses, withTemporarySession } from './sessions.ts'
+import { CLUSTER_ID_BYTES, type JoinToken, parseJoinToken } from './token.ts'
 
 export interface NodeSetupOptions {
   readonly host: string
@@ -41,7 +41,7 @@ export interface NodeSetupOptions {
   readonly say: (text: string) => void
 }
 
-type Listening = Pick<NodeState, 'host' | 'ports'> & { readonly tls: NodeTls | null }
+type Listening = Pick<PersistedNodeState, 'host' | 'ports'> & { readonly tls: NodeTls | null }
 
 const COORDINATORS_MS = 15_000
 const WAIT_MS = 500
@@ -78,16 +78,16 @@ export async function prepareNodeDirectory(
 
 /** Returns null if the token's file does not exist yet. */
 function tokenOf(join: NonNullable<NodeSetupOptions['join']>): JoinToken | null {
-  if ('token' in join) return parseToken(join.token, '--join')
+  if ('token' in join) return parseJoinToken(join.token, '--join')
   const text = readTrimmedFile(join.file)
-  return text === null ? null : parseToken(text, `--join-file ${join.file}`)
+  return text === null ? null : parseJoinToken(text, `--join-file ${join.file}`)
 }
 
 /** @throws if `--token-file` would overwrite anything but a token of this cluster. */
 function checkTokenFile({ tokenFile }: NodeSetupOptions, cluster: string | null): void {
   const text = tokenFile === null ? null : readTrimmedFile(tokenFile)
   if (text === null || text === '') return
-  if (parseToken(text, `--token-file would overwrite ${tokenFile}`).cluster !== cluster)
+  if (parseJoinToken(text, `--token-file would overwrite ${tokenFile}`).cluster !== cluster)
     throw new Error(
       `--token-file would overwrite ${tokenFile}, which has the token of another cluster. To join that cluster, give --join-file; otherwise delete the file`,
     )
@@ -138,7 +138,14 @@ async function newPorts({ ports: given }: NodeSetupOptions): Promise<NodePorts> 
 }
 
 const newState = ({ host, ports, tls }: Listening) =>
-  ({ format: DIRECTORY_FORMAT, id: randomUUID(), host, ports, usesTls: tls !== null, isNew: true }) as const
+  ({
+    format: DIRECTORY_FORMAT_VERSION,
+    id: randomUUID(),
+    host,
+    ports,
+    usesTls: tls !== null,
+    isNew: true,
+  }) as const
 
 async function found(directory: NodeDirectory, listening: Listening): Promise<void> {
   const { host, ports, tls } = listening
@@ -165,12 +172,12 @@ async function found(directory: NodeDirectory, listening: Listening): Promise<vo
 async function joinCluster(directory: NodeDirectory, token: JoinToken, listening: Listening): Promise<void> {
   const { tls } = listening
   const { secret, coordinators } = await withPortsListening(listening, (application) =>
-    askToJoin(token, application, tls),
+    askToJoinCluster(token, application, tls),
   )
   if ((readTrimmedFile(directory.secretFile) ?? secret) !== secret)
     throw new Error(`${directory.secretFile} is the secret of another cluster. Use an empty directory`)
   const access = {
-    ...deriveZnodeAccess(new ClusterSecret(Buffer.from(secret))),
+    ...deriveZnodeAuthAndAcl(new ClusterSecret(Buffer.from(secret))),
     ...(tls && { tls: tls.dial }),
   }
   const cluster = await withTemporarySession(
@@ -179,9 +186,9 @@ async function joinCluster(directory: NodeDirectory, token: JoinToken, listening
   )
   if (cluster === null)
     throw new NoAnswerError(
-      `the coordinators ${clientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_MS / 1000} s. Most of them must run, and this machine must reach them`,
+      `the coordinators ${coordinatorClientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_MS / 1000} s. Most of them must run, and this machine must reach them`,
     )
-  const holder = cluster.config.rows.find((row) => usesNodeAddress(listening, row))
+  const holder = cluster.config.rows.find((row) => hasPortConflictWithNode(listening, row))
   if (holder !== undefined) {
     const id = coordinatorIdForNode(holder.number)
     throw new Error(

@@ -5,7 +5,7 @@ import { formatStoreUrl } from '../../client/url.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
-import { PATHS } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { TlsFiles } from '../../runtime/security/tls.ts'
 import { whyServerNotReady } from '../../server/status/readiness.ts'
 import type { EnsembleReconciler } from './ensemble-reconciler.ts'
@@ -27,12 +27,12 @@ interface ReporterParts {
   readonly say: (text: string) => void
 }
 
-export const FIRST_USER = 'admin'
+export const INITIAL_ADMIN_USER_NAME = 'admin'
 
 const STARTING_MS = 50
 const RUNNING_MS = 1000
 /** A node that is not ready after this time says what it waits for. */
-export const REPORT_WAITING_AFTER_MS = 10_000
+export const NOT_READY_REPORT_DELAY_MS = 10_000
 
 /** Starts to report. Returns the function that stops it. */
 export function startReadinessReporter(parts: ReporterParts): () => void {
@@ -48,7 +48,7 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
   const look = () => {
     const status = parts.status()
     const reason = isReady ? null : waitsFor(status)
-    if (reason !== null && performance.now() - startedMs > REPORT_WAITING_AFTER_MS)
+    if (reason !== null && performance.now() - startedMs > NOT_READY_REPORT_DELAY_MS)
       sayOnce(`Not ready yet: ${reason}.`)
     if (reason === null && !isReady) {
       isReady = true
@@ -64,7 +64,7 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
       sayOnce(redundancyText(status, seen, registered))
     timer = setTimeout(look, isReady ? RUNNING_MS : STARTING_MS)
   }
-  client.watchChildren(PATHS.servers, (servers) => {
+  client.watchChildren(CLUSTER_ZNODE_PATHS.servers, (servers) => {
     registered = servers ?? []
   })
   let timer = setTimeout(look)
@@ -120,7 +120,7 @@ function nextSteps({ directory, tls, isLoopback, showsToken }: ReporterParts): s
   // Other output than a terminal is usually kept, for example in a journal, and must not have the password.
   const url = formatStoreUrl({
     ...store,
-    user: FIRST_USER,
+    user: INITIAL_ADMIN_USER_NAME,
     password: process.stdout.isTTY ? password : 'PASSWORD',
   })
   return [

@@ -6,13 +6,13 @@ import * as v from 'valibot'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { type EnsembleConfig, parseEnsembleConfig } from '../../coordinator/znodes/ensemble-rows.ts'
-import { CONFIG_PATH } from '../../coordinator/znodes/reconfig.ts'
-import { type Parsed, parseJson, positiveCount } from '../../protocol/json.ts'
-import { PATHS } from '../../runtime/cluster-znodes.ts'
-import type { NodeState } from './node-directory.ts'
+import { ENSEMBLE_CONFIG_PATH } from '../../coordinator/znodes/reconfig.ts'
+import { parseJson, positiveCountSchema, type SchemaOutput } from '../../protocol/json.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import type { PersistedNodeState } from './node-directory.ts'
 
-export type NodeRoster = Parsed<typeof rosterSchema>
-const rosterSchema = v.array(v.object({ number: positiveCount, id: v.string(), host: v.string() }))
+export type NodeRoster = SchemaOutput<typeof rosterSchema>
+const rosterSchema = v.array(v.object({ number: positiveCountSchema, id: v.string(), host: v.string() }))
 
 export const serverIdForNode = (number: number): string => `n${number}`
 export const coordinatorIdForNode = (number: number): string => `coordinator-${number}`
@@ -26,14 +26,15 @@ const decoder = new TextDecoder()
 export async function readEnsembleAndRoster(
   client: CoordinatorClient,
 ): Promise<{ config: EnsembleConfig; roster: NodeRoster; rosterVersion: number | null }> {
-  await client.sync(CONFIG_PATH)
-  const config = parseEnsembleConfig(decoder.decode((await client.getData(CONFIG_PATH)).data))
-  if (config === null) throw new Error(`${CONFIG_PATH} names no coordinators`)
-  if ((await client.exists(PATHS.nodes)) === null) return { config, roster: [], rosterVersion: null }
-  const { data, stat } = await client.getData(PATHS.nodes)
+  await client.sync(ENSEMBLE_CONFIG_PATH)
+  const config = parseEnsembleConfig(decoder.decode((await client.getData(ENSEMBLE_CONFIG_PATH)).data))
+  if (config === null) throw new Error(`${ENSEMBLE_CONFIG_PATH} names no coordinators`)
+  if ((await client.exists(CLUSTER_ZNODE_PATHS.nodes)) === null)
+    return { config, roster: [], rosterVersion: null }
+  const { data, stat } = await client.getData(CLUSTER_ZNODE_PATHS.nodes)
   const roster = parseJson(rosterSchema, decoder.decode(data))
   if (roster === null)
-    throw new Error(`${PATHS.nodes} is damaged: delete it, and restart the nodes one by one`)
+    throw new Error(`${CLUSTER_ZNODE_PATHS.nodes} is damaged: delete it, and restart the nodes one by one`)
   return { config, roster, rosterVersion: stat.version }
 }
 
@@ -43,14 +44,14 @@ export async function readEnsembleAndRoster(
  */
 export async function addToRoster(
   client: CoordinatorClient,
-  { id, host, number: own }: Pick<NodeState, 'id' | 'host' | 'number'>,
+  { id, host, number: own }: Pick<PersistedNodeState, 'id' | 'host' | 'number'>,
 ): Promise<number> {
   for (;;) {
     const { config, roster, rosterVersion } = await readEnsembleAndRoster(client)
     const known = roster.find((node) => node.id === id)
     if (known !== undefined) return known.number
     // Skip the names of coordinators and servers that were started by their own commands.
-    const servers = await client.getChildren(PATHS.servers)
+    const servers = await client.getChildren(CLUSTER_ZNODE_PATHS.servers)
     const isTaken = (n: number) =>
       config.rows.some((row) => row.number === n) || servers.includes(serverIdForNode(n))
     let next = Math.max(0, ...roster.map((node) => node.number)) + 1
@@ -58,8 +59,8 @@ export async function addToRoster(
     const number = own ?? next
     const data = JSON.stringify([...roster, { number, id, host }])
     try {
-      if (rosterVersion === null) await client.create(PATHS.nodes, data)
-      else await client.setData(PATHS.nodes, data, rosterVersion)
+      if (rosterVersion === null) await client.create(CLUSTER_ZNODE_PATHS.nodes, data)
+      else await client.setData(CLUSTER_ZNODE_PATHS.nodes, data, rosterVersion)
       return number
     } catch (error) {
       if (!isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS')) throw error

@@ -5,11 +5,11 @@ import { coordinator } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { EnsembleMember } from '../../coordinator/process/options.ts'
 import { formatAddress } from '../../protocol/address.ts'
-import type { SessionAccess } from '../../runtime/node-control-environment.ts'
+import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
 
 const RETRY_MS = 100
 
-export const clientAddresses = (members: readonly EnsembleMember[]): string[] =>
+export const coordinatorClientAddresses = (members: readonly EnsembleMember[]): string[] =>
   members.map(({ host, clientPort }) => formatAddress({ host, port: clientPort }))
 
 /**
@@ -28,11 +28,11 @@ export async function retryOnSessionLoss<Result>(work: () => Promise<Result>): P
 
 /** Runs `work` in a session of its own. Returns null if it has not succeeded within `timeoutMs`. */
 export async function withTemporarySession<Result>(
-  options: { members: readonly EnsembleMember[]; access: SessionAccess; timeoutMs: number },
+  options: { members: readonly EnsembleMember[]; access: CoordinatorSecurityOptions; timeoutMs: number },
   work: (client: CoordinatorClient) => Promise<Result>,
 ): Promise<Result | null> {
   const { members, access, timeoutMs } = options
-  const client = coordinator({ servers: clientAddresses(members), renewExpired: true, ...access })
+  const client = coordinator({ servers: coordinatorClientAddresses(members), renewExpired: true, ...access })
   const timer = setTimeout(() => void client.close(), timeoutMs)
   try {
     return await retryOnSessionLoss(() => work(client))

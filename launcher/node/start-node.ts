@@ -5,30 +5,30 @@ import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { unbracketedHost } from '../../protocol/address.ts'
 import { asKey } from '../../protocol/ids.ts'
 import { checkNodeName } from '../../protocol/transport.ts'
-import { protocolByName } from '../../replication/hosts.ts'
+import { replicationProtocolByName } from '../../replication/hosts.ts'
 import { asError } from '../../runtime/as-error.ts'
-import { PATHS, userPath } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS, userPath } from '../../runtime/cluster-znodes.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
 import { NodeTls } from '../../runtime/security/tls.ts'
 import { userToJson } from '../../runtime/security/user-znode.ts'
-import { deriveZnodeAccess } from '../../runtime/security/znode-access.ts'
+import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
 import { startServerProcess } from '../server-process.ts'
 import { joinRequestRoute } from './admission.ts'
-import { CoordinatorChild, type CoordinatorChildOptions } from './coordinator-child.ts'
+import { CoordinatorChildProcess, type CoordinatorChildProcessOptions } from './coordinator-child.ts'
 import { classifyHost } from './dial-back.ts'
 import { EnsembleReconciler } from './ensemble-reconciler.ts'
-import { JOIN_PATH } from './join-messages.ts'
+import { JOIN_HTTP_PATH } from './join-messages.ts'
 import { NodeDirectory, readTrimmedFile } from './node-directory.ts'
 import { type NodeSetupOptions, prepareNodeDirectory } from './prepare.ts'
-import { FIRST_USER, REPORT_WAITING_AFTER_MS, startReadinessReporter } from './reporter.ts'
+import { INITIAL_ADMIN_USER_NAME, NOT_READY_REPORT_DELAY_MS, startReadinessReporter } from './reporter.ts'
 import { addToRoster, serverIdForNode } from './roster.ts'
-import { clientAddresses, retryOnSessionLoss } from './sessions.ts'
+import { coordinatorClientAddresses, retryOnSessionLoss } from './sessions.ts'
 import { TOKEN_TTL_MS } from './token.ts'
 
-interface NodeOptions extends NodeSetupOptions, CoordinatorChildOptions {
+interface NodeOptions extends NodeSetupOptions, CoordinatorChildProcessOptions {
   readonly dataPath: string
   readonly zone: string
   readonly site: string | undefined
@@ -48,14 +48,14 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   await prepareNodeDirectory(directory, { ...options, host }, tls)
 
   const secret = readSecretFile(directory.secretFile)
-  const access = { ...deriveZnodeAccess(secret), ...(tls && { tls: tls.dial }) }
-  const coordinatorsNow = () => clientAddresses(directory.state.coordinators)
-  const child = new CoordinatorChild(directory, options)
+  const access = { ...deriveZnodeAuthAndAcl(secret), ...(tls && { tls: tls.dial }) }
+  const coordinatorsNow = () => coordinatorClientAddresses(directory.state.coordinators)
+  const child = new CoordinatorChildProcess(directory, options)
   const role = directory.state.coordinator
   if (role === 'founding' || role === 'member') child.start()
   const client = coordinator({ servers: coordinatorsNow, renewExpired: true, ...access })
   const waits = `Not ready yet: waiting for the coordinators ${coordinatorsNow().join(', ')}.`
-  const patience = setTimeout(() => say(waits), REPORT_WAITING_AFTER_MS)
+  const patience = setTimeout(() => say(waits), NOT_READY_REPORT_DELAY_MS)
   if (role === 'founding') await finishFounding(client, directory)
   const number =
     directory.state.number ?? (await retryOnSessionLoss(() => addToRoster(client, directory.state)))
@@ -76,7 +76,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     host,
     port: ports.port,
     httpPort: ports['http-port'],
-    posts: { [JOIN_PATH]: admission },
+    posts: { [JOIN_HTTP_PATH]: admission },
     redisPort: ports['redis-port'],
     redisProxy: true,
     zone: options.zone,
@@ -90,7 +90,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     tls: options.tls,
     version: packageVersion(),
     logger,
-    protocolNamed: (name) => protocolByName(name, () => ({ next: Math.random })),
+    protocolNamed: (name) => replicationProtocolByName(name, () => ({ next: Math.random })),
   })
   const stopTokens = keepTokenFile(directory, options)
   const isLoopback = (await classifyHost(host)) === 'loopback'
@@ -124,10 +124,10 @@ async function finishFounding(client: CoordinatorClient, directory: NodeDirector
     record: await newPasswordRecord(password),
   })
   await retryOnSessionLoss(async () => {
-    await client.getData(PATHS.cluster) // fails until the manager has created the cluster
+    await client.getData(CLUSTER_ZNODE_PATHS.cluster) // fails until the manager has created the cluster
     await addToRoster(client, directory.state)
-    await client.ensurePath(PATHS.users)
-    await client.create(userPath(FIRST_USER), user).catch((error: unknown) => {
+    await client.ensurePath(CLUSTER_ZNODE_PATHS.users)
+    await client.create(userPath(INITIAL_ADMIN_USER_NAME), user).catch((error: unknown) => {
       if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
     })
   })

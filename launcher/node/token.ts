@@ -38,7 +38,7 @@ export const deriveTokenKey = (
 ): Buffer => deriveKey(secret.joinKey, `token ${cluster} ${expires}`).subarray(0, KEY_BYTES)
 
 /** Makes the text of a token that is valid for `ttlMs` from now on, rounded up to a whole second. */
-export function makeToken(
+export function createJoinToken(
   secret: ClusterSecret,
   { cluster, usesTls, address }: Pick<JoinToken, 'cluster' | 'usesTls' | 'address'>,
   ttlMs = TOKEN_TTL_MS,
@@ -57,7 +57,7 @@ export function makeToken(
  * @param source - names the origin of the text in an error, such as `--join`.
  * @throws if the text is no complete token. The message does not contain the text.
  */
-export function parseToken(text: string, source: string): JoinToken {
+export function parseJoinToken(text: string, source: string): JoinToken {
   const word = text.trim()
   if (!word.startsWith(PREFIX))
     throw new Error(

@@ -1,7 +1,7 @@
 /** The clients of a run: their requests, the answers, and the order of both. */
-import type { KvInput, KvOutput, Operation } from '../../sim/checker/operations.ts'
+import type { HistoryOperation, KvInput, KvOutput } from '../../sim/checker/operations.ts'
 
-export interface GraderRequest {
+export interface GraderClientRequest {
   readonly id: number
   readonly client: string
   readonly at: string
@@ -15,17 +15,17 @@ export interface GraderRequest {
 }
 
 export class GraderClients {
-  readonly requests: GraderRequest[] = []
+  readonly requests: GraderClientRequest[] = []
   #events = 0
 
   /** Starts a request from the first client that is not waiting for an answer. */
-  ask(at: string, key: string, isPut: boolean): GraderRequest {
+  ask(at: string, key: string, isPut: boolean): GraderClientRequest {
     let number = 1
     while (this.requests.some((request) => request.client === `client-${number}` && isWaiting(request)))
       number++
     const client = `client-${number}`
     const id = this.requests.length + 1
-    const request: GraderRequest = {
+    const request: GraderClientRequest = {
       id,
       client,
       at,
@@ -41,7 +41,7 @@ export class GraderClients {
   }
 
   /** @returns null if no client waits for this request. */
-  conclude(id: number, state: 'answered' | 'refused', value: string | null): GraderRequest | null {
+  conclude(id: number, state: 'answered' | 'refused', value: string | null): GraderClientRequest | null {
     const request = this.requests[id - 1]
     if (request === undefined || !isWaiting(request)) return null
     return Object.assign(request, { state, value, returned: ++this.#events })
@@ -53,12 +53,12 @@ export class GraderClients {
       if (request.at === at && request.state === 'open') request.state = 'lost'
   }
 
-  get open(): readonly GraderRequest[] {
+  get open(): readonly GraderClientRequest[] {
     return this.requests.filter(({ state }) => state === 'open')
   }
 
   /** The history for the checker. Refused requests did not happen, so they are left out. */
-  history(): Operation<KvInput, KvOutput>[] {
+  history(): HistoryOperation<KvInput, KvOutput>[] {
     return this.requests
       .filter(({ state }) => state !== 'refused')
       .map(({ id, client, key, put, call, state, value, returned }) => {
@@ -76,7 +76,7 @@ export class GraderClients {
   }
 }
 
-const isWaiting = ({ state }: GraderRequest) => state === 'open' || state === 'lost'
+const isWaiting = ({ state }: GraderClientRequest) => state === 'open' || state === 'lost'
 
-export const describeGraderRequest = ({ id, key, put }: GraderRequest): string =>
+export const describeGraderRequest = ({ id, key, put }: GraderClientRequest): string =>
   put === null ? `get ${key} (#${id})` : `put ${key}=${put} (#${id})`

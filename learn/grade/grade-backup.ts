@@ -5,7 +5,7 @@
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { AppendEntries, LogEntry } from './contract.ts'
 import type { StudentSubmission } from './protocol.ts'
-import { RunRecord, type ScheduledEvent } from './run-record.ts'
+import { type ReplicaTestEvent, TestRunRecord } from './run-record.ts'
 
 const SEEDS = 400
 
@@ -18,11 +18,11 @@ interface Pair {
  * The logs of the leader and the follower between two steps, with the leader's `nextIndex` and the message in
  * flight.
  */
-export interface LogBackupSnapshot extends Pair {
+export interface LogBacktrackingStepState extends Pair {
   readonly nextIndex: number
   /** The message that is in flight. There is at most one. */
   readonly waiting: {
-    readonly move: ScheduledEvent & { readonly type: 'deliver' }
+    readonly move: ReplicaTestEvent & { readonly type: 'deliver' }
     readonly text: string
   } | null
 }
@@ -32,17 +32,17 @@ export interface LogBackupSnapshot extends Pair {
  * from a lecture, in which the leader searches backwards for the point where the logs agree. In the last pair
  * the logs are already equal.
  */
-export const LOG_BACKUP_CASES = [
+export const LOG_BACKTRACKING_TEST_CASES = [
   { leader: [4, 6, 6, 6], follower: [4, 5, 5] },
   { leader: [4, 6, 6, 6], follower: [4, 4, 4] },
   { leader: [4, 6, 6, 6], follower: [4] },
   { leader: [4, 4, 6], follower: [4, 4, 6] },
 ] as const
 
-class BackupRecord extends RunRecord {
+class BackupRecord extends TestRunRecord {
   /** The state before each delivery. */
-  readonly moments: LogBackupSnapshot[] = []
-  now: LogBackupSnapshot
+  readonly moments: LogBacktrackingStepState[] = []
+  now: LogBacktrackingStepState
 
   constructor(pair: Pair) {
     super()
@@ -57,9 +57,9 @@ class BackupRecord extends RunRecord {
 }
 
 /** Returns the runs to grade: first the fixed cases, then random logs of growing length. */
-export function logBackupTestRuns(student: StudentSubmission): (() => Promise<BackupRecord>)[] {
+export function createLogBacktrackingTestRuns(student: StudentSubmission): (() => Promise<BackupRecord>)[] {
   const pairs = [
-    ...LOG_BACKUP_CASES.map(({ leader, follower }) => pairOf(leader, follower)),
+    ...LOG_BACKTRACKING_TEST_CASES.map(({ leader, follower }) => pairOf(leader, follower)),
     ...Array.from({ length: SEEDS }, (_, i) => randomPair(new Rng(i + 1), 2 + Math.floor(i / 40))),
   ]
   return pairs.map((pair, i) => async () => {

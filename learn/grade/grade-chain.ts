@@ -3,9 +3,9 @@
  * or a crash, so the same seed gives the same run.
  */
 import { Rng } from '../../sim/kernel/rng.ts'
-import type { PropertyId } from './properties.ts'
+import type { GradedPropertyId } from './properties.ts'
 import type { StudentSubmission } from './protocol.ts'
-import type { PropertyViolation, RunRecord, ScheduledEvent } from './run-record.ts'
+import type { PropertyViolation, ReplicaTestEvent, TestRunRecord } from './run-record.ts'
 import { StudentCluster } from './student-cluster.ts'
 
 const OPERATIONS = [1, 2, 3, 4, 6, 8, 12]
@@ -16,7 +16,10 @@ const CLIENTS = 3
  */
 const SHORTENED_STEPS_MAX = 100
 
-export const chainTestRuns = (student: StudentSubmission, seeds: number): (() => Promise<RunRecord>)[] =>
+export const createChainTestRuns = (
+  student: StudentSubmission,
+  seeds: number,
+): (() => Promise<TestRunRecord>)[] =>
   OPERATIONS.flatMap((operations, i) =>
     Array.from(
       { length: seeds },
@@ -27,7 +30,7 @@ export const chainTestRuns = (student: StudentSubmission, seeds: number): (() =>
 export async function runRandomChainTest(
   student: StudentSubmission,
   { seed, operations }: { readonly seed: number; readonly operations: number },
-): Promise<RunRecord> {
+): Promise<TestRunRecord> {
   const rng = new Rng(seed)
   const world = new StudentCluster(student)
   const { record, clients } = world
@@ -42,7 +45,7 @@ export async function runRandomChainTest(
     )
     return oneOf(fitting.filter((move) => !hasOneKey || ('key' in move && move.key === 'x')))
   }
-  const next = (): ScheduledEvent | undefined => {
+  const next = (): ReplicaTestEvent | undefined => {
     const { arrivals, changes, config } = world
     // In lab 3, each new epoch of the chain allows some more client requests. Otherwise all requests could
     // finish before the chain is reconfigured.
@@ -54,14 +57,14 @@ export async function runRandomChainTest(
     ]
     return oneOf(choices) ?? oneOf(arrivals)
   }
-  const runFrom = async (first: ScheduledEvent | undefined) => {
+  const runFrom = async (first: ReplicaTestEvent | undefined) => {
     for (let move = first; move !== undefined && !record.isBroken; move = next()) await world.make(move)
   }
   await world.start()
   await runFrom(next())
   // At the end, check that the chain still works: read every key, then write one key and read it again. These
   // requests are sent one at a time.
-  const served = (type: ScheduledEvent['type']) =>
+  const served = (type: ReplicaTestEvent['type']) =>
     world.requests.filter((move) => move.type === type && world.mustServe(move))
   for (const move of [...served('get'), served('put').at(-1), served('get').at(-1)]) await runFrom(move)
   const [put, get] = clients.requests.slice(-2)
@@ -79,7 +82,7 @@ export async function runRandomChainTest(
  *
  * @returns a function that tells whether a message or configuration may arrive now.
  */
-function delays(rng: Rng): (move: ScheduledEvent, epoch: number) => boolean {
+function delays(rng: Rng): (move: ReplicaTestEvent, epoch: number) => boolean {
   const isSlow = new Map<string, boolean>()
   return (move, epoch) => {
     const link = `${epoch} ${move.at} ${move.type === 'deliver' ? move.from : 'manager'}`
@@ -91,7 +94,7 @@ function delays(rng: Rng): (move: ScheduledEvent, epoch: number) => boolean {
 /** Shrinks a failed run: removes every event (move) that is not needed to violate the property. */
 export async function shrinkFailedRun(
   student: StudentSubmission,
-  property: PropertyId,
+  property: GradedPropertyId,
   found: PropertyViolation,
 ): Promise<PropertyViolation> {
   if (found.steps.length > SHORTENED_STEPS_MAX) return found

@@ -2,13 +2,13 @@
  * Grades a student's code in many test runs. Each graded property, such as linearizability, passes or fails
  * separately.
  */
-import type { Verdict } from '../../sim/checker/verdict.ts'
+import type { LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
 import { LAB_TITLES, type LabNumber } from './contract.ts'
-import { logBackupTestRuns } from './grade-backup.ts'
-import { chainTestRuns, shrinkFailedRun } from './grade-chain.ts'
-import { GRADED_PROPERTIES, type PropertyId } from './properties.ts'
+import { createLogBacktrackingTestRuns } from './grade-backup.ts'
+import { createChainTestRuns, shrinkFailedRun } from './grade-chain.ts'
+import { GRADED_PROPERTIES, type GradedPropertyId } from './properties.ts'
 import type { StudentSubmission } from './protocol.ts'
-import type { PropertyViolation, RecordedStep } from './run-record.ts'
+import type { PropertyViolation, RecordedTestStep } from './run-record.ts'
 
 interface Score {
   readonly passed: boolean
@@ -17,12 +17,12 @@ interface Score {
 }
 
 interface GradedProperty extends Score {
-  readonly id: PropertyId
+  readonly id: GradedPropertyId
   readonly text: string
   /** The reason why the property failed, or null if it passed. */
   readonly detail: string | null
   /** The shortest run that violated the property. Empty if no run did. */
-  readonly steps: readonly RecordedStep[]
+  readonly steps: readonly RecordedTestStep[]
 }
 
 export interface Grade extends Score {
@@ -41,10 +41,10 @@ const SEEDS = 80
 export async function gradeStudent(
   student: StudentSubmission,
   seeds = SEEDS,
-): Promise<{ readonly grade: Grade; readonly verdict: Verdict | null }> {
+): Promise<{ readonly grade: Grade; readonly verdict: LinearizabilityVerdict | null }> {
   const { lab } = student
-  const planned = lab === 4 ? logBackupTestRuns(student) : chainTestRuns(student, seeds)
-  const shortest = new Map<PropertyId, PropertyViolation>()
+  const planned = lab === 4 ? createLogBacktrackingTestRuns(student) : createChainTestRuns(student, seeds)
+  const shortest = new Map<GradedPropertyId, PropertyViolation>()
   let [runs, complete] = [0, 0]
   for (const run of planned) {
     const record = await run()
@@ -66,23 +66,25 @@ export async function gradeStudent(
     complete * 2 < planned.length
       ? `only ${complete} of ${planned.length} runs did their work to the end`
       : null
-  const properties = (Object.keys(GRADED_PROPERTIES) as PropertyId[]).flatMap((id): GradedProperty[] => {
-    const pointsMax = GRADED_PROPERTIES[id].points[lab - 1] ?? 0
-    if (pointsMax === 0) return []
-    const { detail = id === 'runs' ? null : unproven, steps = [] } = shortest.get(id) ?? {}
-    const passed = detail === null
-    return [
-      {
-        id,
-        text: GRADED_PROPERTIES[id].text,
-        passed,
-        points: passed ? pointsMax : 0,
-        pointsMax,
-        detail,
-        steps,
-      },
-    ]
-  })
+  const properties = (Object.keys(GRADED_PROPERTIES) as GradedPropertyId[]).flatMap(
+    (id): GradedProperty[] => {
+      const pointsMax = GRADED_PROPERTIES[id].points[lab - 1] ?? 0
+      if (pointsMax === 0) return []
+      const { detail = id === 'runs' ? null : unproven, steps = [] } = shortest.get(id) ?? {}
+      const passed = detail === null
+      return [
+        {
+          id,
+          text: GRADED_PROPERTIES[id].text,
+          passed,
+          points: passed ? pointsMax : 0,
+          pointsMax,
+          detail,
+          steps,
+        },
+      ]
+    },
+  )
   const sum = (field: 'points' | 'pointsMax') => properties.reduce((total, one) => total + one[field], 0)
   const score = {
     passed: properties.every(({ passed }) => passed),
@@ -99,7 +101,7 @@ export const violatedProperties = ({ properties }: Grade): GradedProperty[] =>
   properties.filter(({ steps }) => steps.length > 0)
 
 /** Formats a step, with the replica's output and effects indented below it. */
-export const formatStepLines = ({ text, printed, effects }: RecordedStep): string[] => [
+export const formatRecordedStepLines = ({ text, printed, effects }: RecordedTestStep): string[] => [
   text,
   ...[...printed, ...effects].map((line) => `  ${line}`),
 ]
@@ -123,7 +125,7 @@ const LINES_MAX = 200
 
 function violationLines({ text, detail, steps }: GradedProperty): string[] {
   const lines = steps.flatMap((step, i) =>
-    formatStepLines(step).map((line, at) => `${String(at === 0 ? i : '').padStart(4)}  ${line}`),
+    formatRecordedStepLines(step).map((line, at) => `${String(at === 0 ? i : '').padStart(4)}  ${line}`),
   )
   if (lines.length > LINES_MAX)
     lines.splice(LINES_MAX / 2, lines.length - LINES_MAX, '      (--json has the steps between)')

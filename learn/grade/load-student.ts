@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { NotGradableError } from './contract.ts'
-import type { EventResponse, StudentSubmission } from './protocol.ts'
-import { prepareStudentCommand } from './student-command.ts'
+import type { StudentResponseToEvent, StudentSubmission } from './protocol.ts'
+import { prepareSubmissionCommandLine } from './student-command.ts'
 import { StudentProcess } from './student-process.ts'
 
 export interface LoadedSubmission extends StudentSubmission {
@@ -27,7 +27,7 @@ export async function loadSubmission(file: string, timeoutMs: number): Promise<L
   }
   process.on('exit', close)
   try {
-    const command = prepareStudentCommand(file, directory)
+    const command = prepareSubmissionCommandLine(file, directory)
     const start = async (name: string) => {
       const program = new StudentProcess(command)
       programs.set(name, program)
@@ -48,7 +48,10 @@ export async function loadSubmission(file: string, timeoutMs: number): Promise<L
   }
 }
 
-function labIn(file: string, { effects: [first], printed }: EventResponse): StudentSubmission['lab'] {
+function labIn(
+  file: string,
+  { effects: [first], printed }: StudentResponseToEvent,
+): StudentSubmission['lab'] {
   if (first?.type === 'hello') return first.lab
   const why = first?.type === 'error' ? first.text : 'must first write a line like {"type":"hello","lab":1}'
   throw new NotGradableError([`${file} ${why}`, ...printed].join('\n'))

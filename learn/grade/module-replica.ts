@@ -7,7 +7,7 @@ import {
   type StudentLogBackup,
   type StudentReplica,
 } from './contract.ts'
-import type { StudentEffect, StudentEvent } from './protocol.ts'
+import type { StudentReplicaEffect, StudentReplicaInputEvent } from './protocol.ts'
 
 export type StudentModuleExports = Readonly<Record<string, unknown>>
 
@@ -33,7 +33,7 @@ export function adaptModuleToLineProtocol(
   write: (line: string) => void,
 ): (line: string) => void {
   const code = student as unknown as StudentLogBackup & { readonly createReplica: CreateReplica }
-  const emit = (effect: StudentEffect) => write(JSON.stringify(effect, onlyJson))
+  const emit = (effect: StudentReplicaEffect) => write(JSON.stringify(effect, onlyJson))
   const out: Out = {
     send: (to, message) => emit({ type: 'send', to, message }),
     reply: (request, value) => emit({ type: 'reply', request, value }),
@@ -41,7 +41,7 @@ export function adaptModuleToLineProtocol(
     caughtUp: (epoch) => emit({ type: 'caught-up', epoch }),
   }
   let replica: StudentReplica
-  const handle = (event: StudentEvent): StudentEffect => {
+  const handle = (event: StudentReplicaInputEvent): StudentReplicaEffect => {
     if (event.type === 'append-entries')
       return { ...code.onAppendEntries(event.log, event.message), type: 'append-reply' }
     if (event.type === 'refusal')
@@ -56,7 +56,7 @@ export function adaptModuleToLineProtocol(
   }
   return (line) => {
     try {
-      emit(handle(JSON.parse(line) as StudentEvent))
+      emit(handle(JSON.parse(line) as StudentReplicaInputEvent))
     } catch (error) {
       emit({ type: 'error', text: `threw ${error}` })
     }

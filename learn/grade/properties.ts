@@ -25,4 +25,4 @@ export const GRADED_PROPERTIES = {
   match: { text: 'A reply claims no more than was compared', points: [0, 0, 0, 10] },
 } as const
 
-export type PropertyId = keyof typeof GRADED_PROPERTIES
+export type GradedPropertyId = keyof typeof GRADED_PROPERTIES

@@ -8,7 +8,7 @@ import type {
   StudentKeyVersion,
 } from './contract.ts'
 
-export type StudentEvent =
+export type StudentReplicaInputEvent =
   | { readonly type: 'start'; readonly self: string }
   | ({ readonly type: 'config' } & Config)
   | { readonly type: 'put'; readonly request: number; readonly key: string; readonly value: string }
@@ -22,7 +22,7 @@ export type StudentEvent =
       readonly reply: AppendReply
     }
 
-export type StudentEffect =
+export type StudentReplicaEffect =
   | { readonly type: 'hello'; readonly lab: LabNumber }
   | { readonly type: 'send'; readonly to: string; readonly message: unknown }
   | { readonly type: 'reply'; readonly request: number; readonly value?: string | null }
@@ -38,12 +38,12 @@ export type StudentEffect =
   | { readonly type: 'error'; readonly text: string }
 
 /** Everything that a student's replica did in response to one event. This is called a turn. */
-export interface EventResponse {
+export interface StudentResponseToEvent {
   /**
    * The replica's outputs, such as messages and replies. The last one marks the end of its response to the
    * event.
    */
-  readonly effects: readonly StudentEffect[]
+  readonly effects: readonly StudentReplicaEffect[]
   /** The lines that the replica printed to its console. */
   readonly printed: readonly string[]
   /**
@@ -57,10 +57,10 @@ export interface EventResponse {
 export interface StudentSubmission {
   readonly lab: LabNumber
   /** Sends an event to the named replica. Only one event may be in progress at a time. */
-  turn(name: string, event: StudentEvent): Promise<EventResponse>
+  turn(name: string, event: StudentReplicaInputEvent): Promise<StudentResponseToEvent>
 }
 
-export const endsEventResponse = ({ type }: StudentEffect): boolean =>
+export const isLastEffectOfResponse = ({ type }: StudentReplicaEffect): boolean =>
   !['send', 'reply', 'refuse', 'caught-up'].includes(type)
 
 type Test = (value: unknown) => boolean
@@ -83,7 +83,7 @@ const having =
     Object.entries(tests).every(([name, test]) => test(fieldOf(value, name)))
 
 const NUMBER: Rule = [Number.isInteger, 'a whole number']
-const FIELDS: Readonly<Record<StudentEffect['type'], Readonly<Record<string, Rule>>>> = {
+const FIELDS: Readonly<Record<StudentReplicaEffect['type'], Readonly<Record<string, Rule>>>> = {
   hello: { lab: [(lab) => [1, 2, 3, 4].includes(lab as number), '1, 2, 3 or 4'] },
   send: {
     to: [isText, 'the name of a replica'],
@@ -108,7 +108,7 @@ const FIELDS: Readonly<Record<StudentEffect['type'], Readonly<Record<string, Rul
 }
 
 /** Parses one output line of a replica. @returns the effect, or an error message. */
-export function parseEffectLine(line: string): StudentEffect | string {
+export function parseEffectLine(line: string): StudentReplicaEffect | string {
   let effect: unknown
   try {
     effect = JSON.parse(line)
@@ -121,7 +121,7 @@ export function parseEffectLine(line: string): StudentEffect | string {
   for (const [name, [test, wanted]] of Object.entries(fields))
     if (!test(fieldOf(effect, name)))
       return `wrote ${sanitizeForTerminal(line)}, but "${name}" must be ${wanted}`
-  return effect as StudentEffect
+  return effect as StudentReplicaEffect
 }
 
 const CHARACTERS_MAX = 400

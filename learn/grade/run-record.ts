@@ -1,13 +1,13 @@
 /** The record of one run: its steps, and the properties that were violated in it. */
-import type { Verdict } from '../../sim/checker/verdict.ts'
-import type { PropertyId } from './properties.ts'
-import { type EventResponse, endsEventResponse, type StudentEffect } from './protocol.ts'
+import type { LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
+import type { GradedPropertyId } from './properties.ts'
+import { isLastEffectOfResponse, type StudentReplicaEffect, type StudentResponseToEvent } from './protocol.ts'
 
 /**
  * A move is one event at one replica. The grader chooses it at random, or a student chooses it on the page of
  * `catenary lab board`.
  */
-export type ScheduledEvent = { readonly at: string } & (
+export type ReplicaTestEvent = { readonly at: string } & (
   | { readonly type: 'put' | 'get'; readonly key: string }
   | { readonly type: 'deliver'; readonly from: string }
   | { readonly type: 'crash'; readonly losesSent: boolean }
@@ -19,10 +19,10 @@ export type ScheduledEvent = { readonly at: string } & (
  * run of lab 4. Its `pair` is the index of the test case that provides the leader's and the follower's logs.
  */
 export type StudentChosenEvent =
-  | ScheduledEvent
+  | ReplicaTestEvent
   | { readonly type: 'logs'; readonly at: 'leader'; readonly pair: number }
 
-export interface RecordedStep {
+export interface RecordedTestStep {
   readonly text: string
   /** The event that this step executed, or null for the first step, which starts the run. */
   readonly move: StudentChosenEvent | null
@@ -34,14 +34,14 @@ export interface RecordedStep {
 export interface PropertyViolation {
   readonly detail: string
   /** The run up to the step that violated the property. */
-  readonly steps: readonly RecordedStep[]
-  readonly verdict: Verdict | null
+  readonly steps: readonly RecordedTestStep[]
+  readonly verdict: LinearizabilityVerdict | null
 }
 
-export class RunRecord {
-  readonly steps: RecordedStep[] = []
+export class TestRunRecord {
+  readonly steps: RecordedTestStep[] = []
   /** The first violation of each graded property. Most violations do not end the run. */
-  readonly violations = new Map<PropertyId, PropertyViolation>()
+  readonly violations = new Map<GradedPropertyId, PropertyViolation>()
   /** True if the student's code completed the run. Only a complete run can show that a property holds. */
   isComplete = false
   /**
@@ -62,7 +62,7 @@ export class RunRecord {
     this.steps.at(-1)?.effects.push(effect)
   }
 
-  violate(property: PropertyId, detail: string, verdict: Verdict | null = null): void {
+  violate(property: GradedPropertyId, detail: string, verdict: LinearizabilityVerdict | null = null): void {
     if (!this.violations.has(property))
       this.violations.set(property, { detail, steps: [...this.steps], verdict })
   }
@@ -73,15 +73,15 @@ export class RunRecord {
    *
    * @returns that output. Otherwise it records a violation and returns null.
    */
-  endOf<Type extends StudentEffect['type']>(
+  endOf<Type extends StudentReplicaEffect['type']>(
     who: string,
-    turn: EventResponse,
+    turn: StudentResponseToEvent,
     type: Type,
-  ): (StudentEffect & { type: Type }) | null {
+  ): (StudentReplicaEffect & { type: Type }) | null {
     this.steps.at(-1)?.printed.push(...turn.printed.map((line) => `${who} prints: ${line}`))
     this.endsGrading ||= turn.isDead
-    const last = turn.isDead ? turn.effects.at(-1) : turn.effects.find(endsEventResponse)
-    if (last?.type === type) return last as StudentEffect & { type: Type }
+    const last = turn.isDead ? turn.effects.at(-1) : turn.effects.find(isLastEffectOfResponse)
+    if (last?.type === type) return last as StudentReplicaEffect & { type: Type }
     const why =
       last?.type === 'error' ? last.text : `ended its turn with "${last?.type}" instead of "${type}"`
     this.violate('runs', `${who} ${why}`)

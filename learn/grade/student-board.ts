@@ -4,28 +4,32 @@
  * same events after the student has edited the code. This works for any programming language.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { GraderRequest } from './clients.ts'
+import type { GraderClientRequest } from './clients.ts'
 import type { Config } from './contract.ts'
 import { type Grade, gradeStudent } from './grade.ts'
-import { LOG_BACKUP_CASES, type LogBackupSnapshot, logBackupTestRuns } from './grade-backup.ts'
+import {
+  createLogBacktrackingTestRuns,
+  LOG_BACKTRACKING_TEST_CASES,
+  type LogBacktrackingStepState,
+} from './grade-backup.ts'
 import { runRandomChainTest } from './grade-chain.ts'
 import type { LoadedSubmission } from './load-student.ts'
 import { GRADED_PROPERTIES } from './properties.ts'
-import type { RecordedStep, RunRecord, StudentChosenEvent } from './run-record.ts'
+import type { RecordedTestStep, StudentChosenEvent, TestRunRecord } from './run-record.ts'
 import { StudentCluster, type StudentNodeState } from './student-cluster.ts'
 
 /** The state of the student's replicas after the events (moves) that the page has sent. */
-export type StudentBoardState = ChainLabState | LogBackupLabState
+export type LabPageState = ChainLabState | LogBacktrackingLabState
 
 export interface ChainLabState extends RunState {
   readonly config: Config
   readonly nodes: readonly StudentNodeState[]
-  readonly requests: readonly GraderRequest[]
+  readonly requests: readonly GraderClientRequest[]
 }
 
-export interface LogBackupLabState extends RunState {
+export interface LogBacktrackingLabState extends RunState {
   /** The state of the two Raft logs. Null until the student has chosen a pair of logs. */
-  readonly moment: LogBackupSnapshot | null
+  readonly moment: LogBacktrackingStepState | null
 }
 
 interface RunState {
@@ -33,22 +37,22 @@ interface RunState {
    * One step for the start of the run, and one for each replayed event. The replay stops at the first event
    * that is no longer possible.
    */
-  readonly steps: readonly RecordedStep[]
+  readonly steps: readonly RecordedTestStep[]
   readonly possible: readonly StudentChosenEvent[]
   readonly violations: readonly { readonly text: string; readonly detail: string; readonly step: number }[]
 }
 
-export interface StudentBoardResponses {
+export interface LabPageApiResponses {
   /** Reads the file again, and grades it. */
   readonly load: Grade
-  readonly replay: StudentBoardState
+  readonly replay: LabPageState
   /** Generates a random run, as the grader does. */
-  readonly random: readonly RecordedStep[]
+  readonly random: readonly RecordedTestStep[]
 }
 
 const RANDOM_OPERATIONS = 6
 
-export class StudentBoardBackend {
+export class LabPageBackend {
   readonly #load: () => Promise<LoadedSubmission>
   readonly #seeds: number | undefined
   #student: LoadedSubmission | null = null
@@ -82,14 +86,14 @@ export class StudentBoardBackend {
   /**
    * Handles the page's requests one at a time, because they share the processes that run the student's code.
    */
-  answer(payload: unknown): Promise<StudentBoardResponses[keyof StudentBoardResponses]> {
+  answer(payload: unknown): Promise<LabPageApiResponses[keyof LabPageApiResponses]> {
     const { type, moves } = Object(payload) as Readonly<Record<string, unknown>>
     const answer = this.#queue.then(async () => {
       if (type === 'load') return (await gradeStudent(await this.open(), this.#seeds)).grade
       const student = this.#student ?? (await this.open())
       if (type === 'random' && student.lab === 4) {
         // Pick test cases from the end of the list, because the last ones have the longest logs.
-        const runs = logBackupTestRuns(student)
+        const runs = createLogBacktrackingTestRuns(student)
         return (await runs.at(-(++this.#seed % runs.length))?.())?.steps ?? []
       }
       if (type === 'random')
@@ -104,7 +108,7 @@ export class StudentBoardBackend {
   }
 }
 
-async function replay(world: StudentCluster, moves: readonly unknown[]): Promise<StudentBoardState> {
+async function replay(world: StudentCluster, moves: readonly unknown[]): Promise<LabPageState> {
   const { record, nodes, clients } = world
   await world.start()
   for (const move of moves) if (!(await world.repeat(move))) break
@@ -125,20 +129,22 @@ async function replay(world: StudentCluster, moves: readonly unknown[]): Promise
 async function replayBackup(
   student: LoadedSubmission,
   moves: readonly unknown[],
-): Promise<LogBackupLabState> {
-  const runs = logBackupTestRuns(student)
+): Promise<LogBacktrackingLabState> {
+  const runs = createLogBacktrackingTestRuns(student)
   const record = await (runs[Number(Object(moves[0]).pair)] ?? runs[0])?.()
   if (record === undefined) throw new Error('lab 4 has no cases')
   const end = record.steps.findIndex(({ move }, i) => i > 0 && !isDeepStrictEqual(move, moves[i - 1]))
   const steps = end < 0 ? record.steps : record.steps.slice(0, end)
   const violations = violationsOf(record).filter(({ step }) => step < steps.length)
-  const choices = LOG_BACKUP_CASES.map((_, pair) => ({ type: 'logs', at: 'leader', pair }) as const)
+  const choices = LOG_BACKTRACKING_TEST_CASES.map(
+    (_, pair) => ({ type: 'logs', at: 'leader', pair }) as const,
+  )
   if (steps.length === 1) return { steps, violations, moment: null, possible: choices }
   const moment = record.moments[steps.length - 2] ?? record.now
   return { steps, violations, moment, possible: moment.waiting === null ? [] : [moment.waiting.move] }
 }
 
-const violationsOf = ({ violations }: RunRecord): RunState['violations'] =>
+const violationsOf = ({ violations }: TestRunRecord): RunState['violations'] =>
   [...violations].map(([id, { detail, steps }]) => ({
     text: GRADED_PROPERTIES[id].text,
     detail,

@@ -5,11 +5,11 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { setImmediate as nextLoop } from 'node:timers/promises'
 import {
-  type EventResponse,
-  endsEventResponse,
+  isLastEffectOfResponse,
   parseEffectLine,
-  type StudentEffect,
-  type StudentEvent,
+  type StudentReplicaEffect,
+  type StudentReplicaInputEvent,
+  type StudentResponseToEvent,
   sanitizeForTerminal,
 } from './protocol.ts'
 
@@ -18,7 +18,7 @@ const PRINTED_LINES_MAX = 50
 
 export class StudentProcess {
   readonly #child: ChildProcessWithoutNullStreams
-  #effects: StudentEffect[] = []
+  #effects: StudentReplicaEffect[] = []
   #unfinishedLine = ''
   #printed = ''
   #characters = 0
@@ -51,7 +51,7 @@ export class StudentProcess {
   }
 
   /** @param event - null to wait for the program's first line, which names its lab. */
-  async turn(event: StudentEvent | null, timeoutMs: number): Promise<EventResponse> {
+  async turn(event: StudentReplicaInputEvent | null, timeoutMs: number): Promise<StudentResponseToEvent> {
     const timer = setTimeout(() => this.end(lateText(event, timeoutMs)), timeoutMs)
     if (this.#death === null)
       await new Promise<void>((resolve) => {
@@ -98,7 +98,7 @@ export class StudentProcess {
         `wrote ${sanitizeForTerminal(line)} after its turn had ended. A replica acts only while it handles an event.`,
       )
     this.#effects.push(effect)
-    if (!endsEventResponse(effect)) return
+    if (!isLastEffectOfResponse(effect)) return
     this.#wake()
     this.#wake = null
   }
@@ -111,7 +111,7 @@ export class StudentProcess {
   }
 }
 
-const lateText = (event: StudentEvent | null, timeoutMs: number): string =>
+const lateText = (event: StudentReplicaInputEvent | null, timeoutMs: number): string =>
   event === null
     ? `did not write {"type":"hello","lab":1} within ${timeoutMs / 1000} s. End that line, and flush standard output.`
     : `did not finish the event "${event.type}" within ${timeoutMs / 1000} s. Is there an endless loop?\nA program must also end each turn with a line such as "done", and flush standard output.`

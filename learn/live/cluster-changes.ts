@@ -1,19 +1,25 @@
 /** Compares two snapshots of a cluster, and describes in words what happened between them. */
 import { formatSlotRanges } from '../../protocol/slots.ts'
-import type { ClusterChangeLine, LiveChain, LiveCoordinator, LiveServer, LiveSnapshot } from './snapshot.ts'
+import type {
+  ClusterChangeLogLine,
+  LiveChainConfig,
+  LiveClusterSnapshot,
+  LiveCoordinatorStatus,
+  LiveServerStatus,
+} from './snapshot.ts'
 
-type Line = Omit<ClusterChangeLine, 'atMs'>
+type Line = Omit<ClusterChangeLogLine, 'atMs'>
 
 /** @param before - the previous snapshot, or null at the first poll. */
 export function describeClusterChanges(
-  before: LiveSnapshot | null,
-  after: LiveSnapshot,
-): ClusterChangeLine[] {
+  before: LiveClusterSnapshot | null,
+  after: LiveClusterSnapshot,
+): ClusterChangeLogLine[] {
   const lines = before === null ? firstLook(after) : changes(before, after)
   return lines.map((line) => ({ atMs: after.atMs, ...line }))
 }
 
-function firstLook({ chains, coordinators, servers, unidentified }: LiveSnapshot): Line[] {
+function firstLook({ chains, coordinators, servers, unidentified }: LiveClusterSnapshot): Line[] {
   const leader = leaderOf(coordinators)
   return [
     ...chains.map((chain) =>
@@ -27,7 +33,7 @@ function firstLook({ chains, coordinators, servers, unidentified }: LiveSnapshot
   ]
 }
 
-function changes(before: LiveSnapshot, after: LiveSnapshot): Line[] {
+function changes(before: LiveClusterSnapshot, after: LiveClusterSnapshot): Line[] {
   return [
     ...pairs(before.coordinators, after.coordinators).flatMap(([old, now]) => presence(old, now)),
     ...pairs(before.servers, after.servers).flatMap(([old, now]) => serverChanges(old, now)),
@@ -58,7 +64,7 @@ function presence(old: Named | undefined, now: Named): Line[] {
   return [now.answers ? good(`${now.name} answers again`) : bad(`${now.name} no longer answers`)]
 }
 
-function serverChanges(old: LiveServer | undefined, now: LiveServer): Line[] {
+function serverChanges(old: LiveServerStatus | undefined, now: LiveServerStatus): Line[] {
   const lines = presence(old, now)
   if (old === undefined || !now.answers) return lines
   if (now.incarnation > old.incarnation && old.incarnation > 0)
@@ -73,14 +79,17 @@ function serverChanges(old: LiveServer | undefined, now: LiveServer): Line[] {
   return lines
 }
 
-const leaderOf = (coordinators: readonly LiveCoordinator[]): LiveCoordinator | null =>
-  coordinators.reduce<LiveCoordinator | null>(
+const leaderOf = (coordinators: readonly LiveCoordinatorStatus[]): LiveCoordinatorStatus | null =>
+  coordinators.reduce<LiveCoordinatorStatus | null>(
     (best, one) =>
       one.answers && one.role === 'leader' && (best === null || one.term > best.term) ? one : best,
     null,
   )
 
-function leadership(before: readonly LiveCoordinator[], after: readonly LiveCoordinator[]): Line[] {
+function leadership(
+  before: readonly LiveCoordinatorStatus[],
+  after: readonly LiveCoordinatorStatus[],
+): Line[] {
   const [old, now] = [leaderOf(before), leaderOf(after)]
   if (old?.name === now?.name && old?.term === now?.term) return []
   if (now === null) return [bad('no coordinator leads: membership cannot change until one is elected')]
@@ -88,14 +97,17 @@ function leadership(before: readonly LiveCoordinator[], after: readonly LiveCoor
 }
 
 /** Repeats what the manager says about each new demotion, with the numbers that decided it. */
-function demotions(before: readonly LiveCoordinator[], after: readonly LiveCoordinator[]): Line[] {
-  const reasonsOf = (coordinators: readonly LiveCoordinator[]) =>
+function demotions(
+  before: readonly LiveCoordinatorStatus[],
+  after: readonly LiveCoordinatorStatus[],
+): Line[] {
+  const reasonsOf = (coordinators: readonly LiveCoordinatorStatus[]) =>
     new Set(coordinators.flatMap(({ manager }) => manager?.demoted ?? []).map(({ reason }) => reason))
   const told = reasonsOf(before)
   return [...reasonsOf(after)].filter((reason) => !told.has(reason)).map((reason) => bad(reason))
 }
 
-function slotChanges(old: LiveChain | undefined, { chain, slots, moving }: LiveChain): Line[] {
+function slotChanges(old: LiveChainConfig | undefined, { chain, slots, moving }: LiveChainConfig): Line[] {
   const lines: Line[] = []
   if (formatSlotRanges(old?.slots ?? []) !== formatSlotRanges(slots))
     lines.push(
@@ -109,7 +121,11 @@ function slotChanges(old: LiveChain | undefined, { chain, slots, moving }: LiveC
   return lines
 }
 
-function chainChanges(old: LiveChain | undefined, now: LiveChain, servers: readonly LiveServer[]): Line[] {
+function chainChanges(
+  old: LiveChainConfig | undefined,
+  now: LiveChainConfig,
+  servers: readonly LiveServerStatus[],
+): Line[] {
   const shape = `${now.chain} is now ${formatLiveChainMembers(now)} at epoch ${now.epoch}`
   if (old === undefined) return [plain(shape)]
   if (now.epoch <= old.epoch) return []
@@ -134,7 +150,7 @@ function chainChanges(old: LiveChain | undefined, now: LiveChain, servers: reado
   return [gone.length > 0 ? bad(text) : good(text)]
 }
 
-export function formatLiveChainMembers({ members, joining }: LiveChain): string {
+export function formatLiveChainMembers({ members, joining }: LiveChainConfig): string {
   const names = members.map(({ server, serving }) => (serving ? server : `${server} (not serving yet)`))
   const chain = names.length === 0 ? 'nobody' : names.join(', ')
   return joining === null ? chain : `${chain} (${joining} is joining)`

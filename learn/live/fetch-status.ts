@@ -2,7 +2,7 @@
 import { httpFailureText, httpGet } from '../../transport/http-get.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 
-export interface StatusResponse {
+export interface StatusFetchResult {
   readonly text: string | null
   readonly error: string | null
   /** Whether there was no answer in time. The process may only be busy. */
@@ -31,7 +31,7 @@ export function fetchStatusText({
   timeoutMs,
   authorization,
   tls,
-}: StatusRequest): Promise<StatusResponse> {
+}: StatusRequest): Promise<StatusFetchResult> {
   return new Promise((resolve) => {
     let text = ''
     const failed = (error: string, isLate = false) => {

@@ -7,22 +7,27 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { parseJson } from '../../protocol/json.ts'
 import type { DataServerStatus, ReplicaStatus } from '../../protocol/status.ts'
 import { dataServerStatusSchema } from '../../protocol/status.ts'
-import { extractRequestHistograms, type RequestHistograms } from './request-times.ts'
-import type { LiveChain, LiveCoordinator, LiveReplica, LiveServer } from './snapshot.ts'
+import { extractRequestHistograms, type RequestLatencyHistograms } from './request-times.ts'
+import type {
+  LiveChainConfig,
+  LiveCoordinatorStatus,
+  LiveReplicaStatus,
+  LiveServerStatus,
+} from './snapshot.ts'
 
 /** The status of a server: its replicas, and its view of all chains. */
 export interface ParsedServerStatus {
   readonly type: 'server'
-  readonly server: Omit<LiveServer, 'rates'>
-  readonly chains: readonly LiveChain[]
+  readonly server: Omit<LiveServerStatus, 'rates'>
+  readonly chains: readonly LiveChainConfig[]
   /** The address of the server's client port, or null if it has none (with the nats transport). */
   readonly clientAddress: string | null
-  readonly times: RequestHistograms
+  readonly times: RequestLatencyHistograms
 }
 
 export interface ParsedCoordinatorStatus {
   readonly type: 'coordinator'
-  readonly coordinator: LiveCoordinator
+  readonly coordinator: LiveCoordinatorStatus
   /** The client addresses of all coordinators. */
   readonly ensemble: readonly string[]
 }
@@ -85,7 +90,7 @@ function coordinatorAnswer(status: CoordinatorStatus, address: string): ParsedCo
  * Converts a replica's status for the page, which draws every replication protocol as a chain. Fields that a
  * protocol does not report, such as `dirty`, become 0, false or null.
  */
-function liveReplica(replica: ReplicaStatus): LiveReplica {
+function liveReplica(replica: ReplicaStatus): LiveReplicaStatus {
   const { chain, role, epoch, serving, keys, waitingReads, counters } = replica
   return {
     chain,
@@ -105,7 +110,15 @@ function liveReplica(replica: ReplicaStatus): LiveReplica {
   }
 }
 
-const liveChain = ({ chain, epoch, members, joining, slots, removed, moving }: ChainConfig): LiveChain => ({
+const liveChain = ({
+  chain,
+  epoch,
+  members,
+  joining,
+  slots,
+  removed,
+  moving,
+}: ChainConfig): LiveChainConfig => ({
   chain,
   epoch,
   members: members.map(({ server, serving, leaving }) => ({ server, serving, leaving })),

@@ -2,12 +2,16 @@
  * Computes request rates and latencies from a server's latency histograms. A histogram counts all requests
  * since the server's start, so we use the difference between two polls.
  */
-import { type DataServerStatus, LATENCY_BOUNDS_MS, type Latencies } from '../../protocol/status.ts'
-import type { LiveRates } from './snapshot.ts'
+import {
+  type CumulativeLatencyHistogram,
+  type DataServerStatus,
+  LATENCY_BUCKET_BOUNDS_MS,
+} from '../../protocol/status.ts'
+import type { LiveRatesAndLatencies } from './snapshot.ts'
 
-type Buckets = Pick<Latencies, 'count' | 'atMost'>
+type Buckets = Pick<CumulativeLatencyHistogram, 'count' | 'atMost'>
 
-export interface RequestHistograms {
+export interface RequestLatencyHistograms {
   readonly reads: Buckets
   readonly writes: Buckets
 }
@@ -16,7 +20,7 @@ const READS = new Set(['get', 'scan'])
 
 export function extractRequestHistograms({
   requests,
-}: Pick<DataServerStatus, 'requests'>): RequestHistograms {
+}: Pick<DataServerStatus, 'requests'>): RequestLatencyHistograms {
   // Do not count `open-session` as a write. Clients send it for their own bookkeeping, and it changes no key.
   const writes = requests.filter(({ operation }) => !READS.has(operation) && operation !== 'open-session')
   return { reads: sumOf(requests.filter(({ operation }) => READS.has(operation))), writes: sumOf(writes) }
@@ -28,16 +32,19 @@ export function extractRequestHistograms({
  * @returns null if the server has restarted in between.
  */
 export function subtractRequestHistograms(
-  before: RequestHistograms,
-  after: RequestHistograms,
-): RequestHistograms | null {
+  before: RequestLatencyHistograms,
+  after: RequestLatencyHistograms,
+): RequestLatencyHistograms | null {
   const reads = difference(before.reads, after.reads)
   const writes = difference(before.writes, after.writes)
   return reads.count < 0 || writes.count < 0 ? null : { reads, writes }
 }
 
 /** The rates of these servers together. */
-export function computeLiveRates(servers: readonly RequestHistograms[], seconds: number): LiveRates {
+export function computeLiveRates(
+  servers: readonly RequestLatencyHistograms[],
+  seconds: number,
+): LiveRatesAndLatencies {
   const reads = sumOf(servers.map((times) => times.reads))
   const writes = sumOf(servers.map((times) => times.writes))
   return {
@@ -57,7 +64,7 @@ const difference = (before: Buckets, after: Buckets): Buckets => ({
 
 const sumOf = (all: readonly Buckets[]): Buckets => ({
   count: all.reduce((sum, { count }) => sum + count, 0),
-  atMost: LATENCY_BOUNDS_MS.map((_, i) => all.reduce((sum, { atMost }) => sum + (atMost[i] ?? 0), 0)),
+  atMost: LATENCY_BUCKET_BOUNDS_MS.map((_, i) => all.reduce((sum, { atMost }) => sum + (atMost[i] ?? 0), 0)),
 })
 
 /**
@@ -68,7 +75,7 @@ function percentileMs({ count, atMost }: Buckets, share: number): number | null 
   if (count <= 0) return null
   const rank = count * share
   let [below, fromMs] = [0, 0]
-  for (const [i, boundMs] of LATENCY_BOUNDS_MS.entries()) {
+  for (const [i, boundMs] of LATENCY_BUCKET_BOUNDS_MS.entries()) {
     const within = atMost[i] ?? 0
     if (within >= rank) return fromMs + (boundMs - fromMs) * ((rank - below) / Math.max(1, within - below))
     below = within

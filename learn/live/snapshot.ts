@@ -13,7 +13,7 @@ interface LiveMember {
 }
 
 /** A chain's configuration, taken from the server that reports the newest epoch. */
-export interface LiveChain {
+export interface LiveChainConfig {
   readonly chain: string
   readonly epoch: number
   /** Head first. */
@@ -28,7 +28,7 @@ export interface LiveChain {
   readonly moving: { readonly from: string; readonly to: string; readonly slots: readonly SlotRange[] } | null
 }
 
-export interface LiveReplica {
+export interface LiveReplicaStatus {
   readonly chain: string
   readonly role: string
   readonly epoch: number
@@ -51,7 +51,7 @@ export interface LiveReplica {
 }
 
 /** Rates and latencies since the previous poll. A latency is null if there were no requests to measure. */
-export interface LiveRates {
+export interface LiveRatesAndLatencies {
   readonly readsPerSecond: number
   readonly writesPerSecond: number
   readonly readP50Ms: number | null
@@ -70,51 +70,51 @@ interface LiveProcess {
   readonly isLate?: boolean
 }
 
-export interface LiveServer
+export interface LiveServerStatus
   extends LiveProcess,
     Pick<
       DataServerStatus,
       'incarnation' | 'hearsCoordinators' | 'leaseMs' | 'storage' | 'pendingRequests' | 'residentBytes'
     > {
-  readonly replicas: readonly LiveReplica[]
-  readonly rates: LiveRates | null
+  readonly replicas: readonly LiveReplicaStatus[]
+  readonly rates: LiveRatesAndLatencies | null
 }
 
-export interface LiveCoordinator extends LiveProcess, Omit<CoordinatorStatus, 'role'> {
+export interface LiveCoordinatorStatus extends LiveProcess, Omit<CoordinatorStatus, 'role'> {
   readonly role: CoordinatorStatus['role'] | 'silent'
 }
 
-export interface LiveSnapshot {
+export interface LiveClusterSnapshot {
   /** Milliseconds since 1970, by the clock of the process that polls the cluster. */
   readonly atMs: number
-  readonly servers: readonly LiveServer[]
-  readonly coordinators: readonly LiveCoordinator[]
+  readonly servers: readonly LiveServerStatus[]
+  readonly coordinators: readonly LiveCoordinatorStatus[]
   /** Addresses that have never answered. It is unknown whether they are servers or coordinators. */
   readonly unidentified: readonly LiveProcess[]
-  readonly chains: readonly LiveChain[]
-  readonly rates: LiveRates | null
+  readonly chains: readonly LiveChainConfig[]
+  readonly rates: LiveRatesAndLatencies | null
 }
 
-export interface ClusterChangeLine {
+export interface ClusterChangeLogLine {
   readonly atMs: number
   readonly kind: 'good' | 'bad' | 'plain'
   readonly text: string
 }
 
 /** One event of `/live/events`. */
-export type LiveEvent =
+export type LiveStreamEvent =
   /** The page is served without a cluster. */
   | { readonly type: 'alone' }
   | {
       readonly type: 'look'
-      readonly snapshot: LiveSnapshot
+      readonly snapshot: LiveClusterSnapshot
       /** The new lines of the event log. The first event carries all lines that are still kept. */
-      readonly story: readonly ClusterChangeLine[]
-      readonly controls: LiveControls | null
+      readonly story: readonly ClusterChangeLogLine[]
+      readonly controls: LiveProcessControls | null
     }
 
 /** Lets viewers stop and start processes, if the page's web server started the cluster itself. */
-export interface LiveControls {
+export interface LiveProcessControls {
   readonly token: string
   readonly processes: readonly { readonly name: string; readonly runs: boolean }[]
   /** The reason why no process may be killed right now, or null if killing is allowed. */
@@ -122,7 +122,7 @@ export interface LiveControls {
 }
 
 /** The answer of `/live/health`: what `catenary health` prints. */
-export interface LiveHealth {
+export interface LiveHealthReport {
   /** The command line that runs the same checks. */
   readonly command: string
   readonly problems: readonly string[]

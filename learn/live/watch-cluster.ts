@@ -6,20 +6,24 @@
 import { type Client, type ConnectOptions, connect, StoreError } from '../../client/index.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import { describeClusterChanges } from './cluster-changes.ts'
-import { fetchStatusText, type StatusResponse } from './fetch-status.ts'
+import { fetchStatusText, type StatusFetchResult } from './fetch-status.ts'
 import type { ParsedCoordinatorStatus, ParsedServerStatus } from './read-status.ts'
 import { parseProcessStatus, toParsedServerStatus } from './read-status.ts'
-import { computeLiveRates, type RequestHistograms, subtractRequestHistograms } from './request-times.ts'
+import {
+  computeLiveRates,
+  type RequestLatencyHistograms,
+  subtractRequestHistograms,
+} from './request-times.ts'
 import type {
-  ClusterChangeLine,
-  LiveChain,
-  LiveCoordinator,
-  LiveRates,
-  LiveServer,
-  LiveSnapshot,
+  ClusterChangeLogLine,
+  LiveChainConfig,
+  LiveClusterSnapshot,
+  LiveCoordinatorStatus,
+  LiveRatesAndLatencies,
+  LiveServerStatus,
 } from './snapshot.ts'
 
-export interface ClusterWatchOptions {
+export interface ClusterStatusPollerOptions {
   /**
    * Addresses (`host:port`) of the http listeners of data servers and coordinators, or of the client ports of
    * data servers. The remaining chain members are discovered through the data servers.
@@ -41,15 +45,15 @@ export interface ClusterWatchOptions {
 }
 
 /** The client addresses that the processes have reported. With nats, a server's address is its name. */
-export interface ClientAddresses {
+export interface ClientListenerAddresses {
   readonly servers: readonly string[]
   readonly coordinators: readonly string[]
 }
 
 export interface ClusterPollResult {
-  readonly snapshot: LiveSnapshot
+  readonly snapshot: LiveClusterSnapshot
   /** The events since the previous poll. */
-  readonly story: readonly ClusterChangeLine[]
+  readonly story: readonly ClusterChangeLogLine[]
 }
 
 const ASK_MS = 900
@@ -61,13 +65,13 @@ const MISSES_MAX = 3
 
 type Known = ParsedServerStatus | ParsedCoordinatorStatus
 
-export class ClusterWatch {
-  readonly #options: ClusterWatchOptions
+export class ClusterStatusPoller {
+  readonly #options: ClusterStatusPollerOptions
   readonly #known = new Map<string, Known>()
   /** The number of consecutive timeouts of each address. */
   readonly #misses = new Map<string, number>()
   /** The latency histograms of the servers that answered the previous poll, and the time of that poll. */
-  #reading = { atMs: 0, times: new Map<string, RequestHistograms>() }
+  #reading = { atMs: 0, times: new Map<string, RequestLatencyHistograms>() }
   /** A store client that polls the servers whose http addresses were not given. */
   #client: Client | null = null
   /** A client with a newer list of servers. The next poll switches to it. */
@@ -75,19 +79,19 @@ export class ClusterWatch {
   #search: Promise<void> | null = null
   #searchedMs = Number.NEGATIVE_INFINITY
   #httpAddresses: readonly string[]
-  #last: LiveSnapshot | null = null
-  readonly story: ClusterChangeLine[] = []
+  #last: LiveClusterSnapshot | null = null
+  readonly story: ClusterChangeLogLine[] = []
 
-  constructor(options: ClusterWatchOptions) {
+  constructor(options: ClusterStatusPollerOptions) {
     this.#options = options
     this.#httpAddresses = options.addresses
   }
 
-  get last(): LiveSnapshot | null {
+  get last(): LiveClusterSnapshot | null {
     return this.#last
   }
 
-  get clientAddresses(): ClientAddresses {
+  get clientAddresses(): ClientListenerAddresses {
     const known = [...this.#known.values()]
     const { transport = 'tcp' } = this.#options
     const addressOf = (one: ParsedServerStatus) =>
@@ -127,7 +131,7 @@ export class ClusterWatch {
   }
 
   /** Reconnects in the background if a chain has a member that is not polled yet. */
-  #searchForMembers({ chains, servers, unidentified }: LiveSnapshot): void {
+  #searchForMembers({ chains, servers, unidentified }: LiveClusterSnapshot): void {
     const asked = new Set([...servers, ...unidentified].map(({ name }) => name))
     const names = chains.flatMap(({ members, joining }) => [...members.map(({ server }) => server), joining])
     if (names.every((name) => name === null || asked.has(name))) return
@@ -157,7 +161,7 @@ export class ClusterWatch {
     const rows = [...named, ...found.filter(({ address }) => !names.includes(address))]
     const rated = this.#rates(rows)
     const servers = rows
-      .flatMap(({ known, answers, isLate, error }): LiveServer[] => {
+      .flatMap(({ known, answers, isLate, error }): LiveServerStatus[] => {
         if (known?.type !== 'server') return []
         const rates = rated.by.get(known.server.address) ?? null
         return [
@@ -168,13 +172,13 @@ export class ClusterWatch {
       })
       .sort(byName)
     const coordinators = rows
-      .flatMap(({ known, answers, isLate, error }): LiveCoordinator[] => {
+      .flatMap(({ known, answers, isLate, error }): LiveCoordinatorStatus[] => {
         if (known?.type !== 'coordinator') return []
         const { coordinator } = known
         return [answers ? { ...coordinator, isLate } : { ...coordinator, answers, error, role: 'silent' }]
       })
       .sort(byName)
-    const snapshot: LiveSnapshot = {
+    const snapshot: LiveClusterSnapshot = {
       atMs: Date.now(),
       servers,
       coordinators,
@@ -194,7 +198,7 @@ export class ClusterWatch {
 
   #nameOf = (address: string): string => this.#options.names?.get(address) ?? address
 
-  #ask(address: string): Promise<StatusResponse> {
+  #ask(address: string): Promise<StatusFetchResult> {
     const { authorization = null, tls = null } = this.#options
     return fetchStatusText({ address, path: '/status', timeoutMs: ASK_MS, authorization, tls })
   }
@@ -206,7 +210,7 @@ export class ClusterWatch {
   }
 
   /** Stores the status of a process, or counts a missed answer. */
-  #rowOf(address: string, read: Known | null, answer: Omit<StatusResponse, 'text'>): Row {
+  #rowOf(address: string, read: Known | null, answer: Omit<StatusFetchResult, 'text'>): Row {
     if (read !== null) this.#known.set(address, read)
     const known = this.#known.get(address) ?? null
     const error = answer.error ?? (read === null ? 'what answers there is no process of a cluster' : null)
@@ -254,12 +258,15 @@ export class ClusterWatch {
    * Computes the request rates since the previous poll: for each server by its address, and for all servers
    * together.
    */
-  #rates(rows: readonly Row[]): { by: ReadonlyMap<string, LiveRates>; all: LiveRates | null } {
+  #rates(rows: readonly Row[]): {
+    by: ReadonlyMap<string, LiveRatesAndLatencies>
+    all: LiveRatesAndLatencies | null
+  } {
     const before = this.#reading
     const times = new Map(rows.flatMap(({ address, times }) => (times === null ? [] : [[address, times]])))
     this.#reading = { atMs: performance.now(), times }
     const seconds = (this.#reading.atMs - before.atMs) / 1000
-    const grown = new Map<string, RequestHistograms>()
+    const grown = new Map<string, RequestLatencyHistograms>()
     for (const [address, now] of times) {
       const old = before.times.get(address)
       const between = old === undefined ? null : subtractRequestHistograms(old, now)
@@ -279,13 +286,13 @@ interface Row {
   readonly isLate: boolean
   readonly error: string | null
   /** The latency histograms. Null if the process is not a data server, or did not answer this poll. */
-  readonly times: RequestHistograms | null
+  readonly times: RequestLatencyHistograms | null
 }
 
 const silentServer = (
-  server: Omit<LiveServer, 'rates'>,
+  server: Omit<LiveServerStatus, 'rates'>,
   error: string | null,
-): Omit<LiveServer, 'rates'> => ({
+): Omit<LiveServerStatus, 'rates'> => ({
   ...server,
   answers: false,
   error: error ?? 'no answer',
@@ -298,9 +305,9 @@ const silentServer = (
  * Returns each existing chain as reported by the server with the newest epoch, even if that server is now
  * down.
  */
-function newestChains(rows: readonly Row[]): LiveChain[] {
+function newestChains(rows: readonly Row[]): LiveChainConfig[] {
   const chainsOf = ({ known }: Row) => (known?.type === 'server' ? known.chains : [])
-  const newest = new Map<string, LiveChain>()
+  const newest = new Map<string, LiveChainConfig>()
   for (const chain of rows.flatMap(chainsOf))
     if (chain.epoch > (newest.get(chain.chain)?.epoch ?? -1)) newest.set(chain.chain, chain)
   return [...newest.values()].filter(({ removed }) => !removed).sort((a, b) => byText(a.chain, b.chain))

@@ -67,7 +67,7 @@ const site = new Marked({
 })
 
 /** Turns a text of docs/guide into HTML for the exported site. */
-export const renderSiteHtml = (text: string): string => site.parse(text, { async: false })
+export const renderGuideMarkdownForSite = (text: string): string => site.parse(text, { async: false })
 
 /** Writes the whole guide as HTML and the races' stills next to the page, for `catenary lab --export`. */
 export const siteExportPlugin = (): Plugin => ({
@@ -80,7 +80,10 @@ export const siteExportPlugin = (): Plugin => ({
       if (!file.endsWith('.md')) return []
       const text = readFileSync(join(GUIDE, file), 'utf8')
       return [
-        [siteName(file), { title: /^# (.*)/.exec(text)?.[1] ?? file, html: renderSiteHtml(text) }] as const,
+        [
+          siteName(file),
+          { title: /^# (.*)/.exec(text)?.[1] ?? file, html: renderGuideMarkdownForSite(text) },
+        ] as const,
       ]
     })
     const stills = readdirSync(STILLS).map(

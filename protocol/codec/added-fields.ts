@@ -11,7 +11,7 @@ import { FieldWriter } from './field-writer.ts'
 import { CodecError, type FieldReader } from './fields.ts'
 
 /** A field that was added to a message after a release. */
-export interface AddedField<Value> {
+export interface AddedMessageField<Value> {
   /**
    * The number that identifies the field, from 0 to 127. It must be greater than the tags of all fields that
    * were added to this message earlier.
@@ -39,7 +39,7 @@ const TAG_MAX = 0x7f
 const valueWriter = new FieldWriter()
 
 /** Writes a field after the fixed fields of its message. Write several in the order of their tags. */
-export function writeAddedField<Value>(to: FieldWriter, field: AddedField<Value>, value: Value): void {
+export function writeAddedField<Value>(to: FieldWriter, field: AddedMessageField<Value>, value: Value): void {
   valueWriter.begin()
   field.write(valueWriter, value)
   to.byte(MARK)
@@ -49,7 +49,10 @@ export function writeAddedField<Value>(to: FieldWriter, field: AddedField<Value>
 }
 
 /** Reads a field after the fixed fields of its message. @returns undefined if the sender has left it out. */
-export function readAddedField<Value>(reader: FieldReader, field: AddedField<Value>): Value | undefined {
+export function readAddedField<Value>(
+  reader: FieldReader,
+  field: AddedMessageField<Value>,
+): Value | undefined {
   skipUpTo(reader, field.tag - 1)
   if (nextTag(reader) !== field.tag) return undefined
   reader.skip(2)

@@ -1,5 +1,5 @@
-import type { ClientMessage, ServerMessage } from '../client-messages.ts'
-import { type MessageWithChain, readChainMessages } from './chain-codec.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../client-messages.ts'
+import { type MessageWithChainId, readChainMessages } from './chain-codec.ts'
 import { readClientMessages, readServerMessages } from './client-codec.ts'
 import { CodecError, FieldReader, throwUnknownKind } from './fields.ts'
 import { PAYLOAD_KIND } from './payloads.ts'
@@ -9,9 +9,9 @@ import { PAYLOAD_KIND } from './payloads.ts'
  * clients and of other servers on the same port.
  */
 export type MessageBatch =
-  | (MeantFor & { readonly type: 'client'; readonly messages: readonly ClientMessage[] })
-  | { readonly type: 'server'; readonly messages: readonly ServerMessage[] }
-  | (MeantFor & { readonly type: 'chain'; readonly items: readonly MessageWithChain[] })
+  | (MeantFor & { readonly type: 'client'; readonly messages: readonly ClientToServerMessage[] })
+  | { readonly type: 'server'; readonly messages: readonly ServerToClientMessage[] }
+  | (MeantFor & { readonly type: 'chain'; readonly items: readonly MessageWithChainId[] })
 
 interface MeantFor {
   /**
@@ -34,9 +34,9 @@ export type RequestBatch = Exclude<MessageBatch, { readonly type: 'server' }>
  *
  * @throws {CodecError} the payload is not for a data server.
  */
-export function decodeRequests(payload: Uint8Array): RequestBatch {
+export function decodeRequestBatch(payload: Uint8Array): RequestBatch {
   if (payload[0] === PAYLOAD_KIND.server) throw new CodecError('replies, where only requests are heard')
-  return decodeBatch(payload) as RequestBatch
+  return decodeMessageBatch(payload) as RequestBatch
 }
 
 /**
@@ -45,7 +45,7 @@ export function decodeRequests(payload: Uint8Array): RequestBatch {
  *
  * @throws {CodecError} the payload names an unknown family.
  */
-export function decodeBatch(payload: Uint8Array): MessageBatch {
+export function decodeMessageBatch(payload: Uint8Array): MessageBatch {
   const reader = new FieldReader(payload)
   const first = reader.byte()
   const cluster = first === PAYLOAD_KIND.cluster ? reader.name() : undefined

@@ -4,8 +4,8 @@
  * has its chain's name, a byte for its type, and its fields, beginning with the epoch.
  */
 
-import { configFromJson, configToJson } from '../chain-config.ts'
-import type { ChainMessage, MovedItem, SnapshotSession } from '../chain-messages.ts'
+import { chainConfigToJson, parseChainConfigJson } from '../chain-config.ts'
+import type { ChainMessage, SlotMoveKeyValue, SnapshotClientSession } from '../chain-messages.ts'
 import type { VersionedValue } from '../commands.ts'
 import {
   asChainId,
@@ -18,35 +18,41 @@ import {
   type Key,
 } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
-import { CHAIN_MESSAGES_MAX, CONFIG_BYTES_MAX } from '../limits.ts'
-import { isChainMessage, isProbe, type PeerMessage, type Probe, type ProbeReply } from '../peer-messages.ts'
+import { CHAIN_CONFIG_JSON_BYTES_MAX, CHAIN_MESSAGES_PER_PAYLOAD_MAX } from '../limits.ts'
+import {
+  type HealthProbe,
+  type HealthProbeReply,
+  isChainMessage,
+  isHealthProbeOrReply,
+  type PeerMessage,
+} from '../peer-messages.ts'
 import { skipUnknownFields } from './added-fields.ts'
 import {
-  readKey,
-  readNonNullVersioned,
-  readPosition,
-  writeKey,
-  writeNonNullVersioned,
-  writePositions,
+  readKeyField,
+  readLogPosition,
+  readNonNullVersionedValue,
+  writeKeyField,
+  writeLogPositions,
+  writeNonNullVersionedValue,
 } from './command-fields.ts'
 import {
-  NO_ORIGIN,
+  addEntryLocationToError,
+  NO_ORIGIN_SESSION_ID,
   readEntries,
+  readEntryOrigin,
   readKeyWrite,
-  readOrigin,
   readSeq,
-  resetCurrentEntry,
-  withEntryLocation,
+  resetEntryErrorLocation,
   writeEntries,
+  writeEntryOrigin,
   writeKeyWrite,
-  writeOrigin,
 } from './entry-codec.ts'
 import { beginPayload, type FieldWriter } from './field-writer.ts'
 import { CodecError, FieldReader, throwUnknownKind, tooManyMessagesError } from './fields.ts'
 import { encodePayloads, PAYLOAD_KIND, readPayloadKind } from './payloads.ts'
 
 /** A message and the chain that it belongs to. */
-export interface MessageWithChain {
+export interface MessageWithChainId {
   readonly chain: ChainId
   readonly message: PeerMessage
 }
@@ -80,44 +86,45 @@ const KIND = {
  * Encodes the messages for one server that one iteration of the event loop has produced. They are split into
  * several payloads if one would exceed the receiver's limits.
  */
-export const encodeChainPayloads = (items: readonly MessageWithChain[], cluster = ''): Uint8Array[] =>
-  encodePayloads(PAYLOAD_KIND.chain, items, CHAIN_MESSAGES_MAX, writeChainItem, cluster)
+export const encodeChainPayloads = (items: readonly MessageWithChainId[], cluster = ''): Uint8Array[] =>
+  encodePayloads(PAYLOAD_KIND.chain, items, CHAIN_MESSAGES_PER_PAYLOAD_MAX, writeChainItem, cluster)
 
 /** Encodes everything into one payload. */
-export function encodeChainBatch(items: readonly MessageWithChain[]): Uint8Array {
+export function encodeChainBatch(items: readonly MessageWithChainId[]): Uint8Array {
   const to = beginPayload()
   to.byte(PAYLOAD_KIND.chain)
   for (const item of items) writeChainItem(to, item)
   return to.end()
 }
 
-function writeChainItem(to: FieldWriter, { chain, message }: MessageWithChain): void {
+function writeChainItem(to: FieldWriter, { chain, message }: MessageWithChainId): void {
   to.name(chain)
   to.byte(KIND[message.type])
-  if (isProbe(message)) return writeProbe(to, message)
+  if (isHealthProbeOrReply(message)) return writeProbe(to, message)
   if (!isChainMessage(message)) return to.bytes(message.payload)
   to.count(message.epoch)
   writeChainMessage(to, message)
 }
 
 /** @throws {CodecError} the payload was not made by `encodeChainBatch`. */
-export function decodeChainBatch(payload: Uint8Array): MessageWithChain[] {
+export function decodeChainBatch(payload: Uint8Array): MessageWithChainId[] {
   const reader = new FieldReader(payload)
   if (readPayloadKind(reader) !== PAYLOAD_KIND.chain) throw new CodecError('not messages of a chain')
   return readChainMessages(reader)
 }
 
-export function readChainMessages(reader: FieldReader): MessageWithChain[] {
-  const items: MessageWithChain[] = []
+export function readChainMessages(reader: FieldReader): MessageWithChainId[] {
+  const items: MessageWithChainId[] = []
   while (!reader.done) {
-    if (items.length >= CHAIN_MESSAGES_MAX) throw tooManyMessagesError(CHAIN_MESSAGES_MAX)
+    if (items.length >= CHAIN_MESSAGES_PER_PAYLOAD_MAX)
+      throw tooManyMessagesError(CHAIN_MESSAGES_PER_PAYLOAD_MAX)
     const chain = asChainId(reader.name())
-    resetCurrentEntry()
+    resetEntryErrorLocation()
     try {
       items.push({ chain, message: readPeerMessage(reader) })
       skipUnknownFields(reader)
     } catch (error) {
-      throw withEntryLocation(chain, error)
+      throw addEntryLocationToError(chain, error)
     }
   }
   return items
@@ -144,7 +151,7 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       break
     case 'expiry-query':
       to.count(message.query)
-      to.list(message.keys, writeKey)
+      to.list(message.keys, writeKeyField)
       break
     case 'expiry-verdict':
       writeCounts(to, message.query, message.upTo)
@@ -157,14 +164,14 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
     case 'link-request':
       writeCounts(to, message.incarnation, message.attempt)
       to.integer(message.transfer)
-      writePositions(to, message.last, message.commit)
+      writeLogPositions(to, message.last, message.commit)
       break
     case 'link-accept':
       writeCounts(to, message.incarnation, message.attempt)
       to.integer(message.transfer)
       to.count(message.last)
       to.flag(message.serving)
-      writePositions(to, message.from)
+      writeLogPositions(to, message.from)
       break
     case 'snapshot-page':
       writeSnapshotPage(to, message)
@@ -173,7 +180,7 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       writeCounts(to, message.attempt, message.page)
       break
     case 'config':
-      to.text(configToJson(message.config))
+      to.text(chainConfigToJson(message.config))
       break
     case 'config-request':
       break
@@ -223,7 +230,7 @@ function writeSlotsMessage(
 
 function writeAppend(to: FieldWriter, message: ChainMessage & { type: 'append' }): void {
   to.count(message.attempt)
-  writePositions(to, message.previous)
+  writeLogPositions(to, message.previous)
   writeCounts(to, message.upstreamDurable, message.commit)
   to.millis(message.sentAt)
   to.count(message.aboveMs)
@@ -247,14 +254,14 @@ function writeSnapshotPage(to: FieldWriter, message: ChainMessage & { type: 'sna
   to.list(message.sessions, writeSnapshotSession)
 }
 
-function writeProbe(to: FieldWriter, message: Probe | ProbeReply): void {
+function writeProbe(to: FieldWriter, message: HealthProbe | HealthProbeReply): void {
   to.millis(message.sentAt)
   to.flag(message.wasQueued)
   if (message.type === 'probe') to.flag(message.isUnheard)
   else to.count(message.incarnation)
 }
 
-function readProbe(reader: FieldReader, kind: number): Probe | ProbeReply {
+function readProbe(reader: FieldReader, kind: number): HealthProbe | HealthProbeReply {
   const [sentAt, wasQueued] = [reader.millis(), reader.flag()]
   if (kind === KIND.probe) return { type: 'probe', sentAt, wasQueued, isUnheard: reader.flag() }
   return { type: 'probe-reply', sentAt, wasQueued, incarnation: asIncarnation(reader.count()) }
@@ -290,7 +297,7 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
     case KIND['barrier-reply']:
       return { type: 'barrier-reply', epoch, query: reader.count(), commit: readSeq(reader) }
     case KIND['expiry-query']:
-      return { type: 'expiry-query', epoch, query: reader.count(), keys: reader.list(readKey) }
+      return { type: 'expiry-query', epoch, query: reader.count(), keys: reader.list(readKeyField) }
     case KIND['expiry-verdict']:
       return {
         type: 'expiry-verdict',
@@ -301,13 +308,13 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
       }
     case KIND['link-request']: {
       const [incarnation, attempt] = [asIncarnation(reader.count()), reader.count()]
-      const [transfer, last, commit] = [reader.integer(), readPosition(reader), readPosition(reader)]
+      const [transfer, last, commit] = [reader.integer(), readLogPosition(reader), readLogPosition(reader)]
       return { type: 'link-request', epoch, incarnation, attempt, last, commit, transfer }
     }
     case KIND['link-accept']: {
       const [incarnation, attempt] = [asIncarnation(reader.count()), reader.count()]
       const [transfer, last, serving] = [reader.integer(), readSeq(reader), reader.flag()]
-      const from = readPosition(reader)
+      const from = readLogPosition(reader)
       return { type: 'link-accept', epoch, incarnation, attempt, from, transfer, last, serving }
     }
     case KIND['snapshot-page']:
@@ -315,7 +322,7 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
     case KIND['snapshot-ack']:
       return { type: 'snapshot-ack', epoch, attempt: reader.count(), page: reader.count() }
     case KIND.config: {
-      const config = configFromJson(reader.text(CONFIG_BYTES_MAX))
+      const config = parseChainConfigJson(reader.text(CHAIN_CONFIG_JSON_BYTES_MAX))
       if (config === null) throw new CodecError('not a chain configuration')
       return { type: 'config', epoch, config }
     }
@@ -353,7 +360,7 @@ function writeCounts(to: FieldWriter, ...counts: number[]): void {
 
 function readAppend(reader: FieldReader, epoch: Epoch): ChainMessage {
   const attempt = reader.count()
-  const previous = readPosition(reader)
+  const previous = readLogPosition(reader)
   const upstreamDurable = readSeq(reader)
   const commit = readSeq(reader)
   const sentAt = reader.millis()
@@ -381,52 +388,52 @@ type MovedUpTo = Pick<ChainMessage & { type: 'slots-request' }, 'upTo' | 'after'
 
 function writeMovedUpTo(to: FieldWriter, { upTo, after, hasAll }: MovedUpTo): void {
   to.flag(upTo !== null)
-  if (upTo !== null) writePositions(to, upTo)
+  if (upTo !== null) writeLogPositions(to, upTo)
   to.flag(after !== null)
   if (after !== null) to.key(after)
   to.flag(hasAll)
 }
 
 const readMovedUpTo = (reader: FieldReader): MovedUpTo => ({
-  upTo: reader.flag() ? readPosition(reader) : null,
+  upTo: reader.flag() ? readLogPosition(reader) : null,
   after: reader.flag() ? reader.key() : null,
   hasAll: reader.flag(),
 })
 
-function writeMovedItem(to: FieldWriter, item: MovedItem): void {
+function writeMovedItem(to: FieldWriter, item: SlotMoveKeyValue): void {
   writeKeyWrite(to, item)
   to.count(item.version)
 }
 
-function readMovedItem(reader: FieldReader): MovedItem {
+function readMovedItem(reader: FieldReader): SlotMoveKeyValue {
   const { key, value, expiresAtWallMs } = readKeyWrite(reader)
   return { key, value, version: readSeq(reader), expiresAtWallMs }
 }
 
 function writeItem(to: FieldWriter, item: { readonly key: Key } & VersionedValue): void {
   to.key(item.key)
-  writeNonNullVersioned(to, item)
+  writeNonNullVersionedValue(to, item)
 }
 
 const readItem = (reader: FieldReader): { readonly key: Key } & VersionedValue => {
   const key = reader.key()
-  return { key, ...readNonNullVersioned(reader) }
+  return { key, ...readNonNullVersionedValue(reader) }
 }
 
-function writeSnapshotSession(to: FieldWriter, session: SnapshotSession): void {
+function writeSnapshotSession(to: FieldWriter, session: SnapshotClientSession): void {
   writeCounts(to, session.session, session.lastSeq)
   to.text(session.owner)
   to.list(session.origins, (_, { seq, origin }) => {
     to.count(seq)
-    writeOrigin(to, origin)
+    writeEntryOrigin(to, origin)
   })
 }
 
-function readSnapshotSession(reader: FieldReader): SnapshotSession {
+function readSnapshotSession(reader: FieldReader): SnapshotClientSession {
   const [session, lastSeq, owner] = [asSessionId(reader.count()), readSeq(reader), reader.text()]
   const origins = reader.list(() => {
     const seq = readSeq(reader)
-    return { seq, origin: readOrigin(reader) ?? throwUnknownKind('origin', NO_ORIGIN) }
+    return { seq, origin: readEntryOrigin(reader) ?? throwUnknownKind('origin', NO_ORIGIN_SESSION_ID) }
   })
   return { session, owner, lastSeq, origins }
 }

@@ -4,46 +4,51 @@
  * messages have short forms, which omit the fields that would be empty.
  */
 
-import type { ClientMessage, RequestIdentity, ServerMessage } from '../client-messages.ts'
-import type { ChangesResult, Failure, ReadCommand, ReadResult, WriteResult } from '../commands.ts'
+import type { ClientToServerMessage, ExactlyOnceWriteId, ServerToClientMessage } from '../client-messages.ts'
+import type { ChangefeedPage, Failure, ReadCommand, ReadResult, WriteResult } from '../commands.ts'
 import { isErrorCode } from '../errors.ts'
 import {
   asChainId,
-  asRequestNumber,
   asSeq,
   asSessionId,
+  asSessionRequestNumber,
   type ChainId,
   type Key,
   NO_SEQ,
-  type RequestNumber,
+  type SessionRequestNumber,
 } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
-import { CLIENT_ITEMS_MAX, CLIENT_MESSAGES_MAX, PAYLOAD_BYTES_MAX, SERVER_MESSAGES_MAX } from '../limits.ts'
+import {
+  CLIENT_MESSAGES_PER_PAYLOAD_MAX,
+  CLIENT_PAYLOAD_LIST_ITEMS_MAX,
+  PAYLOAD_BYTES_MAX,
+  SERVER_MESSAGES_PER_PAYLOAD_MAX,
+} from '../limits.ts'
 import { SLOT_COUNT } from '../slots.ts'
 import { skipUnknownFields } from './added-fields.ts'
 import {
-  readChangesCommand,
-  readChangesResult,
-  readFeedMove,
-  writeChangesCommand,
-  writeChangesResult,
-  writeFeedMove,
+  readChangefeedCommand,
+  readChangefeedPage,
+  readChangefeedSlotMove,
+  writeChangefeedCommand,
+  writeChangefeedPage,
+  writeChangefeedSlotMove,
 } from './change-fields.ts'
 import { clusterMapFromJson, clusterMapToJson } from './cluster-map.ts'
 import {
   NO_EXPIRY,
   readConsistency,
-  readKey,
-  readNonNullVersioned,
+  readKeyField,
+  readNonNullVersionedValue,
   readProgramCall,
-  readVersioned,
+  readVersionedValue,
   readWriteCommand,
   readWriteResult,
   writeConsistency,
-  writeKey,
-  writeNonNullVersioned,
+  writeKeyField,
+  writeNonNullVersionedValue,
   writeProgramCall,
-  writeVersioned,
+  writeVersionedValue,
   writeWriteCommand,
   writeWriteResult,
 } from './command-fields.ts'
@@ -107,11 +112,14 @@ const NO_SESSION = 0
  *
  * @param cluster - the id of the cluster that the messages are for, or '' if the client does not know it yet.
  */
-export const encodeClientPayloads = (messages: readonly ClientMessage[], cluster = ''): Uint8Array[] =>
-  encodePayloads(PAYLOAD_KIND.client, messages, CLIENT_MESSAGES_MAX, writeClientMessage, cluster)
+export const encodeClientPayloads = (
+  messages: readonly ClientToServerMessage[],
+  cluster = '',
+): Uint8Array[] =>
+  encodePayloads(PAYLOAD_KIND.client, messages, CLIENT_MESSAGES_PER_PAYLOAD_MAX, writeClientMessage, cluster)
 
 /** Encodes everything into one payload. */
-export function encodeClientBatch(messages: readonly ClientMessage[]): Uint8Array {
+export function encodeClientBatch(messages: readonly ClientToServerMessage[]): Uint8Array {
   const to = beginPayload()
   to.byte(PAYLOAD_KIND.client)
   for (const message of messages) writeClientMessage(to, message)
@@ -119,18 +127,18 @@ export function encodeClientBatch(messages: readonly ClientMessage[]): Uint8Arra
 }
 
 /** @throws {CodecError} the payload was not made by `encodeClientBatch`. */
-export function decodeClientBatch(payload: Uint8Array): ClientMessage[] {
+export function decodeClientBatch(payload: Uint8Array): ClientToServerMessage[] {
   const reader = new FieldReader(payload)
   if (readPayloadKind(reader) !== PAYLOAD_KIND.client) throw new CodecError('not messages of a client')
   return readClientMessages(reader)
 }
 
 /** Encodes a server's pending replies to one client, split into payloads that fit the receiver's limits. */
-export const encodeServerPayloads = (messages: readonly ServerMessage[]): Uint8Array[] =>
-  encodePayloads(PAYLOAD_KIND.server, messages, SERVER_MESSAGES_MAX, writeServerMessage)
+export const encodeServerPayloads = (messages: readonly ServerToClientMessage[]): Uint8Array[] =>
+  encodePayloads(PAYLOAD_KIND.server, messages, SERVER_MESSAGES_PER_PAYLOAD_MAX, writeServerMessage)
 
 /** Encodes everything into one payload. */
-export function encodeServerBatch(messages: readonly ServerMessage[]): Uint8Array {
+export function encodeServerBatch(messages: readonly ServerToClientMessage[]): Uint8Array {
   const to = beginPayload()
   to.byte(PAYLOAD_KIND.server)
   for (const message of messages) writeServerMessage(to, message)
@@ -138,34 +146,36 @@ export function encodeServerBatch(messages: readonly ServerMessage[]): Uint8Arra
 }
 
 /** @throws {CodecError} the payload was not made by `encodeServerBatch`. */
-export function decodeServerBatch(payload: Uint8Array): ServerMessage[] {
+export function decodeServerBatch(payload: Uint8Array): ServerToClientMessage[] {
   const reader = new FieldReader(payload)
   if (reader.byte() !== PAYLOAD_KIND.server) throw new CodecError('not messages of a server')
   return readServerMessages(reader)
 }
 
-export function readClientMessages(reader: FieldReader): ClientMessage[] {
-  reader.limit({ itemsMax: CLIENT_ITEMS_MAX, keyBytesMax: PAYLOAD_BYTES_MAX })
-  const messages: ClientMessage[] = []
+export function readClientMessages(reader: FieldReader): ClientToServerMessage[] {
+  reader.limit({ itemsMax: CLIENT_PAYLOAD_LIST_ITEMS_MAX, keyBytesMax: PAYLOAD_BYTES_MAX })
+  const messages: ClientToServerMessage[] = []
   while (!reader.done) {
-    if (messages.length >= CLIENT_MESSAGES_MAX) throw tooManyMessagesError(CLIENT_MESSAGES_MAX)
+    if (messages.length >= CLIENT_MESSAGES_PER_PAYLOAD_MAX)
+      throw tooManyMessagesError(CLIENT_MESSAGES_PER_PAYLOAD_MAX)
     messages.push(readClientMessage(reader))
     skipUnknownFields(reader)
   }
   return messages
 }
 
-export function readServerMessages(reader: FieldReader): ServerMessage[] {
-  const messages: ServerMessage[] = []
+export function readServerMessages(reader: FieldReader): ServerToClientMessage[] {
+  const messages: ServerToClientMessage[] = []
   while (!reader.done) {
-    if (messages.length >= SERVER_MESSAGES_MAX) throw tooManyMessagesError(SERVER_MESSAGES_MAX)
+    if (messages.length >= SERVER_MESSAGES_PER_PAYLOAD_MAX)
+      throw tooManyMessagesError(SERVER_MESSAGES_PER_PAYLOAD_MAX)
     messages.push(readServerMessage(reader))
     skipUnknownFields(reader)
   }
   return messages
 }
 
-function writeClientMessage(to: FieldWriter, message: ClientMessage): void {
+function writeClientMessage(to: FieldWriter, message: ClientToServerMessage): void {
   switch (message.type) {
     case 'read':
       writeRead(to, message)
@@ -209,7 +219,7 @@ function writeDelegated(
   to.key(key)
 }
 
-function writeRead(to: FieldWriter, message: ClientMessage & { type: 'read' }): void {
+function writeRead(to: FieldWriter, message: ClientToServerMessage & { type: 'read' }): void {
   const { call, chain, command, options } = message
   const only = onlyKey(command)
   if (only !== null && options.consistency.type === 'strong' && options.atLeast === NO_SEQ) {
@@ -223,7 +233,7 @@ function writeRead(to: FieldWriter, message: ClientMessage & { type: 'read' }): 
   if (command.type === 'call') return writeProgramCall(to, command)
   writeConsistency(to, options.consistency)
   to.count(options.atLeast)
-  if (command.type === 'get') return to.list(command.keys, writeKey)
+  if (command.type === 'get') return to.list(command.keys, writeKeyField)
   to.key(command.prefix)
   to.flag(command.after !== null)
   if (command.after !== null) to.key(command.after)
@@ -234,7 +244,7 @@ function writeRead(to: FieldWriter, message: ClientMessage & { type: 'read' }): 
 const onlyKey = (command: ReadCommand): Key | null =>
   command.type === 'get' && command.keys.length === 1 ? (command.keys[0] ?? null) : null
 
-function writeWrite(to: FieldWriter, message: ClientMessage & { type: 'write' }): void {
+function writeWrite(to: FieldWriter, message: ClientToServerMessage & { type: 'write' }): void {
   const { command } = message
   const plain =
     command.type === 'put' &&
@@ -249,13 +259,16 @@ function writeWrite(to: FieldWriter, message: ClientMessage & { type: 'write' })
   to.bytes(command.value)
 }
 
-function writeChanges(to: FieldWriter, { call, chain, command }: ClientMessage & { type: 'changes' }): void {
+function writeChanges(
+  to: FieldWriter,
+  { call, chain, command }: ClientToServerMessage & { type: 'changes' },
+): void {
   writeHead(to, CLIENT.changes, call)
   to.name(chain)
-  writeChangesCommand(to, command)
+  writeChangefeedCommand(to, command)
 }
 
-function writeIdentity(to: FieldWriter, identity: RequestIdentity | null): void {
+function writeIdentity(to: FieldWriter, identity: ExactlyOnceWriteId | null): void {
   if (identity === null) return to.count(NO_SESSION)
   to.count(identity.session)
   to.count(identity.requestNumber)
@@ -263,7 +276,7 @@ function writeIdentity(to: FieldWriter, identity: RequestIdentity | null): void 
   to.list(identity.after ?? NO_NUMBERS, writeNumber)
 }
 
-function readIdentity(reader: FieldReader): RequestIdentity | null {
+function readIdentity(reader: FieldReader): ExactlyOnceWriteId | null {
   const session = reader.count()
   if (session === NO_SESSION) return null
   const requestNumber = readNumber(reader)
@@ -276,11 +289,11 @@ function readIdentity(reader: FieldReader): RequestIdentity | null {
   return { session: asSessionId(session), requestNumber, answeredBelow, after }
 }
 
-const NO_NUMBERS: readonly RequestNumber[] = []
-const writeNumber = (to: FieldWriter, number: RequestNumber): void => to.count(number)
-const readNumber = (reader: FieldReader): RequestNumber => asRequestNumber(reader.count())
+const NO_NUMBERS: readonly SessionRequestNumber[] = []
+const writeNumber = (to: FieldWriter, number: SessionRequestNumber): void => to.count(number)
+const readNumber = (reader: FieldReader): SessionRequestNumber => asSessionRequestNumber(reader.count())
 
-function readClientMessage(reader: FieldReader): ClientMessage {
+function readClientMessage(reader: FieldReader): ClientToServerMessage {
   const kind = reader.byte()
   const call = reader.count()
   if (kind === CLIENT.map) return { type: 'map-request', call }
@@ -311,7 +324,7 @@ function readClientMessage(reader: FieldReader): ClientMessage {
     }
     case CLIENT.get: {
       const options = { consistency: readConsistency(reader), atLeast: asSeq(reader.count()) }
-      return { type: 'read', call, chain, command: { type: 'get', keys: reader.list(readKey) }, options }
+      return { type: 'read', call, chain, command: { type: 'get', keys: reader.list(readKeyField) }, options }
     }
     case CLIENT.scan: {
       const options = { consistency: readConsistency(reader), atLeast: asSeq(reader.count()) }
@@ -324,13 +337,13 @@ function readClientMessage(reader: FieldReader): ClientMessage {
     case CLIENT.write:
       return { type: 'write', call, chain, identity: readIdentity(reader), command: readWriteCommand(reader) }
     case CLIENT.changes:
-      return { type: 'changes', call, chain, command: readChangesCommand(reader) }
+      return { type: 'changes', call, chain, command: readChangefeedCommand(reader) }
     default:
       return throwUnknownKind('client message', kind)
   }
 }
 
-function writeServerMessage(to: FieldWriter, message: ServerMessage): void {
+function writeServerMessage(to: FieldWriter, message: ServerToClientMessage): void {
   const { call } = message
   switch (message.type) {
     case 'read-reply':
@@ -365,11 +378,11 @@ function writeServerMessage(to: FieldWriter, message: ServerMessage): void {
   }
 }
 
-function writeChangesReply(to: FieldWriter, call: number, result: ChangesResult): void {
+function writeChangesReply(to: FieldWriter, call: number, result: ChangefeedPage): void {
   const { move } = result
   writeHead(to, move === undefined ? SERVER.changes : SERVER['changes-moved'], call)
-  writeChangesResult(to, result)
-  if (move !== undefined) writeFeedMove(to, move)
+  writeChangefeedPage(to, result)
+  if (move !== undefined) writeChangefeedSlotMove(to, move)
 }
 
 function writeWriteReply(to: FieldWriter, call: number, result: WriteResult): void {
@@ -391,8 +404,8 @@ function writeReadResult(to: FieldWriter, call: number, result: ReadResult): voi
     if (result.keyCount !== undefined) to.count(result.keyCount)
     to.flag(result.skippedTo !== undefined)
     if (result.skippedTo !== undefined) to.key(result.skippedTo)
-    to.list(result.keys, writeKey)
-    for (const value of result.values) writeNonNullVersioned(to, value)
+    to.list(result.keys, writeKeyField)
+    for (const value of result.values) writeNonNullVersionedValue(to, value)
     return
   }
   const only = result.values.length === 1 ? result.values[0] : undefined
@@ -406,28 +419,28 @@ function writeReadResult(to: FieldWriter, call: number, result: ReadResult): voi
       if (delegation.keyMs !== undefined) to.count(delegation.keyMs)
     }
     to.count(result.at)
-    return writeVersioned(to, only)
+    return writeVersionedValue(to, only)
   }
   writeHead(to, SERVER.values, call)
   to.count(result.at)
   to.flag(result.committed)
-  to.list(result.values, writeVersioned)
+  to.list(result.values, writeVersionedValue)
 }
 
-function readServerMessage(reader: FieldReader): ServerMessage {
+function readServerMessage(reader: FieldReader): ServerToClientMessage {
   const kind = reader.byte()
   const call = reader.count()
   switch (kind) {
     case SERVER.value: {
       const at = asSeq(reader.count())
-      const values = [readVersioned(reader)]
+      const values = [readVersionedValue(reader)]
       return { type: 'read-reply', call, result: { type: 'values', values, committed: true, at } }
     }
     case SERVER['delegated-value']: {
       const [ms, recalls] = [reader.count(), reader.count()]
       const delegation = reader.flag() ? { ms, recalls, keyMs: reader.count() } : { ms, recalls }
       const at = asSeq(reader.count())
-      const values = [readVersioned(reader)]
+      const values = [readVersionedValue(reader)]
       return {
         type: 'read-reply',
         call,
@@ -442,7 +455,7 @@ function readServerMessage(reader: FieldReader): ServerMessage {
       }
     case SERVER.values: {
       const [at, committed] = [asSeq(reader.count()), reader.flag()]
-      const values = reader.list(readVersioned)
+      const values = reader.list(readVersionedValue)
       return { type: 'read-reply', call, result: { type: 'values', values, committed, at } }
     }
     case SERVER.page:
@@ -450,9 +463,9 @@ function readServerMessage(reader: FieldReader): ServerMessage {
     case SERVER.result:
       return { type: 'write-reply', call, result: readWriteResult(reader) }
     case SERVER.changes:
-      return { type: 'changes-reply', call, result: readChangesResult(reader) }
+      return { type: 'changes-reply', call, result: readChangefeedPage(reader) }
     case SERVER['changes-moved']: {
-      const result = { ...readChangesResult(reader), move: readFeedMove(reader) }
+      const result = { ...readChangefeedPage(reader), move: readChangefeedSlotMove(reader) }
       return { type: 'changes-reply', call, result }
     }
     case SERVER.failed: {
@@ -479,8 +492,8 @@ function readPage(reader: FieldReader): ReadResult {
   const [at, committed, more] = [asSeq(reader.count()), reader.flag(), reader.flag()]
   const counted = reader.flag() ? { keyCount: reader.count() } : null
   const skipped = reader.flag() ? { skippedTo: reader.key() } : null
-  const keys = reader.list(readKey)
-  const values = keys.map(() => readNonNullVersioned(reader))
+  const keys = reader.list(readKeyField)
+  const values = keys.map(() => readNonNullVersionedValue(reader))
   return { type: 'page', keys, values, more, committed, at, ...counted, ...skipped }
 }
 

@@ -1,17 +1,29 @@
 import * as v from 'valibot'
 import { chainConfigSchema } from '../chain-config.ts'
 import type { ClusterMap } from '../cluster.ts'
-import { lenientObject, optionalIfValid, parseJsonOrThrow, port, recordSchema, type Schema } from '../json.ts'
+import {
+  lenientObjectSchema,
+  optionalIfValid,
+  parseJsonOrThrow,
+  portSchema,
+  recordSchema,
+  type Schema,
+} from '../json.ts'
 import { CodecError } from './fields.ts'
 
-const clusterMapSchema: Schema<ClusterMap> = lenientObject({
+const clusterMapSchema: Schema<ClusterMap> = lenientObjectSchema({
   clusterId: v.string(),
   writers: v.exactOptional(v.picklist(['head', 'any'])),
   readers: v.optional(v.picklist(['any', 'head', 'tail']), 'any'),
   delegates: optionalIfValid(v.literal(true)),
   chains: v.array(chainConfigSchema),
   addresses: recordSchema(
-    lenientObject({ host: v.string(), port, zone: v.string(), site: optionalIfValid(v.string()) }),
+    lenientObjectSchema({
+      host: v.string(),
+      port: portSchema,
+      zone: v.string(),
+      site: optionalIfValid(v.string()),
+    }),
   ),
 })
 

@@ -1,6 +1,5 @@
 /** Encodes commands and their results, which both the client's messages and the chain's entries contain. */
 import type {
-  Condition,
   Consistency,
   Expiry,
   KeyCondition,
@@ -8,9 +7,10 @@ import type {
   ProgramCall,
   VersionedValue,
   WriteCommand,
+  WriteCondition,
   WriteResult,
 } from '../commands.ts'
-import { asEpoch, asMillis, asSeq, type Key, type Position } from '../ids.ts'
+import { asEpoch, asMillis, asSeq, type Key, type LogPosition } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
 import type { FieldWriter } from './field-writer.ts'
 import { type FieldReader, throwUnknownKind } from './fields.ts'
@@ -40,21 +40,21 @@ const COMMAND = {
 
 const EXPIRY = { set: 0, keep: 1, span: 2 } as const
 
-export function writeVersioned(to: FieldWriter, versioned: VersionedValue | null): void {
+export function writeVersionedValue(to: FieldWriter, versioned: VersionedValue | null): void {
   if (versioned === null) return to.bytesOrNull(null)
   to.bytesOrNull(versioned.value)
   to.count(versioned.version)
   to.millis(versioned.expiresAtWallMs)
 }
 
-export function readVersioned(reader: FieldReader): VersionedValue | null {
+export function readVersionedValue(reader: FieldReader): VersionedValue | null {
   const value = reader.bytesOrNull()
   if (value === null) return null
   return { value, version: asSeq(reader.count()), expiresAtWallMs: reader.millis() }
 }
 
 /** Writes a versioned value that cannot be null. */
-export function writeNonNullVersioned(
+export function writeNonNullVersionedValue(
   to: FieldWriter,
   { value, version, expiresAtWallMs }: VersionedValue,
 ): void {
@@ -63,15 +63,15 @@ export function writeNonNullVersioned(
   to.millis(expiresAtWallMs)
 }
 
-export const readNonNullVersioned = (reader: FieldReader): VersionedValue => ({
+export const readNonNullVersionedValue = (reader: FieldReader): VersionedValue => ({
   value: reader.bytes(),
   version: asSeq(reader.count()),
   expiresAtWallMs: reader.millis(),
 })
 
-export const writeKey = (to: FieldWriter, key: Key): void => to.key(key)
+export const writeKeyField = (to: FieldWriter, key: Key): void => to.key(key)
 
-export const readKey = (reader: FieldReader): Key => reader.key()
+export const readKeyField = (reader: FieldReader): Key => reader.key()
 
 function writeExpiry(to: FieldWriter, expiry: Expiry): void {
   to.byte(EXPIRY[expiry.type])
@@ -88,14 +88,14 @@ function readExpiry(reader: FieldReader): Expiry {
   return atWallMs === 0 ? NO_EXPIRY : { type: 'set', atWallMs }
 }
 
-function writeCondition(to: FieldWriter, condition: Condition | null): void {
+function writeCondition(to: FieldWriter, condition: WriteCondition | null): void {
   to.byte(condition === null ? CONDITION.none : CONDITION[condition.type])
   if (condition === null) return
   if (condition.type === 'version') to.count(condition.version)
   if (condition.type === 'value') to.bytes(condition.value)
 }
 
-function readConditionOrNull(reader: FieldReader): Condition | null {
+function readConditionOrNull(reader: FieldReader): WriteCondition | null {
   const kind = reader.byte()
   switch (kind) {
     case CONDITION.none:
@@ -162,13 +162,13 @@ export function readConsistency(reader: FieldReader): Consistency {
 }
 
 export function writeProgramCall(to: FieldWriter, { keys, payload }: ProgramCall): void {
-  to.list(keys, writeKey)
+  to.list(keys, writeKeyField)
   to.bytes(payload)
 }
 
 export const readProgramCall = (reader: FieldReader): ProgramCall => ({
   type: 'call',
-  keys: reader.list(readKey),
+  keys: reader.list(readKeyField),
   payload: reader.bytes(),
 })
 
@@ -205,7 +205,7 @@ export function writeWriteCommand(to: FieldWriter, command: WriteCommand): void 
       break
     case 'transaction':
       to.list(command.compares, writeCompare)
-      to.list(command.reads, writeKey)
+      to.list(command.reads, writeKeyField)
       to.list(command.writes, writeMutation)
       break
     default:
@@ -240,7 +240,7 @@ export function readWriteCommand(reader: FieldReader): WriteCommand {
     case COMMAND['expire-in']:
       return { type: 'expire-in', key: reader.key(), ms: reader.millis() }
     case COMMAND.transaction: {
-      const [compares, reads] = [reader.list(readCompare), reader.list(readKey)]
+      const [compares, reads] = [reader.list(readCompare), reader.list(readKeyField)]
       return { type: 'transaction', compares, reads, writes: reader.list(readMutation) }
     }
     case COMMAND.call:
@@ -263,12 +263,12 @@ export function writeWriteResult(to: FieldWriter, result: WriteResult): void {
       if (result.number !== null) to.integer(result.number)
       break
     case 'unmatched':
-      writeVersioned(to, result.current)
+      writeVersionedValue(to, result.current)
       break
     case 'read-back':
       to.flag(result.applied)
       to.count(result.version)
-      to.list(result.reads, writeVersioned)
+      to.list(result.reads, writeVersionedValue)
       break
     case 'refused':
       to.byte(REFUSALS.indexOf(result.code))
@@ -289,10 +289,10 @@ export function readWriteResult(reader: FieldReader): WriteResult {
         number: reader.flag() ? reader.integer() : null,
       }
     case RESULT.unmatched:
-      return { type: 'unmatched', current: readVersioned(reader) }
+      return { type: 'unmatched', current: readVersionedValue(reader) }
     case RESULT['read-back']: {
       const [applied, version] = [reader.flag(), asSeq(reader.count())]
-      return { type: 'read-back', applied, version, reads: reader.list(readVersioned) }
+      return { type: 'read-back', applied, version, reads: reader.list(readVersionedValue) }
     }
     case RESULT.refused: {
       const refusal = reader.byte()
@@ -304,14 +304,14 @@ export function readWriteResult(reader: FieldReader): WriteResult {
   }
 }
 
-export function writePositions(to: FieldWriter, ...positions: Position[]): void {
+export function writeLogPositions(to: FieldWriter, ...positions: LogPosition[]): void {
   for (const { epoch, seq } of positions) {
     to.count(epoch)
     to.count(seq)
   }
 }
 
-export const readPosition = (reader: FieldReader): Position => ({
+export const readLogPosition = (reader: FieldReader): LogPosition => ({
   epoch: asEpoch(reader.count()),
   seq: asSeq(reader.count()),
 })

@@ -1,26 +1,26 @@
 /** Encodes the entries of a chain's log. An entry has the same bytes in an `append` message and on disk. */
-import type { Entry, EntryOrigin, SessionChange, Write } from '../entry.ts'
+import type { Entry, EntryOriginRequest, KeyWrite, SessionChange } from '../entry.ts'
 import {
   asEpoch,
-  asRequestNumber,
   asSeq,
   asSessionId,
+  asSessionRequestNumber,
   type ChainId,
+  type LogPosition,
   NO_EPOCH,
   NO_SEQ,
-  type Position,
   type Seq,
   type SessionId,
 } from '../ids.ts'
 import { readWriteResult, writeWriteResult } from './command-fields.ts'
 import { beginPayload, FieldWriter } from './field-writer.ts'
-import { CodecError, FieldReader, throwUnknownKind, UnreadableError } from './fields.ts'
+import { CodecError, FieldReader, throwUnknownKind, UndecodableMessageError } from './fields.ts'
 
 /**
  * Written in place of a session id if the entry does not record a client's request (its `origin`). A real id
  * is never 0, because it is the seq of the entry that opened the session.
  */
-export const NO_ORIGIN = 0
+export const NO_ORIGIN_SESSION_ID = 0
 /**
  * Bits of an entry's flag byte, which say how the entry changes the table of client sessions. 0 means no
  * change. The same byte has one more bit, `MOVES`. It is set if the entry has the fields `shift` and
@@ -33,15 +33,15 @@ const MOVES = 16
 let begunEpoch = NO_EPOCH
 let begunSeq = NO_SEQ
 
-export function resetCurrentEntry(): void {
+export function resetEntryErrorLocation(): void {
   begunEpoch = NO_EPOCH
   begunSeq = NO_SEQ
 }
 
 /** Adds the chain and the seq of the entry to a decoding error. Returns any other error unchanged. */
-export const withEntryLocation = (chain: ChainId, error: unknown): unknown =>
-  error instanceof CodecError && !(error instanceof UnreadableError)
-    ? new UnreadableError(chain, begunSeq, error)
+export const addEntryLocationToError = (chain: ChainId, error: unknown): unknown =>
+  error instanceof CodecError && !(error instanceof UndecodableMessageError)
+    ? new UndecodableMessageError(chain, begunSeq, error)
     : error
 
 interface EncodedEntries {
@@ -100,7 +100,7 @@ export function readEntries(reader: FieldReader): readonly Entry[] {
  * Encodes entries like `encodeEntries` into a buffer of their own, and also returns the end offset of each
  * entry.
  */
-export function packEntries(entries: readonly Entry[]): { bytes: Uint8Array; ends: number[] } {
+export function encodeEntriesWithOffsets(entries: readonly Entry[]): { bytes: Uint8Array; ends: number[] } {
   const to = beginPayload()
   const ends: number[] = []
   for (const entry of entries) {
@@ -124,11 +124,11 @@ export function decodeEntries(bytes: Uint8Array): Entry[] {
  */
 export function decodeEntriesUntilError(bytes: Uint8Array): {
   readonly entries: readonly Entry[]
-  readonly unreadable: (Position & { readonly reason: string }) | null
+  readonly unreadable: (LogPosition & { readonly reason: string }) | null
 } {
   const reader = new FieldReader(bytes)
   const entries: Entry[] = []
-  resetCurrentEntry()
+  resetEntryErrorLocation()
   try {
     while (!reader.done) entries.push(readEntry(reader))
   } catch (error) {
@@ -143,8 +143,8 @@ export const readSeq = (reader: FieldReader): Seq => asSeq(reader.count())
 function writeEntry(to: FieldWriter, entry: Entry): void {
   to.count(entry.epoch)
   to.count(entry.seq)
-  if (entry.origin === null) to.count(NO_ORIGIN)
-  else writeOrigin(to, entry.origin)
+  if (entry.origin === null) to.count(NO_ORIGIN_SESSION_ID)
+  else writeEntryOrigin(to, entry.origin)
   writeSessionChange(to, entry)
   to.list(entry.writes, writeKeyWrite)
 }
@@ -154,7 +154,7 @@ function readEntry(reader: FieldReader): Entry {
   const seq = readSeq(reader)
   begunEpoch = epoch
   begunSeq = seq
-  const origin = readOrigin(reader)
+  const origin = readEntryOrigin(reader)
   const changes = readSessionChange(reader)
   const writes = reader.list(readKeyWrite)
   // Fast path: most entries change no client session. Build such an entry without the object spread below,
@@ -163,31 +163,31 @@ function readEntry(reader: FieldReader): Entry {
   return { epoch, seq, origin, writes, ...changes }
 }
 
-export function writeOrigin(to: FieldWriter, origin: EntryOrigin): void {
+export function writeEntryOrigin(to: FieldWriter, origin: EntryOriginRequest): void {
   to.count(origin.session)
   to.count(origin.requestNumber)
   to.count(origin.answeredBelow)
   writeWriteResult(to, origin.result)
 }
 
-export function readOrigin(reader: FieldReader): EntryOrigin | null {
+export function readEntryOrigin(reader: FieldReader): EntryOriginRequest | null {
   const session = reader.count()
-  if (session === NO_ORIGIN) return null
+  if (session === NO_ORIGIN_SESSION_ID) return null
   return {
     session: asSessionId(session),
-    requestNumber: asRequestNumber(reader.count()),
-    answeredBelow: asRequestNumber(reader.count()),
+    requestNumber: asSessionRequestNumber(reader.count()),
+    answeredBelow: asSessionRequestNumber(reader.count()),
     result: readWriteResult(reader),
   }
 }
 
-export function writeKeyWrite(to: FieldWriter, write: Write): void {
+export function writeKeyWrite(to: FieldWriter, write: KeyWrite): void {
   to.key(write.key)
   to.bytesOrNull(write.value)
   to.millis(write.expiresAtWallMs)
 }
 
-export const readKeyWrite = (reader: FieldReader): Write => ({
+export const readKeyWrite = (reader: FieldReader): KeyWrite => ({
   key: reader.key(),
   value: reader.bytesOrNull(),
   expiresAtWallMs: reader.millis(),

@@ -3,7 +3,7 @@
  * writer, so there must be no `await` between `begin` and `end`.
  */
 import type { Key, Millis } from '../ids.ts'
-import { isCount, isMillis } from '../limits.ts'
+import { isNonNegativeSafeInteger, isValidMillis } from '../limits.ts'
 
 /**
  * Payloads are written one after the other into chunks of this size. A chunk stays in memory while any of its
@@ -71,7 +71,7 @@ export class FieldWriter {
       bytes[this.#at++] = n
       return
     }
-    if (!isCount(n)) throw new RangeError(`${n} is not a count`)
+    if (!isNonNegativeSafeInteger(n)) throw new RangeError(`${n} is not a count`)
     let at = this.#at
     let high = n
     while (high >= 2 ** 28) {
@@ -102,7 +102,7 @@ export class FieldWriter {
       this.#bytes[this.#at++] = 0
       return
     }
-    if (!isMillis(ms)) throw new RangeError(`${ms} is not a time`)
+    if (!isValidMillis(ms)) throw new RangeError(`${ms} is not a time`)
     this.#bytes[this.#at++] = 1
     this.#view.setFloat64(this.#at, ms)
     this.#at += 8

@@ -6,7 +6,7 @@
  */
 import type { ChainId, Key, Millis, Seq } from '../ids.ts'
 import { asKey, asMillis } from '../ids.ts'
-import { isMillis, NUMBER_MAX, PAYLOAD_ITEMS_MAX } from '../limits.ts'
+import { isValidMillis, PAYLOAD_LIST_ITEMS_MAX, WIRE_INTEGER_MAX } from '../limits.ts'
 
 /** A payload is malformed. The connection on which it arrived is closed. */
 export class CodecError extends Error {
@@ -17,7 +17,7 @@ export class CodecError extends Error {
  * A message of `chain` could not be decoded. `seq` names the unreadable entry, or is 0 if the error was not
  * in an entry.
  */
-export class UnreadableError extends CodecError {
+export class UndecodableMessageError extends CodecError {
   readonly chain: ChainId
   readonly seq: Seq
 
@@ -55,7 +55,7 @@ export class FieldReader {
   readonly #view: DataView
   #at = 0
   #items = 0
-  #itemsMax = PAYLOAD_ITEMS_MAX
+  #itemsMax = PAYLOAD_LIST_ITEMS_MAX
   #keyBytes = 0
   #keyBytesMax = Number.POSITIVE_INFINITY
 
@@ -128,7 +128,7 @@ export class FieldReader {
       const byte = this.byte()
       value += (byte & 0x7f) * scale
       if (byte >= 0x80) continue
-      return value <= NUMBER_MAX ? value : this.#refuse('a count')
+      return value <= WIRE_INTEGER_MAX ? value : this.#refuse('a count')
     }
     return this.#refuse('a count')
   }
@@ -144,7 +144,7 @@ export class FieldReader {
     if (!this.flag()) return asMillis(0)
     const at = this.#take(8)
     const value = this.#view.getFloat64(at)
-    return isMillis(value) ? asMillis(value) : this.#refuse('a time')
+    return isValidMillis(value) ? asMillis(value) : this.#refuse('a time')
   }
 
   /** Reads a key. Each character is one byte. */

@@ -1,4 +1,4 @@
-import { CLIENT_ITEMS_MAX, PAYLOAD_BYTES_MAX, PAYLOAD_ITEMS_MAX } from '../limits.ts'
+import { CLIENT_PAYLOAD_LIST_ITEMS_MAX, PAYLOAD_BYTES_MAX, PAYLOAD_LIST_ITEMS_MAX } from '../limits.ts'
 import { beginPayload, type FieldWriter } from './field-writer.ts'
 import type { FieldReader } from './fields.ts'
 
@@ -35,7 +35,7 @@ export function encodePayloads<Message>(
   cluster = '',
 ): Uint8Array[] {
   const payloads: Uint8Array[] = []
-  const itemsMax = family === PAYLOAD_KIND.client ? CLIENT_ITEMS_MAX : PAYLOAD_ITEMS_MAX
+  const itemsMax = family === PAYLOAD_KIND.client ? CLIENT_PAYLOAD_LIST_ITEMS_MAX : PAYLOAD_LIST_ITEMS_MAX
   let to = begin(family, cluster)
   let count = 0
   for (const message of messages) {

@@ -10,9 +10,9 @@ const decoder = new TextDecoder()
 /**
  * Returns the id that an ACL has for a user and a password.
  *
- * @example digestIdOf('u:p') // 'u:Jq7wMyA/w2Vd5WIDAKdu4OIIFEQ='
+ * @example aclDigestId('u:p') // 'u:Jq7wMyA/w2Vd5WIDAKdu4OIIFEQ='
  */
-export function digestIdOf(userAndPassword: string | Uint8Array): string {
+export function aclDigestId(userAndPassword: string | Uint8Array): string {
   const bytes = typeof userAndPassword === 'string' ? encoder.encode(userAndPassword) : userAndPassword
   const [user = ''] = decoder.decode(bytes).split(':')
   return `${user}:${toBase64(sha1(bytes))}`

@@ -4,13 +4,13 @@ import { JuteError, readInt32At } from './jute.ts'
  * The default size limit of a packet, not counting its length prefix. ZooKeeper calls this setting
  * `jute.maxbuffer`.
  */
-export const PACKET_BYTES_MAX = 0xfffff
+export const DEFAULT_PACKET_BYTES_MAX = 0xfffff
 /**
  * The highest value to which the packet size limit (ZooKeeper's `jute.maxbuffer`) may be raised. Packets
  * cannot be arbitrarily large, because a coordinator replicates each write in one message, and buffers whole
  * replies for slow clients.
  */
-export const PACKET_BYTES_CEILING = 16 * 1024 * 1024
+export const CONFIGURABLE_PACKET_BYTES_MAX = 16 * 1024 * 1024
 
 /** Cuts a byte stream into packets. It holds at most one incomplete packet and the last chunk. */
 export class PacketSplitter {
@@ -18,7 +18,7 @@ export class PacketSplitter {
   #buffer = new Uint8Array(0)
   #length = 0
 
-  constructor(packetBytesMax = PACKET_BYTES_MAX) {
+  constructor(packetBytesMax = DEFAULT_PACKET_BYTES_MAX) {
     this.#packetBytesMax = packetBytesMax
   }
 

@@ -36,13 +36,13 @@ interface ScalarValues {
    */
   ustring: string
 }
-export type Scalar = keyof ScalarValues
+export type JuteScalarType = keyof ScalarValues
 
 /**
  * The type of a field that is a list. A null list (length -1) is read as an empty one. The interface is
  * exported only because the generated `.d.ts` files refer to it.
  */
-export interface VectorOf<Item extends FieldType = FieldType> {
+export interface JuteVectorType<Item extends FieldType = FieldType> {
   readonly vectorOf: Item
 }
 
@@ -50,12 +50,12 @@ export interface VectorOf<Item extends FieldType = FieldType> {
  * A field with its own functions to read and write it, because its layout depends on its content. Only the
  * operation list of a `multi` transaction and its results need this.
  */
-export interface CustomField<Value> {
+export interface JuteCustomFieldType<Value> {
   readonly read: (reader: JuteReader) => Value
   readonly write: (writer: JuteWriter, value: Value) => void
 }
 /**
- * A `CustomField` whose value type is not known. `write` takes `never`, so that a caller cannot pass a value
+ * A `JuteCustomFieldType` whose value type is not known. `write` takes `never`, so that a caller cannot pass a value
  * without an explicit cast.
  */
 interface AnyCustomField {
@@ -63,38 +63,42 @@ interface AnyCustomField {
   readonly write: (writer: JuteWriter, value: never) => void
 }
 
-export type FieldType = Scalar | VectorOf | RecordLayout | AnyCustomField
-export type Field = readonly [name: string, type: FieldType]
+export type FieldType = JuteScalarType | JuteVectorType | RecordLayout | AnyCustomField
+export type JuteFieldDefinition = readonly [name: string, type: FieldType]
 
-export interface RecordLayout<Fields extends readonly Field[] = readonly Field[]> {
+export interface RecordLayout<
+  Fields extends readonly JuteFieldDefinition[] = readonly JuteFieldDefinition[],
+> {
   readonly name: string
   readonly fields: Fields
 }
 
-type ValueOf<Type> = Type extends Scalar
+type ValueOf<Type> = Type extends JuteScalarType
   ? ScalarValues[Type]
-  : Type extends VectorOf<infer Item>
+  : Type extends JuteVectorType<infer Item>
     ? readonly ValueOf<Item>[]
     : Type extends RecordLayout
-      ? RecordOf<Type>
-      : Type extends CustomField<infer Value>
+      ? RecordOfLayout<Type>
+      : Type extends JuteCustomFieldType<infer Value>
         ? Value
         : never
 
 /** The record type that a layout describes. */
-export type RecordOf<L extends RecordLayout> = {
+export type RecordOfLayout<L extends RecordLayout> = {
   readonly [F in L['fields'][number] as F[0]]: ValueOf<F[1]>
 }
 
-/** Declares a layout: `recordLayout('Id', [['scheme', 'ustring'], ['id', 'ustring']])`. */
-export function recordLayout<const Fields extends readonly Field[]>(
+/** Declares a layout: `defineRecordLayout('Id', [['scheme', 'ustring'], ['id', 'ustring']])`. */
+export function defineRecordLayout<const Fields extends readonly JuteFieldDefinition[]>(
   name: string,
   fields: Fields,
 ): RecordLayout<Fields> {
   return { name, fields }
 }
 
-export const vectorOf = <const Item extends FieldType>(item: Item): VectorOf<Item> => ({ vectorOf: item })
+export const vectorOf = <const Item extends FieldType>(item: Item): JuteVectorType<Item> => ({
+  vectorOf: item,
+})
 
 const TWO_TO_32 = 0x1_0000_0000
 // This decoder keeps a byte order mark as an ordinary character. It turns malformed UTF-8 into U+FFFD, a
@@ -292,7 +296,7 @@ const KEPT_BYTES_MAX = 64 * 1024
  * Calls `write` with the shared writer, and returns a copy of the written bytes. `write` must not call this
  * function again, because there is only one shared writer.
  */
-export function encodeWithWriter(write: (writer: JuteWriter) => void): Uint8Array {
+export function encodeWithSharedWriter(write: (writer: JuteWriter) => void): Uint8Array {
   if (shared.length > KEPT_BYTES_MAX) shared = new JuteWriter()
   shared.clear()
   write(shared)
@@ -300,14 +304,18 @@ export function encodeWithWriter(write: (writer: JuteWriter) => void): Uint8Arra
 }
 
 /** Reads one record. The caller decides about bytes that are left in the packet. */
-export function readRecord<L extends RecordLayout>(reader: JuteReader, layout: L): RecordOf<L> {
+export function readRecord<L extends RecordLayout>(reader: JuteReader, layout: L): RecordOfLayout<L> {
   const values: Record<string, unknown> = {}
   for (const [name, type] of layout.fields) values[name] = readField(reader, type)
-  return values as RecordOf<L>
+  return values as RecordOfLayout<L>
 }
 
-export function writeRecord<L extends RecordLayout>(writer: JuteWriter, layout: L, value: RecordOf<L>): void {
-  writeFields(writer, layout, value)
+export function writeRecord<L extends RecordLayout>(
+  writer: JuteWriter,
+  layout: L,
+  value: RecordOfLayout<L>,
+): void {
+  writeUntypedRecord(writer, layout, value)
 }
 
 function readField(reader: JuteReader, type: FieldType): unknown {
@@ -326,7 +334,7 @@ function readField(reader: JuteReader, type: FieldType): unknown {
  * Writes a record like `writeRecord`, for a layout that is chosen at run time, where the compiler cannot
  * check the fields.
  */
-export function writeFields(writer: JuteWriter, layout: RecordLayout, value: object): void {
+export function writeUntypedRecord(writer: JuteWriter, layout: RecordLayout, value: object): void {
   const values = value as Record<string, unknown>
   for (const [name, type] of layout.fields) {
     if (typeof type === 'string') writeScalar(writer, type, values[name])
@@ -336,9 +344,9 @@ export function writeFields(writer: JuteWriter, layout: RecordLayout, value: obj
 
 // The casts below are safe, because the compiler has checked the value against its layout where the record
 // was passed in.
-function writeNested(writer: JuteWriter, type: Exclude<FieldType, Scalar>, value: unknown): void {
+function writeNested(writer: JuteWriter, type: Exclude<FieldType, JuteScalarType>, value: unknown): void {
   if ('fields' in type) {
-    writeFields(writer, type, value as object)
+    writeUntypedRecord(writer, type, value as object)
   } else if ('write' in type) {
     type.write(writer, value as never)
   } else {
@@ -352,7 +360,7 @@ function writeNested(writer: JuteWriter, type: Exclude<FieldType, Scalar>, value
   }
 }
 
-function writeScalar(writer: JuteWriter, type: Scalar, value: unknown): void {
+function writeScalar(writer: JuteWriter, type: JuteScalarType, value: unknown): void {
   switch (type) {
     case 'bool':
       writer.bool(value as boolean)

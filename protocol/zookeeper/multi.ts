@@ -1,14 +1,14 @@
 import {
-  type CustomField,
+  defineRecordLayout,
+  type JuteCustomFieldType,
   JuteError,
   type JuteReader,
   type JuteWriter,
   type RecordLayout,
-  type RecordOf,
+  type RecordOfLayout,
   readRecord,
-  recordLayout,
-  writeFields,
   writeRecord,
+  writeUntypedRecord,
 } from './jute.ts'
 import {
   CHILDREN_RESPONSE,
@@ -18,7 +18,7 @@ import {
   EMPTY_RECORD,
   PATH_AND_STAT,
   PATH_AND_VERSION,
-  PATH_AND_WATCH,
+  PATH_AND_WATCH_FLAG,
   PATH_RECORD,
   SET_DATA_REQUEST,
   STAT_RESPONSE,
@@ -44,8 +44,8 @@ export const MULTI_OPS = {
  * operations of a `multi` is malformed.
  */
 const MULTI_READ_OPS = {
-  getData: { code: 4, request: PATH_AND_WATCH, resultCode: 4, result: DATA_RESPONSE },
-  getChildren: { code: 8, request: PATH_AND_WATCH, resultCode: 8, result: CHILDREN_RESPONSE },
+  getData: { code: 4, request: PATH_AND_WATCH_FLAG, resultCode: 4, result: DATA_RESPONSE },
+  getChildren: { code: 8, request: PATH_AND_WATCH_FLAG, resultCode: 8, result: CHILDREN_RESPONSE },
 } as const satisfies MultiTable
 
 interface MultiRow {
@@ -56,10 +56,10 @@ interface MultiRow {
 }
 type MultiTable = Readonly<Record<string, MultiRow>>
 type OpIn<Table extends MultiTable> = {
-  [N in keyof Table]: { readonly type: N } & RecordOf<Table[N]['request']>
+  [N in keyof Table]: { readonly type: N } & RecordOfLayout<Table[N]['request']>
 }[keyof Table]
 type ResultIn<Table extends MultiTable> = {
-  [N in keyof Table]: { readonly type: N } & RecordOf<Table[N]['result']>
+  [N in keyof Table]: { readonly type: N } & RecordOfLayout<Table[N]['result']>
 }[keyof Table]
 
 export type MultiOp = OpIn<typeof MULTI_OPS>
@@ -75,15 +75,15 @@ export type MultiResult = ResultIn<typeof MULTI_OPS> | MultiErrorResult
  */
 export type MultiReadResult = ResultIn<typeof MULTI_READ_OPS> | MultiErrorResult
 
-const MULTI_HEADER = recordLayout('MultiHeader', [
+const MULTI_HEADER = defineRecordLayout('MultiHeader', [
   ['type', 'int'],
   ['done', 'bool'],
   ['err', 'int'],
 ])
-const ERROR_RESULT = recordLayout('ErrorResult', [['err', 'int']])
+const ERROR_RESULT = defineRecordLayout('ErrorResult', [['err', 'int']])
 const TERMINATOR = { type: -1, done: true, err: -1 }
 
-function opsField<Table extends MultiTable>(table: Table): CustomField<readonly OpIn<Table>[]> {
+function opsField<Table extends MultiTable>(table: Table): JuteCustomFieldType<readonly OpIn<Table>[]> {
   const names = new Map<number, string>(Object.entries(table).map(([name, { code }]) => [code, name]))
   return {
     read: (reader) =>
@@ -97,7 +97,7 @@ function opsField<Table extends MultiTable>(table: Table): CustomField<readonly 
       for (const op of ops) {
         const row = table[op.type] as MultiRow
         writeRecord(writer, MULTI_HEADER, { type: row.code, done: false, err: -1 })
-        writeFields(writer, row.request, op)
+        writeUntypedRecord(writer, row.request, op)
       }
       writeRecord(writer, MULTI_HEADER, TERMINATOR)
     },
@@ -111,7 +111,7 @@ function opsField<Table extends MultiTable>(table: Table): CustomField<readonly 
  */
 function resultsField<Table extends MultiTable>(
   table: Table,
-): CustomField<readonly (ResultIn<Table> | MultiErrorResult)[]> {
+): JuteCustomFieldType<readonly (ResultIn<Table> | MultiErrorResult)[]> {
   const rows = Object.entries(table).filter(([, { code, resultCode }]) => code === resultCode)
   const names = new Map<number, string>(rows.map(([name, { resultCode }]) => [resultCode, name]))
   return {
@@ -129,7 +129,7 @@ function resultsField<Table extends MultiTable>(
         if (row === undefined) writeError(writer, (result as MultiErrorResult).err)
         else {
           writeRecord(writer, MULTI_HEADER, { type: row.resultCode, done: false, err: 0 })
-          writeFields(writer, row.result, result)
+          writeUntypedRecord(writer, row.result, result)
         }
       }
       writeRecord(writer, MULTI_HEADER, TERMINATOR)
@@ -151,9 +151,9 @@ function readUntilDone<Item>(reader: JuteReader, readItem: (code: number) => Ite
   }
 }
 
-export const MULTI_REQUEST = recordLayout('MultiRequest', [['ops', opsField(MULTI_OPS)]])
-export const MULTI_RESPONSE = recordLayout('MultiResponse', [['results', resultsField(MULTI_OPS)]])
-export const MULTI_READ_REQUEST = recordLayout('MultiReadRequest', [['ops', opsField(MULTI_READ_OPS)]])
-export const MULTI_READ_RESPONSE = recordLayout('MultiReadResponse', [
+export const MULTI_REQUEST = defineRecordLayout('MultiRequest', [['ops', opsField(MULTI_OPS)]])
+export const MULTI_RESPONSE = defineRecordLayout('MultiResponse', [['results', resultsField(MULTI_OPS)]])
+export const MULTI_READ_REQUEST = defineRecordLayout('MultiReadRequest', [['ops', opsField(MULTI_READ_OPS)]])
+export const MULTI_READ_RESPONSE = defineRecordLayout('MultiReadResponse', [
   ['results', resultsField(MULTI_READ_OPS)],
 ])

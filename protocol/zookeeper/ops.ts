@@ -1,22 +1,24 @@
-import type { RecordLayout, RecordOf } from './jute.ts'
+import type { RecordLayout, RecordOfLayout } from './jute.ts'
 import { MULTI_READ_REQUEST, MULTI_READ_RESPONSE, MULTI_REQUEST, MULTI_RESPONSE } from './multi.ts'
 import {
   ACL_AND_STAT,
   ADD_WATCH_REQUEST,
   ADD_WATCH_RESPONSE,
   AUTH_REQUEST,
+  CHECK_OR_REMOVE_WATCHES_REQUEST,
   CHILDREN_RESPONSE,
   CHILDREN2_RESPONSE,
   CREATE_REQUEST,
   CREATE_TTL_REQUEST,
   DATA_RESPONSE,
+  DESCENDANT_COUNT_RESPONSE,
   EMPTY_RECORD,
+  GET_EPHEMERALS_REQUEST,
+  GET_EPHEMERALS_RESPONSE,
   PATH_AND_STAT,
   PATH_AND_VERSION,
-  PATH_AND_WATCH,
+  PATH_AND_WATCH_FLAG,
   PATH_RECORD,
-  PATHS_RESPONSE,
-  PREFIX_RECORD,
   RECONFIG_REQUEST,
   SASL_RECORD,
   SET_ACL_REQUEST,
@@ -24,8 +26,6 @@ import {
   SET_WATCHES_REQUEST,
   SET_WATCHES2_REQUEST,
   STAT_RESPONSE,
-  TOTAL_RESPONSE,
-  WATCHES_REQUEST,
   WHO_AM_I_RESPONSE,
 } from './records.ts'
 
@@ -38,74 +38,99 @@ interface OpRow {
 }
 
 /** All operations that a client may ask for. A new one needs a row here. */
-export const OPS = {
+export const ZK_OPERATIONS = {
   create: { code: 1, request: CREATE_REQUEST, response: PATH_RECORD, isWrite: true },
   delete: { code: 2, request: PATH_AND_VERSION, response: EMPTY_RECORD, isWrite: true },
-  exists: { code: 3, request: PATH_AND_WATCH, response: STAT_RESPONSE, isWrite: false },
-  getData: { code: 4, request: PATH_AND_WATCH, response: DATA_RESPONSE, isWrite: false },
+  exists: { code: 3, request: PATH_AND_WATCH_FLAG, response: STAT_RESPONSE, isWrite: false },
+  getData: { code: 4, request: PATH_AND_WATCH_FLAG, response: DATA_RESPONSE, isWrite: false },
   setData: { code: 5, request: SET_DATA_REQUEST, response: STAT_RESPONSE, isWrite: true },
   getACL: { code: 6, request: PATH_RECORD, response: ACL_AND_STAT, isWrite: false },
   setACL: { code: 7, request: SET_ACL_REQUEST, response: STAT_RESPONSE, isWrite: true },
-  getChildren: { code: 8, request: PATH_AND_WATCH, response: CHILDREN_RESPONSE, isWrite: false },
+  getChildren: { code: 8, request: PATH_AND_WATCH_FLAG, response: CHILDREN_RESPONSE, isWrite: false },
   sync: { code: 9, request: PATH_RECORD, response: PATH_RECORD, isWrite: false },
   ping: { code: 11, request: EMPTY_RECORD, response: EMPTY_RECORD, isWrite: false },
-  getChildren2: { code: 12, request: PATH_AND_WATCH, response: CHILDREN2_RESPONSE, isWrite: false },
+  getChildren2: { code: 12, request: PATH_AND_WATCH_FLAG, response: CHILDREN2_RESPONSE, isWrite: false },
   check: { code: 13, request: PATH_AND_VERSION, response: EMPTY_RECORD, isWrite: true },
   multi: { code: 14, request: MULTI_REQUEST, response: MULTI_RESPONSE, isWrite: true },
   create2: { code: 15, request: CREATE_REQUEST, response: PATH_AND_STAT, isWrite: true },
   reconfig: { code: 16, request: RECONFIG_REQUEST, response: DATA_RESPONSE, isWrite: true },
-  checkWatches: { code: 17, request: WATCHES_REQUEST, response: EMPTY_RECORD, isWrite: false },
-  removeWatches: { code: 18, request: WATCHES_REQUEST, response: EMPTY_RECORD, isWrite: false },
+  checkWatches: {
+    code: 17,
+    request: CHECK_OR_REMOVE_WATCHES_REQUEST,
+    response: EMPTY_RECORD,
+    isWrite: false,
+  },
+  removeWatches: {
+    code: 18,
+    request: CHECK_OR_REMOVE_WATCHES_REQUEST,
+    response: EMPTY_RECORD,
+    isWrite: false,
+  },
   createContainer: { code: 19, request: CREATE_REQUEST, response: PATH_AND_STAT, isWrite: true },
   createTTL: { code: 21, request: CREATE_TTL_REQUEST, response: PATH_AND_STAT, isWrite: true },
   multiRead: { code: 22, request: MULTI_READ_REQUEST, response: MULTI_READ_RESPONSE, isWrite: false },
   auth: { code: 100, request: AUTH_REQUEST, response: EMPTY_RECORD, isWrite: false },
   setWatches: { code: 101, request: SET_WATCHES_REQUEST, response: EMPTY_RECORD, isWrite: false },
   sasl: { code: 102, request: SASL_RECORD, response: SASL_RECORD, isWrite: false },
-  getEphemerals: { code: 103, request: PREFIX_RECORD, response: PATHS_RESPONSE, isWrite: false },
-  getAllChildrenNumber: { code: 104, request: PATH_RECORD, response: TOTAL_RESPONSE, isWrite: false },
+  getEphemerals: {
+    code: 103,
+    request: GET_EPHEMERALS_REQUEST,
+    response: GET_EPHEMERALS_RESPONSE,
+    isWrite: false,
+  },
+  getAllChildrenNumber: {
+    code: 104,
+    request: PATH_RECORD,
+    response: DESCENDANT_COUNT_RESPONSE,
+    isWrite: false,
+  },
   setWatches2: { code: 105, request: SET_WATCHES2_REQUEST, response: EMPTY_RECORD, isWrite: false },
   addWatch: { code: 106, request: ADD_WATCH_REQUEST, response: ADD_WATCH_RESPONSE, isWrite: false },
   whoAmI: { code: 107, request: EMPTY_RECORD, response: WHO_AM_I_RESPONSE, isWrite: false },
   closeSession: { code: -11, request: EMPTY_RECORD, response: EMPTY_RECORD, isWrite: true },
 } as const satisfies Record<string, OpRow>
 
-export type OpName = keyof typeof OPS
+export type OpName = keyof typeof ZK_OPERATIONS
 // The request and response types of operation `N`. For several operations, each is a union that a `switch`
 // can narrow.
-export type RequestOf<N extends OpName> = N extends OpName
-  ? { readonly type: N } & RecordOf<(typeof OPS)[N]['request']>
+export type ZkRequestOfOp<N extends OpName> = N extends OpName
+  ? { readonly type: N } & RecordOfLayout<(typeof ZK_OPERATIONS)[N]['request']>
   : never
-export type ResponseOf<N extends OpName> = N extends OpName
-  ? { readonly type: N } & RecordOf<(typeof OPS)[N]['response']>
+export type ZkResponseOfOp<N extends OpName> = N extends OpName
+  ? { readonly type: N } & RecordOfLayout<(typeof ZK_OPERATIONS)[N]['response']>
   : never
-export type ZkRequest = RequestOf<OpName>
-export type ZkResponse = ResponseOf<OpName>
+export type ZkRequest = ZkRequestOfOp<OpName>
+export type ZkResponse = ZkResponseOfOp<OpName>
 
-export type WriteOpName = { [N in OpName]: (typeof OPS)[N]['isWrite'] extends true ? N : never }[OpName]
-export type WriteRequest = RequestOf<WriteOpName>
-export type LocalRequest = Exclude<ZkRequest, WriteRequest>
+export type WriteOpName = {
+  [N in OpName]: (typeof ZK_OPERATIONS)[N]['isWrite'] extends true ? N : never
+}[OpName]
+export type ZkWriteRequest = ZkRequestOfOp<WriteOpName>
+export type ZkNonWriteRequest = Exclude<ZkRequest, ZkWriteRequest>
 
-export const isWriteRequest = (request: ZkRequest): request is WriteRequest => OPS[request.type].isWrite
+export const isWriteRequest = (request: ZkRequest): request is ZkWriteRequest =>
+  ZK_OPERATIONS[request.type].isWrite
 
-const byCode = new Map<number, OpName>((Object.keys(OPS) as OpName[]).map((name) => [OPS[name].code, name]))
+const byCode = new Map<number, OpName>(
+  (Object.keys(ZK_OPERATIONS) as OpName[]).map((name) => [ZK_OPERATIONS[name].code, name]),
+)
 export const opNameForCode = (code: number): OpName | undefined => byCode.get(code)
 
 /**
  * The reserved xids (request ids). The server echoes a request's xid, by which the client matches the reply.
  */
-export const XIDS = { notification: -1, ping: -2, auth: -4, setWatches: -8 } as const
+export const RESERVED_XIDS = { notification: -1, ping: -2, auth: -4, setWatches: -8 } as const
 
 /** Types of a WatcherEvent. */
-export const EVENT_TYPES = { created: 1, deleted: 2, dataChanged: 3, childrenChanged: 4 } as const
-export type EventType = (typeof EVENT_TYPES)[keyof typeof EVENT_TYPES]
+export const WATCH_EVENT_TYPES = { created: 1, deleted: 2, dataChanged: 3, childrenChanged: 4 } as const
+export type WatchEventTypeCode = (typeof WATCH_EVENT_TYPES)[keyof typeof WATCH_EVENT_TYPES]
 /** Modes of addWatch. */
 export const ADD_WATCH_MODES = { persistent: 0, persistentRecursive: 1 } as const
 /** The kinds of watches that removeWatches and checkWatches can name. `any` means all watches on the path. */
 export const WATCHER_TYPES = { children: 1, data: 2, any: 3, persistent: 4, persistentRecursive: 5 } as const
 export type WatcherType = (typeof WATCHER_TYPES)[keyof typeof WATCHER_TYPES]
 /** The only connection state that a server sends in a watch event. */
-export const SYNC_CONNECTED = 3
+export const SYNC_CONNECTED_STATE = 3
 
 /**
  * The values of the `flags` field of a create request. Only the operation createTTL uses the two TTL values,
@@ -120,4 +145,4 @@ export const CREATE_FLAGS = {
   ttl: 5,
   sequentialTtl: 6,
 } as const
-export const PERMS = { read: 1, write: 2, create: 4, delete: 8, admin: 16, all: 31 } as const
+export const ACL_PERMISSION_BITS = { read: 1, write: 2, create: 4, delete: 8, admin: 16, all: 31 } as const

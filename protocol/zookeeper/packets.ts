@@ -3,10 +3,17 @@
  * decode take one packet as `PacketSplitter` yields it, without the length.
  */
 
-import type { JuteWriter, RecordLayout, RecordOf } from './jute.ts'
-import { encodeWithWriter, JuteError, JuteReader, readRecord, writeFields, writeRecord } from './jute.ts'
-import type { OpName, ResponseOf, ZkRequest, ZkResponse } from './ops.ts'
-import { OPS, opNameForCode, XIDS } from './ops.ts'
+import type { JuteWriter, RecordLayout, RecordOfLayout } from './jute.ts'
+import {
+  encodeWithSharedWriter,
+  JuteError,
+  JuteReader,
+  readRecord,
+  writeRecord,
+  writeUntypedRecord,
+} from './jute.ts'
+import type { OpName, ZkRequest, ZkResponse, ZkResponseOfOp } from './ops.ts'
+import { opNameForCode, RESERVED_XIDS, ZK_OPERATIONS } from './ops.ts'
 import type { ConnectRequest, ConnectResponse, ReplyHeader, WatcherEvent } from './records.ts'
 import { CONNECT_REQUEST, CONNECT_RESPONSE, REPLY_HEADER, REQUEST_HEADER, WATCHER_EVENT } from './records.ts'
 
@@ -39,7 +46,7 @@ export function decodeRequest(packet: Uint8Array): DecodedRequest {
   const type = opNameForCode(code)
   if (type === undefined) return { type: 'unknown-op', xid, code }
   try {
-    const request = { type, ...readRecord<RecordLayout>(reader, OPS[type].request) } as ZkRequest
+    const request = { type, ...readRecord<RecordLayout>(reader, ZK_OPERATIONS[type].request) } as ZkRequest
     return { type: 'request', xid, request }
   } catch (error) {
     if (error instanceof JuteError) return { type: 'malformed', xid, message: error.message }
@@ -49,9 +56,9 @@ export function decodeRequest(packet: Uint8Array): DecodedRequest {
 
 export function encodeRequest(xid: number, request: ZkRequest): Uint8Array {
   return framed((writer) => {
-    const row = OPS[request.type]
+    const row = ZK_OPERATIONS[request.type]
     writeRecord(writer, REQUEST_HEADER, { xid, code: row.code })
-    writeFields(writer, row.request, request)
+    writeUntypedRecord(writer, row.request, request)
   })
 }
 
@@ -59,33 +66,37 @@ export function encodeRequest(xid: number, request: ZkRequest): Uint8Array {
 export function encodeReply(header: ReplyHeader, response: ZkResponse | null): Uint8Array {
   return framed((writer) => {
     writeRecord(writer, REPLY_HEADER, header)
-    if (header.err === 0 && response !== null) writeFields(writer, OPS[response.type].response, response)
+    if (header.err === 0 && response !== null)
+      writeUntypedRecord(writer, ZK_OPERATIONS[response.type].response, response)
   })
 }
 
 /** Encodes a watch event. Its zxid is -1, as in ZooKeeper's own servers. Clients ignore it. */
-export function encodeNotification(event: WatcherEvent): Uint8Array {
+export function encodeWatchNotification(event: WatcherEvent): Uint8Array {
   return framed((writer) => {
-    writeRecord(writer, REPLY_HEADER, { xid: XIDS.notification, zxid: -1, err: 0 })
+    writeRecord(writer, REPLY_HEADER, { xid: RESERVED_XIDS.notification, zxid: -1, err: 0 })
     writeRecord(writer, WATCHER_EVENT, event)
   })
 }
 
 /**
  * Splits a server's packet into its header and a reader positioned at the body. If the xid is -1, read the
- * body with `decodeNotification`. Otherwise, if `err` is 0, read it with `decodeResponse` and the request's
+ * body with `decodeWatchNotification`. Otherwise, if `err` is 0, read it with `decodeResponseBody` and the request's
  * operation.
  */
-export function readReply(packet: Uint8Array): { readonly header: ReplyHeader; readonly body: JuteReader } {
+export function splitReplyHeaderAndBody(packet: Uint8Array): {
+  readonly header: ReplyHeader
+  readonly body: JuteReader
+} {
   const body = new JuteReader(packet)
   return { header: readRecord(body, REPLY_HEADER), body }
 }
 
-export function decodeResponse<N extends OpName>(type: N, body: JuteReader): ResponseOf<N> {
-  return { type, ...readRecord<RecordLayout>(body, OPS[type].response) } as ResponseOf<N>
+export function decodeResponseBody<N extends OpName>(type: N, body: JuteReader): ZkResponseOfOp<N> {
+  return { type, ...readRecord<RecordLayout>(body, ZK_OPERATIONS[type].response) } as ZkResponseOfOp<N>
 }
 
-export const decodeNotification = (body: JuteReader): WatcherEvent => readRecord(body, WATCHER_EVENT)
+export const decodeWatchNotification = (body: JuteReader): WatcherEvent => readRecord(body, WATCHER_EVENT)
 
 export const encodeConnectRequest = (request: ConnectRequest) => framedRecord(CONNECT_REQUEST, request)
 export const encodeConnectResponse = (response: ConnectResponse) => framedRecord(CONNECT_RESPONSE, response)
@@ -96,12 +107,12 @@ export const decodeConnectRequest = (packet: Uint8Array): ConnectRequest =>
 export const decodeConnectResponse = (packet: Uint8Array): ConnectResponse =>
   readRecord(new JuteReader(packet), CONNECT_RESPONSE)
 
-function framedRecord<L extends RecordLayout>(layout: L, value: RecordOf<L>): Uint8Array {
+function framedRecord<L extends RecordLayout>(layout: L, value: RecordOfLayout<L>): Uint8Array {
   return framed((writer) => writeRecord(writer, layout, value))
 }
 
 function framed(write: (writer: JuteWriter) => void): Uint8Array {
-  return encodeWithWriter((writer) => {
+  return encodeWithSharedWriter((writer) => {
     writer.int(0) // a placeholder for the length, which is filled in below
     write(writer)
     writer.patchInt(0, writer.length - 4)

@@ -1,25 +1,25 @@
-import { type RecordOf, recordLayout, vectorOf } from './jute.ts'
+import { defineRecordLayout, type RecordOfLayout, vectorOf } from './jute.ts'
 
 /** The layouts of all records of ZooKeeper's client protocol. `EMPTY` is a record without fields. */
 
-export const EMPTY_RECORD = recordLayout('Empty', [])
+export const EMPTY_RECORD = defineRecordLayout('Empty', [])
 
-export const ACL_IDENTITY = recordLayout('Id', [
+export const ACL_IDENTITY = defineRecordLayout('Id', [
   ['scheme', 'ustring'],
   ['id', 'ustring'],
 ])
-export const ACL = recordLayout('Acl', [
+export const ACL = defineRecordLayout('Acl', [
   ['perms', 'int'],
   ['id', ACL_IDENTITY],
 ])
-export type AclIdentity = RecordOf<typeof ACL_IDENTITY>
+export type AclIdentity = RecordOfLayout<typeof ACL_IDENTITY>
 /**
  * An entry of an access control list: `{ perms, id: { scheme, id } }`. `perms` is the sum of 1 (read), 2
  * (write), 4 (create), 8 (delete) and 16 (admin).
  */
-export type Acl = RecordOf<typeof ACL>
+export type Acl = RecordOfLayout<typeof ACL>
 
-export const STAT = recordLayout('Stat', [
+export const ZNODE_STAT_RECORD = defineRecordLayout('Stat', [
   ['czxid', 'long'],
   ['mzxid', 'long'],
   ['ctime', 'long'],
@@ -40,10 +40,10 @@ export const STAT = recordLayout('Stat', [
  * - `ephemeralOwner`: the id of the session that owns it, or 0n.
  * - `dataLength`, `numChildren`: its size in bytes, and the number of its children.
  */
-export type Stat = RecordOf<typeof STAT>
+export type Stat = RecordOfLayout<typeof ZNODE_STAT_RECORD>
 
 /** The first packet of a connection, which has no header. `readOnly` is null if the client sent none. */
-export const CONNECT_REQUEST = recordLayout('ConnectRequest', [
+export const CONNECT_REQUEST = defineRecordLayout('ConnectRequest', [
   ['protocolVersion', 'int'],
   ['lastZxidSeen', 'long'],
   ['timeoutMs', 'int'],
@@ -51,75 +51,75 @@ export const CONNECT_REQUEST = recordLayout('ConnectRequest', [
   ['password', 'buffer'],
   ['readOnly', 'bool?'],
 ])
-export type ConnectRequest = RecordOf<typeof CONNECT_REQUEST>
+export type ConnectRequest = RecordOfLayout<typeof CONNECT_REQUEST>
 
 /**
  * The reply to the first packet of a connection. It must have the byte `readOnly` if and only if the request
  * had it. Clients expect an exact length: ZooKeeper's C client waits for 37 bytes, and the Go client go-zk
  * for 36.
  */
-export const CONNECT_RESPONSE = recordLayout('ConnectResponse', [
+export const CONNECT_RESPONSE = defineRecordLayout('ConnectResponse', [
   ['protocolVersion', 'int'],
   ['timeoutMs', 'int'],
   ['sessionId', 'id'],
   ['password', 'buffer'],
   ['readOnly', 'bool?'],
 ])
-export type ConnectResponse = RecordOf<typeof CONNECT_RESPONSE>
+export type ConnectResponse = RecordOfLayout<typeof CONNECT_RESPONSE>
 
-export const REQUEST_HEADER = recordLayout('RequestHeader', [
+export const REQUEST_HEADER = defineRecordLayout('RequestHeader', [
   ['xid', 'int'],
   ['code', 'int'],
 ])
-export const REPLY_HEADER = recordLayout('ReplyHeader', [
+export const REPLY_HEADER = defineRecordLayout('ReplyHeader', [
   ['xid', 'int'],
   ['zxid', 'long'],
   ['err', 'int'],
 ])
-export type ReplyHeader = RecordOf<typeof REPLY_HEADER>
+export type ReplyHeader = RecordOfLayout<typeof REPLY_HEADER>
 
-export const WATCHER_EVENT = recordLayout('WatcherEvent', [
+export const WATCHER_EVENT = defineRecordLayout('WatcherEvent', [
   ['type', 'int'],
   ['state', 'int'],
   ['path', 'ustring'],
 ])
-export type WatcherEvent = RecordOf<typeof WATCHER_EVENT>
+export type WatcherEvent = RecordOfLayout<typeof WATCHER_EVENT>
 
-export const CREATE_REQUEST = recordLayout('CreateRequest', [
+export const CREATE_REQUEST = defineRecordLayout('CreateRequest', [
   ['path', 'ustring'],
   ['data', 'buffer'],
   ['acl', vectorOf(ACL)],
   ['flags', 'int'],
 ])
-export const PATH_RECORD = recordLayout('Path', [['path', 'ustring']])
-export const PATH_AND_STAT = recordLayout('PathAndStat', [
+export const PATH_RECORD = defineRecordLayout('Path', [['path', 'ustring']])
+export const PATH_AND_STAT = defineRecordLayout('PathAndStat', [
   ['path', 'ustring'],
-  ['stat', STAT],
+  ['stat', ZNODE_STAT_RECORD],
 ])
-export const PATH_AND_VERSION = recordLayout('PathAndVersion', [
+export const PATH_AND_VERSION = defineRecordLayout('PathAndVersion', [
   ['path', 'ustring'],
   ['version', 'int'],
 ])
-export const PATH_AND_WATCH = recordLayout('PathAndWatch', [
+export const PATH_AND_WATCH_FLAG = defineRecordLayout('PathAndWatch', [
   ['path', 'ustring'],
   ['watch', 'bool'],
 ])
-export const STAT_RESPONSE = recordLayout('StatResponse', [['stat', STAT]])
-export const DATA_RESPONSE = recordLayout('DataResponse', [
+export const STAT_RESPONSE = defineRecordLayout('StatResponse', [['stat', ZNODE_STAT_RECORD]])
+export const DATA_RESPONSE = defineRecordLayout('DataResponse', [
   ['data', 'buffer'],
-  ['stat', STAT],
+  ['stat', ZNODE_STAT_RECORD],
 ])
-export const SET_DATA_REQUEST = recordLayout('SetDataRequest', [
+export const SET_DATA_REQUEST = defineRecordLayout('SetDataRequest', [
   ['path', 'ustring'],
   ['data', 'buffer'],
   ['version', 'int'],
 ])
-export const CHILDREN_RESPONSE = recordLayout('ChildrenResponse', [['children', vectorOf('ustring')]])
-export const CHILDREN2_RESPONSE = recordLayout('Children2Response', [
+export const CHILDREN_RESPONSE = defineRecordLayout('ChildrenResponse', [['children', vectorOf('ustring')]])
+export const CHILDREN2_RESPONSE = defineRecordLayout('Children2Response', [
   ['children', vectorOf('ustring')],
-  ['stat', STAT],
+  ['stat', ZNODE_STAT_RECORD],
 ])
-export const SET_WATCHES_REQUEST = recordLayout('SetWatchesRequest', [
+export const SET_WATCHES_REQUEST = defineRecordLayout('SetWatchesRequest', [
   ['relativeZxid', 'long'],
   ['data', vectorOf('ustring')],
   ['exist', vectorOf('ustring')],
@@ -129,7 +129,7 @@ export const SET_WATCHES_REQUEST = recordLayout('SetWatchesRequest', [
  * The request with which a client registers its watches again after it has reconnected. The last two lists
  * are persistent watches. For those, the server does not send the events that the client has missed.
  */
-export const SET_WATCHES2_REQUEST = recordLayout('SetWatches2Request', [
+export const SET_WATCHES2_REQUEST = defineRecordLayout('SetWatches2Request', [
   ['relativeZxid', 'long'],
   ['data', vectorOf('ustring')],
   ['exist', vectorOf('ustring')],
@@ -137,22 +137,22 @@ export const SET_WATCHES2_REQUEST = recordLayout('SetWatches2Request', [
   ['persistent', vectorOf('ustring')],
   ['persistentRecursive', vectorOf('ustring')],
 ])
-export const ADD_WATCH_REQUEST = recordLayout('AddWatchRequest', [
+export const ADD_WATCH_REQUEST = defineRecordLayout('AddWatchRequest', [
   ['path', 'ustring'],
   ['mode', 'int'],
 ])
 /** `err` is always 0, because a failure is reported in the header. */
-export const ADD_WATCH_RESPONSE = recordLayout('AddWatchResponse', [['err', 'int']])
+export const ADD_WATCH_RESPONSE = defineRecordLayout('AddWatchResponse', [['err', 'int']])
 /** The request of removeWatches and checkWatches. */
-export const WATCHES_REQUEST = recordLayout('WatchesRequest', [
+export const CHECK_OR_REMOVE_WATCHES_REQUEST = defineRecordLayout('WatchesRequest', [
   ['path', 'ustring'],
   ['watcherType', 'int'],
 ])
-export const ACL_AND_STAT = recordLayout('AclAndStat', [
+export const ACL_AND_STAT = defineRecordLayout('AclAndStat', [
   ['acl', vectorOf(ACL)],
-  ['stat', STAT],
+  ['stat', ZNODE_STAT_RECORD],
 ])
-export const SET_ACL_REQUEST = recordLayout('SetAclRequest', [
+export const SET_ACL_REQUEST = defineRecordLayout('SetAclRequest', [
   ['path', 'ustring'],
   ['acl', vectorOf(ACL)],
   ['version', 'int'],
@@ -161,7 +161,7 @@ export const SET_ACL_REQUEST = recordLayout('SetAclRequest', [
  * The request that creates a znode with a time to live. `ttlMs` is read as a bigint (type `id`), so that the
  * server can check the range of any 64-bit value itself.
  */
-export const CREATE_TTL_REQUEST = recordLayout('CreateTtlRequest', [
+export const CREATE_TTL_REQUEST = defineRecordLayout('CreateTtlRequest', [
   ['path', 'ustring'],
   ['data', 'buffer'],
   ['acl', vectorOf(ACL)],
@@ -173,26 +173,26 @@ export const CREATE_TTL_REQUEST = recordLayout('CreateTtlRequest', [
  * `server.4=host:peer:election;client,...`, leaving ones by number, or a whole new list. A `currentConfigId`
  * of -1 matches any configuration.
  */
-export const RECONFIG_REQUEST = recordLayout('ReconfigRequest', [
+export const RECONFIG_REQUEST = defineRecordLayout('ReconfigRequest', [
   ['joining', 'ustring'],
   ['leaving', 'ustring'],
   ['newMembers', 'ustring'],
   ['currentConfigId', 'long'],
 ])
-export const AUTH_REQUEST = recordLayout('AuthRequest', [
+export const AUTH_REQUEST = defineRecordLayout('AuthRequest', [
   ['authType', 'int'],
   ['scheme', 'ustring'],
   ['auth', 'buffer'],
 ])
-export const SASL_RECORD = recordLayout('Sasl', [['token', 'buffer']])
-export const PREFIX_RECORD = recordLayout('Prefix', [['prefix', 'ustring']])
-export const PATHS_RESPONSE = recordLayout('PathsResponse', [['paths', vectorOf('ustring')]])
-export const TOTAL_RESPONSE = recordLayout('TotalResponse', [['total', 'int']])
-export const WHO_AM_I_RESPONSE = recordLayout('WhoAmIResponse', [
+export const SASL_RECORD = defineRecordLayout('Sasl', [['token', 'buffer']])
+export const GET_EPHEMERALS_REQUEST = defineRecordLayout('Prefix', [['prefix', 'ustring']])
+export const GET_EPHEMERALS_RESPONSE = defineRecordLayout('PathsResponse', [['paths', vectorOf('ustring')]])
+export const DESCENDANT_COUNT_RESPONSE = defineRecordLayout('TotalResponse', [['total', 'int']])
+export const WHO_AM_I_RESPONSE = defineRecordLayout('WhoAmIResponse', [
   [
     'identities',
     vectorOf(
-      recordLayout('ClientInfo', [
+      defineRecordLayout('ClientInfo', [
         ['scheme', 'ustring'],
         ['user', 'ustring'],
       ]),

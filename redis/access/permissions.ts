@@ -12,7 +12,7 @@ import {
 } from '../connection/client-state.ts'
 import { DATABASE_COUNT, databaseKeyPrefix } from '../keys/databases.ts'
 import { globLiteralPrefix } from '../keys/glob.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 
 /** The reason why a command is not allowed. */
 interface Refusal {
@@ -26,7 +26,7 @@ const EVERYTHING = asKey('')
 /** The prefix of the per-key event channels, for each database number. */
 const KEYSPACES = Array.from({ length: DATABASE_COUNT }, (_, database) => `__keyspace@${database}__:`)
 /** The channel that carries the invalidations of client-side caching in RESP2. */
-export const INVALIDATION_CHANNEL = '__redis__:invalidate'
+export const CACHE_INVALIDATION_CHANNEL = '__redis__:invalidate'
 /** The prefix of all channels of keyspace events. */
 const EVENTS = '__key'
 
@@ -64,7 +64,7 @@ const OVER_EVERYTHING = new Set(['dbsize', 'randomkey', 'cluster|countkeysinslot
 export function findPermissionRefusal(
   principal: Principal,
   command: RedisCommand,
-  args: Args,
+  args: RespRequestArguments,
 ): Refusal | null {
   if (isAdmin(principal)) return null
   const name = fullCommandName(command, args)
@@ -84,7 +84,11 @@ export function findPermissionRefusal(
 const holds = (principal: Principal, role: Role): boolean =>
   principal.grants.some(({ prefix }) => hasRoleOnPrefix(principal, role, prefix))
 
-function refusalOfChannels(principal: Principal, command: RedisCommand, args: Args): Refusal | null {
+function refusalOfChannels(
+  principal: Principal,
+  command: RedisCommand,
+  args: RespRequestArguments,
+): Refusal | null {
   const { name } = command
   if (name === 'publish' || name === 'spublish')
     return mayPublish(principal, args.text(1)) ? null : refusedChannel(args.text(1))
@@ -109,12 +113,12 @@ export const mayPublish = (principal: Principal, channel: string): boolean =>
   hasRoleOnPrefix(
     principal,
     'write',
-    channel.startsWith(EVENTS) || channel === INVALIDATION_CHANNEL ? EVERYTHING : asKey(channel),
+    channel.startsWith(EVENTS) || channel === CACHE_INVALIDATION_CHANNEL ? EVERYTHING : asKey(channel),
   )
 
 export function maySubscribe(principal: Principal, kind: SubscriptionKind, channel: string): boolean {
   // Every user may subscribe to invalidations, because a client receives them only for keys that it may read.
-  if (kind === 'channels' && channel === INVALIDATION_CHANNEL) return true
+  if (kind === 'channels' && channel === CACHE_INVALIDATION_CHANNEL) return true
   const begins = kind === 'patterns' ? globLiteralPrefix(channel) : channel
   return hasRoleOnPrefix(principal, 'read', areaOfEvents(begins, kind === 'patterns') ?? asKey(begins))
 }
@@ -140,7 +144,7 @@ export function mayStaySubscribed(principal: Principal, { subscriptions }: Redis
 }
 
 /** Returns the prefixes under `prefix` that the user may read, in sorted order. */
-export function readablePrefixesUnder(principal: Principal | null, prefix: Key): readonly Key[] {
+export function permittedReadPrefixesUnder(principal: Principal | null, prefix: Key): readonly Key[] {
   if (principal === null) return []
   if (hasRoleOnPrefix(principal, 'read', prefix)) return [prefix]
   const inside = principal.grants.map((grant) => grant.prefix).filter((area) => area.startsWith(prefix))

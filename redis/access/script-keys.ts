@@ -5,7 +5,7 @@
  */
 
 import { validateKey } from '../../chain/commands/validation.ts'
-import type { UndeclaredKeys } from '../../chain/programs/programs.ts'
+import type { UndeclaredKeyAccess } from '../../chain/programs/programs.ts'
 import { hasRoleOnPrefix, type Principal } from '../../protocol/access.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
@@ -14,7 +14,7 @@ import { ReplyError } from '../resp/reply-error.ts'
 
 /** The rules that decide which keys a Lua script may use besides those that it declares in KEYS. */
 export interface UndeclaredKeyPolicy {
-  readonly undeclared: UndeclaredKeys
+  readonly undeclared: UndeclaredKeyAccess
   /**
    * The users who must all have permission for such a key: the Redis client's user, and the user who sent the
    * commands to the replica.

@@ -2,8 +2,8 @@ import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { ReplyError } from '../resp/reply-error.ts'
-import { Collection } from './hash-or-set.ts'
-import { putList, RedisList } from './list.ts'
+import { HashOrSetCollection } from './hash-or-set.ts'
+import { RedisList, replaceKeyWithList } from './list.ts'
 import { SortedSet } from './sorted/sorted-set.ts'
 
 /** The maximum number of members of a copied collection. All must fit into one log entry. */
@@ -25,7 +25,8 @@ export function copyKey(space: ProgramKeyspace, from: Key, to: Key): void {
   if (size > COPIED_MAX)
     throw new ReplyError(`ERR this key has more than ${COPIED_MAX} members and cannot be copied or renamed`)
   if (root.type === 'zset') new SortedSet(space, from, root).copyTo(to)
-  else if (root.type === 'list') putList(space, to, new RedisList(space, from, root).between(0, size))
-  else new Collection(space, from, root).copyTo(to)
+  else if (root.type === 'list')
+    replaceKeyWithList(space, to, new RedisList(space, from, root).between(0, size))
+  else new HashOrSetCollection(space, from, root).copyTo(to)
   space.expire(to, expiry)
 }

@@ -1,31 +1,31 @@
 import type { StoredItem } from '../../chain/store/clean-store.ts'
 import {
   type CollectionRoot,
-  MEMBER_KEY_LETTERS,
-  MEMBER_POSITION_BYTES,
-  PACKED_BYTES_MAX,
-  PACKED_MEMBERS_MAX,
+  MEMBER_KEY_TYPE_TAGS,
+  MEMBER_NAME_HASH_BYTES,
+  PACKED_COLLECTION_BYTES_MAX,
+  PACKED_COLLECTION_MEMBERS_MAX,
 } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { type PackedMember, PackedMembers } from '../../protocol/packed-members.ts'
-import { NO_STEPS } from '../command.ts'
+import { type PackedCollectionMember, PackedCollectionMembers } from '../../protocol/packed-members.ts'
+import { FINISHED_COMMAND_ITERATOR } from '../command.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { fitsCompactEncoding } from './encodings.ts'
 import {
   CollectionPartKeys,
-  checkPartKeyLength,
+  checkCollectionPartKeyLength,
   EMPTY_MEMBER_VALUE,
   findCollectionRoot,
   hashMemberName,
   memberKeySuffix,
-  memberPages,
+  scanCollectionMemberPages,
 } from './parts.ts'
 
-export type HashOrSet = 'hash' | 'set'
+export type HashOrSetType = 'hash' | 'set'
 
 /** What a reply lists of each member. A set has only names. */
-export type MemberReplyContent = 'names' | 'values' | 'both'
+export type MemberPartsInReply = 'names' | 'values' | 'both'
 
 /** If a command removes all members, and they are more than this, the head deletes their parts later. */
 const DELETED_MAX = 1000
@@ -49,8 +49,8 @@ const WHOLE_SHARE = 3
  * position is the cursor of a scan, which so survives the change of form, and a random position leads to a
  * random member.
  */
-export class Collection {
-  readonly type: HashOrSet
+export class HashOrSetCollection {
+  readonly type: HashOrSetType
   /** Number of members. */
   size: number
   readonly #space: ProgramKeyspace
@@ -58,7 +58,7 @@ export class Collection {
   readonly #root: CollectionRoot
   readonly #parts: CollectionPartKeys
   /** The members if the collection is packed, or null if each of them is a part. */
-  #packed: PackedMembers | null
+  #packed: PackedCollectionMembers | null
   /** Whether Redis would still use its compact encoding. It never switches back. */
   #isCompact: boolean
   #deleted = 0
@@ -70,7 +70,8 @@ export class Collection {
     this.#key = key
     this.#root = root
     this.#parts = new CollectionPartKeys(key, root.born)
-    this.#packed = root.body === undefined ? null : new PackedMembers(this.type, root.body, this.size)
+    this.#packed =
+      root.body === undefined ? null : new PackedCollectionMembers(this.type, root.body, this.size)
     this.#isCompact = root.counts[1] === 0
   }
 
@@ -94,7 +95,7 @@ export class Collection {
 
   /** @returns whether the member is new. @throws {ReplyError} its name is too long. */
   set(name: string, value: Uint8Array): boolean {
-    const key = checkPartKeyLength(this.#keyOfMember(name))
+    const key = checkCollectionPartKeyLength(this.#keyOfMember(name))
     const isNew = this.#setPacked(key, name, value) ?? this.#setPart(key, value)
     if (isNew) this.size++
     this.#isCompact &&= fitsCompactEncoding(this.type, { size: this.size, name, value })
@@ -108,7 +109,7 @@ export class Collection {
     const member = { name, value, position: hashMemberName(name) }
     const found = packed.find(name, member.position)
     const bytes = packed.bytesWith(found, member)
-    if (bytes > PACKED_BYTES_MAX || (found < 0 && packed.size === PACKED_MEMBERS_MAX)) {
+    if (bytes > PACKED_COLLECTION_BYTES_MAX || (found < 0 && packed.size === PACKED_COLLECTION_MEMBERS_MAX)) {
       for (const each of this.members())
         this.#space.moveItem(this.#keyOfMember(each.name), new Uint8Array(each.value))
       this.#packed = null
@@ -148,9 +149,9 @@ export class Collection {
   copyTo(key: Key): void {
     const space = this.#space
     space.delete(key)
-    const copy = new Collection(space, key, { ...this.#root, born: space.seq })
+    const copy = new HashOrSetCollection(space, key, { ...this.#root, born: space.seq })
     for (const { name, value } of this.members()) {
-      const part = checkPartKeyLength(copy.#keyOfMember(name))
+      const part = checkCollectionPartKeyLength(copy.#keyOfMember(name))
       if (this.#packed === null) space.putItem(part, value)
       else space.note(part, value, false)
     }
@@ -162,7 +163,7 @@ export class Collection {
    *
    * @param wanted - how many members the caller expects to take. Default: all.
    */
-  *members(position = 0, wanted = this.size): Generator<PackedMember, void> {
+  *members(position = 0, wanted = this.size): Generator<PackedCollectionMember, void> {
     const packed = this.#packed
     if (packed !== null) {
       for (let i = packed.firstFrom(position); i < packed.size; i++) {
@@ -172,7 +173,7 @@ export class Collection {
       }
       return
     }
-    const nameAt = this.#parts.prefix.length + 1 + MEMBER_POSITION_BYTES
+    const nameAt = this.#parts.prefix.length + 1 + MEMBER_NAME_HASH_BYTES
     for (const page of this.#pages(position, wanted))
       for (const { key, value } of page) {
         const name = key.slice(nameAt)
@@ -184,7 +185,7 @@ export class Collection {
    * Writes all members into a reply, without its header. @returns the steps that are left to do, between
    * which a long read can pause.
    */
-  list(listed: MemberReplyContent, reply: ReplyWriter): IterableIterator<void> {
+  list(listed: MemberPartsInReply, reply: ReplyWriter): IterableIterator<void> {
     const packed = this.#packed
     if (packed === null) return this.#listParts(listed, reply)
     const { body, size } = packed
@@ -194,11 +195,11 @@ export class Collection {
       for (let i = 0; i < size; i++)
         if (listed === 'names') reply.rawOf(body, packed.startOf(i), packed.nameEndOf(i))
         else reply.rawOf(body, packed.nameEndOf(i), packed.startOf(i + 1))
-    return NO_STEPS
+    return FINISHED_COMMAND_ITERATOR
   }
 
-  *#listParts(listed: MemberReplyContent, reply: ReplyWriter): Generator<void, void> {
-    const nameAt = this.#parts.prefix.length + 1 + MEMBER_POSITION_BYTES
+  *#listParts(listed: MemberPartsInReply, reply: ReplyWriter): Generator<void, void> {
+    const nameAt = this.#parts.prefix.length + 1 + MEMBER_NAME_HASH_BYTES
     for (const page of this.#pages(0, this.size)) {
       for (const { key, value } of page) {
         if (listed !== 'values') reply.text(key.slice(nameAt))
@@ -209,7 +210,7 @@ export class Collection {
   }
 
   #pages(position: number, wanted: number): Iterable<readonly StoredItem[]> {
-    return memberPages(this.#space, this.#parts.of(MEMBER_KEY_LETTERS[this.type]), {
+    return scanCollectionMemberPages(this.#space, this.#parts.of(MEMBER_KEY_TYPE_TAGS[this.type]), {
       position,
       wanted,
       most: this.size,
@@ -221,7 +222,7 @@ export class Collection {
    *
    * @param random - returns a number in [0, 1).
    */
-  draw(count: number, random: () => number, repeats = false): readonly PackedMember[] {
+  draw(count: number, random: () => number, repeats = false): readonly PackedCollectionMember[] {
     const packed = this.#packed
     if (packed !== null) {
       // Repeats share their decoded member. Thousands of copies of a long name would fill the heap.
@@ -232,7 +233,7 @@ export class Collection {
     const runs = Math.min(count, RUNS_MAX)
     if (this.size <= Math.max(SHUFFLED_MAX, runs * NEIGHBOURS, count * WHOLE_SHARE))
       return drawFrom([...this.members()], count, random, repeats)
-    const drawn: PackedMember[] = []
+    const drawn: PackedCollectionMember[] = []
     const names = new Set<string>()
     while (drawn.length < count)
       for (const member of this.#drawRun(Math.min(Math.ceil(count / runs), count - drawn.length), random)) {
@@ -246,9 +247,9 @@ export class Collection {
    * Picks `length` adjacent members at a random position in the hash order. It first skips a random number of
    * members. Otherwise it would favour those whose hash follows a large gap.
    */
-  #drawRun(length: number, random: () => number): PackedMember[] {
+  #drawRun(length: number, random: () => number): PackedCollectionMember[] {
     const skipped = Math.floor(random() * NEIGHBOURS)
-    const read: PackedMember[] = []
+    const read: PackedCollectionMember[] = []
     for (let position = Math.floor(random() * 2 ** 32); ; position = 0)
       for (const member of this.members(position, skipped + length - read.length))
         if (read.push(member) === skipped + length) return read.slice(skipped)
@@ -279,7 +280,7 @@ export class Collection {
   }
 
   #keyOfMember(name: string): Key {
-    return this.#parts.of(MEMBER_KEY_LETTERS[this.type] + memberKeySuffix(name))
+    return this.#parts.of(MEMBER_KEY_TYPE_TAGS[this.type] + memberKeySuffix(name))
   }
 }
 
@@ -287,14 +288,22 @@ export class Collection {
  * Opens the collection at a key, or returns null if the key is absent. @throws {ReplyError} the key holds
  * another type.
  */
-export function findCollection(space: ProgramKeyspace, key: Key, type: HashOrSet): Collection | null {
+export function findHashOrSet(
+  space: ProgramKeyspace,
+  key: Key,
+  type: HashOrSetType,
+): HashOrSetCollection | null {
   const root = findCollectionRoot(space, key, type)
-  return root === null ? null : new Collection(space, key, root)
+  return root === null ? null : new HashOrSetCollection(space, key, root)
 }
 
 /** Opens the collection at a key, or creates one. @throws {ReplyError} the key holds another type. */
-export const findOrCreateCollection = (space: ProgramKeyspace, key: Key, type: HashOrSet): Collection =>
-  new Collection(
+export const findOrCreateHashOrSet = (
+  space: ProgramKeyspace,
+  key: Key,
+  type: HashOrSetType,
+): HashOrSetCollection =>
+  new HashOrSetCollection(
     space,
     key,
     findCollectionRoot(space, key, type) ?? {

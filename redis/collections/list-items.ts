@@ -1,21 +1,25 @@
-import { type CollectionRoot, PACKED_BYTES_MAX, PACKED_MEMBERS_MAX } from '../../protocol/collections.ts'
+import {
+  type CollectionRoot,
+  PACKED_COLLECTION_BYTES_MAX,
+  PACKED_COLLECTION_MEMBERS_MAX,
+} from '../../protocol/collections.ts'
 import type { Key, Seq } from '../../protocol/ids.ts'
 import {
   chunkKeySuffix,
   type EncodedItemRange,
   encodedItemsBytes,
   encodeListItems,
-  endOfItem,
   isLargeItemAt,
-  itemKeySuffix,
+  itemEndOffset,
   itemOffset,
   itemRangeOfChunk,
-  listCounters,
-  requirePart,
+  largeItemKeySuffix,
+  listCountersOfRoot,
+  requireStoredListPart,
   sliceItem,
 } from '../../protocol/list-layout.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
-import { CollectionPartKeys, checkPartKeyLength, EMPTY_MEMBER_VALUE } from './parts.ts'
+import { CollectionPartKeys, checkCollectionPartKeyLength, EMPTY_MEMBER_VALUE } from './parts.ts'
 
 /**
  * The usual size of a full chunk. Every push writes a chunk again, and a read looks up one for each few
@@ -36,7 +40,7 @@ const LOOKUPS_BETWEEN_LOOKS = 64
  * The stored items of one list, by their numbers (`protocol/list-layout.ts`). It shows watchers nothing,
  * except the trimmed items that it deletes.
  */
-export class ListItems {
+export class ListItemStorage {
   readonly key: Key
   readonly born: Seq
   /** The number of the first item. */
@@ -51,7 +55,7 @@ export class ListItems {
   readonly #parts: CollectionPartKeys
 
   constructor(space: ProgramKeyspace, key: Key, root: CollectionRoot) {
-    const { size, first, chunkItems } = listCounters(root)
+    const { size, first, chunkItems } = listCountersOfRoot(root)
     this.#space = space
     this.key = key
     this.born = root.born
@@ -86,11 +90,11 @@ export class ListItems {
     this.#space.spend((this.isPacked ? this.end - this.first : this.#chunkItems) * COST_OF_PASSED)
     if (this.isPacked) return { bytes: this.#body, at: 0, first: this.first }
     const start = this.startOfChunk(number)
-    return itemRangeOfChunk(requirePart(this.#part(chunkKeySuffix(start))), start)
+    return itemRangeOfChunk(requireStoredListPart(this.#part(chunkKeySuffix(start))), start)
   }
 
   largeItem(number: number): Uint8Array {
-    return requirePart(this.#part(itemKeySuffix(number)))
+    return requireStoredListPart(this.#part(largeItemKeySuffix(number)))
   }
 
   /** Reads the existing items from number `from` up to, but excluding, `to`. */
@@ -101,7 +105,7 @@ export class ListItems {
       const run = this.runAt(number)
       const stop = Math.min(to, this.endOfChunk(number))
       for (let at = itemOffset(run, number); number < stop; number++) {
-        const next = endOfItem(run.bytes, at)
+        const next = itemEndOffset(run.bytes, at)
         items.push(isLargeItemAt(run.bytes, at) ? this.largeItem(number) : sliceItem(run.bytes, at, next))
         at = next
       }
@@ -134,7 +138,7 @@ export class ListItems {
     chunk[0] = (old === null ? from : Math.min(from, low)) - start
     this.#space.putItem(this.#keyOf(chunkKeySuffix(start)), chunk)
     for (const [i, item] of items.entries())
-      if (item.length > this.inlineMax) this.#space.moveItem(this.#keyOf(itemKeySuffix(from + i)), item)
+      if (item.length > this.inlineMax) this.#space.moveItem(this.#keyOf(largeItemKeySuffix(from + i)), item)
   }
 
   /** Encodes `items` between those of `old` that exist (from `low` to `high`) and are not overwritten. */
@@ -192,20 +196,23 @@ export class ListItems {
     this.#space.deleteItem(this.#keyOf(chunkKeySuffix(start)))
     for (let number = start; number < end; number++)
       if (number < reused[0] || number >= reused[1]) this.note(number, null, true)
-      else this.#space.markKnown(this.#keyOf(itemKeySuffix(number)))
+      else this.#space.markKnown(this.#keyOf(largeItemKeySuffix(number)))
     return end - start
   }
 
   /** Shows watchers a new value of an item, or its removal. */
   note(number: number, item: Uint8Array | null, existed: boolean): void {
-    this.#space.note(this.#keyOf(itemKeySuffix(number)), item, existed)
+    this.#space.note(this.#keyOf(largeItemKeySuffix(number)), item, existed)
   }
 
   /** Writes the root, or deletes an empty list. A list that has outgrown the body moves into chunks. */
   close(): void {
     const size = this.end - this.first
     if (size === 0) return this.#space.delete(this.key)
-    if (this.isPacked && (size > PACKED_MEMBERS_MAX || this.#body.length > PACKED_BYTES_MAX)) {
+    if (
+      this.isPacked &&
+      (size > PACKED_COLLECTION_MEMBERS_MAX || this.#body.length > PACKED_COLLECTION_BYTES_MAX)
+    ) {
       const items = this.read(this.first, this.end)
       this.#chunkItems = chunkItemsFor(items)
       this.#body = EMPTY_MEMBER_VALUE
@@ -224,8 +231,12 @@ export class ListItems {
 
   #deleteLarge(run: EncodedItemRange, from: number, to: number): void {
     if (from >= to) return
-    for (let number = from, at = itemOffset(run, from); number < to; number++, at = endOfItem(run.bytes, at))
-      if (isLargeItemAt(run.bytes, at)) this.#space.moveItem(this.#keyOf(itemKeySuffix(number)), null)
+    for (
+      let number = from, at = itemOffset(run, from);
+      number < to;
+      number++, at = itemEndOffset(run.bytes, at)
+    )
+      if (isLargeItemAt(run.bytes, at)) this.#space.moveItem(this.#keyOf(largeItemKeySuffix(number)), null)
   }
 
   #part(suffix: string): Uint8Array | null {
@@ -235,7 +246,7 @@ export class ListItems {
 
   /** @throws {ReplyError} the list's key leaves no room for the suffix. */
   #keyOf(suffix: string): Key {
-    return checkPartKeyLength(this.#parts.of(suffix))
+    return checkCollectionPartKeyLength(this.#parts.of(suffix))
   }
 }
 

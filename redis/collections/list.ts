@@ -3,16 +3,16 @@ import type { Key } from '../../protocol/ids.ts'
 import {
   encodedItemsBytes,
   encodeListItems,
-  endOfItem,
   isLargeItemAt,
+  itemEndOffset,
   itemOffset,
 } from '../../protocol/list-layout.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { decodeLatin1, encodeLatin1 } from '../resp/numbers.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import { ListItems } from './list-items.ts'
+import { ListItemStorage } from './list-items.ts'
 import { findCollectionRoot } from './parts.ts'
-import { scheduleTrimCleanup, type TrimCleaner } from './trims.ts'
+import { scheduleTrimCleanup, type TrimmedItemsDeleter } from './trims.ts'
 
 export type ListEnd = 'left' | 'right'
 
@@ -30,11 +30,11 @@ const NOTED_MAX = 1000
  */
 export class RedisList {
   readonly #space: ProgramKeyspace
-  readonly #items: ListItems
+  readonly #items: ListItemStorage
 
   constructor(space: ProgramKeyspace, key: Key, root: CollectionRoot) {
     this.#space = space
-    this.#items = new ListItems(space, key, root)
+    this.#items = new ListItemStorage(space, key, root)
   }
 
   get size(): number {
@@ -58,7 +58,7 @@ export class RedisList {
     let at = itemOffset(run, number)
     let copied = at
     for (let i = 0; i < count; i++) {
-      const next = endOfItem(bytes, at)
+      const next = itemEndOffset(bytes, at)
       if (isLargeItemAt(bytes, at)) {
         reply.rawOf(bytes, copied, at)
         reply.bulk(items.largeItem(number + i))
@@ -95,7 +95,11 @@ export class RedisList {
     const run = this.#items.runAt(from)
     const { bytes } = run
     const found: number[] = []
-    for (let number = from, at = itemOffset(run, from); number < to; number++, at = endOfItem(bytes, at)) {
+    for (
+      let number = from, at = itemOffset(run, from);
+      number < to;
+      number++, at = itemEndOffset(bytes, at)
+    ) {
       let same = 0
       while (same < wanted.length && bytes[at + same] === wanted[same]) same++
       if (same === wanted.length) found.push(number)
@@ -200,7 +204,7 @@ export const findOrCreateList = (space: ProgramKeyspace, key: Key): RedisList =>
   findList(space, key) ?? new RedisList(space, key, { type: 'list', born: space.seq, counts: [] })
 
 /** Replaces whatever a key holds by a list of these items. */
-export function putList(space: ProgramKeyspace, key: Key, items: readonly Uint8Array[]): void {
+export function replaceKeyWithList(space: ProgramKeyspace, key: Key, items: readonly Uint8Array[]): void {
   space.delete(key)
   const list = findOrCreateList(space, key)
   list.push('right', items)
@@ -210,8 +214,8 @@ export function putList(space: ProgramKeyspace, key: Key, items: readonly Uint8A
 /** Encodes the job of a large trim: the range of numbers that its chunks cover. */
 const jobOf = (from: number, to: number): Uint8Array => encodeLatin1(`${from} ${to}`)
 
-export const deleteTrimmedListItems: TrimCleaner = (space, key, root, job, budget) => {
-  const items = new ListItems(space, key, root)
+export const deleteTrimmedListItems: TrimmedItemsDeleter = (space, key, root, job, budget) => {
+  const items = new ListItemStorage(space, key, root)
   let [from = 0, to = 0] = decodeLatin1(job).split(' ').map(Number)
   do {
     const count = Math.max(1, items.deleteTrimmed(from))

@@ -2,7 +2,7 @@
 import { type CollectionRoot, decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
-import { Collection } from './hash-or-set.ts'
+import { HashOrSetCollection } from './hash-or-set.ts'
 import { RedisList } from './list.ts'
 import { SortedSet } from './sorted/sorted-set.ts'
 
@@ -19,7 +19,7 @@ const SAMPLES_MAX = 1000
  *
  * @param samples - how many members to look at, or 0 for as many as possible.
  */
-export function memoryUsage(space: ProgramKeyspace, key: Key, samples: number): number | null {
+export function estimateKeyMemoryBytes(space: ProgramKeyspace, key: Key, samples: number): number | null {
   const found = space.item(key)
   if (found === null) return null
   const bytes = OVERHEAD_BYTES + key.length + found.value.length
@@ -42,7 +42,7 @@ function bytesOfFirst(space: ProgramKeyspace, key: Key, root: CollectionRoot, co
     for (let rank = 0; rank < count; rank++) bytes += partBytes + 2 * zset.at(rank).name.length
   } else {
     let left = count
-    for (const { name, value } of new Collection(space, key, root).members(0, count)) {
+    for (const { name, value } of new HashOrSetCollection(space, key, root).members(0, count)) {
       bytes += partBytes + name.length + value.length
       if (--left === 0) break
     }

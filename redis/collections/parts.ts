@@ -5,8 +5,8 @@ import type { StoredItem } from '../../chain/store/clean-store.ts'
 import {
   type CollectionRoot,
   type CollectionType,
+  collectionPartKeyPrefix,
   decodeCollectionRoot,
-  partKeyPrefix,
 } from '../../protocol/collections.ts'
 import { asKey, type Key, type Seq } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
@@ -48,7 +48,7 @@ export class CollectionPartKeys {
   }
 
   get prefix(): Key {
-    this.#prefix ??= partKeyPrefix(this.#key, this.#born)
+    this.#prefix ??= collectionPartKeyPrefix(this.#key, this.#born)
     return this.#prefix
   }
 
@@ -63,7 +63,7 @@ export class CollectionPartKeys {
  *
  * @throws {ReplyError} the key is too long.
  */
-export function checkPartKeyLength(key: Key): Key {
+export function checkCollectionPartKeyLength(key: Key): Key {
   if (key.length > KEY_BYTES_MAX) throw new ReplyError(ERR_MEMBER_NAME_TOO_LONG)
   return key
 }
@@ -75,7 +75,7 @@ export function checkPartKeyLength(key: Key): Key {
  * @param prefix - what the keys of these parts have before the position.
  * @param options.most - there are no more parts than this.
  */
-export function* memberPages(
+export function* scanCollectionMemberPages(
   space: ProgramKeyspace,
   prefix: Key,
   { position, wanted, most }: { readonly position: number; readonly wanted: number; readonly most: number },

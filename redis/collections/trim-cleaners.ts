@@ -1,15 +1,15 @@
-import type { StepBudget } from '../../chain/background/budget.ts'
-import type { ProgramState } from '../../chain/programs/programs.ts'
+import type { BackgroundStepBudget } from '../../chain/background/budget.ts'
+import type { ProgramStoreView } from '../../chain/programs/programs.ts'
 import { type CollectionType, decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Mutation } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { deleteTrimmedListItems } from './list.ts'
 import { SortedSet } from './sorted/sorted-set.ts'
-import { runTrimCleanupStep, type TrimCleaner } from './trims.ts'
+import { runTrimCleanupStep, type TrimmedItemsDeleter } from './trims.ts'
 
 /** The types whose trims leave jobs for the background. */
-const CLEANERS: Readonly<Partial<Record<CollectionType, TrimCleaner>>> = {
+const CLEANERS: Readonly<Partial<Record<CollectionType, TrimmedItemsDeleter>>> = {
   list: deleteTrimmedListItems,
   zset: (space, key, root, job, budget) => new SortedSet(space, key, root).cleanUp(job, budget),
 }
@@ -17,8 +17,8 @@ const CLEANERS: Readonly<Partial<Record<CollectionType, TrimCleaner>>> = {
 /** Returns the changes of one background step for a trimmed collection. The step has no time limit. */
 export function runBackgroundTrimCleanup(
   keys: readonly Key[],
-  state: ProgramState,
-  budget: StepBudget,
+  state: ProgramStoreView,
+  budget: BackgroundStepBudget,
 ): Mutation[] {
   const space = new ProgramKeyspace(state)
   for (const key of keys) {

@@ -5,11 +5,11 @@
  * collection, so it is deleted with the collection. The jobs are numbered from 0, and the collection's trim
  * record holds their count.
  */
-import type { StepBudget } from '../../chain/background/budget.ts'
+import type { BackgroundStepBudget } from '../../chain/background/budget.ts'
 import {
   type CollectionRoot,
+  collectionPartKeyPrefix,
   encodeSortableNumber,
-  partKeyPrefix,
   trimRecordKey,
 } from '../../protocol/collections.ts'
 import { asKey, type Key, type Seq } from '../../protocol/ids.ts'
@@ -23,18 +23,18 @@ import { decodeLatin1, encodeLatin1 } from '../resp/numbers.ts'
  *
  * @returns the rest of the job, or null if the job is done.
  */
-export type TrimCleaner = (
+export type TrimmedItemsDeleter = (
   space: ProgramKeyspace,
   key: Key,
   root: CollectionRoot,
   job: Uint8Array,
-  budget: StepBudget,
+  budget: BackgroundStepBudget,
 ) => Uint8Array | null
 
 const JOB = 'j'
 
 const jobKey = (key: Key, born: Seq, index: number): Key =>
-  asKey(partKeyPrefix(key, born) + JOB + encodeSortableNumber(index))
+  asKey(collectionPartKeyPrefix(key, born) + JOB + encodeSortableNumber(index))
 
 function jobCount(space: ProgramKeyspace, key: Key, born: Seq): number {
   const record = space.item(trimRecordKey(key, born))
@@ -50,7 +50,7 @@ function setJobCount(space: ProgramKeyspace, key: Key, born: Seq, count: number)
 export const hasPendingTrimCleanup = (space: ProgramKeyspace, key: Key, born: Seq): boolean =>
   jobCount(space, key, born) > 0
 
-/** Adds a job for the `TrimCleaner` of the collection's type. */
+/** Adds a job for the `TrimmedItemsDeleter` of the collection's type. */
 export function scheduleTrimCleanup(space: ProgramKeyspace, key: Key, born: Seq, job: Uint8Array): void {
   const count = jobCount(space, key, born)
   space.putItem(jobKey(key, born, count), job)
@@ -62,8 +62,8 @@ export function runTrimCleanupStep(
   space: ProgramKeyspace,
   key: Key,
   root: CollectionRoot,
-  clean: TrimCleaner,
-  budget: StepBudget,
+  clean: TrimmedItemsDeleter,
+  budget: BackgroundStepBudget,
 ): void {
   const count = jobCount(space, key, root.born)
   const at = jobKey(key, root.born, count - 1)

@@ -2,19 +2,19 @@
  * The ACL command, which displays the cluster's users in Redis's format. It is read-only: the coordinators
  * store the users.
  */
-import { type Grant, type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
+import { type AccessGrant, type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { findPermissionRefusal } from '../access/permissions.ts'
 import { checkArity } from '../command.ts'
 import type { RedisSession, SessionCommand, SessionCommandHandler } from '../connection/session.ts'
 import { parseInt64Argument } from '../resp/numbers.ts'
 import { ReplyError } from '../resp/reply-error.ts'
-import { Args } from '../resp/request-reader.ts'
+import { RespRequestArguments } from '../resp/request-reader.ts'
 import { ACL_CATEGORIES, commandAclCategories } from './categories.ts'
 import {
+  alwaysFailingSubcommand,
   commandWithSubcommands,
-  refusedSubcommand,
   replyEmptyArray,
-  type Subcommands,
+  type SubcommandTable,
 } from './subcommands.ts'
 
 const GENERATED_BITS = 256
@@ -31,7 +31,7 @@ interface Rule {
 
 const NO_RULE: Rule = { commands: '-@all', keys: '', channels: '' }
 
-function ruleOf({ role, prefix }: Grant): Rule {
+function ruleOf({ role, prefix }: AccessGrant): Rule {
   const pattern = `${prefix.replace(/[*?[\]\\]/g, '\\$&')}*`
   return { commands: COMMANDS_OF[role], keys: `~${pattern}`, channels: `&${pattern}` }
 }
@@ -74,7 +74,7 @@ const dryRun: SessionCommandHandler = (session, args, reply) => {
   const name = args.text(3)
   const command = session.listener.commands.get(name.toLowerCase())
   if (command === undefined) throw new ReplyError(`ERR Command '${name}' not found`)
-  const asked = Args.of(args.texts(3))
+  const asked = RespRequestArguments.of(args.texts(3))
   checkArity(command, asked, command.name)
   const refusal = findPermissionRefusal(user, command, asked)
   if (refusal === null) reply.ok()
@@ -102,12 +102,12 @@ const generate: SessionCommandHandler = ({ listener }, args, reply) => {
   reply.text(Buffer.from(listener.ports.randomBytes(digits)).toString('hex').slice(0, digits))
 }
 
-const keptElsewhere = refusedSubcommand(
+const keptElsewhere = alwaysFailingSubcommand(
   -2,
   'ERR users are kept by the coordinators: see `catenary user --help`',
 )
 
-const ACL: Subcommands = {
+const ACL: SubcommandTable = {
   whoami: { arity: 2, serve: ({ principal }, _, reply) => reply.text(principal?.name ?? '') },
   users: {
     arity: 2,

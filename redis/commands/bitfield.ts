@@ -1,10 +1,15 @@
 /** BITFIELD: integers of 1 to 64 bits at any bit offset in a value. */
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { type CommandHandler, KEY_SPEC_ONE, keyArgument, type RedisCommand } from '../command.ts'
+import {
+  type CommandHandler,
+  KEY_SPEC_FIRST_ARGUMENT,
+  type RedisCommand,
+  readKeyArgument,
+} from '../command.ts'
 import { EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
-import { parseInt64Argument, toInt64 } from '../resp/numbers.ts'
+import { parseInt64Argument, parseInt64OrNull } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 import { bitAt } from './bits.ts'
 
 const EMPTY = new Uint8Array(0)
@@ -31,7 +36,7 @@ interface Step {
  * @param index - the index of the type argument, such as `u8`. The next argument is the offset: a bit number,
  * or `#2` for the third field of that width.
  */
-function fieldAt(args: Args, index: number): Field {
+function fieldAt(args: RespRequestArguments, index: number): Field {
   const [, sign, width] = /^([iu])([1-9]\d?)$/.exec(args.text(index)) ?? []
   const bits = Number(width)
   if (sign === undefined || bits > (sign === 'i' ? 64 : 63))
@@ -39,14 +44,14 @@ function fieldAt(args: Args, index: number): Field {
       'ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.',
     )
   const text = args.text(index + 1)
-  const number = toInt64(text.replace(/^#/, ''))
+  const number = parseInt64OrNull(text.replace(/^#/, ''))
   const at = Number(number) * (text.startsWith('#') ? bits : 1)
   if (number === null || at < 0 || at + bits > VALUE_BYTES_MAX * 8)
     throw new ReplyError('ERR bit offset is not an integer or out of range')
   return { isSigned: sign === 'i', bits, at }
 }
 
-function stepsOf(args: Args): readonly Step[] {
+function stepsOf(args: RespRequestArguments): readonly Step[] {
   const steps: Step[] = []
   let overflow: Overflow = 'WRAP'
   for (let i = 2; i < args.count; ) {
@@ -103,7 +108,7 @@ const BITS_PER_UNIT = 6
 const bitField: CommandHandler = (space, args, reply) => {
   const steps = stepsOf(args)
   for (const { field } of steps) space.spend(1 + field.bits / BITS_PER_UNIT)
-  const key = keyArgument(args, 1)
+  const key = readKeyArgument(args, 1)
   const before = space.get(key)?.value ?? EMPTY
   const ends = steps.map(({ type, field }) => (type === 'GET' ? 0 : Math.ceil((field.at + field.bits) / 8)))
   const value = new Uint8Array(ends.reduce((most, end) => Math.max(most, end), before.length))
@@ -130,7 +135,7 @@ export const BITFIELD_COMMANDS: readonly RedisCommand[] = [
     name: 'bitfield',
     arity: -2,
     flags: ['write', 'denyoom'],
-    keys: KEY_SPEC_ONE,
+    keys: KEY_SPEC_FIRST_ARGUMENT,
     group: 'bitmap',
     summary: 'Reads, sets and adds to integers of any size within a value.',
     run: bitField,
@@ -139,7 +144,7 @@ export const BITFIELD_COMMANDS: readonly RedisCommand[] = [
     name: 'bitfield_ro',
     arity: -2,
     flags: ['readonly', 'fast'],
-    keys: KEY_SPEC_ONE,
+    keys: KEY_SPEC_FIRST_ARGUMENT,
     group: 'bitmap',
     summary: 'Reads integers of any size within a value.',
     run: (space, args, reply) => {

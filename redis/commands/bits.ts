@@ -1,10 +1,15 @@
 /** Commands on the bits of a value. The first bit is the highest of the first byte, as in Redis. */
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { type CommandHandler, KEY_SPEC_ONE, keyArgument, type RedisCommand } from '../command.ts'
+import {
+  type CommandHandler,
+  KEY_SPEC_FIRST_ARGUMENT,
+  type RedisCommand,
+  readKeyArgument,
+} from '../command.ts'
 import { EXPIRY_NEVER, EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
-import { parseIntegerArgument, toInt64 } from '../resp/numbers.ts'
+import { parseInt64OrNull, parseIntegerArgument } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 
 const EMPTY = new Uint8Array(0)
 /** Greatest offset of a bit that Redis allows. */
@@ -12,8 +17,8 @@ const OFFSET_MAX = 2 ** 32 - 1
 
 export const bitAt = (value: Uint8Array, at: number): number => ((value[at >> 3] ?? 0) >> (7 - (at & 7))) & 1
 
-function offsetAt(args: Args, most: number): number {
-  const offset = toInt64(args.text(2))
+function offsetAt(args: RespRequestArguments, most: number): number {
+  const offset = parseInt64OrNull(args.text(2))
   if (offset !== null && offset >= 0n && offset <= most) return Number(offset)
   throw new ReplyError('ERR bit offset is not an integer or out of range')
 }
@@ -22,7 +27,7 @@ const setBit: CommandHandler = (space, args, reply) => {
   const offset = offsetAt(args, VALUE_BYTES_MAX * 8 - 1)
   const wanted = args.text(3)
   if (wanted !== '0' && wanted !== '1') throw new ReplyError('ERR bit is not an integer or out of range')
-  const key = keyArgument(args, 1)
+  const key = readKeyArgument(args, 1)
   const before = space.get(key)?.value ?? EMPTY
   const at = Math.floor(offset / 8)
   const mask = 1 << (7 - (offset % 8))
@@ -41,7 +46,7 @@ interface Range {
 }
 
 /** Parses a range from the arguments at `index`: its start, its end, and its unit (BYTE or BIT). */
-function rangeOf(args: Args, index: number, bytes: number): Range {
+function rangeOf(args: RespRequestArguments, index: number, bytes: number): Range {
   if (args.count <= index) return { first: 0, last: bytes * 8 - 1 }
   const start = parseIntegerArgument(args, index)
   const unit = args.count > index + 2 ? args.upper(index + 2) : 'BYTE'
@@ -59,7 +64,7 @@ function rangeOf(args: Args, index: number, bytes: number): Range {
 const COUNTS = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll('0', '').length)
 
 const bitCount: CommandHandler = (space, args, reply) => {
-  const value = space.get(keyArgument(args, 1))?.value ?? null
+  const value = space.get(readKeyArgument(args, 1))?.value ?? null
   if (value === null) return reply.integer(0)
   if (args.count === 3 || args.count > 5) throwSyntaxError()
   const { first, last } = rangeOf(args, 2, value.length)
@@ -77,7 +82,7 @@ const bitCount: CommandHandler = (space, args, reply) => {
 const bitPosition: CommandHandler = (space, args, reply) => {
   const wanted = parseIntegerArgument(args, 2)
   if (wanted !== 0 && wanted !== 1) throw new ReplyError('ERR The bit argument must be 1 or 0.')
-  const value = space.get(keyArgument(args, 1))?.value ?? null
+  const value = space.get(readKeyArgument(args, 1))?.value ?? null
   if (value === null) return reply.integer(wanted === 1 ? -1 : 0)
   if (args.count > 6) throwSyntaxError()
   const { first, last } = rangeOf(args, 3, value.length)
@@ -105,7 +110,7 @@ const bitOperation: CommandHandler = (space, args, reply) => {
   if (name === 'NOT' && args.count !== 4)
     throw new ReplyError('ERR BITOP NOT must be called with a single source key.')
   const sources: Uint8Array[] = []
-  for (let i = 3; i < args.count; i++) sources.push(space.get(keyArgument(args, i))?.value ?? EMPTY)
+  for (let i = 3; i < args.count; i++) sources.push(space.get(readKeyArgument(args, i))?.value ?? EMPTY)
   const length = sources.reduce((most, source) => Math.max(most, source.length), 0)
   space.spendOnEachByte(length * sources.length)
   const result = new Uint8Array(length)
@@ -114,12 +119,12 @@ const bitOperation: CommandHandler = (space, args, reply) => {
     for (let i = 1; i < sources.length; i++) byte = operation?.(byte, sources[i]?.[at] ?? 0) ?? 0
     result[at] = operation === undefined ? ~byte : byte
   }
-  if (length === 0) space.delete(keyArgument(args, 2))
-  else space.put(keyArgument(args, 2), result, EXPIRY_NEVER)
+  if (length === 0) space.delete(readKeyArgument(args, 2))
+  else space.put(readKeyArgument(args, 2), result, EXPIRY_NEVER)
   reply.integer(length)
 }
 
-const READ = { group: 'bitmap', keys: KEY_SPEC_ONE, flags: ['readonly'] } as const
+const READ = { group: 'bitmap', keys: KEY_SPEC_FIRST_ARGUMENT, flags: ['readonly'] } as const
 const WRITE = { ...READ, flags: ['write', 'denyoom'] } as const
 
 export const BIT_COMMANDS: readonly RedisCommand[] = [
@@ -132,7 +137,7 @@ export const BIT_COMMANDS: readonly RedisCommand[] = [
     summary: 'Reads a bit.',
     run: (space, args, reply) => {
       const offset = offsetAt(args, OFFSET_MAX)
-      const value = space.get(keyArgument(args, 1))?.value ?? EMPTY
+      const value = space.get(readKeyArgument(args, 1))?.value ?? EMPTY
       reply.integer(offset < value.length * 8 ? bitAt(value, offset) : 0)
     },
   },

@@ -11,16 +11,16 @@ import {
 } from '../connection/session.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import type { Args } from '../resp/request-reader.ts'
-import type { ClusterNode, MemberEndpoint } from '../routing/topology.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import type { ChainMemberRedisEndpoint, RedisClusterNode } from '../routing/topology.ts'
 import { formatInfoFields } from './info-reply.ts'
-import { keysInSlot } from './scanning.ts'
+import { scanKeysInSlot } from './scanning.ts'
 import {
-  dispatchSubcommand,
-  refusedSubcommand,
+  alwaysFailingSubcommand,
+  createSubcommandDispatcher,
   replyEmptyArray,
   replyZero,
-  type Subcommands,
+  type SubcommandTable,
 } from './subcommands.ts'
 
 /**
@@ -29,7 +29,7 @@ import {
  */
 const BUS_OFFSET = 10_000
 
-function saySeat({ id, address }: MemberEndpoint, reply: ReplyWriter): void {
+function saySeat({ id, address }: ChainMemberRedisEndpoint, reply: ReplyWriter): void {
   reply.array(4)
   reply.text(address.host)
   reply.integer(address.port)
@@ -84,7 +84,7 @@ const shards: SessionCommandHandler = (session, _, reply) => {
 
 const rangeText = ([first, last]: SlotRange) => (first === last ? `${first}` : `${first}-${last}`)
 
-function nodeLine({ listener: { topology, store }, follows }: RedisSession, node: ClusterNode): string {
+function nodeLine({ listener: { topology, store }, follows }: RedisSession, node: RedisClusterNode): string {
   const { id, address, master, slots } = node
   const isMe = node.server === store.id && node.follows === follows
   const flags = [...(isMe ? ['myself'] : []), master === null ? 'master' : 'slave']
@@ -129,7 +129,7 @@ const replicasOf: SessionCommandHandler = (session, args, reply) => {
   for (const node of replicas) reply.unicode(nodeLine(session, node))
 }
 
-const byManager = refusedSubcommand(
+const byManager = alwaysFailingSubcommand(
   -2,
   'ERR the configuration manager decides about members and slots: use `catenary slots move`, `catenary rebalance`, `catenary scale` or `catenary chain`',
 )
@@ -151,7 +151,7 @@ const OF_MANAGER = [
   'saveconfig',
 ]
 
-const CLUSTER: Subcommands = {
+const CLUSTER: SubcommandTable = {
   slots: { arity: 2, serve: slots },
   shards: { arity: 2, serve: shards },
   nodes: {
@@ -177,7 +177,7 @@ const CLUSTER: Subcommands = {
 const OF_KEYS = { countkeysinslot: { arity: 3 }, getkeysinslot: { arity: 4 } }
 const ARITIES = new Map(Object.entries({ help: { arity: 2 }, ...CLUSTER, ...OF_KEYS }))
 
-async function cluster(session: RedisSession, args: Args): Promise<DeferredReply> {
+async function cluster(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
   const name = args.lower(1)
   const known = ARITIES.get(name)
   if (known !== undefined) {
@@ -185,11 +185,13 @@ async function cluster(session: RedisSession, args: Args): Promise<DeferredReply
     requireClusterMode(session.listener)
   }
   if (Object.hasOwn(OF_KEYS, name)) {
-    const keys = await keysInSlot(session, args)
+    const keys = await scanKeysInSlot(session, args)
     return (reply) => (args.count === 3 ? reply.integer(keys.length) : reply.texts(keys))
   }
   return (reply) =>
-    session.listener.answer(reply, () => dispatchSubcommand('cluster', CLUSTER)(session, args, reply, false))
+    session.listener.answer(reply, () =>
+      createSubcommandDispatcher('cluster', CLUSTER)(session, args, reply, false),
+    )
 }
 
 export const CLUSTER_COMMANDS: readonly SessionCommand[] = [

@@ -1,17 +1,17 @@
 /** Commands that hashes, sets and sorted sets have in common. */
 import type { Key } from '../../protocol/ids.ts'
-import { type Collection, findCollection, type HashOrSet } from '../collections/hash-or-set.ts'
+import { findHashOrSet, type HashOrSetCollection, type HashOrSetType } from '../collections/hash-or-set.ts'
 import type { ScannedMember } from '../collections/sorted/sorted-set.ts'
-import { type CommandHandler, keyArgument } from '../command.ts'
-import { matchesGlob, patternArgument } from '../keys/glob.ts'
+import { type CommandHandler, readKeyArgument } from '../command.ts'
+import { matchesGlob, readPatternArgument } from '../keys/glob.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
-import { parseIntegerArgument, toInt64 } from '../resp/numbers.ts'
+import { parseInt64OrNull, parseIntegerArgument } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 
 /** What scans and random picks need of a collection. */
-interface Members extends Pick<Collection, 'draw'> {
+interface Members extends Pick<HashOrSetCollection, 'draw'> {
   members(position: number, wanted: number): Iterable<ScannedMember>
 }
 
@@ -34,32 +34,32 @@ export interface MemberReplyFormat {
 
 /** Parses a non-negative integer argument. @throws {ReplyError} the argument is not such an integer. */
 export function parseCountArgument(
-  args: Args,
+  args: RespRequestArguments,
   index: number,
   refusal = 'ERR value is out of range, must be positive',
 ): number {
-  const count = toInt64(args.text(index))
+  const count = parseInt64OrNull(args.text(index))
   if (count === null || count < 0n) throw new ReplyError(refusal)
   return Number(count)
 }
 
 /** Implements HLEN or SCARD. */
 export const memberCountHandler =
-  (type: HashOrSet): CommandHandler =>
+  (type: HashOrSetType): CommandHandler =>
   (space, args, reply) =>
-    reply.integer(findCollection(space, keyArgument(args, 1), type)?.size ?? 0)
+    reply.integer(findHashOrSet(space, readKeyArgument(args, 1), type)?.size ?? 0)
 
 /** Implements HEXISTS or SISMEMBER. */
 export const memberExistsHandler =
-  (type: HashOrSet): CommandHandler =>
+  (type: HashOrSetType): CommandHandler =>
   (space, args, reply) =>
-    reply.integer(findCollection(space, keyArgument(args, 1), type)?.get(args.text(2)) ? 1 : 0)
+    reply.integer(findHashOrSet(space, readKeyArgument(args, 1), type)?.get(args.text(2)) ? 1 : 0)
 
 /** Implements HDEL or SREM. */
 export const removeMembersHandler =
-  (type: HashOrSet): CommandHandler =>
+  (type: HashOrSetType): CommandHandler =>
   (space, args, reply) => {
-    const collection = findCollection(space, keyArgument(args, 1), type)
+    const collection = findHashOrSet(space, readKeyArgument(args, 1), type)
     const count = collection === null ? 0 : args.texts(2).filter((name) => collection.delete(name)).length
     if (count > 0) collection?.close()
     reply.integer(count)
@@ -76,7 +76,7 @@ export const randomMembersHandler =
   ({ open, option, show }: MemberReplyFormat): CommandHandler =>
   (space, args, reply) => {
     const draw = (count: number, repeats = false) =>
-      open(space, keyArgument(args, 1))?.draw(count, () => space.random(), repeats) ?? []
+      open(space, readKeyArgument(args, 1))?.draw(count, () => space.random(), repeats) ?? []
     if (args.count === 2) return reply.textOrNull(draw(1)[0]?.name)
     if (option === undefined && args.count > 3) throwSyntaxError()
     const count = parseIntegerArgument(args, 2)
@@ -111,13 +111,13 @@ export const scanMembersHandler =
   (space, args, reply) => {
     const cursor = args.text(2)
     if (!/^\d{1,20}$/.test(cursor)) throw new ReplyError('ERR invalid cursor')
-    const collection = open(space, keyArgument(args, 1))
+    const collection = open(space, readKeyArgument(args, 1))
     let [pattern, count]: [string | null, number] = [null, COUNT]
     // Redis reads the options only if the key exists.
     for (let i = 3; i < args.count && collection !== null; i += 2) {
       const option = args.upper(i)
       if (i + 1 >= args.count) throwSyntaxError()
-      if (option === 'MATCH') pattern = patternArgument(args, i + 1)
+      if (option === 'MATCH') pattern = readPatternArgument(args, i + 1)
       else if (option === 'COUNT') count = parseIntegerArgument(args, i + 1)
       else throwSyntaxError()
     }

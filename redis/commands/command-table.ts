@@ -1,17 +1,17 @@
 /** COMMAND, by which clients learn about the commands of this server. */
 import { extractCommandKeys, hasValidArity, type RedisCommand } from '../command.ts'
 import type {
-  ListenerServices,
+  RedisListenerServices,
   RedisSession,
   SessionCommand,
   SessionCommandHandler,
 } from '../connection/session.ts'
-import { matchesGlob, patternArgument } from '../keys/glob.ts'
+import { matchesGlob, readPatternArgument } from '../keys/glob.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import { Args } from '../resp/request-reader.ts'
+import { RespRequestArguments } from '../resp/request-reader.ts'
 import { commandAclCategories } from './categories.ts'
-import { dispatchSubcommand, type Subcommands } from './subcommands.ts'
+import { createSubcommandDispatcher, type SubcommandTable } from './subcommands.ts'
 
 /** The maximum number of command names in one request. The description of each can take some kilobytes. */
 const NAMES_MAX = 1024
@@ -39,7 +39,7 @@ function describe(command: RedisCommand, reply: ReplyWriter): void {
 /**
  * Returns the command names that a COMMAND request asks about, or the names of all commands if it gives none.
  */
-function namesIn(args: Args, { commands }: ListenerServices): string[] {
+function namesIn(args: RespRequestArguments, { commands }: RedisListenerServices): string[] {
   if (args.count - 2 > NAMES_MAX) throw new ReplyError(`ERR COMMAND takes at most ${NAMES_MAX} names`)
   return args.count > 2 ? args.texts(2).map((name) => name.toLowerCase()) : [...commands.keys()]
 }
@@ -74,14 +74,14 @@ const list: SessionCommandHandler = ({ listener }, args, reply) => {
   if (args.count > 2) {
     const filter = args.count === 5 && args.lower(2) === 'filterby' ? filters[args.lower(3)] : undefined
     if (filter === undefined) throwSyntaxError()
-    const value = patternArgument(args, 4).toLowerCase()
+    const value = readPatternArgument(args, 4).toLowerCase()
     shown = shown.filter((command) => filter(command, value))
   }
   reply.texts(shown.map(({ name }) => name))
 }
 
-function keysOfCommand({ listener }: RedisSession, args: Args) {
-  const inner = Args.of(args.texts(2))
+function keysOfCommand({ listener }: RedisSession, args: RespRequestArguments) {
+  const inner = RespRequestArguments.of(args.texts(2))
   const command = listener.commands.get(args.lower(2))
   if (command === undefined) throw new ReplyError('ERR Invalid command specified')
   if (!hasValidArity(command, inner))
@@ -91,7 +91,7 @@ function keysOfCommand({ listener }: RedisSession, args: Args) {
   return { keys, command }
 }
 
-const COMMAND: Subcommands = {
+const COMMAND: SubcommandTable = {
   count: { arity: 2, serve: ({ listener }, _, reply) => reply.integer(listener.commands.size) },
   list: { arity: -2, serve: list },
   info: { arity: -2, serve: information },
@@ -121,7 +121,7 @@ export const INTROSPECTION_COMMANDS: readonly SessionCommand[] = [
     subcommands: Object.keys(COMMAND),
     serve: (session, args, reply) => {
       if (args.count === 1) information(session, args, reply, false)
-      else dispatchSubcommand('command', COMMAND)(session, args, reply, false)
+      else createSubcommandDispatcher('command', COMMAND)(session, args, reply, false)
     },
   },
 ]

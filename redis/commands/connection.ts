@@ -3,23 +3,23 @@ import { servingMembers } from '../../protocol/chain-config.ts'
 import { DEFAULT_USER } from '../access/logins.ts'
 import { mayStaySubscribed } from '../access/permissions.ts'
 import {
-  appearsAsReplica,
   type DeferredReply,
   type RedisSession,
-  reportedServerMode,
+  reportedRedisMode,
+  reportsRedisReplicaRole,
   requireClusterMode,
   type SessionCommand,
   type SessionCommandHandler,
 } from '../connection/session.ts'
 import { DATABASE_COUNT, databaseKeyPrefix, splitDatabaseKey } from '../keys/databases.ts'
-import { visibleRoutes } from '../keys/key-listing.ts'
+import { chainRoutesVisibleToSession } from '../keys/key-listing.ts'
 import { REDIS_VERSION } from '../listener/settings.ts'
-import { parseInt64Argument, parseIntegerArgument, toInt64 } from '../resp/numbers.ts'
+import { parseInt64Argument, parseInt64OrNull, parseIntegerArgument } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import type { Args } from '../resp/request-reader.ts'
-import { commandWithSubcommands, replyOk, replyZero, type Subcommands } from './subcommands.ts'
-import { TRACKING_SUBCOMMANDS, trackingRedirectId } from './tracking.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import { commandWithSubcommands, replyOk, replyZero, type SubcommandTable } from './subcommands.ts'
+import { invalidationRedirectClientId, TRACKING_SUBCOMMANDS } from './tracking.ts'
 
 /** Longest name of a client or library. */
 const NAME_BYTES_MAX = 1024
@@ -45,7 +45,7 @@ async function login(session: RedisSession, user: string, password: string): Pro
  */
 const fromUtf8 = (bytes: string): string => Buffer.from(bytes, 'latin1').toString('utf8')
 
-async function auth(session: RedisSession, args: Args): Promise<DeferredReply> {
+async function auth(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
   if (args.count > 3) throwSyntaxError()
   if (args.count === 2 && session.listener.access.initial !== null) throw new ReplyError(NO_PASSWORD)
   if (args.count === 2) await login(session, DEFAULT_USER, args.text(1))
@@ -53,10 +53,10 @@ async function auth(session: RedisSession, args: Args): Promise<DeferredReply> {
   return (reply) => reply.ok()
 }
 
-async function hello(session: RedisSession, args: Args): Promise<DeferredReply> {
+async function hello(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
   let protocol: 2 | 3 = session.protocol
   if (args.count > 1) {
-    const wanted = toInt64(args.text(1))
+    const wanted = parseInt64OrNull(args.text(1))
     if (wanted === null) throw new ReplyError('ERR Protocol version is not an integer or out of range')
     if (wanted !== 2n && wanted !== 3n) throw new ReplyError('NOPROTO unsupported protocol version')
     protocol = wanted === 3n ? 3 : 2
@@ -88,14 +88,14 @@ function sayHello(session: RedisSession, reply: ReplyWriter): void {
     version: REDIS_VERSION,
     proto: session.protocol,
     id: session.id,
-    mode: reportedServerMode(session.listener),
-    role: appearsAsReplica(session) ? 'replica' : 'master',
+    mode: reportedRedisMode(session.listener),
+    role: reportsRedisReplicaRole(session) ? 'replica' : 'master',
     modules: [],
   })
 }
 
 /** @throws {ReplyError} the name would not fit into a line of CLIENT LIST. */
-function clientName(args: Args, index: number): string {
+function clientName(args: RespRequestArguments, index: number): string {
   const name = args.text(index)
   if (/[^!-~]/.test(name) || name.length > NAME_BYTES_MAX)
     throw new ReplyError('ERR Client names cannot contain spaces, newlines or special characters.')
@@ -132,7 +132,7 @@ function describe(session: RedisSession): string {
     events: 'r',
     cmd: session.lastCommand,
     user: session.principal?.name ?? '(unauthenticated)',
-    redir: trackingRedirectId(session),
+    redir: invalidationRedirectClientId(session),
     resp: session.protocol,
   }
   return Object.entries(fields)
@@ -159,7 +159,7 @@ const killClients: SessionCommandHandler = (session, args, reply) => {
   for (let i = 2; i < args.count; i += 2) {
     const [option, value] = [args.upper(i), args.text(i + 1)]
     if (option === 'ID') {
-      const id = toInt64(value)
+      const id = parseInt64OrNull(value)
       if (id === null || id < 1n) throw new ReplyError('ERR client-id should be greater than 0')
       tests.push((other) => BigInt(other.id) === id)
     } else if (option === 'ADDR') tests.push((other) => other.remote === value)
@@ -203,7 +203,7 @@ const onOff: SessionCommandHandler = (_, args, reply) => {
   reply.ok()
 }
 
-const CLIENT: Subcommands = {
+const CLIENT: SubcommandTable = {
   id: { arity: 2, serve: ({ id }, _, reply) => reply.integer(id) },
   getname: { arity: 2, serve: ({ name }, _, reply) => (name === '' ? reply.null() : reply.text(name)) },
   setname: {
@@ -254,15 +254,15 @@ const SERVED_ALONE =
  */
 const wait: SessionCommandHandler = (session, args, reply) => {
   parseInt64Argument(args, 1) // the number of replicas is only validated
-  const timeout = toInt64(args.text(2))
+  const timeout = parseInt64OrNull(args.text(2))
   if (timeout === null) throw new ReplyError('ERR timeout is not an integer or out of range')
   if (timeout < 0n) throw new ReplyError('ERR timeout is negative')
-  const routes = visibleRoutes(session)
+  const routes = chainRoutesVisibleToSession(session)
   if (routes.length === 0) throw new ReplyError(SERVED_ALONE)
   reply.integer(Math.min(...routes.map(({ config }) => servingMembers(config).length - 1)))
 }
 
-function pong(_: unknown, args: Args, reply: ReplyWriter): void {
+function pong(_: unknown, args: RespRequestArguments, reply: ReplyWriter): void {
   if (args.count > 2) throw new ReplyError(wrongArityMessage('ping'))
   if (args.count === 2) reply.bulk(args.bytes(1))
   else reply.simple('PONG')

@@ -1,35 +1,54 @@
 /** Commands on values that are numbers. */
 
-import { type CommandHandler, KEY_SPEC_ONE, keyArgument, type RedisCommand } from '../command.ts'
+import {
+  type CommandHandler,
+  KEY_SPEC_FIRST_ARGUMENT,
+  type RedisCommand,
+  readKeyArgument,
+} from '../command.ts'
 import { EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
-import { addToDecimal, addToInteger, encodeLatin1, isInt64, parseInt64Argument } from '../resp/numbers.ts'
+import {
+  addToStoredDecimal,
+  addToStoredInteger,
+  encodeLatin1,
+  isInt64,
+  parseInt64Argument,
+} from '../resp/numbers.ts'
 import { ReplyError } from '../resp/reply-error.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 
-const COUNTER = { flags: ['write', 'denyoom', 'fast'], keys: KEY_SPEC_ONE, group: 'string' } as const
+const COUNTER = {
+  flags: ['write', 'denyoom', 'fast'],
+  keys: KEY_SPEC_FIRST_ARGUMENT,
+  group: 'string',
+} as const
 
-const counter = (name: string, arity: number, amountOf: (args: Args) => bigint): RedisCommand => ({
+const counter = (
+  name: string,
+  arity: number,
+  amountOf: (args: RespRequestArguments) => bigint,
+): RedisCommand => ({
   ...COUNTER,
   name,
   arity,
   summary: 'Adds to a value that is an integer.',
   run: (space, args, reply) => {
-    const [key, by] = [keyArgument(args, 1), amountOf(args)]
-    const sum = addToInteger(space.get(key)?.value ?? null, by)
+    const [key, by] = [readKeyArgument(args, 1), amountOf(args)]
+    const sum = addToStoredInteger(space.get(key)?.value ?? null, by)
     space.put(key, encodeLatin1(sum.toString()), EXPIRY_UNCHANGED)
     reply.integer(sum)
   },
 })
 
-function negated(args: Args): bigint {
+function negated(args: RespRequestArguments): bigint {
   const by = parseInt64Argument(args, 2)
   if (!isInt64(-by)) throw new ReplyError('ERR decrement would overflow')
   return -by
 }
 
 const addFloat: CommandHandler = (space, args, reply) => {
-  const key = keyArgument(args, 1)
-  const sum = addToDecimal(space.get(key)?.value ?? null, args.text(2))
+  const key = readKeyArgument(args, 1)
+  const sum = addToStoredDecimal(space.get(key)?.value ?? null, args.text(2))
   space.put(key, encodeLatin1(sum), EXPIRY_UNCHANGED)
   reply.text(sum)
 }

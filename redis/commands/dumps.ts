@@ -3,20 +3,25 @@
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { READ_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
+import { MULTI_GET_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import type { ScoredMember } from '../../protocol/sorted-set-layout.ts'
-import { type Collection, findOrCreateCollection } from '../collections/hash-or-set.ts'
-import { putList, RedisList } from '../collections/list.ts'
+import { findOrCreateHashOrSet, type HashOrSetCollection } from '../collections/hash-or-set.ts'
+import { RedisList, replaceKeyWithList } from '../collections/list.ts'
 import { EMPTY_MEMBER_VALUE } from '../collections/parts.ts'
-import { parseStoredScore, putSortedSet, SortedSet } from '../collections/sorted/sorted-set.ts'
-import { type CommandHandler, KEY_SPEC_ONE, keyArgument, type RedisCommand } from '../command.ts'
+import { parseStoredScore, replaceKeyWithSortedSet, SortedSet } from '../collections/sorted/sorted-set.ts'
+import {
+  type CommandHandler,
+  KEY_SPEC_FIRST_ARGUMENT,
+  type RedisCommand,
+  readKeyArgument,
+} from '../command.ts'
 import { EXPIRY_NEVER, type ProgramKeyspace } from '../programs/program-keyspace.ts'
-import { DumpWriter, readDump } from '../rdb/dump.ts'
+import { DumpPayloadWriter, parseDumpPayload } from '../rdb/dump.ts'
 import { RdbError } from '../rdb/rdb-error.ts'
-import { FIELD_EXPIRY_UNSUPPORTED, type RdbMember, type RdbValue } from '../rdb/value-reader.ts'
+import { HASH_FIELD_EXPIRY_ERROR_TEXT, type RdbMember, type RdbValue } from '../rdb/value-reader.ts'
 import { decodeLatin1, encodeLatin1, parseInt64Argument } from '../resp/numbers.ts'
 import { ReplyError, ReplyTooLongError, throwSyntaxError } from '../resp/reply-error.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 import { parseExpiryArgument } from './set-options.ts'
 
 /**
@@ -39,31 +44,31 @@ const COST_OF_DUMPED = 2
 const COST_OF_DUMPED_ITEM = 0.5
 
 const dump: CommandHandler = (space, args, reply) => {
-  const key = keyArgument(args, 1)
+  const key = readKeyArgument(args, 1)
   const found = space.item(key)
   if (found === null) return reply.null()
   const root = decodeCollectionRoot(found.value)
-  const writer = new DumpWriter(root?.type ?? 'string')
+  const writer = new DumpPayloadWriter(root?.type ?? 'string')
   space.spend((root?.counts[0] ?? 0) * (root?.type === 'list' ? COST_OF_DUMPED_ITEM : COST_OF_DUMPED))
   if (root === null) writer.string(found.value)
   else if (root.type === 'list') writeItems(new RedisList(space, key, root), writer)
   else if (root.type === 'zset') writeScored(new SortedSet(space, key, root), writer)
-  else writeMembers(findOrCreateCollection(space, key, root.type), writer)
+  else writeMembers(findOrCreateHashOrSet(space, key, root.type), writer)
   space.spendOnEachByte(writer.length) // the checksum
   reply.bulk(writer.end())
 }
 
 /** @throws {ReplyError} there are too many items for one reply. */
-function writeItems(list: RedisList, writer: DumpWriter): void {
+function writeItems(list: RedisList, writer: DumpPayloadWriter): void {
   writer.count(list.size)
   for (const item of list.between(0, list.size)) {
     writer.string(item)
-    if (writer.length > READ_BYTES_MAX) throw new ReplyTooLongError(READ_BYTES_MAX)
+    if (writer.length > MULTI_GET_BYTES_MAX) throw new ReplyTooLongError(MULTI_GET_BYTES_MAX)
   }
 }
 
 /** @throws {ReplyError} there are too many members for one reply. */
-function writeMembers(collection: Collection, writer: DumpWriter): void {
+function writeMembers(collection: HashOrSetCollection, writer: DumpPayloadWriter): void {
   const { type, size } = collection
   writer.count(size)
   for (const { name, value } of collection.members()) {
@@ -73,17 +78,17 @@ function writeMembers(collection: Collection, writer: DumpWriter): void {
 
   function add(bytes: Uint8Array): void {
     writer.string(bytes)
-    if (writer.length > READ_BYTES_MAX) throw new ReplyTooLongError(READ_BYTES_MAX)
+    if (writer.length > MULTI_GET_BYTES_MAX) throw new ReplyTooLongError(MULTI_GET_BYTES_MAX)
   }
 }
 
 /** @throws {ReplyError} there are too many members for one reply. */
-function writeScored(zset: SortedSet, writer: DumpWriter): void {
+function writeScored(zset: SortedSet, writer: DumpPayloadWriter): void {
   writer.count(zset.size)
   for (const { name, score } of zset.inOrder()) {
     writer.string(encodeLatin1(name))
     writer.score(score)
-    if (writer.length > READ_BYTES_MAX) throw new ReplyTooLongError(READ_BYTES_MAX)
+    if (writer.length > MULTI_GET_BYTES_MAX) throw new ReplyTooLongError(MULTI_GET_BYTES_MAX)
   }
 }
 
@@ -94,7 +99,7 @@ interface RestoreOptions {
 }
 
 /** Reads REPLACE, ABSTTL, IDLETIME seconds and FREQ frequency. The last two have no effect. */
-function restoreOptions(args: Args): RestoreOptions {
+function restoreOptions(args: RespRequestArguments): RestoreOptions {
   const given = new Set<string>()
   for (let i = 4; i < args.count; i++) {
     const option = args.upper(i)
@@ -114,7 +119,7 @@ function restoreOptions(args: Args): RestoreOptions {
 /** Runs RESTORE key ttl payload [options]. */
 const restore: CommandHandler = (space, args, reply) => {
   const { replaces, isAbsolute } = restoreOptions(args)
-  const key = keyArgument(args, 1)
+  const key = readKeyArgument(args, 1)
   if (!replaces && space.item(key) !== null) throw new ReplyError('BUSYKEY Target key name already exists.')
   if (parseInt64Argument(args, 2) < 0n) throw new ReplyError('ERR Invalid TTL value, must be >= 0')
   let bytes = 0
@@ -125,7 +130,7 @@ const restore: CommandHandler = (space, args, reply) => {
     space.spendOnEachByte(more)
   }
   try {
-    putValue(space, key, readDump(Buffer.from(args.bytes(3)), charge))
+    putValue(space, key, parseDumpPayload(Buffer.from(args.bytes(3)), charge))
   } catch (error) {
     throw error instanceof RdbError ? new ReplyError('ERR Bad data format') : error
   }
@@ -142,12 +147,12 @@ function putValue(space: ProgramKeyspace, key: Key, value: RdbValue | null): voi
   if (value.type === 'unsupported') throw new ReplyError(`ERR ${value.reason}`)
   // Copy the data. It may point into the payload, which would then stay in memory.
   if (value.type === 'string') return space.put(key, new Uint8Array(value.value), EXPIRY_NEVER)
-  if (value.type === 'list') return putList(space, key, itemsIn(value.members))
+  if (value.type === 'list') return replaceKeyWithList(space, key, itemsIn(value.members))
   if (value.type === 'zset') return putScored(space, key, value.members)
   space.delete(key)
-  const collection = findOrCreateCollection(space, key, value.type)
+  const collection = findOrCreateHashOrSet(space, key, value.type)
   for (const [name, bytes, expiresAt] of value.members) {
-    if (expiresAt !== undefined) throw new ReplyError(`ERR ${FIELD_EXPIRY_UNSUPPORTED}`)
+    if (expiresAt !== undefined) throw new ReplyError(`ERR ${HASH_FIELD_EXPIRY_ERROR_TEXT}`)
     if (collection.size === MEMBERS_MAX) throw new ReplyError(TOO_MANY)
     const isNew = collection.set(
       decodeLatin1(name),
@@ -179,14 +184,14 @@ function putScored(space: ProgramKeyspace, key: Key, members: Iterable<RdbMember
     space.spend(1)
   }
   if (scored.size === 0) throw new RdbError('a collection is empty')
-  putSortedSet(space, key, [...scored.values()])
+  replaceKeyWithSortedSet(space, key, [...scored.values()])
 }
 
 const RESTORE = {
   arity: -4,
   flags: ['write', 'denyoom'],
   group: 'generic',
-  keys: KEY_SPEC_ONE,
+  keys: KEY_SPEC_FIRST_ARGUMENT,
   summary: 'Makes a key from what DUMP has returned.',
   run: restore,
 } as const
@@ -197,7 +202,7 @@ export const DUMP_COMMANDS: readonly RedisCommand[] = [
     arity: 2,
     flags: ['readonly'],
     group: 'generic',
-    keys: KEY_SPEC_ONE,
+    keys: KEY_SPEC_FIRST_ARGUMENT,
     summary: 'Reads a value in the format of Redis, for RESTORE.',
     run: dump,
   },

@@ -1,23 +1,29 @@
 /** Commands on hashes. */
 import {
-  type Collection,
-  findCollection,
-  findOrCreateCollection,
-  type MemberReplyContent,
+  findHashOrSet,
+  findOrCreateHashOrSet,
+  type HashOrSetCollection,
+  type MemberPartsInReply,
 } from '../collections/hash-or-set.ts'
 import {
   type CommandHandler,
-  KEY_SPEC_ONE,
-  keyArgument,
-  NO_STEPS,
+  definePausableCommand,
+  FINISHED_COMMAND_ITERATOR,
+  KEY_SPEC_FIRST_ARGUMENT,
   type PausableCommandHandler,
-  pausableCommand,
   type RedisCommand,
+  readKeyArgument,
 } from '../command.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
-import { addToDecimal, addToInteger, encodeLatin1, parseInt64Argument, toFloat } from '../resp/numbers.ts'
+import {
+  addToStoredDecimal,
+  addToStoredInteger,
+  encodeLatin1,
+  parseFloatOrNaN,
+  parseInt64Argument,
+} from '../resp/numbers.ts'
 import { ERR_NOT_FLOAT, ReplyError, wrongArityMessage } from '../resp/reply-error.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 import {
   type MemberReplyFormat,
   memberCountHandler,
@@ -27,18 +33,18 @@ import {
   scanMembersHandler,
 } from './collection-handlers.ts'
 
-const HASH = { group: 'hash', keys: KEY_SPEC_ONE } as const
+const HASH = { group: 'hash', keys: KEY_SPEC_FIRST_ARGUMENT } as const
 const READ = { ...HASH, flags: ['readonly', 'fast'] } as const
 const READ_ALL = { ...HASH, flags: ['readonly'] } as const
 const WRITE = { ...HASH, flags: ['write', 'denyoom', 'fast'] } as const
 
-const stored = (space: ProgramKeyspace, args: Args): Collection | null =>
-  findCollection(space, keyArgument(args, 1), 'hash')
-const opened = (space: ProgramKeyspace, args: Args): Collection =>
-  findOrCreateCollection(space, keyArgument(args, 1), 'hash')
+const stored = (space: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
+  findHashOrSet(space, readKeyArgument(args, 1), 'hash')
+const opened = (space: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection =>
+  findOrCreateHashOrSet(space, readKeyArgument(args, 1), 'hash')
 
 /** Sets the fields of HSET and HMSET. @returns how many are new. */
-function setFields(space: ProgramKeyspace, args: Args, name: string): number {
+function setFields(space: ProgramKeyspace, args: RespRequestArguments, name: string): number {
   if (args.count % 2 !== 0) throw new ReplyError(wrongArityMessage(name))
   const hash = opened(space, args)
   let added = 0
@@ -58,7 +64,7 @@ const setIfAbsent: CommandHandler = (space, args, reply) => {
 const increment: CommandHandler = (space, args, reply) => {
   const by = parseInt64Argument(args, 3)
   const hash = opened(space, args)
-  const sum = addToInteger(hash.get(args.text(2)), by, 'ERR hash value is not an integer')
+  const sum = addToStoredInteger(hash.get(args.text(2)), by, 'ERR hash value is not an integer')
   hash.set(args.text(2), encodeLatin1(sum.toString()))
   hash.close()
   reply.integer(sum)
@@ -66,10 +72,10 @@ const increment: CommandHandler = (space, args, reply) => {
 
 const incrementFloat: CommandHandler = (space, args, reply) => {
   const by = args.text(3)
-  if (Number.isNaN(toFloat(by))) throw new ReplyError(ERR_NOT_FLOAT)
+  if (Number.isNaN(parseFloatOrNaN(by))) throw new ReplyError(ERR_NOT_FLOAT)
   if (/inf/i.test(by)) throw new ReplyError('ERR value is NaN or Infinity')
   const hash = opened(space, args)
-  const sum = addToDecimal(hash.get(args.text(2)), by, 'ERR hash value is not a float')
+  const sum = addToStoredDecimal(hash.get(args.text(2)), by, 'ERR hash value is not a float')
   hash.set(args.text(2), encodeLatin1(sum))
   hash.close()
   reply.text(sum)
@@ -90,16 +96,16 @@ const getFields: CommandHandler = (space, args, reply) => {
 }
 
 const listAll =
-  (listed: MemberReplyContent): PausableCommandHandler =>
+  (listed: MemberPartsInReply): PausableCommandHandler =>
   (space, args, reply) => {
     const hash = stored(space, args)
     if (listed === 'both') reply.map(hash?.size ?? 0)
     else reply.array(hash?.size ?? 0)
-    return hash?.list(listed, reply) ?? NO_STEPS
+    return hash?.list(listed, reply) ?? FINISHED_COMMAND_ITERATOR
   }
 
 const LOOK: MemberReplyFormat = {
-  open: (space, key) => findCollection(space, key, 'hash'),
+  open: (space, key) => findHashOrSet(space, key, 'hash'),
   option: 'WITHVALUES',
   show: (value, reply) => reply.bulk(value),
   bytes: (value) => value,
@@ -147,21 +153,21 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     name: 'hgetall',
     arity: 2,
     summary: 'Reads all fields with their values.',
-    ...pausableCommand(listAll('both')),
+    ...definePausableCommand(listAll('both')),
   },
   {
     ...READ_ALL,
     name: 'hkeys',
     arity: 2,
     summary: 'Lists the names of all fields.',
-    ...pausableCommand(listAll('names')),
+    ...definePausableCommand(listAll('names')),
   },
   {
     ...READ_ALL,
     name: 'hvals',
     arity: 2,
     summary: 'Lists the values of all fields.',
-    ...pausableCommand(listAll('values')),
+    ...definePausableCommand(listAll('values')),
   },
   { ...READ, name: 'hlen', arity: 2, summary: 'Counts the fields.', run: memberCountHandler('hash') },
   {

@@ -2,13 +2,13 @@
 import { hasRoleOnPrefix } from '../../protocol/access.ts'
 import { asKey } from '../../protocol/ids.ts'
 import {
-  appearsAsReplica,
   type DeferredReply,
-  type ListenerServices,
+  type RedisListenerServices,
   type RedisSession,
-  reportedServerMode,
+  reportedRedisMode,
+  reportsRedisReplicaRole,
 } from '../connection/session.ts'
-import { countKeysByDatabase, localKeyCount, SCAN_PAGE_KEYS } from '../keys/key-listing.ts'
+import { countKeysByDatabase, KEYS_PER_SCAN_PAGE, localKeyCount } from '../keys/key-listing.ts'
 import { REDIS_LISTENER_LIMITS, REDIS_VERSION } from '../listener/settings.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 
@@ -20,7 +20,7 @@ function server({ listener }: RedisSession): Fields {
   const { uptimeSeconds: uptime, os, pid, executable } = listener.ports.processFacts()
   return {
     redis_version: REDIS_VERSION,
-    redis_mode: reportedServerMode(listener),
+    redis_mode: reportedRedisMode(listener),
     catenary_version: listener.version,
     catenary_server: listener.store.id,
     os,
@@ -93,7 +93,7 @@ function stats({ listener }: RedisSession): Fields {
  * Returns the replicas and the replication offset that this server reports as a Redis master. They are those
  * of the first chain of which it is the head. A proxy reports no replicas.
  */
-export function masterReplicationInfo({ topology, store, proxies }: ListenerServices) {
+export function masterReplicationInfo({ topology, store, proxies }: RedisListenerServices) {
   const led = topology.routes.find((route) => route.isHead)
   if (led === undefined || proxies) return { replicas: [], offset: 0 }
   const others = topology.seatsOf(led.config).filter(({ server }) => server !== store.id)
@@ -105,7 +105,7 @@ export function masterReplicationInfo({ topology, store, proxies }: ListenerServ
  * are those of the first chain that it serves but is not the head of. Without such a chain, the offset is
  * null.
  */
-export function replicaReplicationInfo({ topology, store }: ListenerServices) {
+export function replicaReplicationInfo({ topology, store }: RedisListenerServices) {
   const followed = topology.routes.find((route) => route.isReader && !route.isHead)
   const head = followed?.config.members[0]?.server
   const { host, port } = (head === undefined ? null : topology.addressOf(head)) ?? { host: '', port: 0 }
@@ -115,7 +115,7 @@ export function replicaReplicationInfo({ topology, store }: ListenerServices) {
 function replication(session: RedisSession): Fields {
   const { listener } = session
   const id = listener.topology.idOf(listener.store.id, session.follows)
-  if (!appearsAsReplica(session)) {
+  if (!reportsRedisReplicaRole(session)) {
     const { replicas, offset } = masterReplicationInfo(listener)
     const fields: Record<string, string | number> = { role: 'master', connected_slaves: replicas.length }
     for (const [i, { host, port }] of replicas.entries())
@@ -233,7 +233,7 @@ export function answerInfoAfterKeyCount(
 function countSoon(session: RedisSession): Promise<KeyCounts> {
   return new Promise((resolve) => {
     const timer = session.listener.ports.timers.after(COUNT_WAIT_MS, () => resolve(null))
-    countKeysByDatabase(session, SCAN_PAGE_KEYS)
+    countKeysByDatabase(session, KEYS_PER_SCAN_PAGE)
       .then(resolve, (error: unknown) =>
         error instanceof ReplyError ? resolve(null) : session.listener.onBug(error),
       )

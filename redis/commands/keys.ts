@@ -4,28 +4,28 @@ import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { copyKey } from '../collections/copy-key.ts'
 import { redisEncodingName } from '../collections/encodings.ts'
-import { memoryUsage } from '../collections/memory-usage.ts'
+import { estimateKeyMemoryBytes } from '../collections/memory-usage.ts'
 import {
   type CommandHandler,
-  KEY_SPEC_ALL,
-  KEY_SPEC_ONE,
-  KEY_SPEC_TWO,
-  keyArgument,
-  keyArguments,
+  KEY_SPEC_ALL_ARGUMENTS,
+  KEY_SPEC_FIRST_ARGUMENT,
+  KEY_SPEC_FIRST_TWO_ARGUMENTS,
   type RedisCommand,
+  readKeyArgument,
+  readKeyArguments,
 } from '../command.ts'
 import { databaseKeyPrefix } from '../keys/databases.ts'
 import { absoluteExpiryTime, EXPIRY_NEVER, type ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { ERR_NO_SUCH_KEY, ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 import { parseExpiryArgument } from './set-options.ts'
 
 const READ = { flags: ['readonly', 'fast'], group: 'generic' } as const
 const WRITE = { flags: ['write', 'fast'], group: 'generic' } as const
 
 const remove: CommandHandler = (space, args, reply) => {
-  const found = [...new Set(keyArguments(args, 1))].filter((key) => space.item(key) !== null)
+  const found = [...new Set(readKeyArguments(args, 1))].filter((key) => space.item(key) !== null)
   for (const key of found) space.delete(key)
   reply.integer(found.length)
 }
@@ -34,10 +34,10 @@ const count = (name: string): RedisCommand => ({
   ...READ,
   name,
   arity: -2,
-  keys: KEY_SPEC_ALL,
+  keys: KEY_SPEC_ALL_ARGUMENTS,
   summary: 'Counts the keys that exist.',
   run: (space, args, reply) =>
-    reply.integer(keyArguments(args, 1).filter((key) => space.item(key) !== null).length),
+    reply.integer(readKeyArguments(args, 1).filter((key) => space.item(key) !== null).length),
 })
 
 /** Implements TTL, PTTL, EXPIRETIME or PEXPIRETIME. `toReply` computes the reply from the time of expiry. */
@@ -45,10 +45,10 @@ const timeOf = (name: string, toReply: (atWallMs: number, nowMs: number) => numb
   ...READ,
   name,
   arity: 2,
-  keys: KEY_SPEC_ONE,
+  keys: KEY_SPEC_FIRST_ARGUMENT,
   summary: 'Reads when a key expires.',
   run: (space, args, reply) => {
-    const value = space.item(keyArgument(args, 1))
+    const value = space.item(readKeyArgument(args, 1))
     if (value === null) reply.integer(-2)
     else reply.integer(value.expiresAtWallMs === 0 ? -1 : toReply(value.expiresAtWallMs, space.wallMs))
   },
@@ -57,7 +57,7 @@ const timeOf = (name: string, toReply: (atWallMs: number, nowMs: number) => numb
 /**
  * Parses the options of EXPIRE. @returns a function that tells whether one expiry time may replace another.
  */
-function conditionIn(args: Args): (now: number, next: number) => boolean {
+function conditionIn(args: RespRequestArguments): (now: number, next: number) => boolean {
   const given = new Set(args.texts(3).map((option) => option.toUpperCase()))
   for (const option of args.texts(3))
     if (!/^(NX|XX|GT|LT)$/i.test(option)) throw new ReplyError(`ERR Unsupported option ${option}`)
@@ -73,12 +73,12 @@ const expire = (name: string, unitMs: number, relative: boolean): RedisCommand =
   ...WRITE,
   name,
   arity: -3,
-  keys: KEY_SPEC_ONE,
+  keys: KEY_SPEC_FIRST_ARGUMENT,
   summary: 'Sets the time to live of a key.',
   run: (space, args, reply) => {
     const { wallMs } = space
     const [key, expiry] = [
-      keyArgument(args, 1),
+      readKeyArgument(args, 1),
       parseExpiryArgument(args, 2, { unitMs, relative }, { wallMs, name }),
     ]
     const allows = args.count > 3 ? conditionIn(args) : () => true
@@ -89,8 +89,8 @@ const expire = (name: string, unitMs: number, relative: boolean): RedisCommand =
   },
 })
 
-function rename(space: ProgramKeyspace, args: Args, onlyIfFree: boolean): boolean {
-  const [from, to] = [keyArgument(args, 1), keyArgument(args, 2)]
+function rename(space: ProgramKeyspace, args: RespRequestArguments, onlyIfFree: boolean): boolean {
+  const [from, to] = [readKeyArgument(args, 1), readKeyArgument(args, 2)]
   if (space.item(from) === null) throw new ReplyError(ERR_NO_SUCH_KEY)
   if (onlyIfFree && space.item(to) !== null) return false
   if (from === to) return true
@@ -110,7 +110,7 @@ const copy: CommandHandler = (space, args, reply) => {
         throw new ReplyError('ERR DB index is out of range')
     } else throwSyntaxError()
   }
-  const [from, to] = [keyArgument(args, 1), keyArgument(args, 2)]
+  const [from, to] = [readKeyArgument(args, 1), readKeyArgument(args, 2)]
   if (from === to) throw new ReplyError('ERR source and destination objects are the same')
   if (space.item(from) === null || (!replace && space.item(to) !== null)) return reply.integer(0)
   copyKey(space, from, to)
@@ -141,7 +141,7 @@ const object: CommandHandler = (space, args, reply) => {
   const known = ['ENCODING', 'FREQ', 'IDLETIME', 'REFCOUNT'].includes(subcommand)
   if (!known) throw new ReplyError(`ERR unknown subcommand '${args.text(1)}'. Try OBJECT HELP.`)
   if (args.count !== 3) throw new ReplyError(wrongArityMessage(`object|${args.lower(1)}`))
-  const found = space.item(keyArgument(args, 2))
+  const found = space.item(readKeyArgument(args, 2))
   if (found === null) return reply.null()
   if (subcommand === 'ENCODING') reply.text(redisEncodingName(found.value))
   else if (subcommand === 'FREQ')
@@ -162,24 +162,38 @@ const memory: CommandHandler = (space, args, reply) => {
     throwSyntaxError()
   const samples = args.count === 5 ? parseIntegerArgument(args, 4) : SAMPLES
   if (samples < 0) throwSyntaxError()
-  const bytes = memoryUsage(space, keyArgument(args, 2), samples)
+  const bytes = estimateKeyMemoryBytes(space, readKeyArgument(args, 2), samples)
   if (bytes === null) reply.null()
   else reply.integer(bytes)
 }
 
 const type: CommandHandler = (space, args, reply) => {
-  const found = space.item(keyArgument(args, 1))
+  const found = space.item(readKeyArgument(args, 1))
   reply.simple(found === null ? 'none' : (decodeCollectionRoot(found.value)?.type ?? 'string'))
 }
 
-const thirdIsKey = (args: Args): Key[] => (args.count > 2 ? [keyArgument(args, 2)] : [])
+const thirdIsKey = (args: RespRequestArguments): Key[] => (args.count > 2 ? [readKeyArgument(args, 2)] : [])
 
 export const KEY_COMMANDS: readonly RedisCommand[] = [
-  { ...WRITE, name: 'del', arity: -2, keys: KEY_SPEC_ALL, summary: 'Deletes keys.', run: remove },
-  { ...WRITE, name: 'unlink', arity: -2, keys: KEY_SPEC_ALL, summary: 'Deletes keys.', run: remove },
+  { ...WRITE, name: 'del', arity: -2, keys: KEY_SPEC_ALL_ARGUMENTS, summary: 'Deletes keys.', run: remove },
+  {
+    ...WRITE,
+    name: 'unlink',
+    arity: -2,
+    keys: KEY_SPEC_ALL_ARGUMENTS,
+    summary: 'Deletes keys.',
+    run: remove,
+  },
   count('exists'),
   count('touch'),
-  { ...READ, name: 'type', arity: 2, keys: KEY_SPEC_ONE, summary: 'Reads the type of a value.', run: type },
+  {
+    ...READ,
+    name: 'type',
+    arity: 2,
+    keys: KEY_SPEC_FIRST_ARGUMENT,
+    summary: 'Reads the type of a value.',
+    run: type,
+  },
   timeOf('ttl', (at, now) => Math.floor((Math.max(0, at - now) + 500) / 1000)),
   timeOf('pttl', (at, now) => Math.max(0, at - Math.floor(now))),
   timeOf('expiretime', (at) => Math.floor((at + 500) / 1000)),
@@ -192,12 +206,12 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     ...WRITE,
     name: 'persist',
     arity: 2,
-    keys: KEY_SPEC_ONE,
+    keys: KEY_SPEC_FIRST_ARGUMENT,
     summary: 'Removes the time to live.',
     run: (space, args, reply) => {
-      const old = space.item(keyArgument(args, 1))
+      const old = space.item(readKeyArgument(args, 1))
       const had = old !== null && old.expiresAtWallMs !== 0
-      if (had) space.expire(keyArgument(args, 1), EXPIRY_NEVER)
+      if (had) space.expire(readKeyArgument(args, 1), EXPIRY_NEVER)
       reply.integer(had ? 1 : 0)
     },
   },
@@ -206,7 +220,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     flags: ['write'],
     name: 'rename',
     arity: 3,
-    keys: KEY_SPEC_TWO,
+    keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Gives a value another key.',
     run: (space, args, reply) => {
       rename(space, args, false)
@@ -217,7 +231,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     ...WRITE,
     name: 'renamenx',
     arity: 3,
-    keys: KEY_SPEC_TWO,
+    keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Gives a value another key, if that one is free.',
     run: (space, args, reply) => reply.integer(rename(space, args, true) ? 1 : 0),
   },
@@ -226,7 +240,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     flags: ['write', 'denyoom'],
     name: 'copy',
     arity: -3,
-    keys: KEY_SPEC_TWO,
+    keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Copies a value to another key.',
     run: copy,
   },

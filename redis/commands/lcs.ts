@@ -1,9 +1,14 @@
 /** The longest common subsequence of two values. */
 import { isCollectionRoot } from '../../protocol/collections.ts'
-import { type CommandHandler, KEY_SPEC_TWO, keyArgument, type RedisCommand } from '../command.ts'
+import {
+  type CommandHandler,
+  KEY_SPEC_FIRST_TWO_ARGUMENTS,
+  type RedisCommand,
+  readKeyArgument,
+} from '../command.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 
 /**
  * The maximum number of cells in the table that LCS computes, which is the product of the lengths of the two
@@ -20,7 +25,7 @@ interface Match {
   readonly b: [number, number]
 }
 
-function readOptions(args: Args) {
+function readOptions(args: RespRequestArguments) {
   let [length, indexes, withLength, least] = [false, false, false, 0]
   for (let i = 3; i < args.count; i++) {
     const option = args.upper(i)
@@ -82,7 +87,7 @@ function trace(a: Uint8Array, b: Uint8Array, cells: Uint32Array) {
 }
 
 const run: CommandHandler = (space, args, reply) => {
-  const [a = EMPTY, b = EMPTY] = [1, 2].map((i) => space.item(keyArgument(args, i))?.value ?? EMPTY)
+  const [a = EMPTY, b = EMPTY] = [1, 2].map((i) => space.item(readKeyArgument(args, i))?.value ?? EMPTY)
   if (isCollectionRoot(a) || isCollectionRoot(b))
     throw new ReplyError('ERR The specified keys must contain string values')
   const options = readOptions(args)
@@ -113,7 +118,7 @@ export const LCS_COMMANDS: readonly RedisCommand[] = [
     name: 'lcs',
     arity: -3,
     flags: ['readonly'],
-    keys: KEY_SPEC_TWO,
+    keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     group: 'string',
     summary: 'Longest common subsequence of two values.',
     run,

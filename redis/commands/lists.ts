@@ -3,26 +3,27 @@
 import { findList, findOrCreateList, type ListEnd, type RedisList } from '../collections/list.ts'
 import {
   type CommandHandler,
-  KEY_SPEC_ONE,
-  KEY_SPEC_TWO,
-  keyArgument,
+  definePausableCommand,
+  KEY_SPEC_FIRST_ARGUMENT,
+  KEY_SPEC_FIRST_TWO_ARGUMENTS,
   type PausableCommandHandler,
-  pausableCommand,
   type RedisCommand,
+  readKeyArgument,
 } from '../command.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { ERR_NO_SUCH_KEY, ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 import { parseCountArgument } from './collection-handlers.ts'
 
-const LIST = { group: 'list', keys: KEY_SPEC_ONE } as const
+const LIST = { group: 'list', keys: KEY_SPEC_FIRST_ARGUMENT } as const
 const READ = { ...LIST, flags: ['readonly'] } as const
 const ADD = { ...LIST, flags: ['write', 'denyoom', 'fast'] } as const
 const CHANGE = { ...LIST, flags: ['write', 'denyoom'] } as const
 
-const stored = (space: ProgramKeyspace, args: Args): RedisList | null => findList(space, keyArgument(args, 1))
+const stored = (space: ProgramKeyspace, args: RespRequestArguments): RedisList | null =>
+  findList(space, readKeyArgument(args, 1))
 
 /** Implements LPUSH and RPUSH and, with `onlyIfThere`, LPUSHX and RPUSHX. */
 const pushing = (name: string, end: ListEnd, onlyIfThere = false): RedisCommand => ({
@@ -31,7 +32,7 @@ const pushing = (name: string, end: ListEnd, onlyIfThere = false): RedisCommand 
   arity: -3,
   summary: 'Adds items at an end.',
   run: (space, args, reply) => {
-    const key = keyArgument(args, 1)
+    const key = readKeyArgument(args, 1)
     const list = onlyIfThere ? findList(space, key) : findOrCreateList(space, key)
     if (list === null) return reply.integer(0)
     const items: Uint8Array[] = []
@@ -93,7 +94,7 @@ const trim: CommandHandler = (space, args, reply) => {
   const list = stored(space, args)
   if (list !== null) {
     const { from, to } = rangeOf(start, stop, list)
-    if (from === to) space.delete(keyArgument(args, 1))
+    if (from === to) space.delete(readKeyArgument(args, 1))
     else {
       list.drop('right', list.size - to)
       list.drop('left', from)
@@ -182,7 +183,7 @@ const position: CommandHandler = (space, args, reply) => {
   else reply.integer(found[0])
 }
 
-function endAt(args: Args, index: number): ListEnd {
+function endAt(args: RespRequestArguments, index: number): ListEnd {
   const end = args.lower(index)
   return end === 'left' || end === 'right' ? end : throwSyntaxError()
 }
@@ -190,14 +191,14 @@ function endAt(args: Args, index: number): ListEnd {
 /** Runs LMOVE and RPOPLPUSH: source destination. */
 function move(
   space: ProgramKeyspace,
-  args: Args,
+  args: RespRequestArguments,
   reply: ReplyWriter,
   [from, to]: readonly [ListEnd, ListEnd],
 ): void {
   const source = stored(space, args)
   if (source === null) return reply.null()
-  const isSame = keyArgument(args, 1) === keyArgument(args, 2)
-  const target = isSame ? source : findOrCreateList(space, keyArgument(args, 2))
+  const isSame = readKeyArgument(args, 1) === readKeyArgument(args, 2)
+  const target = isSame ? source : findOrCreateList(space, readKeyArgument(args, 2))
   const items = source.pop(from, 1)
   target.push(to, items)
   if (!isSame) source.close()
@@ -220,7 +221,7 @@ export const LIST_COMMANDS: readonly RedisCommand[] = [
     summary: 'Counts the items.',
     run: (space, args, reply) => reply.integer(stored(space, args)?.size ?? 0),
   },
-  { ...READ, name: 'lrange', arity: 4, summary: 'Reads a range of items.', ...pausableCommand(range) },
+  { ...READ, name: 'lrange', arity: 4, summary: 'Reads a range of items.', ...definePausableCommand(range) },
   { ...READ, name: 'lindex', arity: 3, summary: 'Reads the item at an index.', run: get },
   { ...READ, name: 'lpos', arity: -3, summary: 'Finds an item.', run: position },
   { ...CHANGE, name: 'lset', arity: 4, summary: 'Replaces the item at an index.', run: set },
@@ -231,7 +232,7 @@ export const LIST_COMMANDS: readonly RedisCommand[] = [
     ...CHANGE,
     name: 'lmove',
     arity: 5,
-    keys: KEY_SPEC_TWO,
+    keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Moves an item to an end of another list.',
     run: (space, args, reply) => move(space, args, reply, [endAt(args, 3), endAt(args, 4)]),
   },
@@ -239,7 +240,7 @@ export const LIST_COMMANDS: readonly RedisCommand[] = [
     ...CHANGE,
     name: 'rpoplpush',
     arity: 3,
-    keys: KEY_SPEC_TWO,
+    keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Moves the last item to the beginning of another list.',
     run: (space, args, reply) => move(space, args, reply, ['right', 'left']),
   },

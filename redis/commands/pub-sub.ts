@@ -3,14 +3,14 @@ import { asKey } from '../../protocol/ids.ts'
 import { mayPublish, mayStaySubscribed, maySubscribe } from '../access/permissions.ts'
 import type { CommandHandler } from '../command.ts'
 import type { SubscriptionKind } from '../connection/client-state.ts'
-import type { ListenerServices, RedisSession, SessionCommand } from '../connection/session.ts'
-import { matchesGlob, patternArgument } from '../keys/glob.ts'
+import type { RedisListenerServices, RedisSession, SessionCommand } from '../connection/session.ts'
+import { matchesGlob, readPatternArgument } from '../keys/glob.ts'
 import { TimeSliceClock } from '../programs/time-slice-clock.ts'
 import { encodePubSubMessage, mayReceiveKeyspaceEvents } from '../pubsub/channels.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import type { Args } from '../resp/request-reader.ts'
-import { commandWithSubcommands, type Subcommand, type Subcommands } from './subcommands.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import { commandWithSubcommands, type Subcommand, type SubcommandTable } from './subcommands.ts'
 
 /** The maximum number of subscriptions of each kind for one connection. */
 const SUBSCRIPTIONS_MAX = 10_000
@@ -31,7 +31,7 @@ function confirm(
 }
 
 function subscribe(name: string, kind: SubscriptionKind): SessionCommand {
-  const subscribeAll = (session: RedisSession, args: Args, reply: ReplyWriter): void => {
+  const subscribeAll = (session: RedisSession, args: RespRequestArguments, reply: ReplyWriter): void => {
     const { listener, subscriptions } = session
     const added: string[] = []
     try {
@@ -93,7 +93,7 @@ const unsubscribe = (name: string, kind: SubscriptionKind): SessionCommand => ({
  * A shard channel belongs to a slot, like a key. @throws {ReplyError} no replica at this server has that
  * slot.
  */
-const checkShard = (listener: ListenerServices, channel: string) =>
+const checkShard = (listener: RedisListenerServices, channel: string) =>
   listener.routeFor({ readOnly: true }, { flags: [] }, [asKey(channel)])
 
 const mayKnow = ({ principal }: RedisSession, kind: SubscriptionKind, name: string): boolean =>
@@ -116,7 +116,7 @@ function heardBy(session: RedisSession, kind: SubscriptionKind, pattern = '*'): 
 const listed = (kind: SubscriptionKind): Subcommand => ({
   arity: -2,
   serve: (session, args, reply) => {
-    const pattern = args.count > 2 ? patternArgument(args, 2) : '*'
+    const pattern = args.count > 2 ? readPatternArgument(args, 2) : '*'
     reply.texts(heardBy(session, kind, pattern))
   },
 })
@@ -135,7 +135,7 @@ const counted = (kind: SubscriptionKind): Subcommand => ({
   },
 })
 
-const PUBSUB: Subcommands = {
+const PUBSUB: SubcommandTable = {
   channels: listed('channels'),
   shardchannels: listed('shardChannels'),
   numsub: counted('channels'),

@@ -10,35 +10,35 @@ import type { Key } from '../../protocol/ids.ts'
 import { intersectRanges, mergeRanges, SLOT_COUNT } from '../../protocol/slots.ts'
 import { mayListKey } from '../access/permissions.ts'
 import {
-  appearsAsReplica,
   type DeferredReply,
   type RedisSession,
+  reportsRedisReplicaRole,
   type SessionCommand,
 } from '../connection/session.ts'
-import { globLiteralPrefix, matchesGlob, patternArgument } from '../keys/glob.ts'
+import { globLiteralPrefix, matchesGlob, readPatternArgument } from '../keys/glob.ts'
 import {
-  asReplyError,
+  chainRoutesVisibleToSession,
   fetchKeyCount,
+  KEYS_PER_SCAN_PAGE,
   localKeyCount,
-  SCAN_PAGE_KEYS,
-  SLOT_MOVE_TIMEOUT_MS,
-  scanDatabaseKeys,
-  scanStoredKeys,
-  visibleRoutes,
-  visibleSlots,
+  readErrorToReplyError,
+  SCAN_RETRY_TIMEOUT_MS,
+  scanKeysOfAllDatabases,
+  scanKeysOfSelectedDatabase,
+  slotsVisibleToSession,
 } from '../keys/key-listing.ts'
 import {
-  hashResumeKey,
+  hashScanResumeKey,
   resumeKeyHashInCursor,
   type ScanCursors,
   type ScanPosition,
 } from '../keys/scan-cursors.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
-import { parseIntegerArgument, toInt64 } from '../resp/numbers.ts'
+import { parseInt64OrNull, parseIntegerArgument } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
-import type { Args } from '../resp/request-reader.ts'
-import { callStore } from '../routing/client-adapter.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import { callStoreAsPromise } from '../routing/client-adapter.ts'
 
 const DELETE_KEYS = 500
 const DELETE_RETRY_MS = 50
@@ -63,13 +63,13 @@ async function firstOf(scan: AsyncIterable<ScannedItem>, count: number): Promise
   return found
 }
 
-async function keys(session: RedisSession, args: Args): Promise<DeferredReply> {
-  const pattern = patternArgument(args, 1)
+async function keys(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
+  const pattern = readPatternArgument(args, 1)
   // The reply is written incrementally, because a million keys would block the event loop for too long.
   const found = new ReplyWriter(256)
   let [count, bytes] = [0, 0]
-  for await (const { key } of scanDatabaseKeys(session, {
-    slots: visibleSlots(session),
+  for await (const { key } of scanKeysOfSelectedDatabase(session, {
+    slots: slotsVisibleToSession(session),
     prefix: globLiteralPrefix(pattern),
   })) {
     const name = nameOf(session, key)
@@ -91,7 +91,7 @@ interface ScanOptions {
   readonly type: string | null
 }
 
-function scanOptions(args: Args): ScanOptions {
+function scanOptions(args: RespRequestArguments): ScanOptions {
   let [pattern, count, type]: [string | null, number, string | null] = [null, COUNT, null]
   for (let i = 2; i < args.count; i += 2) {
     const option = args.upper(i)
@@ -99,7 +99,7 @@ function scanOptions(args: Args): ScanOptions {
     if (option === 'COUNT') {
       count = parseIntegerArgument(args, i + 1)
       if (count < 1) throwSyntaxError()
-    } else if (option === 'MATCH') pattern = patternArgument(args, i + 1)
+    } else if (option === 'MATCH') pattern = readPatternArgument(args, i + 1)
     else if (option === 'TYPE') type = args.lower(i + 1)
     else throwSyntaxError()
   }
@@ -116,12 +116,12 @@ async function findAnchor(
   anchor: number,
 ): Promise<ScanPosition | null> {
   let { after } = start
-  for await (const { key } of scanDatabaseKeys(session, {
+  for await (const { key } of scanKeysOfSelectedDatabase(session, {
     ...start,
     hasCursor: true,
-    count: after === null ? SCAN_PAGE_KEYS : NEAR_KEYS,
+    count: after === null ? KEYS_PER_SCAN_PAGE : NEAR_KEYS,
   })) {
-    if (hashResumeKey(key) === anchor) return { slots: start.slots, after }
+    if (hashScanResumeKey(key) === anchor) return { slots: start.slots, after }
     after = key
   }
   return null
@@ -137,7 +137,7 @@ async function positionOf(
   cursor: string,
   cursors: ScanCursors,
 ): Promise<ScanPosition> {
-  const shown = visibleSlots(session)
+  const shown = slotsVisibleToSession(session)
   if (cursor === '0') return { slots: shown, after: null }
   const last = cursors.lastOf(cursor)
   if (last?.isExact === true) return last.position
@@ -145,7 +145,7 @@ async function positionOf(
   // cursor that covers only one of its chains.
   const ofChains = session.listener.proxies
     ? []
-    : visibleRoutes(session).map(({ config }) => mergeRanges(config.slots))
+    : chainRoutesVisibleToSession(session).map(({ config }) => mergeRanges(config.slots))
   const fitting = [shown, ...ofChains].filter((slots) => cursors.isOf(cursor, slots))
   if (fitting.length === 0) {
     const hint = session.listener.topology.routes.length > 1 && !session.listener.proxies
@@ -160,7 +160,7 @@ async function positionOf(
   return near ?? (await findAnchor(session, start, resumeKeyHashInCursor(cursor))) ?? start
 }
 
-async function scan(session: RedisSession, args: Args): Promise<DeferredReply> {
+async function scan(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
   const { listener, principal } = session
   if (principal === null) return sayPage('0', [])
   const cursor = args.text(1)
@@ -170,9 +170,9 @@ async function scan(session: RedisSession, args: Args): Promise<DeferredReply> {
   const position = await positionOf(session, cursor, cursors)
   const shown: string[] = []
   let { after } = position
-  let left = Math.min(count, SCAN_PAGE_KEYS)
+  let left = Math.min(count, KEYS_PER_SCAN_PAGE)
   const range = { ...position, count: left + 1, hasCursor: true }
-  for await (const { key, value } of scanDatabaseKeys(session, range)) {
+  for await (const { key, value } of scanKeysOfSelectedDatabase(session, range)) {
     if (left-- === 0) return sayPage(cursors.add(cursor, { slots: position.slots, after }, key), shown)
     after = key
     const name = nameOf(session, key)
@@ -191,9 +191,12 @@ const sayPage =
     reply.texts(shown)
   }
 
-/** Implements RANDOMKEY. It picks only among the first `SCAN_PAGE_KEYS` keys. */
+/** Implements RANDOMKEY. It picks only among the first `KEYS_PER_SCAN_PAGE` keys. */
 async function randomKey(session: RedisSession): Promise<DeferredReply> {
-  const first = await firstOf(scanDatabaseKeys(session, { slots: visibleSlots(session) }), SCAN_PAGE_KEYS)
+  const first = await firstOf(
+    scanKeysOfSelectedDatabase(session, { slots: slotsVisibleToSession(session) }),
+    KEYS_PER_SCAN_PAGE,
+  )
   const picked = first[Math.floor(session.listener.ports.rng.next() * first.length)]
   return (reply) => reply.textOrNull(picked === undefined ? null : nameOf(session, picked.key))
 }
@@ -202,7 +205,8 @@ async function countKeys(session: RedisSession): Promise<DeferredReply> {
   const total = session.area === '' ? await fetchKeyCount(session) : null
   let scanned = 0
   if (total === null)
-    for await (const _ of scanDatabaseKeys(session, { slots: visibleSlots(session) })) scanned++
+    for await (const _ of scanKeysOfSelectedDatabase(session, { slots: slotsVisibleToSession(session) }))
+      scanned++
   return (reply) => reply.integer(total ?? scanned)
 }
 
@@ -217,11 +221,12 @@ function countInTransaction(session: RedisSession, reply: ReplyWriter): void {
  * Deletes keys page by page. This is not atomic, and a key that is set meanwhile may stay. If slots move
  * between the read of a page and its deletion, that page is read again.
  */
-async function flush(session: RedisSession, args: Args): Promise<DeferredReply> {
+async function flush(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
   if (args.count > 2 || (args.count === 2 && !/^(a?sync)$/i.test(args.text(1)))) throwSyntaxError()
-  if (appearsAsReplica(session)) throw new ReplyError("READONLY You can't write against a read only replica.")
-  const keysOf = args.lower(0) === 'flushall' ? scanStoredKeys : scanDatabaseKeys
-  const slots = visibleSlots(session)
+  if (reportsRedisReplicaRole(session))
+    throw new ReplyError("READONLY You can't write against a read only replica.")
+  const keysOf = args.lower(0) === 'flushall' ? scanKeysOfAllDatabases : scanKeysOfSelectedDatabase
+  const slots = slotsVisibleToSession(session)
   const { timers } = session.listener.ports
   let after: Key | null = null
   let advancedAtMs = timers.nowMs()
@@ -236,12 +241,12 @@ async function flush(session: RedisSession, args: Args): Promise<DeferredReply> 
         after = page.at(-1)?.key ?? null
         advancedAtMs = timers.nowMs()
       } catch (error) {
-        if (!isMoved(error) || timers.nowMs() - advancedAtMs > SLOT_MOVE_TIMEOUT_MS) throw error
+        if (!isMoved(error) || timers.nowMs() - advancedAtMs > SCAN_RETRY_TIMEOUT_MS) throw error
         await sleep(timers, DELETE_RETRY_MS)
       }
     }
   } catch (cause) {
-    const error = asReplyError(session.listener, cause)
+    const error = readErrorToReplyError(session.listener, cause)
     if (!hasBegun || !(error instanceof ReplyError)) throw error
     throw new ReplyError(`UNCERTAIN some keys may be left: ${error.message.replace(/^[A-Z]+ /, '')}`)
   }
@@ -257,18 +262,18 @@ async function deleteKeys({ listener: { store } }: RedisSession, found: readonly
       .filter((each) => each.chain === chain)
       .map(({ key }) => ({ type: 'delete' as const, key }))
     const command = { type: 'transaction', compares: [], reads: [], writes } as const
-    await callStore<WriteResult>(store, (done) => store.write(chain, command, done))
+    await callStoreAsPromise<WriteResult>(store, (done) => store.write(chain, command, done))
   }
 }
 
 /** Runs CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. */
-export async function keysInSlot(session: RedisSession, args: Args): Promise<Key[]> {
-  const slot = Number(toInt64(args.text(2)) ?? -1n)
+export async function scanKeysInSlot(session: RedisSession, args: RespRequestArguments): Promise<Key[]> {
+  const slot = Number(parseInt64OrNull(args.text(2)) ?? -1n)
   if (slot < 0 || slot >= SLOT_COUNT) throw new ReplyError('ERR Invalid slot')
-  const most = args.count > 3 ? Number(toInt64(args.text(3)) ?? -1n) : Number.POSITIVE_INFINITY
+  const most = args.count > 3 ? Number(parseInt64OrNull(args.text(3)) ?? -1n) : Number.POSITIVE_INFINITY
   if (most < 0) throw new ReplyError('ERR Invalid number of keys')
-  const slots = intersectRanges(visibleSlots(session), [[slot, slot]])
-  return (await firstOf(scanDatabaseKeys(session, { slots }), most)).map(({ key }) => key)
+  const slots = intersectRanges(slotsVisibleToSession(session), [[slot, slot]])
+  return (await firstOf(scanKeysOfSelectedDatabase(session, { slots }), most)).map(({ key }) => key)
 }
 
 const SCAN = { flags: ['readonly'], group: 'generic', isQueued: () => false } as const

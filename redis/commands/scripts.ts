@@ -2,76 +2,91 @@
 
 import { type Principal, sessionOwnerName } from '../../protocol/access.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { READ_BYTES_MAX } from '../../protocol/limits.ts'
+import { MULTI_GET_BYTES_MAX } from '../../protocol/limits.ts'
 import { findPermissionRefusal } from '../access/permissions.ts'
 import { ScriptKeyGuard } from '../access/script-keys.ts'
 import {
   extractCommandKeys,
   hasValidArity,
   isWriteCommand,
-  keyArguments,
   type RedisCommand,
+  readKeyArguments,
 } from '../command.ts'
 import type { SessionCommand } from '../connection/session.ts'
 import { parseScriptFlags } from '../lua/shebang.ts'
-import { TimeBudget } from '../lua/time-budget.ts'
+import { ScriptCpuTimeBudget } from '../lua/time-budget.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
-import { runCommand } from '../programs/run-command.ts'
+import { runCommandInBatch } from '../programs/run-command.ts'
 import type { ScriptEngine } from '../programs/script-cache.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { BatchAbortedError, ReplyError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
-import { Args } from '../resp/request-reader.ts'
-import { commandWithSubcommands, refusedSubcommand, type Subcommands } from './subcommands.ts'
+import { RespRequestArguments } from '../resp/request-reader.ts'
+import { alwaysFailingSubcommand, commandWithSubcommands, type SubcommandTable } from './subcommands.ts'
 
 /** Finds the command that a request names; null if there is none. */
-type Find = (args: Args) => RedisCommand | null
+type Find = (args: RespRequestArguments) => RedisCommand | null
 
 /** The buffer for the replies to the commands that the running script calls. */
-const inner = new ReplyWriter(undefined, READ_BYTES_MAX)
+const inner = new ReplyWriter(undefined, MULTI_GET_BYTES_MAX)
 
 /** The keys that a script was given. @throws {ReplyError} their number is wrong. */
-function keysGiven(args: Args): Key[] {
+function keysGiven(args: RespRequestArguments): Key[] {
   const count = parseIntegerArgument(args, 2)
   if (count < 0) throw new ReplyError("ERR Number of keys can't be negative")
   if (count > args.count - 3) throw new ReplyError("ERR Number of keys can't be greater than number of args")
-  return keyArguments(args, 3, count)
+  return readKeyArguments(args, 3, count)
 }
 
 /**
  * Returns a script's KEYS, leaving out empty strings, because an empty key cannot exist in the store. The
  * library django-cacheops passes an empty prefix as one of the KEYS.
  */
-const keysDeclared = (args: Args): Key[] => keysGiven(args).filter((_, i) => args.length(3 + i) > 0)
+const keysDeclared = (args: RespRequestArguments): Key[] =>
+  keysGiven(args).filter((_, i) => args.length(3 + i) > 0)
 
 /** Converts EVALSHA to EVAL, because the head of the chain may not know the script. */
-function asEval(args: Args, source: string | undefined, isReadOnly: boolean): Args | null {
+function asEval(
+  args: RespRequestArguments,
+  source: string | undefined,
+  isReadOnly: boolean,
+): RespRequestArguments | null {
   if (source === undefined) return null
-  const complete = Args.of([isReadOnly ? 'eval_ro' : 'eval', source, ...args.texts(2)])
+  const complete = RespRequestArguments.of([isReadOnly ? 'eval_ro' : 'eval', source, ...args.texts(2)])
   complete.area = args.area
   return complete
 }
 
-function run(space: ProgramKeyspace, args: Args, reply: ReplyWriter, mayWrite: boolean, find: Find): void {
+function run(
+  space: ProgramKeyspace,
+  args: RespRequestArguments,
+  reply: ReplyWriter,
+  mayWrite: boolean,
+  find: Find,
+): void {
   const { scripts } = space.host
   const source = args.text(1)
   const given = keysGiven(args)
   const allowed = new ScriptKeyGuard(keysDeclared(args), space)
   const { area } = args
   const writes = mayWrite && parseScriptFlags(source)?.has('no-writes') !== true
-  const call = (request: Args, protocol: 2 | 3): Uint8Array => {
+  const call = (request: RespRequestArguments, protocol: 2 | 3): Uint8Array => {
     request.area = area
     inner.rewind(0)
     inner.protocol = protocol
     try {
-      runCommand(space, { command: checked(find(request), request, allowed, writes), args: request }, inner)
+      runCommandInBatch(
+        space,
+        { command: checked(find(request), request, allowed, writes), args: request },
+        inner,
+      )
     } catch (error) {
       if (!(error instanceof ReplyError) || error instanceof BatchAbortedError) throw error
       inner.error(error.message)
     }
     return inner.memory
   }
-  const isAllowed = (request: Args) => {
+  const isAllowed = (request: RespRequestArguments) => {
     request.area = area
     return mayRun(space.user, find(request), request)
   }
@@ -85,7 +100,11 @@ function run(space: ProgramKeyspace, args: Args, reply: ReplyWriter, mayWrite: b
  * if the script was not sent through a Redis listener. Every command is then allowed, except those that
  * publish messages.
  */
-function mayRun(user: Principal | null, command: RedisCommand | null, args: Args): boolean | null {
+function mayRun(
+  user: Principal | null,
+  command: RedisCommand | null,
+  args: RespRequestArguments,
+): boolean | null {
   if (command === null) return null
   if (user === null) return !isMessage(command)
   try {
@@ -100,7 +119,7 @@ function mayRun(user: Principal | null, command: RedisCommand | null, args: Args
 /** Checks the command that a script calls. @throws {ReplyError} this script may not call it. */
 function checked(
   command: RedisCommand | null,
-  args: Args,
+  args: RespRequestArguments,
   keys: ScriptKeyGuard,
   mayWrite: boolean,
 ): RedisCommand {
@@ -127,9 +146,11 @@ function evaluation(name: string, find: Find): RedisCommand {
     group: 'scripting',
     summary: isHash ? 'Runs a script that the server knows by its hash.' : 'Runs a script.',
     keysOf: keysDeclared,
-    ...(!isHash && { remember: (args: Args, scripts: ScriptEngine) => scripts.remember(args.text(1)) }),
+    ...(!isHash && {
+      remember: (args: RespRequestArguments, scripts: ScriptEngine) => scripts.remember(args.text(1)),
+    }),
     ...(isHash && {
-      complete: (args: Args, scripts: ScriptEngine) =>
+      complete: (args: RespRequestArguments, scripts: ScriptEngine) =>
         asEval(args, scripts.sourceOf(args.lower(1)), isReadOnly),
     }),
     run: (space, args, reply) => {
@@ -141,13 +162,13 @@ function evaluation(name: string, find: Find): RedisCommand {
   }
 }
 
-const SCRIPT: Subcommands = {
+const SCRIPT: SubcommandTable = {
   load: {
     arity: 3,
     serve: ({ listener, principal, multi }, args, reply) => {
       const { scripts, ports } = listener.host
       const source = args.text(2)
-      scripts.interpreter.load(source, multi.loadTime ?? new TimeBudget(ports.scriptTimer))
+      scripts.interpreter.load(source, multi.loadTime ?? new ScriptCpuTimeBudget(ports.scriptTimer))
       reply.text(scripts.keep(source, principal === null ? '' : sessionOwnerName(principal)))
     },
   },
@@ -168,10 +189,10 @@ const SCRIPT: Subcommands = {
       reply.ok()
     },
   },
-  kill: refusedSubcommand(2, 'NOTBUSY No scripts in execution right now.'),
+  kill: alwaysFailingSubcommand(2, 'NOTBUSY No scripts in execution right now.'),
 }
 
-export const scriptCommands = (find: Find): readonly SessionCommand[] => [
+export const createLuaScriptCommands = (find: Find): readonly SessionCommand[] => [
   ...['eval', 'evalsha', 'eval_ro', 'evalsha_ro'].map((name) => evaluation(name, find)),
   {
     ...commandWithSubcommands('script', SCRIPT),

@@ -1,16 +1,16 @@
 import {
-  appearsAsReplica,
   type RedisSession,
+  reportsRedisReplicaRole,
   type SessionCommand,
   type SessionCommandHandler,
 } from '../connection/session.ts'
-import { matchesGlob, patternArgument } from '../keys/glob.ts'
+import { matchesGlob, readPatternArgument } from '../keys/glob.ts'
 import { REDIS_VERSION } from '../listener/settings.ts'
-import { normalizeEventClasses } from '../pubsub/keyspace-events.ts'
-import { toFloat } from '../resp/numbers.ts'
+import { normalizeKeyspaceEventFlags } from '../pubsub/keyspace-events.ts'
+import { parseFloatOrNaN } from '../resp/numbers.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 import {
   answerInfoAfterKeyCount,
   formatInfoReply,
@@ -18,12 +18,12 @@ import {
   replicaReplicationInfo,
 } from './info-reply.ts'
 import {
+  alwaysFailingSubcommand,
   commandWithSubcommands,
-  refusedSubcommand,
   replyEmptyArray,
   replyOk,
   replyZero,
-  type Subcommands,
+  type SubcommandTable,
 } from './subcommands.ts'
 
 /** The maximum number of patterns in one request. Each pattern is compared with every setting. */
@@ -33,13 +33,13 @@ const NO_EVENT_CLASS =
 const NO_EVENTS =
   "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - there are no keyspace events with this --replication"
 
-const CONFIG: Subcommands = {
+const CONFIG: SubcommandTable = {
   get: {
     arity: -3,
     serve: ({ listener }, args, reply) => {
       if (args.count - 2 > PATTERNS_MAX)
         throw new ReplyError(`ERR CONFIG GET takes at most ${PATTERNS_MAX} patterns`)
-      const patterns = args.texts(2).map((_, i) => patternArgument(args, 2 + i).toLowerCase())
+      const patterns = args.texts(2).map((_, i) => readPatternArgument(args, 2 + i).toLowerCase())
       const isWanted = (name: string) => patterns.some((pattern) => matchesGlob(pattern, name))
       reply.fields(Object.fromEntries([...listener.settings].filter(([name]) => isWanted(name))))
     },
@@ -55,7 +55,7 @@ const CONFIG: Subcommands = {
         if (value === undefined)
           throw new ReplyError(`ERR Unknown option or number of arguments for CONFIG SET - '${args.text(i)}'`)
         if (name === 'notify-keyspace-events' && i + 1 < args.count) {
-          const wanted = normalizeEventClasses(args.text(i + 1))
+          const wanted = normalizeKeyspaceEventFlags(args.text(i + 1))
           if (wanted === null) throw new ReplyError(NO_EVENT_CLASS)
           if (/[KE]/.test(wanted) && !listener.changes.isSupported) throw new ReplyError(NO_EVENTS)
           classes = wanted
@@ -77,10 +77,10 @@ const CONFIG: Subcommands = {
       reply.ok()
     },
   },
-  rewrite: refusedSubcommand(2, 'ERR The server is running without a config file'),
+  rewrite: alwaysFailingSubcommand(2, 'ERR The server is running without a config file'),
 }
 
-const LATENCY: Subcommands = {
+const LATENCY: SubcommandTable = {
   latest: { arity: 2, serve: replyEmptyArray },
   history: { arity: 3, serve: replyEmptyArray },
   reset: { arity: -2, serve: replyZero },
@@ -91,7 +91,7 @@ const LATENCY: Subcommands = {
   histogram: { arity: -2, serve: (_, __, reply) => reply.map(0) },
 }
 
-const SLOWLOG: Subcommands = {
+const SLOWLOG: SubcommandTable = {
   get: { arity: -2, serve: replyEmptyArray },
   len: { arity: 2, serve: replyZero },
   reset: { arity: 2, serve: replyOk },
@@ -100,17 +100,17 @@ const SLOWLOG: Subcommands = {
 const LONGEST_SLEEP_S = 10
 
 /** Runs DEBUG SLEEP, for tests: only this connection sleeps. */
-async function debug({ listener }: RedisSession, args: Args) {
+async function debug({ listener }: RedisSession, args: RespRequestArguments) {
   const subcommand = args.upper(1)
   if (subcommand === 'SLEEP' && args.count === 3) {
-    const seconds = Math.min(LONGEST_SLEEP_S, Math.max(0, toFloat(args.text(2)) || 0))
+    const seconds = Math.min(LONGEST_SLEEP_S, Math.max(0, parseFloatOrNaN(args.text(2)) || 0))
     await new Promise<void>((resolve) => listener.ports.timers.after(seconds * 1000, resolve))
   } else if (subcommand !== 'JMAP') throw new ReplyError(`ERR DEBUG ${args.text(1)} is not known here`)
   return (reply: ReplyWriter) => reply.ok()
 }
 
 const role: SessionCommandHandler = (session, _, reply) => {
-  if (appearsAsReplica(session)) {
+  if (reportsRedisReplicaRole(session)) {
     const { host, port, offset } = replicaReplicationInfo(session.listener)
     reply.array(5)
     reply.text('slave')

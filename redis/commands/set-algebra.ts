@@ -2,24 +2,24 @@
 
 import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
-import type { PackedMember } from '../../protocol/packed-members.ts'
+import type { PackedCollectionMember } from '../../protocol/packed-members.ts'
 import type { ScoredMember } from '../../protocol/sorted-set-layout.ts'
-import { findCollection, findOrCreateCollection } from '../collections/hash-or-set.ts'
+import { findHashOrSet, findOrCreateHashOrSet } from '../collections/hash-or-set.ts'
 import { EMPTY_MEMBER_VALUE } from '../collections/parts.ts'
-import { compareByScore, putSortedSet, SortedSet } from '../collections/sorted/sorted-set.ts'
+import { compareByScore, replaceKeyWithSortedSet, SortedSet } from '../collections/sorted/sorted-set.ts'
 import {
   type CommandHandler,
-  KEY_SPEC_ALL,
-  keyArgument,
-  keyArguments,
+  KEY_SPEC_ALL_ARGUMENTS,
   type RedisCommand,
+  readKeyArgument,
+  readKeyArguments,
 } from '../command.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
-import { parseIntegerArgument, toScore } from '../resp/numbers.ts'
+import { parseIntegerArgument, parseScoreOrNaN } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 import { parseCountArgument } from './collection-handlers.ts'
-import { replyWithMembers } from './sorted-sets.ts'
+import { replyWithScoredMembers } from './sorted-sets.ts'
 
 type Operation = 'union' | 'inter' | 'diff'
 type Aggregate = (a: number, b: number) => number
@@ -47,7 +47,7 @@ const weighted = ({ weight }: Source, score: number): number => orZero(weight * 
 
 /** Opens a plain set, whose members all have the score 1. @throws {ReplyError} the key holds another type. */
 function plainAt(space: ProgramKeyspace, key: Key): Operand | null {
-  const set = findCollection(space, key, 'set')
+  const set = findHashOrSet(space, key, 'set')
   return (
     set && {
       size: set.size,
@@ -57,7 +57,7 @@ function plainAt(space: ProgramKeyspace, key: Key): Operand | null {
   )
 }
 
-function* scoredOf(members: Iterable<PackedMember>): Generator<ScoredMember, void> {
+function* scoredOf(members: Iterable<PackedCollectionMember>): Generator<ScoredMember, void> {
   for (const { name } of members) yield { name, score: 1 }
 }
 
@@ -136,11 +136,11 @@ const sizeOf = ({ members }: Source): number => members?.size ?? 0
 /**
  * Reads a count of keys at argument `at`, and the keys after it. @throws {ReplyError} the count is invalid.
  */
-function keysCounted(args: Args, at: number): Key[] {
+function keysCounted(args: RespRequestArguments, at: number): Key[] {
   const count = parseIntegerArgument(args, at)
   if (count < 1) throw new ReplyError(`ERR at least 1 input key is needed for '${args.lower(0)}' command`)
   if (count > args.count - at - 1) throwSyntaxError()
-  return keyArguments(args, at + 1, count)
+  return readKeyArguments(args, at + 1, count)
 }
 
 interface Options {
@@ -153,7 +153,12 @@ interface Options {
 type Allowed = 'WEIGHTS' | 'AGGREGATE' | 'WITHSCORES' | 'LIMIT'
 
 /** Reads the options from `at` on. @throws {ReplyError} they are wrong, or not allowed here. */
-function optionsIn(args: Args, at: number, count: number, allowed: readonly Allowed[]): Options {
+function optionsIn(
+  args: RespRequestArguments,
+  at: number,
+  count: number,
+  allowed: readonly Allowed[],
+): Options {
   let weights: number[] = []
   let [aggregate, withScores, limit] = [sum, false, Infinity]
   for (let i = at; i < args.count; i++) {
@@ -161,7 +166,7 @@ function optionsIn(args: Args, at: number, count: number, allowed: readonly Allo
     const left = args.count - i - 1
     if (option === 'WITHSCORES') withScores = true
     else if (option === 'WEIGHTS' && left >= count) {
-      weights = Array.from({ length: count }, (_, at) => toScore(args.text(i + 1 + at)))
+      weights = Array.from({ length: count }, (_, at) => parseScoreOrNaN(args.text(i + 1 + at)))
       if (weights.some(Number.isNaN)) throw new ReplyError('ERR weight value is not a float')
       i += count
     } else if (option === 'AGGREGATE' && left >= 1)
@@ -184,7 +189,7 @@ const COST_OF_SORTED = 2
  */
 function sortedSources(
   space: ProgramKeyspace,
-  args: Args,
+  args: RespRequestArguments,
   { at, allowed }: { at: number; allowed: readonly Allowed[] },
 ): { readonly sources: readonly Source[]; readonly options: Options } {
   const keys = keysCounted(args, at)
@@ -196,7 +201,7 @@ function sortedSources(
 /** Computes the union, intersection or difference of the sets that `sortedSources` opens. */
 function combineSorted(
   space: ProgramKeyspace,
-  args: Args,
+  args: RespRequestArguments,
   { operation, ...form }: { operation: Operation; at: number; allowed: readonly Allowed[] },
 ): { readonly scores: Map<string, number>; readonly options: Options } {
   const { sources, options } = sortedSources(space, args, form)
@@ -218,7 +223,7 @@ const sorted = (operation: Operation): RedisCommand => ({
   run: (space, args, reply) => {
     const allowed: readonly Allowed[] = operation === 'diff' ? ['WITHSCORES'] : [...MIXED, 'WITHSCORES']
     const { scores, options } = combineSorted(space, args, { operation, at: 1, allowed })
-    replyWithMembers(inOrderOf(scores), reply, options)
+    replyWithScoredMembers(inOrderOf(scores), reply, options)
   },
 })
 
@@ -228,12 +233,12 @@ const sortedStore = (operation: Operation): RedisCommand => ({
   arity: -4,
   flags: ['write', 'denyoom'],
   group: 'sorted-set',
-  keysOf: (args) => [keyArgument(args, 1), ...keysCounted(args, 2)],
+  keysOf: (args) => [readKeyArgument(args, 1), ...keysCounted(args, 2)],
   summary: 'Combines sorted sets and stores the result.',
   run: (space, args, reply) => {
     const allowed = operation === 'diff' ? [] : MIXED
     const { scores } = combineSorted(space, args, { operation, at: 2, allowed })
-    putSortedSet(space, keyArgument(args, 1), inOrderOf(scores))
+    replaceKeyWithSortedSet(space, readKeyArgument(args, 1), inOrderOf(scores))
     reply.integer(scores.size)
   },
 })
@@ -258,10 +263,10 @@ const plain = (name: string, operation: Operation): RedisCommand => ({
   arity: -2,
   flags: ['readonly'],
   group: 'set',
-  keys: KEY_SPEC_ALL,
+  keys: KEY_SPEC_ALL_ARGUMENTS,
   summary: 'Reads the members that are in any, all, or only the first of the sets.',
   run: (space, args, reply) =>
-    reply.textSet([...combinePlain(space, operation, keyArguments(args, 1)).keys()]),
+    reply.textSet([...combinePlain(space, operation, readKeyArguments(args, 1)).keys()]),
 })
 
 /** Implements SUNIONSTORE, SINTERSTORE or SDIFFSTORE. */
@@ -270,13 +275,13 @@ const plainStore = (operation: Operation): RedisCommand => ({
   arity: -3,
   flags: ['write', 'denyoom'],
   group: 'set',
-  keys: KEY_SPEC_ALL,
+  keys: KEY_SPEC_ALL_ARGUMENTS,
   summary: 'Combines sets and stores the result.',
   run: (space, args, reply) => {
-    const found = combinePlain(space, operation, keyArguments(args, 2))
-    const key = keyArgument(args, 1)
+    const found = combinePlain(space, operation, readKeyArguments(args, 2))
+    const key = readKeyArgument(args, 1)
     space.delete(key)
-    const set = findOrCreateCollection(space, key, 'set')
+    const set = findOrCreateHashOrSet(space, key, 'set')
     for (const name of found.keys()) set.set(name, EMPTY_MEMBER_VALUE)
     if (found.size > 0) set.close()
     reply.integer(found.size)
@@ -284,11 +289,11 @@ const plainStore = (operation: Operation): RedisCommand => ({
 })
 
 /** Reads the keys of SINTERCARD, whose errors differ from those of ZINTERCARD. */
-function keysOfCount(args: Args): Key[] {
+function keysOfCount(args: RespRequestArguments): Key[] {
   const count = parseCountArgument(args, 1, 'ERR numkeys should be greater than 0')
   if (count === 0) throw new ReplyError('ERR numkeys should be greater than 0')
   if (count > args.count - 2) throw new ReplyError("ERR Number of keys can't be greater than number of args")
-  return keyArguments(args, 2, count)
+  return readKeyArguments(args, 2, count)
 }
 
 const countPlain: CommandHandler = (space, args, reply) => {

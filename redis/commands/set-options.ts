@@ -1,14 +1,14 @@
 /** Options of SET: its condition, and the time at which the value expires. */
-import type { Condition, Expiry } from '../../protocol/commands.ts'
+import type { Expiry, WriteCondition } from '../../protocol/commands.ts'
 import { asMillis } from '../../protocol/ids.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
 import { EXPIRY_NEVER, EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
 import { clampExpiryTime, parseInt64Argument } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 
 interface SetOptions {
-  readonly condition: Condition | null
+  readonly condition: WriteCondition | null
   readonly expiry: Expiry
   readonly get: boolean
 }
@@ -31,9 +31,14 @@ const TIMES: Readonly<Record<string, ExpiryUnit>> = {
 export const isExpiryOption = (option: string): boolean => option in TIMES
 
 /** @throws {ReplyError} an option is unknown, or excluded by another one. */
-export function readSetOptions(args: Args, first: number, wallMs: number, name = 'set'): SetOptions {
+export function parseSetCommandOptions(
+  args: RespRequestArguments,
+  first: number,
+  wallMs: number,
+  name = 'set',
+): SetOptions {
   if (args.count <= first) return PLAIN
-  let condition: Condition | null = null
+  let condition: WriteCondition | null = null
   let expiry: Expiry | null = null
   let get = false
   for (let i = first; i < args.count; i++) {
@@ -53,7 +58,7 @@ export function readSetOptions(args: Args, first: number, wallMs: number, name =
 
 /** @throws {ReplyError} the time is not positive, or has more than 64 bits. */
 export function parsePositiveExpiry(
-  args: Args,
+  args: RespRequestArguments,
   index: number,
   unit: ExpiryUnit,
   call: { readonly wallMs: number; readonly name: string },
@@ -71,7 +76,7 @@ export function parsePositiveExpiry(
  * @throws {ReplyError} the time has more than 64 bits.
  */
 export function parseExpiryArgument(
-  args: Args,
+  args: RespRequestArguments,
   index: number,
   { unitMs, relative }: ExpiryUnit,
   { wallMs, name }: { readonly wallMs: number; readonly name: string },

@@ -1,20 +1,20 @@
 /** Commands on sets. Commands that combine several sets are in `set-algebra.ts`. */
 
-import { type Collection, findCollection, findOrCreateCollection } from '../collections/hash-or-set.ts'
+import { findHashOrSet, findOrCreateHashOrSet, type HashOrSetCollection } from '../collections/hash-or-set.ts'
 import { EMPTY_MEMBER_VALUE } from '../collections/parts.ts'
 import {
   type CommandHandler,
-  KEY_SPEC_ONE,
-  KEY_SPEC_TWO,
-  keyArgument,
-  NO_STEPS,
+  definePausableCommand,
+  FINISHED_COMMAND_ITERATOR,
+  KEY_SPEC_FIRST_ARGUMENT,
+  KEY_SPEC_FIRST_TWO_ARGUMENTS,
   type PausableCommandHandler,
-  pausableCommand,
   type RedisCommand,
+  readKeyArgument,
 } from '../command.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { throwSyntaxError } from '../resp/reply-error.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 import {
   type MemberReplyFormat,
   memberCountHandler,
@@ -25,17 +25,17 @@ import {
   scanMembersHandler,
 } from './collection-handlers.ts'
 
-const SET = { group: 'set', keys: KEY_SPEC_ONE } as const
+const SET = { group: 'set', keys: KEY_SPEC_FIRST_ARGUMENT } as const
 const READ = { ...SET, flags: ['readonly', 'fast'] } as const
 const READ_ALL = { ...SET, flags: ['readonly'] } as const
 const ADD = { ...SET, flags: ['write', 'denyoom', 'fast'] } as const
 const REMOVE = { ...SET, flags: ['write', 'fast'] } as const
 
-const stored = (space: ProgramKeyspace, args: Args): Collection | null =>
-  findCollection(space, keyArgument(args, 1), 'set')
+const stored = (space: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
+  findHashOrSet(space, readKeyArgument(args, 1), 'set')
 
 const add: CommandHandler = (space, args, reply) => {
-  const set = findOrCreateCollection(space, keyArgument(args, 1), 'set')
+  const set = findOrCreateHashOrSet(space, readKeyArgument(args, 1), 'set')
   let added = 0
   for (const name of args.texts(2)) if (set.get(name) === null && set.set(name, EMPTY_MEMBER_VALUE)) added++
   if (added > 0) set.close()
@@ -51,7 +51,7 @@ const haveMembers: CommandHandler = (space, args, reply) => {
 const listAll: PausableCommandHandler = (space, args, reply) => {
   const set = stored(space, args)
   reply.set(set?.size ?? 0)
-  return set?.list('names', reply) ?? NO_STEPS
+  return set?.list('names', reply) ?? FINISHED_COMMAND_ITERATOR
 }
 
 /** Runs SPOP key [count]. */
@@ -67,11 +67,11 @@ const pop: CommandHandler = (space, args, reply) => {
 
 /** Runs SMOVE source destination member. */
 const move: CommandHandler = (space, args, reply) => {
-  const [from, to] = [keyArgument(args, 1), keyArgument(args, 2)]
+  const [from, to] = [readKeyArgument(args, 1), readKeyArgument(args, 2)]
   const name = args.text(3)
-  const source = findCollection(space, from, 'set')
+  const source = findHashOrSet(space, from, 'set')
   if (source === null) return reply.integer(0)
-  const target = findOrCreateCollection(space, to, 'set')
+  const target = findOrCreateHashOrSet(space, to, 'set')
   const isThere = source.get(name) !== null
   if (isThere && from !== to) {
     source.delete(name)
@@ -82,10 +82,16 @@ const move: CommandHandler = (space, args, reply) => {
   reply.integer(isThere ? 1 : 0)
 }
 
-const LOOK: MemberReplyFormat = { open: (space, key) => findCollection(space, key, 'set') }
+const LOOK: MemberReplyFormat = { open: (space, key) => findHashOrSet(space, key, 'set') }
 
 export const SET_COMMANDS: readonly RedisCommand[] = [
-  { ...READ_ALL, name: 'smembers', arity: 2, summary: 'Lists all members.', ...pausableCommand(listAll) },
+  {
+    ...READ_ALL,
+    name: 'smembers',
+    arity: 2,
+    summary: 'Lists all members.',
+    ...definePausableCommand(listAll),
+  },
   { ...ADD, name: 'sadd', arity: -3, summary: 'Adds members.', run: add },
   { ...REMOVE, name: 'srem', arity: -3, summary: 'Deletes members.', run: removeMembersHandler('set') },
   { ...READ, name: 'scard', arity: 2, summary: 'Counts the members.', run: memberCountHandler('set') },
@@ -116,7 +122,7 @@ export const SET_COMMANDS: readonly RedisCommand[] = [
     ...REMOVE,
     name: 'smove',
     arity: 4,
-    keys: KEY_SPEC_TWO,
+    keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Moves a member to another set.',
     run: move,
   },

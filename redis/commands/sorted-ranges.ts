@@ -3,46 +3,46 @@
 import {
   LINEAR_SEARCH_MEMBERS_MAX,
   parseRangeArguments,
-  type RangePaging,
-  type RangeType,
+  type RangeDirectionAndLimit,
   type SortedSetRange,
+  type SortedSetRangeType,
   selectedMembers,
-  selectRange,
+  selectSortedSetRange,
 } from '../collections/sorted/sorted-range.ts'
-import { findSortedSet, putSortedSet } from '../collections/sorted/sorted-set.ts'
+import { findSortedSet, replaceKeyWithSortedSet } from '../collections/sorted/sorted-set.ts'
 import {
   type CommandHandler,
-  KEY_SPEC_ONE,
-  KEY_SPEC_TWO,
-  keyArgument,
+  KEY_SPEC_FIRST_ARGUMENT,
+  KEY_SPEC_FIRST_TWO_ARGUMENTS,
   type RedisCommand,
+  readKeyArgument,
 } from '../command.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
-import type { Args } from '../resp/request-reader.ts'
-import { replyWithMembers, replyWithRankRange } from './sorted-sets.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import { replyWithRankRange, replyWithScoredMembers } from './sorted-sets.ts'
 
-const SORTED = { group: 'sorted-set', keys: KEY_SPEC_ONE } as const
+const SORTED = { group: 'sorted-set', keys: KEY_SPEC_FIRST_ARGUMENT } as const
 
 /**
  * The kind of range that a command's name implies. ZRANGE and ZRANGESTORE take it from their options instead.
  */
 interface Form {
-  readonly type?: RangeType
+  readonly type?: SortedSetRangeType
   readonly isReverse?: boolean
   /** The index of the argument that names the sorted set to read. */
   readonly source: 1 | 2
 }
 
-interface Query extends RangePaging {
+interface Query extends RangeDirectionAndLimit {
   readonly range: SortedSetRange
   readonly withScores: boolean
 }
 
-const BY: Readonly<Record<string, RangeType>> = { BYSCORE: 'score', BYLEX: 'name' }
+const BY: Readonly<Record<string, SortedSetRangeType>> = { BYSCORE: 'score', BYLEX: 'name' }
 
 /** Parses the arguments after the key. @throws {ReplyError} they are invalid. */
-function queryIn(args: Args, form: Form): Query {
+function queryIn(args: RespRequestArguments, form: Form): Query {
   let { type, isReverse } = form
   let [withScores, offset, count] = [false, 0, -1]
   for (let i = form.source + 3; i < args.count; i++) {
@@ -75,10 +75,12 @@ function queryIn(args: Args, form: Form): Query {
 
 const store: CommandHandler = (space, args, reply) => {
   const query = queryIn(args, { source: 2 })
-  const zset = findSortedSet(space, keyArgument(args, 2))
+  const zset = findSortedSet(space, readKeyArgument(args, 2))
   const found =
-    zset === null ? [] : selectedMembers(zset, selectRange(zset, query.range, query), query.isReverse)
-  putSortedSet(space, keyArgument(args, 1), found)
+    zset === null
+      ? []
+      : selectedMembers(zset, selectSortedSetRange(zset, query.range, query), query.isReverse)
+  replaceKeyWithSortedSet(space, readKeyArgument(args, 1), found)
   reply.integer(found.length)
 }
 
@@ -95,17 +97,17 @@ function reading(name: string, implied: Omit<Form, 'source'> = {}): RedisCommand
     summary: 'Reads a range of members.',
     run: (space, args, reply) => {
       const query = queryIn(args, form)
-      const zset = findSortedSet(space, keyArgument(args, 1))
+      const zset = findSortedSet(space, readKeyArgument(args, 1))
       if (zset === null) return reply.array(0)
-      const selection = selectRange(zset, query.range, query)
+      const selection = selectSortedSetRange(zset, query.range, query)
       if (query.withScores) space.spend((selection.to - selection.from) * COST_OF_SCORE)
       if (selection.admits === undefined) replyWithRankRange(zset, selection, reply, query)
-      else replyWithMembers(selectedMembers(zset, selection, query.isReverse), reply, query)
+      else replyWithScoredMembers(selectedMembers(zset, selection, query.isReverse), reply, query)
     },
   }
 }
 
-const counting = (name: string, type: RangeType): RedisCommand => ({
+const counting = (name: string, type: SortedSetRangeType): RedisCommand => ({
   ...SORTED,
   name,
   arity: 4,
@@ -113,15 +115,15 @@ const counting = (name: string, type: RangeType): RedisCommand => ({
   summary: 'Counts the members in a range.',
   run: (space, args, reply) => {
     const range = parseRangeArguments(args, type, { min: 2, max: 3 })
-    const zset = findSortedSet(space, keyArgument(args, 1))
+    const zset = findSortedSet(space, readKeyArgument(args, 1))
     if (zset === null) return reply.integer(0)
-    const selection = selectRange(zset, range)
+    const selection = selectSortedSetRange(zset, range)
     const isChecked = selection.admits !== undefined && zset.size <= LINEAR_SEARCH_MEMBERS_MAX
     reply.integer(isChecked ? selectedMembers(zset, selection).length : selection.to - selection.from)
   },
 })
 
-const removing = (name: string, type: RangeType): RedisCommand => ({
+const removing = (name: string, type: SortedSetRangeType): RedisCommand => ({
   ...SORTED,
   name,
   arity: 4,
@@ -129,9 +131,9 @@ const removing = (name: string, type: RangeType): RedisCommand => ({
   summary: 'Deletes a range of members.',
   run: (space, args, reply) => {
     const range = parseRangeArguments(args, type, { min: 2, max: 3 })
-    const zset = findSortedSet(space, keyArgument(args, 1))
+    const zset = findSortedSet(space, readKeyArgument(args, 1))
     if (zset === null) return reply.integer(0)
-    const selection = selectRange(zset, range)
+    const selection = selectSortedSetRange(zset, range)
     const ranked = selection.to - selection.from
     const admitted = selection.admits === undefined ? null : selectedMembers(zset, selection)
     if (admitted === null || admitted.length === ranked) zset.removeRanks(selection)
@@ -157,7 +159,7 @@ export const SORTED_RANGE_COMMANDS: readonly RedisCommand[] = [
     name: 'zrangestore',
     arity: -5,
     flags: ['write', 'denyoom'],
-    keys: KEY_SPEC_TWO,
+    keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Stores a range of members under another key.',
     run: store,
   },

@@ -8,12 +8,17 @@ import {
   type RankRange,
   type SortedSet,
 } from '../collections/sorted/sorted-set.ts'
-import { type CommandHandler, KEY_SPEC_ONE, keyArgument, type RedisCommand } from '../command.ts'
+import {
+  type CommandHandler,
+  KEY_SPEC_FIRST_ARGUMENT,
+  type RedisCommand,
+  readKeyArgument,
+} from '../command.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
-import { encodeLatin1, formatDouble, toScore } from '../resp/numbers.ts'
+import { encodeLatin1, formatDouble, parseScoreOrNaN } from '../resp/numbers.ts'
 import { ERR_NOT_FLOAT, ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 import {
   type MemberReplyFormat,
   parseCountArgument,
@@ -21,14 +26,14 @@ import {
   scanMembersHandler,
 } from './collection-handlers.ts'
 
-const SORTED = { group: 'sorted-set', keys: KEY_SPEC_ONE } as const
+const SORTED = { group: 'sorted-set', keys: KEY_SPEC_FIRST_ARGUMENT } as const
 const READ = { ...SORTED, flags: ['readonly', 'fast'] } as const
 const READ_ALL = { ...SORTED, flags: ['readonly'] } as const
 const ADD = { ...SORTED, flags: ['write', 'denyoom', 'fast'] } as const
 const REMOVE = { ...SORTED, flags: ['write', 'fast'] } as const
 
-const stored = (space: ProgramKeyspace, args: Args): SortedSet | null =>
-  findSortedSet(space, keyArgument(args, 1))
+const stored = (space: ProgramKeyspace, args: RespRequestArguments): SortedSet | null =>
+  findSortedSet(space, readKeyArgument(args, 1))
 
 const OPTIONS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'] as const
 type Option = (typeof OPTIONS)[number]
@@ -40,7 +45,7 @@ interface Addition {
 }
 
 /** Reads the arguments of ZADD from the third on. @throws {ReplyError} they contradict each other. */
-function additionIn(args: Args, given: readonly Option[]): Addition {
+function additionIn(args: RespRequestArguments, given: readonly Option[]): Addition {
   const options = new Set(given)
   let at = 2
   for (let option = args.upper(at); at < args.count && isOption(option); option = args.upper(++at))
@@ -60,7 +65,7 @@ function additionIn(args: Args, given: readonly Option[]): Addition {
 }
 
 function scoreIn(text: string): number {
-  const score = toScore(text)
+  const score = parseScoreOrNaN(text)
   if (Number.isNaN(score)) throw new ReplyError(ERR_NOT_FLOAT)
   return score
 }
@@ -79,7 +84,7 @@ const add =
   (...given: readonly Option[]): CommandHandler =>
   (space, args, reply) => {
     const { options, pairs } = additionIn(args, given)
-    const zset = stored(space, args) ?? newSortedSet(space, keyArgument(args, 1))
+    const zset = stored(space, args) ?? newSortedSet(space, readKeyArgument(args, 1))
     if (!options.has('XX')) for (const { name } of pairs) zset.checkName(name)
     let [added, changed] = [0, 0]
     let last: number | null = null
@@ -142,7 +147,7 @@ const pop =
   }
 
 /** Writes members, each with its score if wanted. @param isNested - each pair is an array of its own. */
-export function replyWithMembers(
+export function replyWithScoredMembers(
   members: readonly ScoredMember[],
   reply: ReplyWriter,
   { withScores }: { readonly withScores: boolean },
@@ -156,7 +161,7 @@ export function replyWithMembers(
   }
 }
 
-/** Writes a range of ranks as `replyWithMembers` would. It copies the names straight from the leaves. */
+/** Writes a range of ranks as `replyWithScoredMembers` would. It copies the names straight from the leaves. */
 export function replyWithRankRange(
   zset: SortedSet,
   ranks: RankRange,

@@ -6,20 +6,20 @@ import type { Key } from '../../protocol/ids.ts'
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import {
   type CommandHandler,
-  KEY_SPEC_ALL,
-  KEY_SPEC_ONE,
-  KEY_SPEC_PAIRS,
-  keyArgument,
+  KEY_SPEC_ALL_ARGUMENTS,
+  KEY_SPEC_FIRST_ARGUMENT,
+  KEY_SPEC_KEY_VALUE_PAIRS,
   type RedisCommand,
+  readKeyArgument,
 } from '../command.ts'
 import { EXPIRY_NEVER, EXPIRY_UNCHANGED, type ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { ERR_VALUE_TOO_LONG, ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import type { Args } from '../resp/request-reader.ts'
-import { isExpiryOption, parsePositiveExpiry, readSetOptions } from './set-options.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import { isExpiryOption, parsePositiveExpiry, parseSetCommandOptions } from './set-options.ts'
 
-const STRING = { group: 'string', keys: KEY_SPEC_ONE } as const
+const STRING = { group: 'string', keys: KEY_SPEC_FIRST_ARGUMENT } as const
 const READ = { ...STRING, flags: ['readonly', 'fast'] } as const
 const RANGE = { ...STRING, flags: ['readonly'], arity: 4, summary: 'Reads a part of a value.' } as const
 const WRITE = { ...STRING, flags: ['write', 'denyoom'] } as const
@@ -33,14 +33,14 @@ export const replyWithValue = (found: VersionedValue | null, reply: ReplyWriter)
 
 const bytesOf = (space: ProgramKeyspace, key: Key): Uint8Array => space.get(key)?.value ?? EMPTY
 
-const get: CommandHandler = (space, args, reply) => replyWithValue(space.get(keyArgument(args, 1)), reply)
+const get: CommandHandler = (space, args, reply) => replyWithValue(space.get(readKeyArgument(args, 1)), reply)
 
 const length: CommandHandler = (space, args, reply) =>
-  reply.integer(bytesOf(space, keyArgument(args, 1)).length)
+  reply.integer(bytesOf(space, readKeyArgument(args, 1)).length)
 
 const set: CommandHandler = (space, args, reply) => {
-  const { condition, expiry, get } = readSetOptions(args, 3, space.wallMs)
-  const key = keyArgument(args, 1)
+  const { condition, expiry, get } = parseSetCommandOptions(args, 3, space.wallMs)
+  const key = readKeyArgument(args, 1)
   const old = get ? space.get(key) : space.item(key)
   const applies = condition === null || conditionHolds(condition, old)
   if (applies) space.put(key, args.bytes(2), expiry)
@@ -57,29 +57,29 @@ const setWithTime = (name: string, unitMs: number): RedisCommand => ({
   summary: 'Sets a value and its time to live.',
   run: (space, args, reply) => {
     const expiry = parsePositiveExpiry(args, 2, { unitMs, relative: true }, { wallMs: space.wallMs, name })
-    space.put(keyArgument(args, 1), args.bytes(3), expiry)
+    space.put(readKeyArgument(args, 1), args.bytes(3), expiry)
     reply.ok()
   },
 })
 
 const getAndSet: CommandHandler = (space, args, reply) => {
   get(space, args, reply)
-  space.put(keyArgument(args, 1), args.bytes(2), EXPIRY_NEVER)
+  space.put(readKeyArgument(args, 1), args.bytes(2), EXPIRY_NEVER)
 }
 
 const getAndDelete: CommandHandler = (space, args, reply) => {
   get(space, args, reply)
-  space.delete(keyArgument(args, 1))
+  space.delete(readKeyArgument(args, 1))
 }
 
 /** Finds the positions of the keys of MSET and MSETNX. @throws {ReplyError} a key has no value. */
-function pairsIn(args: Args): number[] {
+function pairsIn(args: RespRequestArguments): number[] {
   if (args.count % 2 === 0) throw new ReplyError(wrongArityMessage(args.lower(0)))
   return Array.from({ length: (args.count - 1) / 2 }, (_, i) => 1 + 2 * i)
 }
 
-function putAll(space: ProgramKeyspace, args: Args): void {
-  for (const i of pairsIn(args)) space.put(keyArgument(args, i), args.bytes(i + 1), EXPIRY_NEVER)
+function putAll(space: ProgramKeyspace, args: RespRequestArguments): void {
+  for (const i of pairsIn(args)) space.put(readKeyArgument(args, i), args.bytes(i + 1), EXPIRY_NEVER)
 }
 
 const setAll: CommandHandler = (space, args, reply) => {
@@ -88,13 +88,13 @@ const setAll: CommandHandler = (space, args, reply) => {
 }
 
 const setAllIfAbsent: CommandHandler = (space, args, reply) => {
-  const applies = pairsIn(args).every((i) => space.item(keyArgument(args, i)) === null)
+  const applies = pairsIn(args).every((i) => space.item(readKeyArgument(args, i)) === null)
   if (applies) putAll(space, args)
   reply.integer(applies ? 1 : 0)
 }
 
 const append: CommandHandler = (space, args, reply) => {
-  const key = keyArgument(args, 1)
+  const key = readKeyArgument(args, 1)
   const before = bytesOf(space, key)
   reply.integer(overwrite(space, key, before, before.length, args.bytes(2)))
 }
@@ -118,14 +118,14 @@ function overwrite(
 const setRange: CommandHandler = (space, args, reply) => {
   const offset = parseIntegerArgument(args, 2)
   if (offset < 0) throw new ReplyError('ERR offset is out of range')
-  const key = keyArgument(args, 1)
+  const key = readKeyArgument(args, 1)
   const before = bytesOf(space, key)
   const part = args.bytes(3)
   reply.integer(part.length === 0 ? before.length : overwrite(space, key, before, offset, part))
 }
 
 const getWithExpiry: CommandHandler = (space, args, reply) => {
-  const key = keyArgument(args, 1)
+  const key = readKeyArgument(args, 1)
   const option = args.count > 2 ? args.upper(2) : ''
   const persists = option === 'PERSIST' && args.count === 3
   const hasTime = args.count === 4 && isExpiryOption(option)
@@ -133,7 +133,7 @@ const getWithExpiry: CommandHandler = (space, args, reply) => {
   const old = space.get(key)
   if (old === null) return reply.null()
   let expiry: Expiry | null = persists ? EXPIRY_NEVER : null
-  if (hasTime) expiry = readSetOptions(args, 2, space.wallMs, 'getex').expiry
+  if (hasTime) expiry = parseSetCommandOptions(args, 2, space.wallMs, 'getex').expiry
   reply.bulk(old.value)
   const isTheSame = expiry?.type === 'set' && expiry.atWallMs === old.expiresAtWallMs
   if (expiry !== null && !isTheSame) space.put(key, old.value, expiry)
@@ -141,7 +141,7 @@ const getWithExpiry: CommandHandler = (space, args, reply) => {
 
 const getRange: CommandHandler = (space, args, reply) => {
   const [first, last] = [parseIntegerArgument(args, 2), parseIntegerArgument(args, 3)]
-  const value = bytesOf(space, keyArgument(args, 1))
+  const value = bytesOf(space, readKeyArgument(args, 1))
   const { length } = value
   if (first < 0 && last < 0 && first > last) return reply.bulk(EMPTY)
   const start = Math.max(0, first < 0 ? length + first : first)
@@ -152,7 +152,7 @@ const getRange: CommandHandler = (space, args, reply) => {
 const getAll: CommandHandler = (space, args, reply) => {
   reply.array(args.count - 1)
   for (let i = 1; i < args.count; i++) {
-    const value = space.item(keyArgument(args, i))?.value ?? null
+    const value = space.item(readKeyArgument(args, i))?.value ?? null
     reply.bulkOrNull(value !== null && isCollectionRoot(value) ? null : value)
   }
 }
@@ -164,7 +164,7 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     ...READ,
     name: 'mget',
     arity: -2,
-    keys: KEY_SPEC_ALL,
+    keys: KEY_SPEC_ALL_ARGUMENTS,
     summary: 'Reads values at one moment.',
     run: getAll,
   },
@@ -193,7 +193,7 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     ...WRITE,
     name: 'mset',
     arity: -3,
-    keys: KEY_SPEC_PAIRS,
+    keys: KEY_SPEC_KEY_VALUE_PAIRS,
     summary: 'Sets several values at once.',
     run: setAll,
   },
@@ -201,7 +201,7 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     ...WRITE,
     name: 'msetnx',
     arity: -3,
-    keys: KEY_SPEC_PAIRS,
+    keys: KEY_SPEC_KEY_VALUE_PAIRS,
     summary: 'Sets several values if none of them exists.',
     run: setAllIfAbsent,
   },

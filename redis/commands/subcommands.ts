@@ -13,11 +13,11 @@ export interface Subcommand {
   readonly serve: SessionCommandHandler
 }
 
-export type Subcommands = Readonly<Record<string, Subcommand>>
+export type SubcommandTable = Readonly<Record<string, Subcommand>>
 
 /** Creates a handler that dispatches to a subcommand by its name. */
-export const dispatchSubcommand =
-  (name: string, table: Subcommands): SessionCommandHandler =>
+export const createSubcommandDispatcher =
+  (name: string, table: SubcommandTable): SessionCommandHandler =>
   (session, args, reply, mayWait) => {
     const wanted = args.lower(1)
     if (wanted === 'help' && args.count === 2) return help(name, table, reply)
@@ -31,15 +31,15 @@ export const dispatchSubcommand =
   }
 
 /** Creates the fields of a command that consists of these subcommands. */
-export const commandWithSubcommands = (name: string, table: Subcommands) => ({
+export const commandWithSubcommands = (name: string, table: SubcommandTable) => ({
   name,
   arity: -2,
   subcommands: Object.keys(table),
-  serve: dispatchSubcommand(name, table),
+  serve: createSubcommandDispatcher(name, table),
 })
 
 /** Creates a subcommand that always answers with this error. */
-export const refusedSubcommand = (arity: number, error: string): Subcommand => ({
+export const alwaysFailingSubcommand = (arity: number, error: string): Subcommand => ({
   arity,
   serve: () => {
     throw new ReplyError(error)
@@ -50,7 +50,7 @@ export const replyOk: SessionCommandHandler = (_, __, reply) => reply.ok()
 export const replyEmptyArray: SessionCommandHandler = (_, __, reply) => reply.array(0)
 export const replyZero: SessionCommandHandler = (_, __, reply) => reply.integer(0)
 
-function help(name: string, table: Subcommands, reply: ReplyWriter): void {
+function help(name: string, table: SubcommandTable, reply: ReplyWriter): void {
   reply.lines([
     `${name.toUpperCase()} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`,
     ...Object.keys(table).map((subcommand) => subcommand.toUpperCase()),

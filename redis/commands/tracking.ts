@@ -1,19 +1,19 @@
 /** The subcommands of CLIENT for client-side caching. */
 
-import type { TrackingMode } from '../connection/client-state.ts'
+import type { ClientTrackingOptions } from '../connection/client-state.ts'
 import type { RedisSession, SessionCommandHandler } from '../connection/session.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import type { Args } from '../resp/request-reader.ts'
-import type { Subcommands } from './subcommands.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import type { SubcommandTable } from './subcommands.ts'
 
 /** The maximum number of prefixes of one connection. Each new prefix is compared with all others. */
 const PREFIXES_MAX = 1000
 const PREFIX_BYTES_MAX = 4 * 1024 * 1024
 
 /** Reads the options of CLIENT TRACKING ON. @throws {ReplyError} they exclude each other. */
-function modeOf(session: RedisSession, args: Args): TrackingMode {
+function modeOf(session: RedisSession, args: RespRequestArguments): ClientTrackingOptions {
   let redirect: number | null = null
   const prefixes: string[] = []
   const given = new Set<string>()
@@ -64,7 +64,7 @@ function refuseOverlap(provided: readonly string[], existing: readonly string[])
   }
 }
 
-function setTracking(session: RedisSession, args: Args, reply: ReplyWriter): void {
+function setTracking(session: RedisSession, args: RespRequestArguments, reply: ReplyWriter): void {
   const { tracking } = session.listener
   const wanted = args.upper(2)
   if (wanted === 'OFF') {
@@ -115,7 +115,7 @@ const setCaching: SessionCommandHandler = (session, args, reply) => {
 /**
  * Returns the id of the connection that receives invalidations: -1 without tracking, 0 for this connection.
  */
-export const trackingRedirectId = ({ tracking }: RedisSession): number =>
+export const invalidationRedirectClientId = ({ tracking }: RedisSession): number =>
   tracking === null ? -1 : (tracking.redirect ?? 0)
 
 function flagsOf({ tracking, caching }: RedisSession): string[] {
@@ -136,14 +136,14 @@ const showTracking: SessionCommandHandler = (session, _, reply) => {
   reply.text('flags')
   reply.textSet(flagsOf(session))
   reply.pairs({
-    redirect: trackingRedirectId(session),
+    redirect: invalidationRedirectClientId(session),
     prefixes: broadcast && prefixes.length === 0 ? [''] : prefixes,
   })
 }
 
-export const TRACKING_SUBCOMMANDS: Subcommands = {
+export const TRACKING_SUBCOMMANDS: SubcommandTable = {
   tracking: { arity: -3, serve: track },
   caching: { arity: 3, serve: setCaching },
   trackinginfo: { arity: 2, serve: showTracking },
-  getredir: { arity: 2, serve: (session, _, reply) => reply.integer(trackingRedirectId(session)) },
+  getredir: { arity: 2, serve: (session, _, reply) => reply.integer(invalidationRedirectClientId(session)) },
 }

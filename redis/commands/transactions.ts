@@ -1,24 +1,24 @@
 import { asSeq, type Key } from '../../protocol/ids.ts'
-import { COMMAND_KEY_BYTES_MAX, countedKeyBytes } from '../../protocol/limits.ts'
+import { COMMAND_KEY_BYTES_MAX, totalKeyCostBytes } from '../../protocol/limits.ts'
 import { findPermissionRefusal } from '../access/permissions.ts'
 import {
   type CommandHandler,
   extractCommandKeys,
   fullCommandName,
   isWriteCommand,
-  KEY_SPEC_ALL,
-  keyArguments,
+  KEY_SPEC_ALL_ARGUMENTS,
   type RedisCommand,
   type RedisRequest,
+  readKeyArguments,
 } from '../command.ts'
-import type { ExecutedBatch, RedisSession, SessionCommand } from '../connection/session.ts'
+import type { ExecutedBatchResult, RedisSession, SessionCommand } from '../connection/session.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
-import { TimeBudget } from '../lua/time-budget.ts'
+import { ScriptCpuTimeBudget } from '../lua/time-budget.ts'
 import { TimeSliceClock } from '../programs/time-slice-clock.ts'
-import { isNextReadTracked } from '../pubsub/tracking.ts'
+import { isNextReadCachedByClient } from '../pubsub/tracking.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import { Args } from '../resp/request-reader.ts'
+import { RespRequestArguments } from '../resp/request-reader.ts'
 
 const TOO_LONG = 'ERR this transaction has taken too long; this command was not carried out'
 const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
@@ -29,13 +29,13 @@ const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
  */
 const readVersions: CommandHandler = (space, args, reply) =>
   reply.simple(
-    keyArguments(args, 1)
+    readKeyArguments(args, 1)
       .map((key) => space.item(key)?.version ?? 0)
       .join(' '),
   )
 
 /** Returns the versions that `readVersions`, the first request of `done`, has read. It writes no reply. */
-function versionsIn(done: ExecutedBatch, reply: ReplyWriter): number[] {
+function versionsIn(done: ExecutedBatchResult, reply: ReplyWriter): number[] {
   const begun = reply.length
   done.show(0, reply)
   const text = reply.written.toString('latin1', begun + 1)
@@ -43,15 +43,15 @@ function versionsIn(done: ExecutedBatch, reply: ReplyWriter): number[] {
   return text.split(' ').map(Number)
 }
 
-function watch(session: RedisSession, args: Args): void {
+function watch(session: RedisSession, args: RespRequestArguments): void {
   const { multi } = session
   if (multi.isOpen) throw new ReplyError('ERR WATCH inside MULTI is not allowed')
-  const keys = keyArguments(args, 1)
+  const keys = readKeyArguments(args, 1)
   // Limit the total size of the watched keys, because EXEC has to send all of them in one command.
   const fresh = keys.filter((key) => !multi.watched.has(key))
-  if (multi.watchedBytes + countedKeyBytes(fresh) > COMMAND_KEY_BYTES_MAX)
+  if (multi.watchedBytes + totalKeyCostBytes(fresh) > COMMAND_KEY_BYTES_MAX)
     throw new ReplyError(`ERR the keys that a connection watches have at most ${COMMAND_KEY_BYTES_MAX} bytes`)
-  const show = (done: ExecutedBatch, reply: ReplyWriter) => {
+  const show = (done: ExecutedBatchResult, reply: ReplyWriter) => {
     const versions = versionsIn(done, reply)
     for (const [i, key] of keys.entries()) multi.watch(key, versions[i] ? asSeq(versions[i]) : null)
     reply.ok()
@@ -65,7 +65,11 @@ function watch(session: RedisSession, args: Args): void {
 }
 
 /** Returns the keys of a read that are watched, and were absent at their WATCH. */
-export const keysAbsentAtWatch = ({ multi }: RedisSession, command: RedisCommand, args: Args): Key[] =>
+export const watchedKeysThatWereAbsent = (
+  { multi }: RedisSession,
+  command: RedisCommand,
+  args: RespRequestArguments,
+): Key[] =>
   isWriteCommand(command)
     ? []
     : extractCommandKeys(command, args).filter((key) => multi.watched.get(key) === null)
@@ -85,9 +89,9 @@ export function readAndRecheckAbsentKeys(
   absent: readonly Key[],
 ): void {
   session.pipeline.addTransaction({
-    requests: [{ command: WATCH, args: Args.of(['watch', ...absent]) }, read],
+    requests: [{ command: WATCH, args: RespRequestArguments.of(['watch', ...absent]) }, read],
     watched: new Map(),
-    isTracked: isNextReadTracked(session),
+    isTracked: isNextReadCachedByClient(session),
     show: (done, reply) => {
       const versions = versionsIn(done, reply)
       for (const [i, key] of absent.entries()) if (versions[i]) session.multi.noteChange(key)
@@ -111,7 +115,7 @@ function exec(session: RedisSession): void {
   session.pipeline.addTransaction({
     requests: calls.filter(({ command }) => command.serve === undefined),
     watched,
-    isTracked: isNextReadTracked(session) || calls.some(mayBeginTracking),
+    isTracked: isNextReadCachedByClient(session) || calls.some(mayBeginTracking),
     show: (done, reply) => showAll(session, calls, done, reply),
   })
 }
@@ -126,12 +130,12 @@ const mayBeginTracking = ({ command, args }: RedisRequest): boolean =>
 function showAll(
   session: RedisSession,
   calls: readonly RedisRequest<SessionCommand>[],
-  done: ExecutedBatch,
+  done: ExecutedBatchResult,
   reply: ReplyWriter,
 ): void {
   reply.array(calls.length)
   const begun = reply.length
-  session.multi.loadTime = new TimeBudget(session.listener.ports.scriptTimer)
+  session.multi.loadTime = new ScriptCpuTimeBudget(session.listener.ports.scriptTimer)
   const clock = new TimeSliceClock(session.listener.ports)
   let shown = 0
   for (const { command, args } of calls)
@@ -166,7 +170,7 @@ const WATCH: SessionCommand = {
   ...BASE,
   name: 'watch',
   arity: -2,
-  keys: KEY_SPEC_ALL,
+  keys: KEY_SPEC_ALL_ARGUMENTS,
   summary: 'EXEC does nothing if one of these keys changes before it.',
   serve: watch,
   run: readVersions,

@@ -3,7 +3,7 @@ import { databaseKeyPrefix } from '../keys/databases.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 
 /** The options of CLIENT TRACKING for one connection. */
-export interface TrackingMode {
+export interface ClientTrackingOptions {
   /** The id of the connection that receives the invalidations, or null if this connection receives them. */
   readonly redirect: number | null
   /**
@@ -37,7 +37,7 @@ export abstract class RedisClientState {
   /** True if the client has sent READONLY. */
   readOnly = false
   /** The options of CLIENT TRACKING, or null if tracking is off. */
-  tracking: TrackingMode | null = null
+  tracking: ClientTrackingOptions | null = null
   /**
    * The argument of the last CLIENT CACHING command. It decides whether the keys that the next command reads
    * are tracked for client-side caching.

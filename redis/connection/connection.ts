@@ -9,7 +9,7 @@ import type { WorkQueue } from '../../server/scheduler.ts'
 import type { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
 import { detectUnexpectedTls } from '../../transport/tls-mistakes.ts'
 import { extractCommandKeys, type RedisCommand } from '../command.ts'
-import { keysAbsentAtWatch, readAndRecheckAbsentKeys } from '../commands/transactions.ts'
+import { readAndRecheckAbsentKeys, watchedKeysThatWereAbsent } from '../commands/transactions.ts'
 import { databaseKeyPrefix } from '../keys/databases.ts'
 import type { ClientSocket } from '../listener/ports.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
@@ -17,13 +17,13 @@ import type { UnauthenticatedClients } from '../listener/unauthenticated-clients
 import { lookUpCommand } from '../registry.ts'
 import { ReplyError, RespProtocolError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
-import { type Args, isHttpRequest, RequestReader } from '../resp/request-reader.ts'
+import { isHttpRequest, type RespRequestArguments, RespRequestReader } from '../resp/request-reader.ts'
 import { RedisClientState } from './client-state.ts'
 import { TransactionState } from './multi-state.ts'
 import { CommandPipeline } from './pipeline.ts'
 import type {
   DeferredReply,
-  ListenerServices,
+  RedisListenerServices,
   RedisSession,
   SessionCommand,
   SessionCommandHandler,
@@ -36,7 +36,7 @@ const UNCHECKED_BYTES = 4096
 const TOO_MANY_OF_USER = 'max number of clients of this user reached'
 
 /** The parts of a listener that a connection needs, besides those that commands may use. */
-export interface ConnectionServices extends ListenerServices {
+export interface ConnectionServices extends RedisListenerServices {
   /**
    * The reply buffer that all connections share. One connection sends its replies before the next one writes.
    */
@@ -46,7 +46,7 @@ export interface ConnectionServices extends ListenerServices {
   readonly unread: BufferMemoryLimit
   /** Bytes that have arrived in all connections and wait to be handled. */
   inputBytes: number
-  admit(connection: RedisClientConnection, command: RedisCommand, args: Args): void
+  admit(connection: RedisClientConnection, command: RedisCommand, args: RespRequestArguments): void
   takeConnectionSlot(connection: RedisClientConnection, principal: Principal | null): boolean
   onClosed(connection: RedisClientConnection): void
   onProtocolError(remote: string, reason: string): void
@@ -66,11 +66,11 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   readonly queue: WorkQueue
   readonly #socket: ClientSocket
   #principal: Principal | null
-  readonly #reader = new RequestReader(REDIS_LISTENER_LIMITS)
+  readonly #reader = new RespRequestReader(REDIS_LISTENER_LIMITS)
   #task = false
   #answer: DeferredReply | null = null
   /** The next request, while it waits for earlier requests to finish. */
-  #held: Args | null = null
+  #held: RespRequestArguments | null = null
   #broken: string | null = null
   /** Whether the client has closed its sending side. */
   #hasSentAll = false
@@ -301,7 +301,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     return this.#replies === 'none' || this.#replies === 'all-but-next'
   }
 
-  #next(): Args | null {
+  #next(): RespRequestArguments | null {
     if (this.#broken !== null) return null
     this.#reader.isUnauthenticated = this.principal === null
     this.#reader.args.area = this.area
@@ -348,7 +348,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   /**
    * Executes a request or passes it to the pipeline. @returns false if it has to wait for earlier requests.
    */
-  #take(args: Args, reply: ReplyWriter): boolean {
+  #take(args: RespRequestArguments, reply: ReplyWriter): boolean {
     let admitted: RedisCommand | null = null
     try {
       const command = lookUpCommand(args)
@@ -391,8 +391,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   /** Passes a command on keys to the pipeline. @returns false if it has to wait for earlier requests. */
-  #add(command: SessionCommand, args: Args): boolean {
-    const absent = this.multi.watched.size === 0 ? null : keysAbsentAtWatch(this, command, args)
+  #add(command: SessionCommand, args: RespRequestArguments): boolean {
+    const absent = this.multi.watched.size === 0 ? null : watchedKeysThatWereAbsent(this, command, args)
     if (absent === null || absent.length === 0) return this.pipeline.add(command, args)
     if (!this.#isIdle) return false
     readAndRecheckAbsentKeys(this, { command, args: args.keep() }, absent)
@@ -400,7 +400,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   /** Queues a command until EXEC. @throws {ReplyError} it cannot be part of this transaction. */
-  #queue(command: SessionCommand, args: Args, reply: ReplyWriter): true {
+  #queue(command: SessionCommand, args: RespRequestArguments, reply: ReplyWriter): true {
     if (command.isQueued?.(this.listener) === false)
       throw new ReplyError('ERR Command not allowed inside a transaction')
     const keys = extractCommandKeys(command, args)
@@ -414,7 +414,12 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * Executes a command that concerns the connection or the server, after all earlier requests have been
    * answered.
    */
-  #serve(name: string, serve: SessionCommandHandler, args: Args, reply: ReplyWriter): boolean {
+  #serve(
+    name: string,
+    serve: SessionCommandHandler,
+    args: RespRequestArguments,
+    reply: ReplyWriter,
+  ): boolean {
     if (!this.#isIdle) return false
     // A client that has switched replies off still gets push messages, which include subscription
     // confirmations.

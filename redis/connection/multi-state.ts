@@ -1,11 +1,11 @@
 /** The commands that a connection has queued since MULTI, and the keys that it watches. */
 import { asSeq, type Key, type Seq } from '../../protocol/ids.ts'
-import { countedKeyBytes } from '../../protocol/limits.ts'
+import { totalKeyCostBytes } from '../../protocol/limits.ts'
 import type { RedisCommand, RedisRequest } from '../command.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
-import type { TimeBudget } from '../lua/time-budget.ts'
+import type { ScriptCpuTimeBudget } from '../lua/time-budget.ts'
 import { ReplyError } from '../resp/reply-error.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 
 /** The estimated memory overhead of a queued command, in addition to its arguments. */
 const CALL_BYTES = 256
@@ -19,7 +19,7 @@ const CHANGED = asSeq(Number.MAX_SAFE_INTEGER)
 export class TransactionState<Known extends RedisCommand> {
   isOpen = false
   /** The time budget that all SCRIPT LOAD commands of the current EXEC share. Null outside EXEC. */
-  loadTime: TimeBudget | null = null
+  loadTime: ScriptCpuTimeBudget | null = null
   /** True if a command could not be queued. EXEC then fails. */
   isSpoilt = false
   calls: RedisRequest<Known>[] = []
@@ -38,7 +38,7 @@ export class TransactionState<Known extends RedisCommand> {
    *
    * @returns the error for the client.
    */
-  refuse(args: Args, error: string): string {
+  refuse(args: RespRequestArguments, error: string): string {
     if (this.isOpen) this.isSpoilt = true
     if (args.length(0) !== 'exec'.length || args.lower(0) !== 'exec') return error
     this.clear()
@@ -67,7 +67,7 @@ export class TransactionState<Known extends RedisCommand> {
   watch(key: Key, version: Seq | null): void {
     if (this.watched.has(key)) return
     this.watched.set(key, version)
-    this.watchedBytes += countedKeyBytes([key])
+    this.watchedBytes += totalKeyCostBytes([key])
   }
 
   /** Records that a watched key has changed, so that EXEC does nothing whatever becomes of the key. */

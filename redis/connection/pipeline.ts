@@ -12,27 +12,27 @@ import { checkKeySizes, extractCommandKeys, isWriteCommand, type RedisCommand } 
 import type { ReplyMemoryReservation } from '../listener/reply-memory.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 import {
-  type AtomicRequests,
+  type AtomicRequestBatch,
   type BatchOutcome,
+  batchToStoreReadCommand,
+  batchToStoreWriteCommand,
   copyReadRequest,
-  type KeyedRequest,
-  runWithoutKeys,
-  toBatchOutcome,
-  toReadCommand,
-  toWriteCommand,
+  type RedisRequestWithKeys,
+  runKeylessBatch,
+  storeResultToBatchOutcome,
 } from '../programs/store-operations.ts'
-import { isNextReadTracked } from '../pubsub/tracking.ts'
+import { isNextReadCachedByClient } from '../pubsub/tracking.ts'
 import { ERR_REQUEST_TOO_COSTLY, ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import type { Args } from '../resp/request-reader.ts'
-import type { OrderedWriteLane } from '../routing/redis-store.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import type { OrderedWriteQueue } from '../routing/redis-store.ts'
 import type { RedisChainRoute } from '../routing/topology.ts'
-import { type InputByteOffsets, WriteOrderGuard } from './refused-writes.ts'
-import type { ExecutedBatch, ListenerServices, RedisSession, Transaction } from './session.ts'
+import { type ConnectionInputOffsets, PipelinedWriteOrderGuard } from './refused-writes.ts'
+import type { ExecutedBatchResult, RedisListenerServices, RedisSession, Transaction } from './session.ts'
 import { failureToRedisError } from './store-errors.ts'
 
-interface GrowingWork extends AtomicRequests {
-  readonly requests: KeyedRequest[]
+interface GrowingWork extends AtomicRequestBatch {
+  readonly requests: RedisRequestWithKeys[]
   readonly keys: Key[]
 }
 
@@ -73,10 +73,10 @@ const TRIES_PER_CHANGE = 12
 
 export class CommandPipeline {
   readonly #session: RedisSession
-  readonly #listener: ListenerServices
+  readonly #listener: RedisListenerServices
   readonly #answered: () => void
-  readonly #lane: OrderedWriteLane
-  readonly #refused: WriteOrderGuard
+  readonly #lane: OrderedWriteQueue
+  readonly #refused: PipelinedWriteOrderGuard
   /**
    * The batches that accept no more requests, oldest first. Either they are all writes, which have already
    * been sent, or they are all reads, which are sent one batch at a time.
@@ -89,12 +89,12 @@ export class CommandPipeline {
   #readsInRow = 0
 
   /** `answered` is called from inside the store, so it must not call the store. */
-  constructor(session: RedisSession, input: InputByteOffsets, answered: () => void) {
+  constructor(session: RedisSession, input: ConnectionInputOffsets, answered: () => void) {
     this.#session = session
     this.#listener = session.listener
     this.#answered = answered
     this.#lane = session.listener.store.openLane()
-    this.#refused = new WriteOrderGuard(input)
+    this.#refused = new PipelinedWriteOrderGuard(input)
   }
 
   get isEmpty(): boolean {
@@ -124,7 +124,7 @@ export class CommandPipeline {
    * @returns false if it has to wait for earlier requests.
    * @throws {ReplyError} another server has to answer it, or no server can.
    */
-  add(command: RedisCommand, args: Args): boolean {
+  add(command: RedisCommand, args: RespRequestArguments): boolean {
     const keys = extractCommandKeys(command, args)
     if (keys.length === 0)
       return this.isEmpty && this.#startAlone(this.#workOf({ command, args: args.keep(), keys }), null)
@@ -240,7 +240,7 @@ export class CommandPipeline {
     }
   }
 
-  #workOf(request: KeyedRequest, tracked = isNextReadTracked(this.#session)): GrowingWork {
+  #workOf(request: RedisRequestWithKeys, tracked = isNextReadCachedByClient(this.#session)): GrowingWork {
     return { requests: [request], keys: [...request.keys], watched: null, isTracked: tracked }
   }
 
@@ -256,7 +256,7 @@ export class CommandPipeline {
       const { chain } = this.#route(write ?? { flags: [] }, work.keys)
       return this.#start(batchOf(work, chain, write !== undefined, transaction))
     }
-    const outcome = runWithoutKeys(work, this.#session)
+    const outcome = runKeylessBatch(work, this.#session)
     if (typeof outcome === 'string') return this.#startAlone({ ...work, keys: [outcome] }, transaction)
     const batch = batchOf(work, null, false, transaction)
     this.#batches.push(batch)
@@ -274,7 +274,7 @@ export class CommandPipeline {
     return true
   }
 
-  #addRead(command: RedisCommand, args: Args, keys: Key[], chain: ChainId): boolean {
+  #addRead(command: RedisCommand, args: RespRequestArguments, keys: Key[], chain: ChainId): boolean {
     const batch = this.#growing
     if (batch === null) {
       this.#growing = batchOf(this.#workOf(copyReadRequest(command, args, keys)), chain)
@@ -283,7 +283,7 @@ export class CommandPipeline {
     // An EVALSHA may expand to a script of megabytes, so it starts a new batch.
     if (batch.chain !== chain || command.complete !== undefined) return false
     if (batch.keys.length + keys.length > this.#readKeysMax) return false
-    if (batch.isTracked !== isNextReadTracked(this.#session)) return false
+    if (batch.isTracked !== isNextReadCachedByClient(this.#session)) return false
     batch.requests.push(copyReadRequest(command, args, keys))
     for (const key of keys) batch.keys.push(key)
     return true
@@ -321,7 +321,7 @@ export class CommandPipeline {
     const chain = batch.chain as ChainId
     batch.isSent = true
     if (batch.isAtHead) {
-      const command = toWriteCommand(batch, session)
+      const command = batchToStoreWriteCommand(batch, session)
       const user = session.principal
       writesOnWay.add(user, 1)
       return this.#lane.write(chain, command, (result) => {
@@ -329,7 +329,7 @@ export class CommandPipeline {
         this.#onResult(batch, command, withoutDoubt(batch, result))
       })
     }
-    const command = toReadCommand(batch, session)
+    const command = batchToStoreReadCommand(batch, session)
     store.read(chain, command, (result) => {
       // A connection that was closed meanwhile must not hold memory.
       if (session.closed) return
@@ -348,7 +348,7 @@ export class CommandPipeline {
     result: ReadResult | WriteResult | Failure,
   ): void {
     try {
-      this.#end(batch, toBatchOutcome(command, result))
+      this.#end(batch, storeResultToBatchOutcome(command, result))
     } catch (error) {
       this.#session.giveUp(this.#listener.host.errorFor(error).message)
     }
@@ -398,7 +398,7 @@ export class CommandPipeline {
     this.#listener.refuse(reply, text)
   }
 
-  #showOne({ requests }: Batch, index: number, done: ExecutedBatch, reply: ReplyWriter): void {
+  #showOne({ requests }: Batch, index: number, done: ExecutedBatchResult, reply: ReplyWriter): void {
     const begun = reply.length
     this.#listener.answer(reply, () => done.show(index, reply))
     if (requests[index]?.command.name !== 'get') return
@@ -410,7 +410,7 @@ export class CommandPipeline {
    * Records the keys that the client has read, for client-side caching. If the same batch also changed such a
    * key, the client's copy may already be stale, so it gets an invalidation at once.
    */
-  #track({ read, changed, at }: ExecutedBatch): void {
+  #track({ read, changed, at }: ExecutedBatchResult): void {
     const session = this.#session
     const own = new Set(session.tracking?.noLoop ? [] : changed)
     const [outdated, current] = [read.filter((key) => own.has(key)), read.filter((key) => !own.has(key))]

@@ -13,7 +13,7 @@ import { slotOfKey } from '../../protocol/slots.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 
 /** Positions in the bytes that a connection has received. */
-export interface InputByteOffsets {
+export interface ConnectionInputOffsets {
   readonly receivedBytes: number
   /** The end of the request that is being handled. */
   readonly takenBytes: number
@@ -34,15 +34,15 @@ interface Refusal {
  */
 const ALL_SLOTS = -1
 
-export class WriteOrderGuard {
-  readonly #input: InputByteOffsets
+export class PipelinedWriteOrderGuard {
+  readonly #input: ConnectionInputOffsets
   readonly #bySlot = new Map<number, Refusal>()
   /**
    * The byte offset in the connection's input after which requests are accepted again, whatever their slot.
    */
   #untilByte = 0
 
-  constructor(input: InputByteOffsets) {
+  constructor(input: ConnectionInputOffsets) {
     this.#input = input
   }
 

@@ -4,24 +4,24 @@
 
 import type { Principal } from '../../protocol/access.ts'
 import type { Key, Seq } from '../../protocol/ids.ts'
-import type { ProgramEffects, WatchedVersions } from '../../protocol/programs.ts'
+import type { ProgramSideEffects, WatchedKeyVersions } from '../../protocol/programs.ts'
 import type { WorkQueue } from '../../server/scheduler.ts'
 import type { RedisAuthenticator } from '../access/logins.ts'
 import { fullCommandName, type RedisCommand, type RedisRequest } from '../command.ts'
 import type { ScanCursors } from '../keys/scan-cursors.ts'
-import type { RedisPorts } from '../listener/ports.ts'
+import type { RedisListenerRuntime } from '../listener/ports.ts'
 import type { PendingReplyMemory } from '../listener/reply-memory.ts'
 import type { RedisConfigValues } from '../listener/settings.ts'
-import type { Statistics } from '../listener/statistics.ts'
+import type { RedisInfoCounters } from '../listener/statistics.ts'
 import type { ProgramHost } from '../programs/program-host.ts'
-import type { ChangeFollower } from '../pubsub/change-follower.ts'
+import type { KeyChangeFeedFollower } from '../pubsub/change-follower.ts'
 import type { PubSubChannels } from '../pubsub/channels.ts'
 import type { ClientCacheTracking } from '../pubsub/tracking.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 import type { RedisStore } from '../routing/redis-store.ts'
-import type { RedisChainRoute, Topology } from '../routing/topology.ts'
+import type { RedisChainRoute, RedisClusterTopology } from '../routing/topology.ts'
 import type { RedisClientState } from './client-state.ts'
 import type { TransactionState } from './multi-state.ts'
 import type { InFlightWriteCounter } from './writes-in-flight.ts'
@@ -35,7 +35,12 @@ export type DeferredReply = (reply: ReplyWriter) => void
  * and it must not wait.
  */
 export type SessionCommandHandler = Serving<void> | Serving<Promise<DeferredReply>>
-type Serving<Result> = (session: RedisSession, args: Args, reply: ReplyWriter, mayWait: boolean) => Result
+type Serving<Result> = (
+  session: RedisSession,
+  args: RespRequestArguments,
+  reply: ReplyWriter,
+  mayWait: boolean,
+) => Result
 
 /**
  * A Redis command as a connection sees it. If it has `serve`, the connection executes it itself. Otherwise it
@@ -44,14 +49,14 @@ type Serving<Result> = (session: RedisSession, args: Args, reply: ReplyWriter, m
 export interface SessionCommand extends RedisCommand {
   readonly serve?: SessionCommandHandler
   /** Whether it may be part of a transaction. Default: it may. */
-  readonly isQueued?: (listener: ListenerServices) => boolean
+  readonly isQueued?: (listener: RedisListenerServices) => boolean
 }
 
 /**
  * The outcome of a batch of requests that was executed. Individual requests may still have failed, each with
  * its own error reply.
  */
-export interface ExecutedBatch extends ProgramEffects {
+export interface ExecutedBatchResult extends ProgramSideEffects {
   readonly type: 'done'
   /**
    * The number of replies. It may be less than the number of requests, because a batch of independent reads
@@ -70,11 +75,11 @@ export interface ExecutedBatch extends ProgramEffects {
  */
 export interface Transaction {
   readonly requests: readonly RedisRequest[]
-  readonly watched: WatchedVersions
+  readonly watched: WatchedKeyVersions
   /** True if the client may cache what these commands read. */
   readonly isTracked: boolean
   /** Writes the combined reply. It is called only if the commands were executed. */
-  show(done: ExecutedBatch, reply: ReplyWriter): void
+  show(done: ExecutedBatchResult, reply: ReplyWriter): void
 }
 
 export interface RedisSession extends RedisClientState {
@@ -89,7 +94,7 @@ export interface RedisSession extends RedisClientState {
   readonly heldBytes: number
   readonly multi: TransactionState<SessionCommand>
   readonly pipeline: { addTransaction(transaction: Transaction): void }
-  readonly listener: ListenerServices
+  readonly listener: RedisListenerServices
   /** Gives this connection its share of the server's time. */
   readonly queue: WorkQueue
   /** Switches replies on or off, as CLIENT REPLY asks for. */
@@ -104,13 +109,13 @@ export interface RedisSession extends RedisClientState {
   giveUp(reason: string): void
 }
 
-export interface ListenerServices {
-  readonly ports: RedisPorts
+export interface RedisListenerServices {
+  readonly ports: RedisListenerRuntime
   readonly host: ProgramHost
   readonly store: RedisStore
-  readonly topology: Topology
+  readonly topology: RedisClusterTopology
   readonly access: RedisAuthenticator
-  readonly statistics: Statistics
+  readonly statistics: RedisInfoCounters
   readonly settings: RedisConfigValues
   readonly version: string
   /** True if the listener forwards requests for keys of other servers. */
@@ -129,7 +134,7 @@ export interface ListenerServices {
   readonly writesOnWay: InFlightWriteCounter
   readonly events: { classes: string }
   readonly tracking: ClientCacheTracking
-  readonly changes: ChangeFollower
+  readonly changes: KeyChangeFeedFollower
   /** Called with an error that is a bug of ours. */
   readonly onBug: (error: unknown) => void
   wallMs(): number
@@ -149,7 +154,7 @@ export interface ListenerServices {
 }
 
 /** Whether clients see this server as a replica. */
-export const appearsAsReplica = ({
+export const reportsRedisReplicaRole = ({
   listener,
   follows,
 }: Pick<RedisSession, 'listener' | 'follows'>): boolean =>
@@ -159,11 +164,11 @@ export const appearsAsReplica = ({
  * Returns the mode that this server reports to clients. A proxy reports `standalone`: it answers for all
  * keys, so its clients must not switch to their cluster mode.
  */
-export const reportedServerMode = ({ proxies }: ListenerServices): string =>
+export const reportedRedisMode = ({ proxies }: RedisListenerServices): string =>
   proxies ? 'standalone' : 'cluster'
 
 /** @throws {ReplyError} this is a proxy, which refuses cluster commands as a standalone server does. */
-export function requireClusterMode({ proxies }: ListenerServices): void {
+export function requireClusterMode({ proxies }: RedisListenerServices): void {
   if (proxies) throw new ReplyError('ERR This instance has cluster support disabled')
 }
 
@@ -171,7 +176,11 @@ export function requireClusterMode({ proxies }: ListenerServices): void {
  * Refuses most commands while a RESP2 client is subscribed, because it cannot distinguish a reply from a
  * message.
  */
-export function refuseWhileSubscribed(session: RedisSession, command: RedisCommand, args: Args): void {
+export function refuseWhileSubscribed(
+  session: RedisSession,
+  command: RedisCommand,
+  args: RespRequestArguments,
+): void {
   if (session.protocol === 3 || !session.isSubscribed) return
   if (/^([ps]?(un)?subscribe|ping|quit|reset)$/.test(command.name)) return
   throw new ReplyError(

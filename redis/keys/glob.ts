@@ -1,9 +1,9 @@
 /** Patterns of KEYS, SCAN and CONFIG GET: `*`, `?`, `[a-z]`, `[^a]`, and `\` before a literal character. */
 import { ReplyError } from '../resp/reply-error.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 
 /** Longest pattern that a client may send. */
-export const PATTERN_BYTES_MAX = 1024
+export const GLOB_PATTERN_BYTES_MAX = 1024
 
 /**
  * After this many steps of backtracking, matching switches to an algorithm that is usually slower, but has a
@@ -133,7 +133,7 @@ export function globLiteralPrefix(pattern: string): string {
 }
 
 /** Reads an argument that is a pattern. @throws {ReplyError} it is too long. */
-export function patternArgument(args: Args, index: number): string {
-  if (args.length(index) <= PATTERN_BYTES_MAX) return args.text(index)
-  throw new ReplyError(`ERR the pattern has more than ${PATTERN_BYTES_MAX} bytes`)
+export function readPatternArgument(args: RespRequestArguments, index: number): string {
+  if (args.length(index) <= GLOB_PATTERN_BYTES_MAX) return args.text(index)
+  throw new ReplyError(`ERR the pattern has more than ${GLOB_PATTERN_BYTES_MAX} bytes`)
 }

@@ -4,7 +4,7 @@
  * continues correctly when slots move.
  */
 import { nextPageCursor, type ScannedItem, scanAllChains } from '../../client/scan.ts'
-import { type ChainConfig, lastMoveNumber } from '../../protocol/chain-config.ts'
+import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import type { ReadCommand, ReadResult } from '../../protocol/commands.ts'
 import { ERRORS, StoreError } from '../../protocol/errors.ts'
 import { asKey, type ChainId, type Key } from '../../protocol/ids.ts'
@@ -12,16 +12,24 @@ import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import {
   ALL_SLOTS,
   intersectRanges,
-  rangesContain,
-  rangesContainAll,
+  rangesContainAllSlots,
+  rangesContainSlot,
   type SlotRange,
   slotOfKey,
 } from '../../protocol/slots.ts'
-import { readablePrefixesUnder } from '../access/permissions.ts'
-import { appearsAsReplica, type ListenerServices, type RedisSession } from '../connection/session.ts'
+import { permittedReadPrefixesUnder } from '../access/permissions.ts'
+import {
+  type RedisListenerServices,
+  type RedisSession,
+  reportsRedisReplicaRole,
+} from '../connection/session.ts'
 import { failureToRedisError } from '../connection/store-errors.ts'
 import { ERR_SLOT_NOT_SERVED, ReplyError } from '../resp/reply-error.ts'
-import { callStore, createLiveScanMap, ownedSlotRanges } from '../routing/client-adapter.ts'
+import {
+  callStoreAsPromise,
+  createLiveClusterMapForScan,
+  ownedSlotRanges,
+} from '../routing/client-adapter.ts'
 import type { RedisChainRoute } from '../routing/topology.ts'
 import {
   greatestKeyInDatabase,
@@ -45,48 +53,55 @@ export interface KeyScanRange {
   readonly hasCursor?: boolean
 }
 
-export const SCAN_PAGE_KEYS = 1000
+export const KEYS_PER_SCAN_PAGE = 1000
 /**
  * A command such as SCAN retries while slots move between chains. It gives up if the chains still report a
  * move after this long.
  */
-export const SLOT_MOVE_TIMEOUT_MS = 10_000
+export const SCAN_RETRY_TIMEOUT_MS = 10_000
 const PAGE_KEYS_MIN = 16
 const ALL = asKey('')
 
 /** Returns the chains whose keys this connection sees in commands such as KEYS and SCAN. */
-export function visibleRoutes(
+export function chainRoutesVisibleToSession(
   session: Pick<RedisSession, 'listener' | 'follows'>,
 ): readonly RedisChainRoute[] {
   const { routes } = session.listener.topology
   if (session.listener.proxies) return routes
-  return routes.filter(({ isHead, isReader }) => (appearsAsReplica(session) ? isReader && !isHead : isHead))
+  return routes.filter(({ isHead, isReader }) =>
+    reportsRedisReplicaRole(session) ? isReader && !isHead : isHead,
+  )
 }
 
-export const visibleSlots = (session: RedisSession): readonly SlotRange[] =>
-  session.listener.proxies ? ALL_SLOTS : ownedSlotRanges(visibleRoutes(session).map(({ config }) => config))
+export const slotsVisibleToSession = (session: RedisSession): readonly SlotRange[] =>
+  session.listener.proxies
+    ? ALL_SLOTS
+    : ownedSlotRanges(chainRoutesVisibleToSession(session).map(({ config }) => config))
 
 /** Finds the chains that have these slots now. @throws {ReplyError} this server cannot read all of them. */
 function chainsOf(
-  { store, proxies }: ListenerServices,
+  { store, proxies }: RedisListenerServices,
   { slots, hasCursor = false }: KeyScanRange,
 ): ChainConfig[] {
   const owners = store.chains.filter((config) => intersectRanges(config.slots, slots).length > 0)
-  if (!rangesContainAll(ownedSlotRanges(owners), slots)) throw new ReplyError(ERR_SLOT_NOT_SERVED)
+  if (!rangesContainAllSlots(ownedSlotRanges(owners), slots)) throw new ReplyError(ERR_SLOT_NOT_SERVED)
   if (proxies || owners.every(({ members }) => members.some(({ server }) => server === store.id)))
     return owners
   if (hasCursor) throw new ReplyError('ERR some slots have left this server during the scan; begin it again')
   throw new ReplyError('TRYAGAIN some slots have just left this server')
 }
 
-const readPage = ({ store }: ListenerServices, chain: ChainId, command: ReadCommand): Promise<ReadResult> =>
-  callStore<ReadResult>(store, (done) => store.read(chain, command, done))
+const readPage = (
+  { store }: RedisListenerServices,
+  chain: ChainId,
+  command: ReadCommand,
+): Promise<ReadResult> => callStoreAsPromise<ReadResult>(store, (done) => store.read(chain, command, done))
 
 /**
  * Converts a store error during a read, which is safe to retry, to an error reply. Other errors are returned
  * unchanged.
  */
-export function asReplyError({ topology }: ListenerServices, error: unknown): unknown {
+export function readErrorToReplyError({ topology }: RedisListenerServices, error: unknown): unknown {
   if (!(error instanceof StoreError)) return error
   const { message } = error
   const code = ERRORS[error.code].outcome === 'indefinite' ? 'OVERLOADED' : error.code
@@ -94,29 +109,29 @@ export function asReplyError({ topology }: ListenerServices, error: unknown): un
 }
 
 /** Reads the keys of all databases in byte order, under their names in the store. */
-export async function* scanStoredKeys(
+export async function* scanKeysOfAllDatabases(
   session: RedisSession,
   range: KeyScanRange,
 ): AsyncGenerator<ScannedItem> {
   const { listener, queue } = session
-  const { slots, after: from = null, count = SCAN_PAGE_KEYS } = range
+  const { slots, after: from = null, count = KEYS_PER_SCAN_PAGE } = range
   const prefix = asKey(range.prefix ?? '')
   // Keys are spread evenly, so each chain is asked for a little more than its share.
   const share = Math.ceil((1.5 * count) / Math.max(1, chainsOf(listener, range).length))
   const limit = Math.min(count, Math.max(PAGE_KEYS_MIN, share))
   const scan = scanAllChains(
-    createLiveScanMap(listener.store, () => chainsOf(listener, range).map(({ chain }) => chain)),
+    createLiveClusterMapForScan(listener.store, () => chainsOf(listener, range).map(({ chain }) => chain)),
     (chain, after, lastMove) => readPage(listener, chain, { type: 'scan', prefix, after, limit, lastMove }),
-    { timers: listener.ports.timers, patienceMs: SLOT_MOVE_TIMEOUT_MS, from },
+    { timers: listener.ports.timers, patienceMs: SCAN_RETRY_TIMEOUT_MS, from },
   )
   try {
     for await (const item of scan) {
       if (queue.isOver) await queue.pause()
       if (session.closed) return
-      if (slots === ALL_SLOTS || rangesContain(slots, slotOfKey(item.key))) yield item
+      if (slots === ALL_SLOTS || rangesContainSlot(slots, slotOfKey(item.key))) yield item
     }
   } catch (error) {
-    throw asReplyError(listener, error)
+    throw readErrorToReplyError(listener, error)
   }
 }
 
@@ -124,17 +139,20 @@ export async function* scanStoredKeys(
  * Reads the keys of the session's database in byte order. It examines only keys that the user may read, so
  * that neither cursors nor timing reveal how many other keys exist.
  */
-export async function* scanDatabaseKeys(
+export async function* scanKeysOfSelectedDatabase(
   session: RedisSession,
   range: KeyScanRange,
 ): AsyncGenerator<ScannedItem> {
   const skipsOthers = session.listener.proxies && session.area === ''
   let after = range.after ?? null
-  for (const prefix of readablePrefixesUnder(session.principal, asKey(session.area + (range.prefix ?? '')))) {
+  for (const prefix of permittedReadPrefixesUnder(
+    session.principal,
+    asKey(session.area + (range.prefix ?? '')),
+  )) {
     if (after !== null && prefix < after && !after.startsWith(prefix)) continue
     for (let other: Key | null = null; ; after = greatestKeyInDatabase(other)) {
       other = null
-      for await (const item of scanStoredKeys(session, { ...range, prefix, after })) {
+      for await (const item of scanKeysOfAllDatabases(session, { ...range, prefix, after })) {
         if (skipsOthers && isOutsideDefaultDatabase(item.key)) {
           other = item.key
           break
@@ -160,10 +178,10 @@ export async function fetchKeyCount(session: RedisSession): Promise<number | nul
   const { listener } = session
   const countIn = async (config: ChainConfig) => {
     const pageOf = (prefix: Key, after: Key | null) => {
-      const command = { type: 'scan', prefix, after, limit: 1, lastMove: lastMoveNumber(config) } as const
+      const command = { type: 'scan', prefix, after, limit: 1, lastMove: lastSlotMoveNumber(config) } as const
       return readPage(listener, config.chain, command).catch((error: unknown) => {
         if (error instanceof StoreError && error.code === 'WRONG_CHAIN') return null
-        throw asReplyError(listener, error)
+        throw readErrorToReplyError(listener, error)
       })
     }
     const [page, numbered] = await Promise.all([
@@ -173,13 +191,15 @@ export async function fetchKeyCount(session: RedisSession): Promise<number | nul
     const hasOthers = listener.proxies && (numbered?.type !== 'page' || nextPageCursor(numbered) !== null)
     return page?.type !== 'page' || hasOthers ? null : (page.keyCount ?? null)
   }
-  return sumOf(await Promise.all(chainsOf(listener, { slots: visibleSlots(session) }).map(countIn)))
+  return sumOf(await Promise.all(chainsOf(listener, { slots: slotsVisibleToSession(session) }).map(countIn)))
 }
 
 /** Returns the number of keys according to this server's own replicas, or null if they do not know it. */
 export function localKeyCount(session: RedisSession): number | null {
   if (session.listener.proxies) return null
-  return sumOf(visibleRoutes(session).map(({ chain }) => session.listener.store.keyCount(chain)))
+  return sumOf(
+    chainRoutesVisibleToSession(session).map(({ chain }) => session.listener.store.keyCount(chain)),
+  )
 }
 
 const sumOf = (counts: readonly (number | null)[]): number | null =>
@@ -196,7 +216,7 @@ export async function countKeysByDatabase(
   if (total !== null) return new Map([['0', total]])
   const counts = new Map<string, number>()
   let scanned = 0
-  for await (const { key } of scanStoredKeys(session, { slots: visibleSlots(session) })) {
+  for await (const { key } of scanKeysOfAllDatabases(session, { slots: slotsVisibleToSession(session) })) {
     if (++scanned > scannedMax) return null
     const database = session.listener.proxies ? splitDatabaseKey(key).database : '0'
     counts.set(database, (counts.get(database) ?? 0) + 1)

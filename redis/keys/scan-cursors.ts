@@ -50,7 +50,7 @@ export class ScanCursors {
    */
   add(before: string, position: ScanPosition, next: Key): string {
     const scan = before === '0' ? 1 + Math.floor(this.#rng.next() * (SCANS - 1)) : Number(before) % SCANS
-    const cursor = String((hashResumeKey(next) * SCOPES + this.#scopeOf(position.slots)) * SCANS + scan)
+    const cursor = String((hashScanResumeKey(next) * SCOPES + this.#scopeOf(position.slots)) * SCANS + scan)
     this.#scans.set(scan, { cursor, position })
     return cursor
   }
@@ -75,6 +75,6 @@ export class ScanCursors {
   }
 }
 
-export const hashResumeKey = (next: Key): number => hashOf(next, ANCHORS)
+export const hashScanResumeKey = (next: Key): number => hashOf(next, ANCHORS)
 
 export const resumeKeyHashInCursor = (cursor: string): number => Math.floor(Number(cursor) / SCANS / SCOPES)

@@ -8,7 +8,7 @@ import { InvariantViolation } from '../../protocol/invariants.ts'
 const ofStore = new WeakSet<object>()
 
 /** Calls the store or a replica, and marks any exception from it as fatal. */
-export function callWithFatalErrors<T>(call: () => T): T {
+export function callMarkingErrorsFatal<T>(call: () => T): T {
   try {
     return call()
   } catch (thrown) {

@@ -8,30 +8,30 @@ import type { Key } from '../../protocol/ids.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
 import { UserQuotas } from '../../transport/user-quotas.ts'
-import { OPEN_AUTHENTICATOR, type RedisAuthenticator } from '../access/logins.ts'
+import { NO_LOGIN_AUTHENTICATOR, type RedisAuthenticator } from '../access/logins.ts'
 import { findPermissionRefusal, mayStaySubscribed } from '../access/permissions.ts'
 import { isWriteCommand, type RedisCommand } from '../command.ts'
 import { type ConnectionServices, RedisClientConnection } from '../connection/connection.ts'
 import { InFlightWriteCounter } from '../connection/writes-in-flight.ts'
 import { ScanCursors } from '../keys/scan-cursors.ts'
 import type { ProgramHost } from '../programs/program-host.ts'
-import { ChangeFollower } from '../pubsub/change-follower.ts'
+import { KeyChangeFeedFollower } from '../pubsub/change-follower.ts'
 import { PubSubChannels } from '../pubsub/channels.ts'
-import { KeyspaceEvents } from '../pubsub/keyspace-events.ts'
+import { KeyspaceEventPublisher } from '../pubsub/keyspace-events.ts'
 import { ClientCacheTracking } from '../pubsub/tracking.ts'
-import { COMMANDS } from '../registry.ts'
+import { REDIS_COMMANDS_BY_NAME } from '../registry.ts'
 import { ReplyError, ReplyTooLongError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 import type { RedisStore } from '../routing/redis-store.ts'
-import { type RedisChainRoute, Topology } from '../routing/topology.ts'
-import type { ClientSocket, RedisPorts } from './ports.ts'
+import { type RedisChainRoute, RedisClusterTopology } from '../routing/topology.ts'
+import type { ClientSocket, RedisListenerRuntime } from './ports.ts'
 import { PendingReplyMemory } from './reply-memory.ts'
 import { buildRedisConfigValues, REDIS_LISTENER_LIMITS, type RedisConfigValues } from './settings.ts'
-import { Statistics } from './statistics.ts'
-import { UnauthenticatedClients, type UnauthenticatedLimits } from './unauthenticated-clients.ts'
+import { RedisInfoCounters } from './statistics.ts'
+import { type UnauthenticatedClientLimits, UnauthenticatedClients } from './unauthenticated-clients.ts'
 
-export interface ListenerOptions {
+export interface RedisListenerCoreOptions {
   readonly store: RedisStore
   readonly host: string
   /**
@@ -47,7 +47,7 @@ export interface ListenerOptions {
   /**
    * Limits for connections that have not logged in. Default: 1000 connections, with 10 s for each to log in.
    */
-  readonly unauthenticated?: UnauthenticatedLimits
+  readonly unauthenticated?: UnauthenticatedClientLimits
   /** Bytes of replies that all clients together may leave unread. Default: 256 MiB. */
   readonly unreadBytesMax?: number
   /** Bytes that unfinished replies of all connections together may hold. Default: 256 MiB. */
@@ -66,18 +66,18 @@ export interface ListenerOptions {
  * `accept`.
  */
 export class RedisListenerCore implements ConnectionServices {
-  readonly ports: RedisPorts
+  readonly ports: RedisListenerRuntime
   readonly host: ProgramHost
   /** The port that clients use. The code that opens the socket sets it. */
   port = 0
   readonly store: RedisStore
-  readonly topology: Topology
+  readonly topology: RedisClusterTopology
   readonly access: RedisAuthenticator
-  readonly statistics = new Statistics()
+  readonly statistics = new RedisInfoCounters()
   readonly writesOnWay = new InFlightWriteCounter()
   readonly version: string
   readonly proxies: boolean
-  readonly commands = COMMANDS
+  readonly commands = REDIS_COMMANDS_BY_NAME
   readonly reply = new ReplyWriter()
   inputBytes = 0
   readonly onProtocolError: (remote: string, reason: string) => void
@@ -86,8 +86,8 @@ export class RedisListenerCore implements ConnectionServices {
   readonly #isOpen: boolean
   readonly #cursors = new WeakMap<Principal, ScanCursors>()
   readonly channels: PubSubChannels
-  readonly changes: ChangeFollower
-  readonly events: KeyspaceEvents
+  readonly changes: KeyChangeFeedFollower
+  readonly events: KeyspaceEventPublisher
   readonly tracking: ClientCacheTracking
   readonly unread: BufferMemoryLimit
   readonly unauthenticated: UnauthenticatedClients
@@ -95,13 +95,13 @@ export class RedisListenerCore implements ConnectionServices {
   readonly #connectionSlots: UserQuotas
   /** For each logged-in connection, the user whose quota it counts against. */
   readonly #owners = new Map<RedisClientConnection, string>()
-  readonly #options: ListenerOptions
+  readonly #options: RedisListenerCoreOptions
   readonly #connections = new Map<number, RedisClientConnection>()
   #nextId = 1
   /** Becomes true once this server knows which server has each hash slot. It never becomes false again. */
   #knowsCluster = false
 
-  constructor(options: ListenerOptions) {
+  constructor(options: RedisListenerCoreOptions) {
     this.#options = options
     this.host = options.programs
     this.ports = options.programs.ports
@@ -116,15 +116,15 @@ export class RedisListenerCore implements ConnectionServices {
       this.ports.timers,
     )
     this.store = options.store
-    this.topology = new Topology(options.store)
-    this.access = options.access ?? OPEN_AUTHENTICATOR
+    this.topology = new RedisClusterTopology(options.store)
+    this.access = options.access ?? NO_LOGIN_AUTHENTICATOR
     this.channels = new PubSubChannels(
       (payload) => options.store.tellOthers(payload),
       options.store.scheduler,
     )
     this.proxies = options.proxies ?? false
-    this.changes = new ChangeFollower(this)
-    this.events = new KeyspaceEvents(this)
+    this.changes = new KeyChangeFeedFollower(this)
+    this.events = new KeyspaceEventPublisher(this)
     this.tracking = new ClientCacheTracking({
       listener: this,
       find: (id) => this.#connections.get(id) ?? null,
@@ -132,7 +132,7 @@ export class RedisListenerCore implements ConnectionServices {
     })
     this.changes.listeners.push(this.events, this.tracking)
     options.store.onTold = (payload) => this.channels.onTold(payload)
-    this.#isOpen = this.access === OPEN_AUTHENTICATOR
+    this.#isOpen = this.access === NO_LOGIN_AUTHENTICATOR
     this.access.onChange((principal, change) => this.#onAccessChanged(principal, change))
     this.version = options.version
     this.onProtocolError = options.onProtocolError
@@ -199,7 +199,7 @@ export class RedisListenerCore implements ConnectionServices {
   }
 
   /** @throws {ReplyError} the client has to log in first, or may not do this. */
-  admit(connection: RedisClientConnection, command: RedisCommand, args: Args): void {
+  admit(connection: RedisClientConnection, command: RedisCommand, args: RespRequestArguments): void {
     const { principal } = connection
     if (principal !== null && this.#isOpen) return
     if (principal === null) {

@@ -4,10 +4,10 @@ import type { NodeTls } from '../../runtime/security/tls.ts'
 import { ConnectionsPerAddress } from '../../transport/address-counts.ts'
 import { listen } from '../../transport/listen.ts'
 import { createSocketServer } from '../../transport/socket-server.ts'
-import { type ListenerOptions, RedisListenerCore } from './listener.ts'
+import { RedisListenerCore, type RedisListenerCoreOptions } from './listener.ts'
 import { REDIS_LISTENER_LIMITS } from './settings.ts'
 
-export interface RedisListenerOptions extends ListenerOptions {
+export interface TcpRedisListenerOptions extends RedisListenerCoreOptions {
   /** The port to listen on. 0 picks a free port. */
   readonly port: number
   /**
@@ -24,12 +24,12 @@ export interface RedisListenerOptions extends ListenerOptions {
 const KEEP_ALIVE_MS = 300_000
 
 export class TcpRedisListener extends RedisListenerCore {
-  readonly #options: RedisListenerOptions
+  readonly #options: TcpRedisListenerOptions
   readonly #addresses: ConnectionsPerAddress
   readonly #server: Server
   readonly #replicaServer: Server | null
 
-  constructor(options: RedisListenerOptions) {
+  constructor(options: TcpRedisListenerOptions) {
     super(options)
     this.#options = options
     this.#addresses = new ConnectionsPerAddress(
@@ -91,7 +91,7 @@ const portOf = (server: Server | null): number => (server?.address() as AddressI
  *
  * @throws as `listen` does, `EADDRINUSE` among others.
  */
-export async function openRedisListener(options: RedisListenerOptions): Promise<TcpRedisListener> {
+export async function openRedisListener(options: TcpRedisListenerOptions): Promise<TcpRedisListener> {
   const listener = new TcpRedisListener(options)
   await listener.listen()
   return listener

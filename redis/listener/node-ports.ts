@@ -2,13 +2,13 @@ import { randomBytes } from 'node:crypto'
 import { nodeEventLoop } from '../../client/node-timers.ts'
 import { nodeScriptTimer } from '../lua/node-script-timer.ts'
 import { threadCpuTimeMs } from '../lua/thread-time.ts'
-import type { ProcessInfo, RedisPorts } from './ports.ts'
+import type { ProcessInfo, RedisListenerRuntime } from './ports.ts'
 
 /**
  * Gives the Redis listener the real timers, clocks and random numbers of Node.js. The simulator passes its
  * own instead.
  */
-export const nodeRedisPorts: RedisPorts = {
+export const nodeJsRedisListenerRuntime: RedisListenerRuntime = {
   ...nodeEventLoop,
   rng: { next: () => Math.random() },
   randomBytes: (count) => randomBytes(count),

@@ -6,7 +6,7 @@ import type { Rng } from '../../client/core/events.ts'
 import type { EventLoop } from '../../protocol/timers.ts'
 import type { ScriptTimer } from '../lua/script-timer.ts'
 
-export interface RedisPorts extends EventLoop {
+export interface RedisListenerRuntime extends EventLoop {
   readonly rng: Rng
   /** Returns cryptographically secure random bytes. */
   randomBytes(count: number): Uint8Array

@@ -1,5 +1,5 @@
 /** The counters that INFO shows. */
-export class Statistics {
+export class RedisInfoCounters {
   connectionsReceived = 0
   connectionsRejected = 0
   commands = 0
@@ -21,6 +21,6 @@ export class Statistics {
   }
 
   reset(): void {
-    Object.assign(this, new Statistics())
+    Object.assign(this, new RedisInfoCounters())
   }
 }

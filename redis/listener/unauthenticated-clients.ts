@@ -1,6 +1,6 @@
-import type { Timer, Timers } from '../../protocol/timers.ts'
+import type { TimerHandle, Timers } from '../../protocol/timers.ts'
 
-export interface UnauthenticatedLimits {
+export interface UnauthenticatedClientLimits {
   /** The maximum number of unauthenticated connections. A further one closes the oldest. */
   readonly countMax: number
   /** A connection that has not logged in within this time is closed. */
@@ -9,12 +9,15 @@ export interface UnauthenticatedLimits {
 
 /** Connections that have not logged in yet. Their number is limited, so that they leave room for users. */
 export class UnauthenticatedClients {
-  readonly #options: UnauthenticatedLimits
+  readonly #options: UnauthenticatedClientLimits
   readonly #timers: Timers
   /** The oldest connection comes first. */
-  readonly #waiting = new Map<object, { readonly cutOff: (reason: string) => void; readonly timer: Timer }>()
+  readonly #waiting = new Map<
+    object,
+    { readonly cutOff: (reason: string) => void; readonly timer: TimerHandle }
+  >()
 
-  constructor(options: UnauthenticatedLimits, timers: Timers) {
+  constructor(options: UnauthenticatedClientLimits, timers: Timers) {
     this.#timers = timers
     this.#options = options
   }

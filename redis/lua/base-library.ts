@@ -2,8 +2,8 @@
  * Replacements for Lua's base functions. Unlike the originals, they cannot change state that outlives a
  * script.
  */
-import { withIntArguments, wrapLuaTonumber } from './integers.ts'
-import { type LuaLibrary, standardLuaFunction } from './library.ts'
+import { withArgumentsCastToInt, wrapLuaTonumber } from './integers.ts'
+import { getStandardLuaFunction, type LuaLibrary } from './library.ts'
 import { LUA_ALL_RESULTS, LUA_GLOBALS_INDEX, LUA_REGISTRY_INDEX, LUA_TYPE, type LuaVm } from './lua-vm.ts'
 import type { ReadOnlyTables } from './read-only-tables.ts'
 import type { LuaFunction } from './web-assembly.ts'
@@ -25,12 +25,15 @@ export function openStandardLibraries(lua: LuaVm): void {
   api.lua_settop(main, 0)
 }
 
-export function baseLibraries(lua: LuaVm, sealed: ReadOnlyTables): Readonly<Record<string, LuaLibrary>> {
-  const own = (name: string) => standardLuaFunction(lua, '_G', name)
-  const table = (name: string) => standardLuaFunction(lua, 'table', name)
-  const math = (name: string) => standardLuaFunction(lua, 'math', name)
+export function createLuaBaseLibraries(
+  lua: LuaVm,
+  sealed: ReadOnlyTables,
+): Readonly<Record<string, LuaLibrary>> {
+  const own = (name: string) => getStandardLuaFunction(lua, '_G', name)
+  const table = (name: string) => getStandardLuaFunction(lua, 'table', name)
+  const math = (name: string) => getStandardLuaFunction(lua, 'math', name)
   const insert = table('insert')
-  const insertAt = withIntArguments(lua, insert, 2)
+  const insertAt = withArgumentsCastToInt(lua, insert, 2)
   return {
     _G: {
       rawset: sealed.writer(own('rawset')),
@@ -44,17 +47,20 @@ export function baseLibraries(lua: LuaVm, sealed: ReadOnlyTables): Readonly<Reco
       load: (thread) => load(lua, thread),
       loadstring: (thread) => loadString(lua, thread),
       collectgarbage: (thread) => collectGarbage(lua, thread),
-      unpack: withIntArguments(lua, own('unpack'), 2, 3),
-      select: withIntArguments(lua, own('select'), 1),
-      error: withIntArguments(lua, own('error'), 2),
+      unpack: withArgumentsCastToInt(lua, own('unpack'), 2, 3),
+      select: withArgumentsCastToInt(lua, own('select'), 1),
+      error: withArgumentsCastToInt(lua, own('error'), 2),
       tonumber: wrapLuaTonumber(lua, own('tonumber')),
     },
     table: {
       insert: sealed.writer((thread) => (lua.api.lua_gettop(thread) === 3 ? insertAt : insert)(thread)),
-      remove: withIntArguments(lua, table('remove'), 2),
-      concat: withIntArguments(lua, table('concat'), 3, 4),
+      remove: withArgumentsCastToInt(lua, table('remove'), 2),
+      concat: withArgumentsCastToInt(lua, table('concat'), 3, 4),
     },
-    math: { ldexp: withIntArguments(lua, math('ldexp'), 2), frexp: fractionAndExponent(lua, math('frexp')) },
+    math: {
+      ldexp: withArgumentsCastToInt(lua, math('ldexp'), 2),
+      frexp: fractionAndExponent(lua, math('frexp')),
+    },
   }
 }
 
@@ -89,7 +95,7 @@ function indexedPairs(lua: LuaVm): LuaFunction {
   api.lua_rawget(main, LUA_GLOBALS_INDEX)
   api.lua_createtable(main, 0, 0)
   api.lua_call(main, 1, 1)
-  api.lua_pushcclosure(main, lua.addFunctions([withIntArguments(lua, lua.functionAt(main, -1), 2)]), 0)
+  api.lua_pushcclosure(main, lua.addFunctions([withArgumentsCastToInt(lua, lua.functionAt(main, -1), 2)]), 0)
   const next = api.luaL_ref(main, LUA_REGISTRY_INDEX)
   api.lua_settop(main, -2)
   return (thread) => {

@@ -5,7 +5,7 @@ import type { LuaFunction } from './web-assembly.ts'
 
 const HEX_DIGITS_MAX = 8
 
-export function bitLibrary(lua: LuaVm): LuaLibrary {
+export function createLuaBitLibrary(lua: LuaVm): LuaLibrary {
   const { api } = lua
   const argument = (thread: number, index: number) => toBits(api.luaL_checknumber(thread, index))
   const result = (thread: number, bits: number): number => {

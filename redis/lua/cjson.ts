@@ -1,7 +1,7 @@
 /** The library `cjson`, which converts between Lua values and JSON. */
 
 import { formatDouble } from '../resp/numbers.ts'
-import { castToInt, intArgument } from './integers.ts'
+import { castToInt, readLuaIntArgument } from './integers.ts'
 import { JsonReader } from './json-reader.ts'
 import type { LuaLibrary } from './library.ts'
 import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
@@ -47,7 +47,7 @@ const DEFAULTS: JsonSettings = {
   decodeInvalid: 1,
 }
 
-export function jsonLibrary(lua: LuaVm): LuaLibrary {
+export function createLuaCjsonLibrary(lua: LuaVm): LuaLibrary {
   let chosen = { ...DEFAULTS }
   let chosenBy = 0
   const settings = () => {
@@ -124,7 +124,7 @@ function setInteger(
   { name, least, greatest }: IntegerSetting,
 ): number {
   if (lua.api.lua_type(thread, argument) > LUA_TYPE.nil) {
-    const value = intArgument(lua, thread, argument)
+    const value = readLuaIntArgument(lua, thread, argument)
     if (value < least || value > greatest)
       return lua.refuse(thread, 1, `expected integer between ${least} and ${greatest}`)
     settings[name] = value

@@ -1,20 +1,20 @@
 /** The library `cmsgpack`, which converts between Lua values and MessagePack. */
-import { longArgument } from './integers.ts'
+import { readLuaLongArgument } from './integers.ts'
 import type { LuaLibrary } from './library.ts'
 import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
 
 /** Tables that are nested more deeply become nil, so that encoding a cyclic table terminates. */
 const NESTING_MAX = 16
 
-export const messagePackLibrary = (lua: LuaVm): LuaLibrary => ({
+export const createLuaCmsgpackLibrary = (lua: LuaVm): LuaLibrary => ({
   _NAME: 'cmsgpack',
   _VERSION: 'lua-cmsgpack 0.4.0',
   pack: (thread) => pack(lua, thread),
   unpack: (thread) => unpack(lua, thread, 0, 0),
-  unpack_one: (thread) => unpack(lua, thread, 1, longArgument(lua, thread, 2, 0)),
+  unpack_one: (thread) => unpack(lua, thread, 1, readLuaLongArgument(lua, thread, 2, 0)),
   unpack_limit: (thread) => {
-    const limit = longArgument(lua, thread, 2)
-    return unpack(lua, thread, limit, longArgument(lua, thread, 3, 0))
+    const limit = readLuaLongArgument(lua, thread, 2)
+    return unpack(lua, thread, limit, readLuaLongArgument(lua, thread, 3, 0))
   },
 })
 

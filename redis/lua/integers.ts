@@ -31,21 +31,25 @@ export function castToUnsignedLong(number: number): bigint {
 }
 
 /** Reads an argument as `luaL_checkinteger` does; with a default, as `luaL_optinteger` does. */
-export function longArgument(lua: LuaVm, thread: number, index: number, usual?: number): number {
+export function readLuaLongArgument(lua: LuaVm, thread: number, index: number, usual?: number): number {
   if (usual !== undefined && lua.api.lua_type(thread, index) <= LUA_TYPE.nil) return usual
   return truncated(lua.api.luaL_checknumber(thread, index))
 }
 
 /** Reads an argument as `luaL_checkint` does, which keeps the lowest 32 bits of the `long`. */
-export const intArgument = (lua: LuaVm, thread: number, index: number, usual?: number): number =>
-  longArgument(lua, thread, index, usual) | 0
+export const readLuaIntArgument = (lua: LuaVm, thread: number, index: number, usual?: number): number =>
+  readLuaLongArgument(lua, thread, index, usual) | 0
 
 /** Wraps a Lua function so that it reads the given arguments as `int`. Default: all arguments. */
-export const withIntArguments = (lua: LuaVm, func: LuaFunction, ...indexes: number[]): LuaFunction =>
+export const withArgumentsCastToInt = (lua: LuaVm, func: LuaFunction, ...indexes: number[]): LuaFunction =>
   converting(lua, func, indexes, (long) => long | 0)
 
 /** Wraps a Lua function so that it reads the given arguments as 64-bit positions in a string. */
-export const withPositionArguments = (lua: LuaVm, func: LuaFunction, ...indexes: number[]): LuaFunction =>
+export const withStringPositionArguments = (
+  lua: LuaVm,
+  func: LuaFunction,
+  ...indexes: number[]
+): LuaFunction =>
   converting(lua, func, indexes, (long) => Math.max(-POSITION_MAX, Math.min(POSITION_MAX, long)))
 
 function converting(
@@ -72,9 +76,9 @@ const UNSIGNED = /^[ \t-\r]*([+-]?)([0-9a-z]+)[ \t-\r]*(?:\0|$)/i
 
 /** Implements `tonumber`. For a base other than 10, it parses the text like `strtoul`. */
 export function wrapLuaTonumber(lua: LuaVm, ofLua: LuaFunction): LuaFunction {
-  const decimal = withIntArguments(lua, ofLua, 2)
+  const decimal = withArgumentsCastToInt(lua, ofLua, 2)
   const other = makeInterruptible(lua, (thread) => {
-    const base = intArgument(lua, thread, 2)
+    const base = readLuaIntArgument(lua, thread, 2)
     const text = lua.argumentText(thread, 1)
     if (base < 2 || base > 36) return lua.refuse(thread, 2, 'base out of range')
     const [, sign, digits = ''] = UNSIGNED.exec(text) ?? []
@@ -84,7 +88,7 @@ export function wrapLuaTonumber(lua: LuaVm, ofLua: LuaFunction): LuaFunction {
     else lua.api.lua_pushnumber(thread, Number(sign === '-' ? BigInt.asUintN(64, -number) : number))
     return 1
   })
-  return (thread) => (intArgument(lua, thread, 2, 10) === 10 ? decimal : other)(thread)
+  return (thread) => (readLuaIntArgument(lua, thread, 2, 10) === 10 ? decimal : other)(thread)
 }
 
 /**

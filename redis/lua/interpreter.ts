@@ -1,10 +1,10 @@
 /** Runs the Lua scripts of all clients, as Redis 7 does. */
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import type { CallRedis, ScriptCall } from './redis-library.ts'
+import type { LuaScriptInvocation, RedisCallHandler } from './redis-library.ts'
 import { LuaSandbox, type LuaSandboxOptions } from './sandbox.ts'
 import { parseScriptFlags, ScriptRefusedError } from './shebang.ts'
-import { ScriptLimitError, type TimeBudget } from './time-budget.ts'
+import { type ScriptCpuTimeBudget, ScriptLimitError } from './time-budget.ts'
 import { LuaPanic } from './web-assembly.ts'
 
 const MIB = 1024 * 1024
@@ -25,7 +25,7 @@ const BYTES_PER_SCRIPT = 1024
  * One interpreter serves all clients. The first script of a process takes about 30 ms longer, because Lua
  * itself is compiled then. To avoid that delay, call `load` with any script in advance.
  */
-export class Interpreter {
+export class LuaScriptInterpreter {
   readonly #options: LuaSandboxOptions
   #environment: LuaSandbox | null = null
   /** Compiled scripts by their source, the least recently used first. */
@@ -42,7 +42,7 @@ export class Interpreter {
    *
    * @throws {ReplyError} the script does not compile. The message is that of Redis.
    */
-  load(source: string, budget: TimeBudget): void {
+  load(source: string, budget: ScriptCpuTimeBudget): void {
     this.#guarded(budget, (environment) => this.#compiled(environment, source))
   }
 
@@ -52,7 +52,12 @@ export class Interpreter {
    * @throws {ScriptLimitError} the script has used up its time or its memory.
    * @throws {ReplyError} the script has failed. The message is that of Redis.
    */
-  run(script: ScriptCall, call: CallRedis, reply: ReplyWriter, budget: TimeBudget): void {
+  run(
+    script: LuaScriptInvocation,
+    call: RedisCallHandler,
+    reply: ReplyWriter,
+    budget: ScriptCpuTimeBudget,
+  ): void {
     const start = reply.length
     const error = this.#guarded(budget, (environment) => {
       const compiled = this.#compiled(environment, script.source)
@@ -70,7 +75,7 @@ export class Interpreter {
    * Runs `action` in the Lua instance. A JavaScript exception that passes through Lua leaves the instance
    * unusable, so the next script then gets a new one.
    */
-  #guarded<T>(budget: TimeBudget, action: (environment: LuaSandbox) => T): T {
+  #guarded<T>(budget: ScriptCpuTimeBudget, action: (environment: LuaSandbox) => T): T {
     this.#environment ??= new LuaSandbox(this.#options)
     const environment = this.#environment
     environment.lua.begin(budget)

@@ -8,7 +8,7 @@ export type LuaLibrary = Readonly<Record<string, LuaFunction | string | number |
 /**
  * Adds libraries to the globals; `_G` are the globals themselves. Entries that exist already are replaced.
  */
-export function addLibraries(lua: LuaVm, libraries: Readonly<Record<string, LuaLibrary>>): void {
+export function registerLuaLibraries(lua: LuaVm, libraries: Readonly<Record<string, LuaLibrary>>): void {
   const { api, main } = lua
   const entries = Object.values(libraries).flatMap((library) => Object.values(library))
   const functions = entries.filter((entry) => typeof entry === 'function')
@@ -105,7 +105,7 @@ function pushLibrary(lua: LuaVm, name: string): void {
 }
 
 /** Returns a function of Lua's standard library. */
-export function standardLuaFunction(lua: LuaVm, library: string, name: string): LuaFunction {
+export function getStandardLuaFunction(lua: LuaVm, library: string, name: string): LuaFunction {
   pushLibrary(lua, library)
   lua.pushText(lua.main, name)
   lua.api.lua_rawget(lua.main, -2)

@@ -21,7 +21,7 @@ type Field = (typeof FIELDS)[number]
 /** The number of stack slots that one level of a nested reply needs. */
 const SLOTS = 5
 
-export class LuaToReply {
+export class LuaToRespConverter {
   readonly #lua: LuaVm
   readonly #thread: number
   /** The registry references of the field names. Pushing a stored name is faster than creating the string. */

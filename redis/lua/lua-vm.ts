@@ -3,7 +3,7 @@
  * Lua's `pcall` cannot catch that exception, and the instance is unusable afterwards.
  */
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { ScriptLimitError, type TimeBudget } from './time-budget.ts'
+import { type ScriptCpuTimeBudget, ScriptLimitError } from './time-budget.ts'
 import {
   addToFunctionTable,
   instantiateLua,
@@ -59,7 +59,7 @@ export class LuaVm {
    */
   scripts = 0
   /** The remaining time of the current script, or null while this instance is being set up. */
-  budget: TimeBudget | null = null
+  budget: ScriptCpuTimeBudget | null = null
   readonly #instance: LuaInstance
   #words: Uint32Array
   #scratch: number
@@ -96,7 +96,7 @@ export class LuaVm {
   }
 
   /** Prepares the next script. */
-  begin(budget: TimeBudget): void {
+  begin(budget: ScriptCpuTimeBudget): void {
     this.scripts++
     this.budget = budget
     budget.check()

@@ -3,14 +3,14 @@
 import { REDIS_VERSION } from '../listener/settings.ts'
 import { sha1 } from '../programs/sha1.ts'
 import { formatDouble } from '../resp/numbers.ts'
-import { Args } from '../resp/request-reader.ts'
-import { castToInt, intArgument } from './integers.ts'
+import { RespRequestArguments } from '../resp/request-reader.ts'
+import { castToInt, readLuaIntArgument } from './integers.ts'
 import type { LuaLibrary } from './library.ts'
 import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
 import { LuaRandom } from './random.ts'
-import { pushError, pushSingleFieldTable, ReplyToLua } from './reply-to-lua.ts'
+import { pushLuaErrorTable, pushSingleFieldTable, RespToLuaConverter } from './reply-to-lua.ts'
 
-export interface ScriptCall {
+export interface LuaScriptInvocation {
   /** The text of the script. Here and below, each character stands for one byte. */
   readonly source: string
   readonly keys: readonly string[]
@@ -19,7 +19,7 @@ export interface ScriptCall {
    * Returns whether the user may run a command, or null if there is no such command. If absent, all commands
    * are allowed.
    */
-  readonly isAllowed?: (args: Args) => boolean | null
+  readonly isAllowed?: (args: RespRequestArguments) => boolean | null
 }
 
 /**
@@ -29,22 +29,22 @@ export interface ScriptCall {
  * @returns the reply or error, in the requested RESP version. It is valid until the next call, and may be
  * followed by unrelated bytes.
  */
-export type CallRedis = (args: Args, protocol: 2 | 3) => Uint8Array
+export type RedisCallHandler = (args: RespRequestArguments, protocol: 2 | 3) => Uint8Array
 
 /** Arguments up to this total size use a shared buffer, and need no allocation. */
 const ARGUMENTS_BYTES = 16 * 1024
 const [LOG_LEVEL_MAX, REPLICATE_ALL] = [3, 3]
 const WRONG_ARGUMENTS = 'wrong number or type of arguments'
 
-export class RedisLibrary {
+export class LuaRedisLibrary {
   /** The protocol version that the script chose with `redis.setresp`. */
   protocol: 2 | 3 = 2
   readonly #lua: LuaVm
-  readonly #args = new Args()
+  readonly #args = new RespRequestArguments()
   readonly #argumentBytes = Buffer.alloc(ARGUMENTS_BYTES)
-  readonly #replies: ReplyToLua
-  #call: CallRedis | null = null
-  #isAllowed: ScriptCall['isAllowed']
+  readonly #replies: RespToLuaConverter
+  #call: RedisCallHandler | null = null
+  #isAllowed: LuaScriptInvocation['isAllowed']
   /** The random generator that all scripts share, as in Redis. */
   readonly #random = new LuaRandom()
   /** The private random generator of a script that has called `math.randomseed`. */
@@ -52,11 +52,11 @@ export class RedisLibrary {
 
   constructor(lua: LuaVm) {
     this.#lua = lua
-    this.#replies = new ReplyToLua(lua)
+    this.#replies = new RespToLuaConverter(lua)
   }
 
   /** Prepares the next script. */
-  begin(call: CallRedis, isAllowed: ScriptCall['isAllowed']): void {
+  begin(call: RedisCallHandler, isAllowed: LuaScriptInvocation['isAllowed']): void {
     this.#call = call
     this.#isAllowed = isAllowed
     this.protocol = 2
@@ -99,7 +99,7 @@ export class RedisLibrary {
       math: {
         random: (thread) => this.#nextRandom(thread),
         randomseed: (thread) => {
-          const seed = intArgument(this.#lua, thread, 1)
+          const seed = readLuaIntArgument(this.#lua, thread, 1)
           this.#seeded = new LuaRandom()
           this.#seeded.seed(seed)
           return 0
@@ -109,7 +109,7 @@ export class RedisLibrary {
   }
 
   #fail(thread: number, text: string): never {
-    pushError(this.#lua, thread, text)
+    pushLuaErrorTable(this.#lua, thread, text)
     return this.#lua.raise(thread)
   }
 
@@ -126,7 +126,7 @@ export class RedisLibrary {
     const lua = this.#lua
     const problem = this.#arguments(thread)
     if (problem !== null) {
-      pushError(lua, thread, problem)
+      pushLuaErrorTable(lua, thread, problem)
       return raises ? lua.raise(thread) : 1
     }
     if (this.#call === null) throw new Error('a script runs, but nothing carries out its commands')
@@ -190,13 +190,13 @@ export class RedisLibrary {
   #errorReply(thread: number): number {
     const isText = this.#isOneText(thread)
     const text = isText ? this.#lua.line(thread, 1) : WRONG_ARGUMENTS
-    pushError(this.#lua, thread, isText && !text.startsWith('-') ? `-${text}` : text)
+    pushLuaErrorTable(this.#lua, thread, isText && !text.startsWith('-') ? `-${text}` : text)
     return 1
   }
 
   #statusReply(thread: number): number {
     if (this.#isOneText(thread)) pushSingleFieldTable(this.#lua, thread, 'ok', this.#lua.line(thread, 1))
-    else pushError(this.#lua, thread, WRONG_ARGUMENTS)
+    else pushLuaErrorTable(this.#lua, thread, WRONG_ARGUMENTS)
     return 1
   }
 
@@ -259,8 +259,8 @@ export class RedisLibrary {
       api.lua_pushnumber(thread, fraction)
       return 1
     }
-    const least = count === 1 ? 1 : intArgument(lua, thread, 1)
-    const greatest = intArgument(lua, thread, count)
+    const least = count === 1 ? 1 : readLuaIntArgument(lua, thread, 1)
+    const greatest = readLuaIntArgument(lua, thread, count)
     if (least > greatest) return lua.refuse(thread, count, 'interval is empty')
     api.lua_pushnumber(thread, Math.floor(fraction * ((greatest - least + 1) | 0)) + least)
     return 1

@@ -9,7 +9,7 @@ const EXACT_DIGITS = 15
 const SLOTS = 10
 
 /** Reads one reply in RESP. */
-export class ReplyToLua {
+export class RespToLuaConverter {
   readonly #lua: LuaVm
   #bytes: Uint8Array = new Uint8Array()
   #at = 0
@@ -42,7 +42,7 @@ export class ReplyToLua {
       case '+':
         return pushSingleFieldTable(lua, thread, 'ok', this.#line())
       case '-':
-        return pushError(lua, thread, `-${this.#line()}`)
+        return pushLuaErrorTable(lua, thread, `-${this.#line()}`)
       default:
         return this.#newer(thread, type)
     }
@@ -171,7 +171,7 @@ export function pushSingleFieldTable(lua: LuaVm, thread: number, name: string, t
  *
  * @param text - begins with `-` and the error code, or is a text without a code.
  */
-export function pushError(lua: LuaVm, thread: number, text: string): void {
+export function pushLuaErrorTable(lua: LuaVm, thread: number, text: string): void {
   const hasCode = text.startsWith('-')
   const space = text.indexOf(' ')
   const code = hasCode && space > 0 ? text.slice(1, space) : 'ERR'

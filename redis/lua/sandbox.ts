@@ -2,19 +2,19 @@
 
 import { sha1 } from '../programs/sha1.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import { baseLibraries, openStandardLibraries } from './base-library.ts'
-import { bitLibrary } from './bit.ts'
-import { jsonLibrary } from './cjson.ts'
-import { messagePackLibrary } from './cmsgpack.ts'
-import { addLibraries, type LuaLibrary, makeLibraryInterruptible } from './library.ts'
-import { LuaToReply } from './lua-to-reply.ts'
+import { createLuaBaseLibraries, openStandardLibraries } from './base-library.ts'
+import { createLuaBitLibrary } from './bit.ts'
+import { createLuaCjsonLibrary } from './cjson.ts'
+import { createLuaCmsgpackLibrary } from './cmsgpack.ts'
+import { type LuaLibrary, makeLibraryInterruptible, registerLuaLibraries } from './library.ts'
+import { LuaToRespConverter } from './lua-to-reply.ts'
 import { LUA_GLOBALS_INDEX, LUA_REGISTRY_INDEX, LUA_TYPE, LuaVm } from './lua-vm.ts'
 import { ReadOnlyTables } from './read-only-tables.ts'
-import { type CallRedis, RedisLibrary, type ScriptCall } from './redis-library.ts'
+import { LuaRedisLibrary, type LuaScriptInvocation, type RedisCallHandler } from './redis-library.ts'
 import { pushSingleFieldTable } from './reply-to-lua.ts'
 import { withoutShebang } from './shebang.ts'
-import { stringLibrary, wrapNativeStringFunctions } from './string-library.ts'
-import { structLibrary } from './struct.ts'
+import { createLuaStringLibrary, wrapNativeStringFunctions } from './string-library.ts'
+import { createLuaStructLibrary } from './struct.ts'
 import { ScriptLimitError } from './time-budget.ts'
 
 /** The stack indexes of the values that stay on the main thread's stack between scripts. */
@@ -33,17 +33,17 @@ export interface LuaSandboxOptions {
 
 /** The libraries that are implemented in JavaScript. */
 const ownLibraries = (lua: LuaVm): Readonly<Record<string, LuaLibrary>> => ({
-  string: stringLibrary(lua),
-  bit: bitLibrary(lua),
-  struct: structLibrary(lua),
-  cjson: jsonLibrary(lua),
-  cmsgpack: messagePackLibrary(lua),
+  string: createLuaStringLibrary(lua),
+  bit: createLuaBitLibrary(lua),
+  struct: createLuaStructLibrary(lua),
+  cjson: createLuaCjsonLibrary(lua),
+  cmsgpack: createLuaCmsgpackLibrary(lua),
 })
 
 export class LuaSandbox {
   readonly lua: LuaVm
-  readonly #redis: RedisLibrary
-  readonly #replies: LuaToReply
+  readonly #redis: LuaRedisLibrary
+  readonly #replies: LuaToRespConverter
   readonly #debugAt: number
   /** The location of the error that ended the script, in Redis's format. */
   #location = ''
@@ -52,19 +52,19 @@ export class LuaSandbox {
     this.lua = new LuaVm(memoryBytesMax)
     const { lua } = this
     const { api, main } = lua
-    this.#redis = new RedisLibrary(lua)
-    this.#replies = new LuaToReply(lua)
+    this.#redis = new LuaRedisLibrary(lua)
+    this.#replies = new LuaToRespConverter(lua)
     this.#debugAt = api.malloc(DEBUG_BYTES)
     openStandardLibraries(lua)
     const sealed = new ReadOnlyTables(lua)
-    addLibraries(lua, this.#redis.libraries())
-    addLibraries(lua, baseLibraries(lua, sealed))
+    registerLuaLibraries(lua, this.#redis.libraries())
+    registerLuaLibraries(lua, createLuaBaseLibraries(lua, sealed))
     const own = Object.entries({ ...ownLibraries(lua), ...moreLibraries?.(lua) })
-    addLibraries(
+    registerLuaLibraries(
       lua,
       Object.fromEntries(own.map(([name, library]) => [name, makeLibraryInterruptible(lua, library)])),
     )
-    addLibraries(lua, { string: wrapNativeStringFunctions(lua) })
+    registerLuaLibraries(lua, { string: wrapNativeStringFunctions(lua) })
     api.lua_pushcclosure(main, lua.addFunctions([(thread) => this.#onError(thread)]), 0)
     sealed.sealGlobals()
     lua.pushText(main, 'KEYS')
@@ -92,8 +92,8 @@ export class LuaSandbox {
   /** Runs a compiled script and writes its reply. @returns the error that has ended it, or null. */
   run(
     script: number,
-    { source, keys, args, isAllowed }: ScriptCall,
-    call: CallRedis,
+    { source, keys, args, isAllowed }: LuaScriptInvocation,
+    call: RedisCallHandler,
     reply: ReplyWriter,
   ): string | null {
     const { api, main } = this.lua

@@ -2,11 +2,11 @@
 import {
   castToLong,
   castToUnsignedLong,
-  intArgument,
-  withIntArguments,
-  withPositionArguments,
+  readLuaIntArgument,
+  withArgumentsCastToInt,
+  withStringPositionArguments,
 } from './integers.ts'
-import { type LuaLibrary, standardLuaFunction } from './library.ts'
+import { getStandardLuaFunction, type LuaLibrary } from './library.ts'
 import type { LuaVm } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
@@ -15,24 +15,24 @@ import type { LuaFunction } from './web-assembly.ts'
  * first.
  */
 export function wrapNativeStringFunctions(lua: LuaVm): LuaLibrary {
-  const own = (name: string) => standardLuaFunction(lua, 'string', name)
+  const own = (name: string) => getStandardLuaFunction(lua, 'string', name)
   return {
-    sub: withPositionArguments(lua, own('sub'), 2, 3),
-    byte: withPositionArguments(lua, own('byte'), 2, 3),
-    find: withPositionArguments(lua, own('find'), 3),
-    match: withPositionArguments(lua, own('match'), 3),
-    gsub: withIntArguments(lua, own('gsub'), 4),
-    char: withIntArguments(lua, own('char')),
+    sub: withStringPositionArguments(lua, own('sub'), 2, 3),
+    byte: withStringPositionArguments(lua, own('byte'), 2, 3),
+    find: withStringPositionArguments(lua, own('find'), 3),
+    match: withStringPositionArguments(lua, own('match'), 3),
+    gsub: withArgumentsCastToInt(lua, own('gsub'), 4),
+    char: withArgumentsCastToInt(lua, own('char')),
   }
 }
 
 /** Returns the string functions that are implemented in JavaScript. */
-export function stringLibrary(lua: LuaVm): LuaLibrary {
-  const ofLua = standardLuaFunction(lua, 'string', 'format')
+export function createLuaStringLibrary(lua: LuaVm): LuaLibrary {
+  const ofLua = getStandardLuaFunction(lua, 'string', 'format')
   return {
     format: (thread) => format(lua, thread, ofLua),
     rep: (thread) => {
-      lua.pushRepeated(thread, lua.argumentText(thread, 1), Math.max(0, intArgument(lua, thread, 2)))
+      lua.pushRepeated(thread, lua.argumentText(thread, 1), Math.max(0, readLuaIntArgument(lua, thread, 2)))
       return 1
     },
   }

@@ -1,5 +1,5 @@
 /** The library `struct`, which packs values into bytes with the layout of a C struct, and unpacks them. */
-import { castToLong, castToUnsignedLong, longArgument } from './integers.ts'
+import { castToLong, castToUnsignedLong, readLuaLongArgument } from './integers.ts'
 import type { LuaLibrary } from './library.ts'
 import type { LuaVm } from './lua-vm.ts'
 
@@ -101,7 +101,7 @@ class Format {
   }
 }
 
-export const structLibrary = (lua: LuaVm): LuaLibrary => ({
+export const createLuaStructLibrary = (lua: LuaVm): LuaLibrary => ({
   pack: (thread) => pack(lua, thread),
   unpack: (thread) => unpack(lua, thread),
   size: (thread) => size(lua, thread),
@@ -150,7 +150,7 @@ function unpack(lua: LuaVm, thread: number): number {
   const format = new Format(lua, thread)
   const start = lua.argument(thread, 2)
   const length = lua.stringLength
-  const given = longArgument(lua, thread, 3, 1)
+  const given = readLuaLongArgument(lua, thread, 3, 1)
   if (given === 0) return lua.refuse(thread, 3, 'offset must be 1 or greater')
   // Redis's C code stores the position as an unsigned 64-bit integer, so a negative position becomes a huge
   // one.

@@ -20,7 +20,7 @@ const TOO_LONG = `ERR the script has run for more than ${SCRIPT_MS_MAX} ms and w
  * The remaining time for the scripts of one request. It counts CPU time, so a busy machine does not stop a
  * script.
  */
-export class TimeBudget {
+export class ScriptCpuTimeBudget {
   readonly #timer: ScriptTimer
   readonly #onUsed: (ms: number) => void
   #usedMs = 0

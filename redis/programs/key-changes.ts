@@ -1,5 +1,10 @@
 import { SortedList } from '../../chain/store/sorted-list.ts'
-import { changeNoteKey, decodePartKey, hideChangeNoteKey, isReservedKey } from '../../protocol/collections.ts'
+import {
+  changefeedHintKey,
+  decodeCollectionPartKey,
+  hideFromChangefeedHintKey,
+  isReservedKey,
+} from '../../protocol/collections.ts'
 import type { Mutation, VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
 
@@ -18,7 +23,7 @@ interface Change {
  * member of a collection, what is stored can differ from what watchers are shown (see the notes in
  * `protocol/collections.ts`).
  */
-export class PendingChanges {
+export class PendingKeyChanges {
   /** The changes, in the order in which watchers are shown them. */
   readonly #byKey = new Map<Key, Change>()
   /** The undo log of the current command: the previous entry of `#byKey` for each change. */
@@ -122,9 +127,11 @@ export class PendingChanges {
       const isShown =
         shown !== undefined && (shown !== null || (existed ?? (item === null ? isWritten : isStored(key))))
       if (isShown && isWritten && isSame(shown, item?.value ?? null)) continue
-      if ((!isShown && !isWritten) || decodePartKey(key)?.type == null) continue
+      if ((!isShown && !isWritten) || decodeCollectionPartKey(key)?.type == null) continue
       mutations.push(
-        isShown ? mutationOf(changeNoteKey(key), shown) : mutationOf(hideChangeNoteKey(key), null),
+        isShown
+          ? mutationOf(changefeedHintKey(key), shown)
+          : mutationOf(hideFromChangefeedHintKey(key), null),
       )
     }
     return mutations

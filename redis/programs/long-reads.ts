@@ -7,11 +7,11 @@
  * gives the key a new version. So the reply is the same as if the last request had done all the work.
  */
 import type { Seq } from '../../protocol/ids.ts'
-import { encodeReplies, WATCHED_KEY_CHANGED } from '../../protocol/programs.ts'
-import { keyArgument, type PausableCommandHandler } from '../command.ts'
+import { encodeProgramReplies, WATCHED_KEY_CHANGED_ANSWER } from '../../protocol/programs.ts'
+import { type PausableCommandHandler, readKeyArgument } from '../command.ts'
 import { BatchAbortedError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import type { Args } from '../resp/request-reader.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 import type { ProgramKeyspace } from './program-keyspace.ts'
 
 /**
@@ -54,7 +54,7 @@ const IDLE_MS_MAX = 30_000
  */
 const REQUEST_BYTES_MAX = 8192
 
-export class PausableReads {
+export class PausableCollectionReads {
   /** The saved long reads by request, the least recently used first. Identical requests share one read. */
   readonly #reads = new Map<string, LongRead>()
   #bytes = 0
@@ -65,10 +65,16 @@ export class PausableReads {
    *
    * @throws {ReadUnfinishedError} the request has to be sent again.
    */
-  run(begin: PausableCommandHandler, space: ProgramKeyspace, args: Args, reply: ReplyWriter): void {
+  run(
+    begin: PausableCommandHandler,
+    space: ProgramKeyspace,
+    args: RespRequestArguments,
+    reply: ReplyWriter,
+  ): void {
     const earlier = this.#reads.size === 0 ? null : this.#take(space, args, reply)
     if (earlier !== null) {
-      if (earlier.version !== versionIn(space, args)) throw new ReadUnfinishedError(WATCHED_KEY_CHANGED)
+      if (earlier.version !== versionIn(space, args))
+        throw new ReadUnfinishedError(WATCHED_KEY_CHANGED_ANSWER)
       earlier.space.resumeOn(space)
       reply.raw(earlier.written)
     }
@@ -84,11 +90,11 @@ export class PausableReads {
     this.#reads.set(nameOf(args, reply), { ...read, version: versionIn(space, args), written, usedAtMs })
     this.#bytes += READ_BYTES + written.length
     this.#forgetOldest(usedAtMs)
-    if (!isDone) throw new ReadUnfinishedError(encodeReplies(new Uint8Array(0), []))
+    if (!isDone) throw new ReadUnfinishedError(encodeProgramReplies(new Uint8Array(0), []))
   }
 
   /** Removes a request's read from the cache and returns it, so that a read that then fails is not kept. */
-  #take(space: ProgramKeyspace, args: Args, reply: ReplyWriter): LongRead | null {
+  #take(space: ProgramKeyspace, args: RespRequestArguments, reply: ReplyWriter): LongRead | null {
     this.#forgetOldest(space.host.ports.timers.nowMs())
     if (args.byteLength > REQUEST_BYTES_MAX) return null
     const name = nameOf(args, reply)
@@ -110,8 +116,8 @@ export class PausableReads {
   }
 }
 
-const versionIn = (space: ProgramKeyspace, args: Args): Seq | undefined =>
-  space.versionOf(keyArgument(args, 1))
+const versionIn = (space: ProgramKeyspace, args: RespRequestArguments): Seq | undefined =>
+  space.versionOf(readKeyArgument(args, 1))
 
-const nameOf = (args: Args, { protocol }: ReplyWriter): string =>
+const nameOf = (args: RespRequestArguments, { protocol }: ReplyWriter): string =>
   JSON.stringify([protocol, args.area, ...args.texts(0)])

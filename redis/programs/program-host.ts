@@ -1,5 +1,5 @@
 import { isFatalStoreError } from '../listener/fatal-errors.ts'
-import type { RedisPorts } from '../listener/ports.ts'
+import type { RedisListenerRuntime } from '../listener/ports.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import { ScriptEngine } from './script-cache.ts'
 
@@ -8,12 +8,12 @@ import { ScriptEngine } from './script-cache.ts'
  * cache. Its replicas and its Redis listener share it.
  */
 export class ProgramHost {
-  readonly ports: RedisPorts
+  readonly ports: RedisListenerRuntime
   readonly scripts = new ScriptEngine()
   readonly #onFault: (error: unknown) => void
 
   /** @param onFault - is called with each unexpected exception that failed only one request. */
-  constructor(ports: RedisPorts, onFault: (error: unknown) => void = rethrow) {
+  constructor(ports: RedisListenerRuntime, onFault: (error: unknown) => void = rethrow) {
     this.ports = ports
     this.#onFault = onFault
   }

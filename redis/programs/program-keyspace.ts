@@ -1,24 +1,24 @@
-import type { ProgramState } from '../../chain/programs/programs.ts'
+import type { ProgramStoreView } from '../../chain/programs/programs.ts'
 import type { Principal } from '../../protocol/access.ts'
 import {
   type CollectionRoot,
+  collectionPartKeyPrefix,
   decodeCollectionRoot,
   encodeCollectionRoot,
   isCollectionRoot,
   isReservedKey,
-  partKeyPrefix,
 } from '../../protocol/collections.ts'
 import type { Expiry, Mutation, VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, type Key, type Millis, type Seq } from '../../protocol/ids.ts'
-import { MILLIS_MAX, READ_BYTES_MAX } from '../../protocol/limits.ts'
+import { MILLIS_MAX, MULTI_GET_BYTES_MAX } from '../../protocol/limits.ts'
 import type { UndeclaredKeyPolicy } from '../access/script-keys.ts'
-import { callWithFatalErrors } from '../listener/fatal-errors.ts'
-import { TimeBudget } from '../lua/time-budget.ts'
+import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
+import { ScriptCpuTimeBudget } from '../lua/time-budget.ts'
 import { mixBits } from '../resp/numbers.ts'
 import { BatchAbortedError, ERR_REQUEST_TOO_COSTLY, ERR_WRONG_TYPE, ReplyError } from '../resp/reply-error.ts'
-import { PendingChanges } from './key-changes.ts'
+import { PendingKeyChanges } from './key-changes.ts'
 import type { ProgramHost } from './program-host.ts'
-import { SLICE_CPU_MS_MAX, TimeSliceClock } from './time-slice-clock.ts'
+import { TIME_SLICE_CPU_MS_MAX, TimeSliceClock } from './time-slice-clock.ts'
 
 const ZERO = asMillis(0)
 export const EXPIRY_NEVER = { type: 'set', atWallMs: ZERO } as const satisfies Expiry
@@ -80,7 +80,7 @@ type Item = VersionedValue & { readonly key: Key }
  * the batch has made so far.
  */
 export class ProgramKeyspace {
-  #state: ProgramState
+  #state: ProgramStoreView
   readonly #seed: number
   readonly #host: ProgramHost | null
   /**
@@ -107,16 +107,21 @@ export class ProgramKeyspace {
   /** True once a read that can pause has used up its time. */
   mustPause = false
   #messageBytes = 0
-  readonly #changes = new PendingChanges()
+  readonly #changes = new PendingKeyChanges()
   #buffers: Map<Key, { readonly root: Uint8Array; readonly buffer: PartBuffer }> | null = null
-  #scriptTime: TimeBudget | null = null
+  #scriptTime: ScriptCpuTimeBudget | null = null
   #draws = 0
   #cost = 0
   #looksAtCost = COST_BETWEEN_LOOKS
   #clock: TimeSliceClock | null = null
 
   /** `seed` varies the results of `random`. Only a batch of read-only commands may have a seed. */
-  constructor(state: ProgramState, seed = 0, user: Principal | null = null, host: ProgramHost | null = null) {
+  constructor(
+    state: ProgramStoreView,
+    seed = 0,
+    user: Principal | null = null,
+    host: ProgramHost | null = null,
+  ) {
     this.#host = host
     this.#state = state
     this.#seed = seed
@@ -136,16 +141,16 @@ export class ProgramKeyspace {
    * The remaining time for the Lua scripts in this batch of commands. The time that they use also counts
    * toward the batch's work limit.
    */
-  get scriptTime(): TimeBudget {
+  get scriptTime(): ScriptCpuTimeBudget {
     if (this.#scriptTime !== null) return this.#scriptTime
     const costBefore = this.#cost
     let usedMs = 0
     // The measured time of a script includes the Redis commands that it calls, and their work is already
     // counted. So add only the amount by which the time exceeds the counted work.
-    this.#scriptTime = new TimeBudget(this.host.ports.scriptTimer, (ms) => {
+    this.#scriptTime = new ScriptCpuTimeBudget(this.host.ports.scriptTimer, (ms) => {
       usedMs += ms
       this.#count(Math.max(0, costBefore + usedMs * COST_OF_SCRIPT_MS - this.#cost))
-      this.#usedMs() // only starts the clock; `TimeBudget` stops a script that just calculates
+      this.#usedMs() // only starts the clock; `ScriptCpuTimeBudget` stops a script that just calculates
     })
     return this.#scriptTime
   }
@@ -212,7 +217,7 @@ export class ProgramKeyspace {
    */
   get #msMax(): number {
     if (this.#cost <= SMALL_COST_MAX) return SMALL_MS_MAX
-    return SLICE_CPU_MS_MAX / (1 + (this.#changes.size * COST_OF_CHANGE) / this.#cost)
+    return TIME_SLICE_CPU_MS_MAX / (1 + (this.#changes.size * COST_OF_CHANGE) / this.#cost)
   }
 
   /**
@@ -256,7 +261,7 @@ export class ProgramKeyspace {
   publish(message: Uint8Array): void {
     this.spend(COST_OF_MESSAGE)
     this.#messageBytes += message.length
-    if (this.#messageBytes > READ_BYTES_MAX)
+    if (this.#messageBytes > MULTI_GET_BYTES_MAX)
       throw new BatchAbortedError('ERR this request publishes too much at once; no key was changed')
     this.messages.push(message)
   }
@@ -304,7 +309,7 @@ export class ProgramKeyspace {
   }
 
   #stored(key: Key): VersionedValue | null {
-    return callWithFatalErrors(() => this.#state.newest(key))
+    return callMarkingErrorsFatal(() => this.#state.newest(key))
   }
 
   /**
@@ -341,7 +346,7 @@ export class ProgramKeyspace {
       root?.born === this.#state.seq &&
       (next === null || decodeCollectionRoot(next.value)?.born !== root.born)
     )
-      this.forgetParts(partKeyPrefix(key, root.born))
+      this.forgetParts(collectionPartKeyPrefix(key, root.born))
     this.#change(key, next)
   }
 
@@ -424,7 +429,7 @@ export class ProgramKeyspace {
     for (let from = after; ; ) {
       this.lookAtTime()
       const page = { prefix, after: from, limit }
-      const stored = callWithFatalErrors(() => this.#state.newestFrom(page))
+      const stored = callMarkingErrorsFatal(() => this.#state.newestFrom(page))
       this.spend(COST_OF_PAGE + COST_OF_WALKED * stored.length)
       for (const { key, value } of stored) this.spendBytes(key.length + value.length)
       if (this.#changes.size === 0) return stored

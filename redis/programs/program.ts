@@ -4,40 +4,40 @@
  * point. A program is encoded as the requests that the client sent.
  */
 
-import type { ProgramOutcome, ProgramRunner, ProgramState } from '../../chain/programs/programs.ts'
-import { type Grant, type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
+import type { ProgramOutcome, ProgramRunner, ProgramStoreView } from '../../chain/programs/programs.ts'
+import { type AccessGrant, type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { CodecError, FieldReader } from '../../protocol/codec/fields.ts'
 import type { ProgramCall } from '../../protocol/commands.ts'
 import { asSeq, type Key } from '../../protocol/ids.ts'
-import { PAYLOAD_BYTES_MAX, READ_BYTES_MAX } from '../../protocol/limits.ts'
+import { MULTI_GET_BYTES_MAX, PAYLOAD_BYTES_MAX } from '../../protocol/limits.ts'
 import {
   encodeProgram,
-  encodeRefusal,
-  encodeReplies,
-  type ProgramMode,
-  readGrants,
-  readProgramMode,
-  WATCHED_KEY_CHANGED,
-  type WatchedVersions,
+  encodeProgramRefusal,
+  encodeProgramReplies,
+  type ProgramFlags,
+  readProgramAccessGrants,
+  readProgramFlags,
+  WATCHED_KEY_CHANGED_ANSWER,
+  type WatchedKeyVersions,
   withAccessedKeys,
   withPublishedMessages,
 } from '../../protocol/programs.ts'
 import type { UndeclaredKeyPolicy } from '../access/script-keys.ts'
 import { runBackgroundTrimCleanup } from '../collections/trim-cleaners.ts'
 import { extractCommandKeys, isWriteCommand, type RedisRequest } from '../command.ts'
-import type { ListenerServices, RedisSession } from '../connection/session.ts'
+import type { RedisListenerServices, RedisSession } from '../connection/session.ts'
 import { DATABASE_COUNT, databaseKeyPrefix } from '../keys/databases.ts'
-import { callWithFatalErrors } from '../listener/fatal-errors.ts'
+import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 import { ScriptCpuStarvedError } from '../lua/time-budget.ts'
 import { lookUpCommand } from '../registry.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
-import { Args } from '../resp/request-reader.ts'
-import { PausableReads, ReadUnfinishedError } from './long-reads.ts'
+import { RespRequestArguments } from '../resp/request-reader.ts'
+import { PausableCollectionReads, ReadUnfinishedError } from './long-reads.ts'
 import type { ProgramHost } from './program-host.ts'
 import { ProgramKeyspace } from './program-keyspace.ts'
-import { runCommand } from './run-command.ts'
+import { runCommandInBatch } from './run-command.ts'
 import type { ScriptEngine } from './script-cache.ts'
 
 /**
@@ -45,16 +45,16 @@ import type { ScriptEngine } from './script-cache.ts'
  * and its user.
  */
 type Asker = Pick<RedisSession, 'protocol' | 'principal'> & {
-  readonly listener: Pick<ListenerServices, 'host' | 'proxies'>
+  readonly listener: Pick<RedisListenerServices, 'host' | 'proxies'>
 }
 
-interface ProgramOptions extends Pick<ProgramMode, 'reportsKeys' | 'mayEndEarly'> {
+interface ProgramOptions extends Pick<ProgramFlags, 'reportsKeys' | 'mayEndEarly'> {
   /** The keys of the requests, and the watched keys. By default they are extracted from the requests. */
   readonly keys?: readonly Key[]
-  readonly watched?: WatchedVersions | null
+  readonly watched?: WatchedKeyVersions | null
 }
 
-const NOTHING_WATCHED: WatchedVersions = new Map()
+const NOTHING_WATCHED: WatchedKeyVersions = new Map()
 
 /**
  * A program made of requests whose keys all belong to one chain. It is encoded only if it is sent to another
@@ -65,9 +65,9 @@ export class RedisProgram implements ProgramCall {
   readonly type = 'call'
   readonly keys: readonly Key[]
   readonly requests: readonly RedisRequest[]
-  readonly mode: ProgramMode
+  readonly mode: ProgramFlags
   readonly user: Principal | null
-  readonly watched: WatchedVersions
+  readonly watched: WatchedKeyVersions
 
   constructor(
     given: readonly RedisRequest[],
@@ -122,7 +122,7 @@ function completed(request: RedisRequest, scripts: ScriptEngine): RedisRequest {
 
 /** @throws {CodecError | ReplyError} the request is malformed, or is not allowed in a program. */
 function readRequest(reader: FieldReader): RedisRequest {
-  const args = new Args()
+  const args = new RespRequestArguments()
   args.area = reader.name()
   if (args.area.length > databaseKeyPrefix(DATABASE_COUNT).length)
     throw new CodecError('there is no such database')
@@ -140,7 +140,7 @@ function readRequest(reader: FieldReader): RedisRequest {
 
 /** Creates the function that a server's replicas call to run a batch of Redis commands (a program). */
 export function createProgramRunner(host: ProgramHost): ProgramRunner {
-  const longReads = new PausableReads()
+  const longReads = new PausableCollectionReads()
   return (call, state) => runProgram(call, state, host, longReads)
 }
 
@@ -150,9 +150,9 @@ export function createProgramRunner(host: ProgramHost): ProgramRunner {
  */
 export function runProgram(
   call: ProgramCall,
-  state: ProgramState,
+  state: ProgramStoreView,
   host: ProgramHost,
-  longReads?: PausableReads,
+  longReads?: PausableCollectionReads,
 ): ProgramOutcome {
   try {
     if (state.trimBudget !== undefined)
@@ -162,8 +162,8 @@ export function runProgram(
       }
     const program = call instanceof RedisProgram ? call : decodeProgram(call, state)
     for (const [key, version] of program.watched)
-      if ((callWithFatalErrors(() => state.newest(key))?.version ?? null) !== version)
-        return { writes: [], reply: WATCHED_KEY_CHANGED }
+      if ((callMarkingErrorsFatal(() => state.newest(key))?.version ?? null) !== version)
+        return { writes: [], reply: WATCHED_KEY_CHANGED_ANSWER }
     const reach = reachOf(call, program, state)
     try {
       return runRequests(program, state, host, reach, longReads)
@@ -175,11 +175,11 @@ export function runProgram(
     if (error instanceof ReadUnfinishedError) return { writes: [], reply: error.answer }
     const message =
       error instanceof CodecError ? `ERR no program: ${error.message}` : host.errorFor(error).message
-    return { writes: [], reply: encodeRefusal(Buffer.from(message)) }
+    return { writes: [], reply: encodeProgramRefusal(Buffer.from(message)) }
   }
 }
 
-const userWith = (grants: readonly Grant[]): Principal => ({
+const userWith = (grants: readonly AccessGrant[]): Principal => ({
   ...UNRESTRICTED_PRINCIPAL,
   member: false,
   grants,
@@ -193,7 +193,7 @@ const userWith = (grants: readonly Grant[]): Principal => ({
 function reachOf(
   call: ProgramCall,
   { user, mode: { isOfProxy = false } }: Omit<RedisProgram, keyof ProgramCall>,
-  { undeclared }: ProgramState,
+  { undeclared }: ProgramStoreView,
 ): UndeclaredKeyPolicy | null {
   const sender = call instanceof RedisProgram ? user : call.senderGrants && userWith(call.senderGrants)
   if (!sender || undeclared === undefined) return null
@@ -214,19 +214,19 @@ const PROGRAM_BYTES_MAX = 2 * REDIS_LISTENER_LIMITS.queuedBytesMax + PAYLOAD_BYT
 /** @throws {CodecError | ReplyError} the program is malformed, or may not run here. */
 function decodeProgram(
   { keys, payload }: ProgramCall,
-  state: ProgramState,
+  state: ProgramStoreView,
 ): Omit<RedisProgram, keyof ProgramCall> {
   if (payload.length > PROGRAM_BYTES_MAX) throw new CodecError(`more than ${PROGRAM_BYTES_MAX} bytes`)
   const reader = new FieldReader(payload)
   reader.limit(PROGRAM_LIMITS)
-  const mode = readProgramMode(reader)
+  const mode = readProgramFlags(reader)
   const versions = reader.list((from) => [from.key(), from.count()] as const)
   const count = reader.listLength()
   if (count > REDIS_LISTENER_LIMITS.queuedMax)
     throw new CodecError(`more than ${REDIS_LISTENER_LIMITS.queuedMax} requests`)
   const requests = Array.from({ length: count }, () => readRequest(reader))
   if (state.isRepeated) refuseScripts(requests)
-  const grants = readGrants(reader)
+  const grants = readProgramAccessGrants(reader)
   const given = new Set(keys)
   // The sender's permissions were checked only for the keys that it declared in `keys`, so refuse any other
   // key. That includes watched keys, because watching reveals whether a key has changed.
@@ -260,7 +260,7 @@ function refuseScripts(requests: readonly RedisRequest[]): void {
 const EARLY_END_COST = 4000
 
 /** The buffer for replies. Every batch of commands reuses it. */
-const replies = new ReplyWriter(undefined, READ_BYTES_MAX)
+const replies = new ReplyWriter(undefined, MULTI_GET_BYTES_MAX)
 
 /**
  * Runs the Redis commands of one batch in order, and collects their replies and writes.
@@ -268,10 +268,10 @@ const replies = new ReplyWriter(undefined, READ_BYTES_MAX)
  */
 function runRequests(
   { requests, mode, user }: Omit<RedisProgram, keyof ProgramCall>,
-  state: ProgramState,
+  state: ProgramStoreView,
   host: ProgramHost,
   reach: UndeclaredKeyPolicy | null,
-  longReads?: PausableReads,
+  longReads?: PausableCollectionReads,
 ): ProgramOutcome {
   // Whether the reply may become part of a log entry. That can happen even if the batch only reads, because a
   // client can send read-only commands to the head as a write.
@@ -289,7 +289,7 @@ function runRequests(
   const ends: number[] = []
   const mayPause = state.isCommitted === true && mode.mayEndEarly === true && requests.length === 1
   for (const request of requests) {
-    runCommand(space, request, replies, mayPause ? longReads : undefined)
+    runCommandInBatch(space, request, replies, mayPause ? longReads : undefined)
     ends.push(replies.length)
     if (
       mode.mayEndEarly &&
@@ -297,7 +297,7 @@ function runRequests(
     )
       break
   }
-  const answer = encodeReplies(replies.written, ends)
+  const answer = encodeProgramReplies(replies.written, ends)
   const reported = space.read === null ? answer : withAccessedKeys(answer, [...space.read], space.changed)
   return { writes: space.mutations, reply: withPublishedMessages(reported, space.messages) }
 }

@@ -2,7 +2,7 @@
 import { extractCommandKeys, type RedisRequest } from '../command.ts'
 import { BatchAbortedError, ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import type { PausableReads } from './long-reads.ts'
+import type { PausableCollectionReads } from './long-reads.ts'
 import type { ProgramKeyspace } from './program-keyspace.ts'
 
 /**
@@ -13,11 +13,11 @@ import type { ProgramKeyspace } from './program-keyspace.ts'
  * its end.
  * @throws {BatchAbortedError} the whole batch is aborted, and its changes are discarded.
  */
-export function runCommand(
+export function runCommandInBatch(
   space: ProgramKeyspace,
   request: RedisRequest,
   reply: ReplyWriter,
-  longReads?: PausableReads,
+  longReads?: PausableCollectionReads,
 ): void {
   const begun = reply.length
   try {
@@ -41,7 +41,7 @@ function runOn(
   space: ProgramKeyspace,
   { command, args }: RedisRequest,
   reply: ReplyWriter,
-  longReads?: PausableReads,
+  longReads?: PausableCollectionReads,
 ): void {
   space.spend(args.count / ARGUMENTS_PER_UNIT)
   space.spendBytes(args.byteLength)

@@ -1,4 +1,4 @@
-import { Interpreter } from '../lua/interpreter.ts'
+import { LuaScriptInterpreter } from '../lua/interpreter.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import { sha1 } from './sha1.ts'
 
@@ -19,7 +19,7 @@ interface ScriptLimits {
 
 /** The scripts that one server knows, and the interpreter that runs them for all its clients. */
 export class ScriptEngine {
-  readonly interpreter = new Interpreter()
+  readonly interpreter = new LuaScriptInterpreter()
   readonly #limits: ScriptLimits
   /** The texts of scripts by the SHA-1 of each, the oldest first. No script is in both maps. */
   readonly #evaluated = new Map<string, string>()

@@ -7,39 +7,39 @@
 import type { Failure, ReadCommand, ReadResult, WriteCommand, WriteResult } from '../../protocol/commands.ts'
 import { asMillis, type Key, NO_SEQ, type Seq } from '../../protocol/ids.ts'
 import {
-  decodeAnswerUnsplit,
-  decodeProgramEffects,
-  encodedProgramAnswer,
-  type WatchedVersions,
+  decodeAnswerWithJoinedReplies,
+  decodeProgramSideEffects,
+  programAnswerBytesFromResult,
+  type WatchedKeyVersions,
 } from '../../protocol/programs.ts'
-import { hasLeadingKeys, type RedisCommand, type RedisRequest } from '../command.ts'
-import { readSetOptions } from '../commands/set-options.ts'
+import { keysAreLeadingArguments, type RedisCommand, type RedisRequest } from '../command.ts'
+import { parseSetCommandOptions } from '../commands/set-options.ts'
 import { replyWithValue } from '../commands/strings.ts'
-import type { ExecutedBatch, RedisSession } from '../connection/session.ts'
+import type { ExecutedBatchResult, RedisSession } from '../connection/session.ts'
 import { BatchAbortedError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
-import { Args } from '../resp/request-reader.ts'
+import { RespRequestArguments } from '../resp/request-reader.ts'
 import { RedisProgram, runProgram } from './program.ts'
 import { requireStringValue } from './program-keyspace.ts'
 
 /** A request whose keys are known. */
-export interface KeyedRequest extends RedisRequest {
+export interface RedisRequestWithKeys extends RedisRequest {
   readonly keys: readonly Key[]
 }
 
 /** Requests that are executed atomically. */
-export interface AtomicRequests {
-  readonly requests: readonly KeyedRequest[]
+export interface AtomicRequestBatch {
+  readonly requests: readonly RedisRequestWithKeys[]
   /** The keys of all requests, and those that are watched. */
   readonly keys: readonly Key[]
   /** The watched keys, or null if this is not a transaction. */
-  readonly watched: WatchedVersions | null
+  readonly watched: WatchedKeyVersions | null
   /** True if the client may cache what the requests read. */
   readonly isTracked: boolean
 }
 
 export type BatchOutcome =
-  | ExecutedBatch
+  | ExecutedBatchResult
   /** A watched key had changed, so nothing was done. */
   | { readonly type: 'changed' }
   /** The whole batch of requests was refused with this error. */
@@ -47,29 +47,33 @@ export type BatchOutcome =
   | Failure
 
 const NONE = [] as const
-const NO_ARGUMENTS = new Args()
+const NO_ARGUMENTS = new RespRequestArguments()
 
 /**
  * Copies a read request so that it can be sent later. A GET needs only its key, so its arguments are not
  * copied.
  */
-export function copyReadRequest(command: RedisCommand, given: Args, keys: readonly Key[]): KeyedRequest {
+export function copyReadRequest(
+  command: RedisCommand,
+  given: RespRequestArguments,
+  keys: readonly Key[],
+): RedisRequestWithKeys {
   if (command.name === 'get') return { command, args: NO_ARGUMENTS, keys }
   const args = given.share()
-  if (hasLeadingKeys(command)) args.leadingKeys = keys
+  if (keysAreLeadingArguments(command)) args.leadingKeys = keys
   return { command, args, keys }
 }
 
-export function toReadCommand(work: AtomicRequests, session: RedisSession): ReadCommand {
+export function batchToStoreReadCommand(work: AtomicRequestBatch, session: RedisSession): ReadCommand {
   const onlyGets = work.watched === null && work.requests.every(({ args }) => args === NO_ARGUMENTS)
   return onlyGets
     ? { type: 'get', keys: work.keys }
     : programOf(work, work.requests.map(withArguments), session)
 }
 
-const withArguments = (request: KeyedRequest): RedisRequest =>
+const withArguments = (request: RedisRequestWithKeys): RedisRequest =>
   request.args === NO_ARGUMENTS
-    ? { command: request.command, args: Args.of(['get', ...request.keys]) }
+    ? { command: request.command, args: RespRequestArguments.of(['get', ...request.keys]) }
     : request
 
 /**
@@ -77,10 +81,10 @@ const withArguments = (request: KeyedRequest): RedisRequest =>
  * input buffer, so that buffer may be reused.
  * @throws {ReplyError} SET has invalid options.
  */
-export function toWriteCommand(work: AtomicRequests, session: RedisSession): WriteCommand {
+export function batchToStoreWriteCommand(work: AtomicRequestBatch, session: RedisSession): WriteCommand {
   if (work.watched !== null) return programOf(work, work.requests, session)
-  const { command, args, keys } = work.requests[0] as KeyedRequest
-  const options = command.name === 'set' ? readSetOptions(args, 3, session.listener.wallMs()) : null
+  const { command, args, keys } = work.requests[0] as RedisRequestWithKeys
+  const options = command.name === 'set' ? parseSetCommandOptions(args, 3, session.listener.wallMs()) : null
   if (options?.get === false) {
     const { expiry, condition } = options
     return { type: 'put', key: keys[0] as Key, value: args.bytes(2), expiry, condition }
@@ -89,7 +93,7 @@ export function toWriteCommand(work: AtomicRequests, session: RedisSession): Wri
 }
 
 function programOf(
-  { keys, watched, isTracked }: AtomicRequests,
+  { keys, watched, isTracked }: AtomicRequestBatch,
   requests: readonly RedisRequest[],
   session: RedisSession,
 ) {
@@ -103,7 +107,7 @@ function programOf(
  * @returns the outcome, or the first key that a script tried to use. In that case the run was stopped, and
  * must be repeated at the chain of that key.
  */
-export function runWithoutKeys(work: AtomicRequests, session: RedisSession): BatchOutcome | Key {
+export function runKeylessBatch(work: AtomicRequestBatch, session: RedisSession): BatchOutcome | Key {
   const { listener } = session
   const wanted: Key[] = []
   const use = (key: Key) => {
@@ -122,7 +126,7 @@ export function runWithoutKeys(work: AtomicRequests, session: RedisSession): Bat
   return wanted[0] ?? outcomeOfProgram(reply, NO_SEQ)
 }
 
-export function toBatchOutcome(
+export function storeResultToBatchOutcome(
   command: ReadCommand | WriteCommand,
   result: ReadResult | WriteResult | Failure,
 ): BatchOutcome {
@@ -134,7 +138,7 @@ export function toBatchOutcome(
   if (command.type === 'put')
     return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: [command.key], show: showOk }
   if (command.type !== 'get' || result.type !== 'values')
-    return outcomeOfProgram(encodedProgramAnswer(result), at)
+    return outcomeOfProgram(programAnswerBytesFromResult(result), at)
   const show = (index: number, reply: ReplyWriter) =>
     replyWithValue(requireStringValue(result.values[index] ?? null), reply)
   return {
@@ -152,11 +156,11 @@ const showNull = (_: number, reply: ReplyWriter): void => reply.null()
 const showOk = (_: number, reply: ReplyWriter): void => reply.ok()
 
 function outcomeOfProgram(bytes: Uint8Array, at: Seq): BatchOutcome {
-  const answer = decodeAnswerUnsplit(bytes)
+  const answer = decodeAnswerWithJoinedReplies(bytes)
   if (answer.type === 'changed') return answer
   if (answer.type === 'refused')
     return { type: 'refused', reason: Buffer.from(answer.reason).toString('latin1') }
-  const { messages, read, changed } = decodeProgramEffects(bytes)
+  const { messages, read, changed } = decodeProgramSideEffects(bytes)
   const { joined, bounds } = answer
   const show = (index: number, reply: ReplyWriter) =>
     reply.relay(joined, bounds[index] ?? 0, bounds[index + 1] ?? 0)

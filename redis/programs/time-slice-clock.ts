@@ -1,5 +1,5 @@
 import { WORK_UNIT_MS_MAX } from '../../server/scheduler.ts'
-import type { RedisPorts } from '../listener/ports.ts'
+import type { RedisListenerRuntime } from '../listener/ports.ts'
 
 /** The CPU time is read this often. Most work ends before it is read for the first time. */
 const MS_BETWEEN_READINGS = 10
@@ -8,19 +8,19 @@ const MS_BETWEEN_READINGS = 10
  * (`WORK_UNIT_MS_MAX`), because the clock is read only at intervals, and the work continues between two
  * readings.
  */
-export const SLICE_CPU_MS_MAX = WORK_UNIT_MS_MAX - MS_BETWEEN_READINGS
+export const TIME_SLICE_CPU_MS_MAX = WORK_UNIT_MS_MAX - MS_BETWEEN_READINGS
 
 /**
  * Measures the time of work that runs without yielding to the event loop, so that the work can stop before it
  * blocks other clients for too long. It measures CPU time, so a busy machine does not abort the work.
  */
 export class TimeSliceClock {
-  readonly #ports: Pick<RedisPorts, 'timers' | 'cpuMs'>
+  readonly #ports: Pick<RedisListenerRuntime, 'timers' | 'cpuMs'>
   #readsAtMs: number
   #firstCpuMs: number | null = null
   #usedMs = 0
 
-  constructor(ports: Pick<RedisPorts, 'timers' | 'cpuMs'>) {
+  constructor(ports: Pick<RedisListenerRuntime, 'timers' | 'cpuMs'>) {
     this.#ports = ports
     this.#readsAtMs = ports.timers.nowMs() + MS_BETWEEN_READINGS
   }
@@ -41,6 +41,6 @@ export class TimeSliceClock {
 
   /** Whether the work has used up its time slice, and must stop. */
   get isOver(): boolean {
-    return this.usedMs() > SLICE_CPU_MS_MAX
+    return this.usedMs() > TIME_SLICE_CPU_MS_MAX
   }
 }

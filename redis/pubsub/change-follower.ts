@@ -6,40 +6,45 @@
  * A silent feed does not prove that nothing has changed, because its replica may be cut off or far behind. So
  * this module also sends a strong read (a *probe*) to each chain twice a second. When the feed reaches the
  * commit point of that read, it has delivered every change that was acknowledged before the read began. The
- * chain is then *confirmed* up to that time. Each `ChangeListener` reacts when the last confirmation is too
+ * chain is then *confirmed* up to that time. Each `KeyChangeListener` reacts when the last confirmation is too
  * old.
  */
 
-import type { FeedItem } from '../../client/chain-feed.ts'
+import type { ChangeFeedItem } from '../../client/chain-feed.ts'
 import { ChangeFeed } from '../../client/change-feed.ts'
 import { sleep } from '../../client/sleep.ts'
-import { type ChainConfig, hasNeverOwnedSlots, lastMoveNumber } from '../../protocol/chain-config.ts'
-import type { ChangesResult, ReadResult } from '../../protocol/commands.ts'
+import { type ChainConfig, hasNeverOwnedSlots, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
+import type { ChangefeedPage, ReadResult } from '../../protocol/commands.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { asKey, asMillis, type ChainId, type Key } from '../../protocol/ids.ts'
 import { supportsFeature } from '../../protocol/replication.ts'
 import {
   ALL_SLOTS,
   mergeRanges,
-  rangesContain,
-  rangesContainAll,
+  rangesContainAllSlots,
+  rangesContainSlot,
   SLOT_COUNT,
   type SlotRange,
   slotOfKey,
   subtractRanges,
 } from '../../protocol/slots.ts'
-import type { EventLoop, Timer } from '../../protocol/timers.ts'
-import { callStore, createLiveScanMap, findChainConfig, ownedSlotRanges } from '../routing/client-adapter.ts'
+import type { EventLoop, TimerHandle } from '../../protocol/timers.ts'
+import {
+  callStoreAsPromise,
+  createLiveClusterMapForScan,
+  findChainConfig,
+  ownedSlotRanges,
+} from '../routing/client-adapter.ts'
 import type { RedisStore } from '../routing/redis-store.ts'
-import type { Topology } from '../routing/topology.ts'
+import type { RedisClusterTopology } from '../routing/topology.ts'
 
-export interface ChangeListener {
+export interface KeyChangeListener {
   /** Whether any client needs the changes now. */
   readonly isListening: boolean
   /** An estimate of the steps needed to deliver one change to all clients. If absent, that work is small. */
   readonly fanOut?: number
   /** Receives committed changes. The changes of one key arrive in order. */
-  onChanges(items: readonly FeedItem[]): void
+  onChanges(items: readonly ChangeFeedItem[]): void
   /**
    * Called when some changes of `chain` will never be delivered. Null means that any chain may be affected.
    */
@@ -70,7 +75,7 @@ interface Progress {
 
 interface FollowerListener {
   readonly store: RedisStore
-  readonly topology: Topology
+  readonly topology: RedisClusterTopology
   readonly proxies: boolean
   readonly ports: EventLoop
   readonly onBug: (error: unknown) => void
@@ -104,13 +109,13 @@ const ALL = asKey('')
  */
 const LAST_KEY = asKey('\xff'.repeat(16))
 
-export class ChangeFollower {
-  readonly listeners: ChangeListener[] = []
+export class KeyChangeFeedFollower {
+  readonly listeners: KeyChangeListener[] = []
   /** False in a cluster whose replication protocol has no change feed. */
   readonly isSupported: boolean
   readonly #listener: FollowerListener
   #feed: ChangeFeed | null = null
-  #ticker: Timer | null = null
+  #ticker: TimerHandle | null = null
   #neededAtMs = 0
   readonly #progress = new Map<ChainId, Progress>()
   /**
@@ -165,7 +170,7 @@ export class ChangeFollower {
    */
   hasPassed(key: Key, version: number): boolean {
     const slot = slotOfKey(key)
-    return version < (this.#passed[slot] ?? 0) || !rangesContain(this.#followed, slot)
+    return version < (this.#passed[slot] ?? 0) || !rangesContainSlot(this.#followed, slot)
   }
 
   /**
@@ -196,7 +201,7 @@ export class ChangeFollower {
 
   get #isWorthWaiting(): boolean {
     if (!this.isSupported || this.#ticker === null || this.#nowMs >= this.#beginByMs) return false
-    return !rangesContainAll(this.#followed, ownedSlotRanges(this.#wanted))
+    return !rangesContainAllSlots(this.#followed, ownedSlotRanges(this.#wanted))
   }
 
   #releaseWaiting(): void {
@@ -273,7 +278,7 @@ export class ChangeFollower {
   }
 
   get #followsAll(): boolean {
-    return this.#listener.proxies && rangesContainAll(this.#followed, ALL_SLOTS)
+    return this.#listener.proxies && rangesContainAllSlots(this.#followed, ALL_SLOTS)
   }
 
   /**
@@ -290,14 +295,14 @@ export class ChangeFollower {
       prefix: ALL,
       after: LAST_KEY,
       limit: 1,
-      lastMove: lastMoveNumber(config),
+      lastMove: lastSlotMoveNumber(config),
     } as const
-    const page = await callStore<ReadResult>(store, (done) => store.read(chain, command, done)).catch(
-      (error: unknown) => {
-        if (error instanceof StoreError) return null
-        throw error
-      },
-    )
+    const page = await callStoreAsPromise<ReadResult>(store, (done) =>
+      store.read(chain, command, done),
+    ).catch((error: unknown) => {
+      if (error instanceof StoreError) return null
+      throw error
+    })
     if (this.#progress.get(chain)?.probe !== probe) return // the feed was reset meanwhile
     if (page === null) {
       progress.probe = null
@@ -348,9 +353,9 @@ export class ChangeFollower {
     const feed: ChangeFeed = new ChangeFeed([], {
       prefix: ALL,
       waitMs: WAIT_MS,
-      map: createLiveScanMap(store, () => []), // starts empty: `#probe` adds each chain
+      map: createLiveClusterMapForScan(store, () => []), // starts empty: `#probe` adds each chain
       askChanges: (chain, command) =>
-        callStore<ChangesResult>(store, (done) => store.changes(chain, command, done)),
+        callStoreAsPromise<ChangefeedPage>(store, (done) => store.changes(chain, command, done)),
       // This feed delivers only new changes, and never reads the existing keys first. So it needs no way to
       // read them.
       readPage: () => Promise.reject(new Error('the listener reads no snapshot')),
@@ -378,7 +383,7 @@ export class ChangeFollower {
   async #passOn(feed: ChangeFeed): Promise<void> {
     const queue = this.#listener.store.scheduler.queue()
     for (let first = await feed.next(); first !== null; first = await feed.next()) {
-      let next: FeedItem | null = first
+      let next: ChangeFeedItem | null = first
       this.#holdsChange = true
       await new Promise<void>((resolve) =>
         queue.add(() => {
@@ -394,7 +399,7 @@ export class ChangeFollower {
     }
   }
 
-  #passBatch(feed: ChangeFeed, first: FeedItem): void {
+  #passBatch(feed: ChangeFeed, first: ChangeFeedItem): void {
     const items = [first]
     const countMax = Math.min(BATCH, ...this.listeners.map(({ fanOut = 0 }) => BATCH_STEPS / fanOut))
     while (items.length < countMax) {

@@ -6,14 +6,14 @@
 
 import { sessionOwnerName, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
-import type { Scheduler } from '../../server/scheduler.ts'
+import type { ClientWorkScheduler } from '../../server/scheduler.ts'
 import { UserQuotas } from '../../transport/user-quotas.ts'
 import {
   type RedisClientState,
   SUBSCRIPTION_KINDS,
   type SubscriptionKind,
 } from '../connection/client-state.ts'
-import { globLiteralPrefix, matchesGlob, PATTERN_BYTES_MAX } from '../keys/glob.ts'
+import { GLOB_PATTERN_BYTES_MAX, globLiteralPrefix, matchesGlob } from '../keys/glob.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { type PublishedMessage, type PubSubDelivery, PubSubDeliveryQueue } from './delivery-queue.ts'
@@ -56,7 +56,7 @@ export function mayReceiveKeyspaceEvents(kind: SubscriptionKind, name: string): 
 
 export class PubSubChannels {
   readonly #tellOthers: (payload: Uint8Array) => void
-  readonly #scheduler: Scheduler
+  readonly #scheduler: ClientWorkScheduler
   readonly #deliveries: PubSubDeliveryQueue
   #patternSubscriptions = 0
   /** The total length of all distinct patterns. */
@@ -78,7 +78,7 @@ export class PubSubChannels {
   /** Called when the first subscription that may receive keyspace events is added. */
   onEventsWanted: () => void = () => {}
 
-  constructor(tellOthers: (payload: Uint8Array) => void, scheduler: Scheduler) {
+  constructor(tellOthers: (payload: Uint8Array) => void, scheduler: ClientWorkScheduler) {
     this.#tellOthers = tellOthers
     this.#scheduler = scheduler
     this.#deliveries = new PubSubDeliveryQueue(scheduler, {
@@ -290,7 +290,8 @@ function finish(delivery: PubSubDelivery): number {
 }
 
 function checkName(kind: SubscriptionKind, name: string): void {
-  const [what, most] = kind === 'patterns' ? ['pattern', PATTERN_BYTES_MAX] : ['channel', CHANNEL_BYTES_MAX]
+  const [what, most] =
+    kind === 'patterns' ? ['pattern', GLOB_PATTERN_BYTES_MAX] : ['channel', CHANNEL_BYTES_MAX]
   if (name.length > most) throw new ReplyError(`ERR the ${what} has more than ${most} bytes`)
 }
 

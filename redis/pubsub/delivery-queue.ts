@@ -2,7 +2,7 @@
  * A queue of pub/sub messages. Delivering one message to all subscribers can take longer than one time slice
  * of the scheduler, so it is done in steps.
  */
-import type { Scheduler, WorkQueue } from '../../server/scheduler.ts'
+import type { ClientWorkScheduler, WorkQueue } from '../../server/scheduler.ts'
 
 /** The memory limit for all queued messages. If it is exceeded, all of them are dropped. */
 const WAITING_BYTES_MAX = 128 * 1024 * 1024
@@ -40,7 +40,7 @@ export class PubSubDeliveryQueue {
   readonly #waiting = new Set<Waiting>()
   #bytes = 0
 
-  constructor(scheduler: Scheduler, subscribers: Subscribers) {
+  constructor(scheduler: ClientWorkScheduler, subscribers: Subscribers) {
     this.#queue = scheduler.queue(() => this.#work())
     this.#subscribers = subscribers
   }

@@ -9,16 +9,16 @@
  * disconnected.
  */
 
-import type { DecodedChange, FeedItem } from '../../client/chain-feed.ts'
+import type { ChangeFeedItem, DecodedChange } from '../../client/chain-feed.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { type CollectionType, isCollectionRoot } from '../../protocol/collections.ts'
 import type { ChainId } from '../../protocol/ids.ts'
-import { rangesContainAll } from '../../protocol/slots.ts'
-import type { ListenerServices } from '../connection/session.ts'
+import { rangesContainAllSlots } from '../../protocol/slots.ts'
+import type { RedisListenerServices } from '../connection/session.ts'
 import { splitDatabaseKey } from '../keys/databases.ts'
 import { encodeLatin1 } from '../resp/numbers.ts'
 import { ownedSlotRanges } from '../routing/client-adapter.ts'
-import type { ChangeListener } from './change-follower.ts'
+import type { KeyChangeListener } from './change-follower.ts'
 
 /**
  * Subscribers of keyspace events are disconnected if the change feed of a chain has not been confirmed as
@@ -63,7 +63,7 @@ function eventsOf({ field, type, value, expiresAtWallMs }: DecodedChange): reado
 }
 
 /** Sorts event classes into Redis's order. Returns null if a character is not a valid class. */
-export function normalizeEventClasses(text: string): string | null {
+export function normalizeKeyspaceEventFlags(text: string): string | null {
   if (!/^[Ag$lshzxeKEtmdn]*$/.test(text)) return null
   const given = new Set(text.replace('A', ALL_CLASSES))
   const isAll = [...ALL_CLASSES].every((name) => given.has(name))
@@ -72,11 +72,11 @@ export function normalizeEventClasses(text: string): string | null {
 }
 
 type EventsListener = Pick<
-  ListenerServices,
+  RedisListenerServices,
   'changes' | 'channels' | 'ports' | 'proxies' | 'store' | 'topology'
 >
 
-export class KeyspaceEvents implements ChangeListener {
+export class KeyspaceEventPublisher implements KeyChangeListener {
   /** The value of `notify-keyspace-events`. */
   classes: string
   readonly #listener: EventsListener
@@ -111,7 +111,7 @@ export class KeyspaceEvents implements ChangeListener {
       .map(({ config }) => config)
   }
 
-  onChanges(items: readonly FeedItem[]): void {
+  onChanges(items: readonly ChangeFeedItem[]): void {
     if (!this.isListening) return
     const reported = this.#listener.proxies ? null : this.#checkReported()
     for (const { chain, change } of items) {
@@ -154,7 +154,7 @@ export class KeyspaceEvents implements ChangeListener {
     const reported = this.#reported
     if (
       !this.#listener.proxies &&
-      !rangesContainAll(ownedSlotRanges(reported), ownedSlotRanges(this.#before))
+      !rangesContainAllSlots(ownedSlotRanges(reported), ownedSlotRanges(this.#before))
     )
       this.#disconnect('another server reports some of them now')
     this.#before = reported

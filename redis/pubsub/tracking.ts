@@ -4,19 +4,19 @@
  * feed. If it may have missed a change, it tells the clients to flush their caches.
  */
 
-import type { FeedItem } from '../../client/chain-feed.ts'
+import type { ChangeFeedItem } from '../../client/chain-feed.ts'
 import { sessionOwnerName, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import type { Key } from '../../protocol/ids.ts'
 import type { EventLoop } from '../../protocol/timers.ts'
 import { UserQuotas } from '../../transport/user-quotas.ts'
-import { INVALIDATION_CHANNEL, mayListKey } from '../access/permissions.ts'
-import type { RedisClientState, TrackingMode } from '../connection/client-state.ts'
+import { CACHE_INVALIDATION_CHANNEL, mayListKey } from '../access/permissions.ts'
+import type { ClientTrackingOptions, RedisClientState } from '../connection/client-state.ts'
 import { splitDatabaseKey } from '../keys/databases.ts'
 import { ReplyError } from '../resp/reply-error.ts'
-import type { ChangeFollower, ChangeListener } from './change-follower.ts'
+import type { KeyChangeFeedFollower, KeyChangeListener } from './change-follower.ts'
 
 /** True if the client caches what its next command reads. */
-export function isNextReadTracked({ tracking, caching }: RedisClientState): boolean {
+export function isNextReadCachedByClient({ tracking, caching }: RedisClientState): boolean {
   if (tracking === null) return false
   return tracking.opt === 'in' ? caching === 'yes' : caching !== 'no'
 }
@@ -50,7 +50,7 @@ interface Reader {
 
 interface TrackingOptions {
   readonly listener: {
-    readonly changes: ChangeFollower
+    readonly changes: KeyChangeFeedFollower
     readonly ports: EventLoop
     readonly proxies: boolean
   }
@@ -60,7 +60,7 @@ interface TrackingOptions {
   readonly bytesMax: number
 }
 
-export class ClientCacheTracking implements ChangeListener {
+export class ClientCacheTracking implements KeyChangeListener {
   /**
    * For each key, the connections that may have cached it, each with the commit point of its oldest read of
    * the key.
@@ -102,7 +102,7 @@ export class ClientCacheTracking implements ChangeListener {
    *
    * @throws {ReplyError} the user has too many prefixes. Nothing is changed then.
    */
-  begin(client: RedisClientState, mode: TrackingMode): void {
+  begin(client: RedisClientState, mode: ClientTrackingOptions): void {
     const reader = this.#clients.get(client) ?? {
       client,
       owner: sessionOwnerName(client.principal ?? UNRESTRICTED_PRINCIPAL),
@@ -198,7 +198,7 @@ export class ClientCacheTracking implements ChangeListener {
     return written?.seq === seq && written.reader.client === client && client.tracking?.noLoop === true
   }
 
-  onChanges(items: readonly FeedItem[]): void {
+  onChanges(items: readonly ChangeFeedItem[]): void {
     const told = new Map<RedisClientState, Set<Key>>()
     const add = (client: RedisClientState, key: Key) => {
       const keys = told.get(client)
@@ -282,7 +282,7 @@ export class ClientCacheTracking implements ChangeListener {
       return
     }
     // In RESP2, only a subscribed client can distinguish a message from a reply.
-    if (target.protocol === 2 && !target.subscriptions.channels.has(INVALIDATION_CHANNEL)) return
+    if (target.protocol === 2 && !target.subscriptions.channels.has(CACHE_INVALIDATION_CHANNEL)) return
     target.say((message) => {
       if (target.protocol === 3) {
         message.push(2)
@@ -290,7 +290,7 @@ export class ClientCacheTracking implements ChangeListener {
       } else {
         message.array(3)
         message.text('message')
-        message.text(INVALIDATION_CHANNEL)
+        message.text(CACHE_INVALIDATION_CHANNEL)
       }
       if (keys === null) message.null()
       else message.texts(keys.map((key) => this.#nameOf(key)))

@@ -1,4 +1,4 @@
-import { unpackLzf } from './lzf.ts'
+import { decompressLzf } from './lzf.ts'
 import { RdbError } from './rdb-error.ts'
 
 /** The source of serialised values: a buffer, or a file that is read in chunks. */
@@ -9,7 +9,7 @@ export interface ByteSource {
   take(count: number): Buffer
 }
 
-export class MemorySource implements ByteSource {
+export class BufferByteSource implements ByteSource {
   readonly #bytes: Buffer
   #at = 0
 
@@ -98,7 +98,7 @@ export class RdbReader {
     const unpackedBytes = this.length()
     if (unpackedBytes > STRING_BYTES_MAX) throw new RdbError('a compressed string is too long')
     this.#beforeUnpacking(unpackedBytes)
-    return unpackLzf(this.take(packedBytes), unpackedBytes)
+    return decompressLzf(this.take(packedBytes), unpackedBytes)
   }
 }
 

@@ -1,5 +1,5 @@
 /** The compact forms in which Redis stores small collections: one string that holds all entries. */
-import { MemorySource, RdbReader, toLatin1Buffer } from './bytes.ts'
+import { BufferByteSource, RdbReader, toLatin1Buffer } from './bytes.ts'
 import { RdbError } from './rdb-error.ts'
 
 const END = 0xff
@@ -8,7 +8,7 @@ const END = 0xff
  * Creates a reader for a compact collection. Its entries lie entirely within the string, and are never
  * compressed.
  */
-const readerOf = (bytes: Buffer): RdbReader => new RdbReader(new MemorySource(bytes))
+const readerOf = (bytes: Buffer): RdbReader => new RdbReader(new BufferByteSource(bytes))
 
 const signed = (reader: RdbReader, byteCount: number): Buffer =>
   toLatin1Buffer(

@@ -1,10 +1,10 @@
 /** Payloads of DUMP and RESTORE: a type, a value, the version of the format, and a checksum. */
 import type { CollectionType } from '../../protocol/collections.ts'
-import { decodeLatin1, toInt64 } from '../resp/numbers.ts'
-import { MemorySource, RdbReader } from './bytes.ts'
+import { decodeLatin1, parseInt64OrNull } from '../resp/numbers.ts'
+import { BufferByteSource, RdbReader } from './bytes.ts'
 import { Crc64 } from './crc64.ts'
 import { dialectForVersion } from './dialect.ts'
-import { type RdbValue, readValue } from './value-reader.ts'
+import { type RdbValue, readRdbValue } from './value-reader.ts'
 
 /**
  * The RDB format version that DUMP writes. It is that of Redis 7.0, and later versions of Redis read it too.
@@ -20,7 +20,7 @@ const CHECKSUM_BYTES = 8
  * @returns null if the checksum is wrong or the version is unknown.
  * @throws {RdbError} the checksum is right, but the value is corrupt or of an unknown type.
  */
-export function readDump(payload: Buffer, charge: (bytes: number) => void): RdbValue | null {
+export function parseDumpPayload(payload: Buffer, charge: (bytes: number) => void): RdbValue | null {
   charge(payload.length)
   const checksumAt = payload.length - CHECKSUM_BYTES
   const versionAt = checksumAt - VERSION_BYTES
@@ -28,8 +28,8 @@ export function readDump(payload: Buffer, charge: (bytes: number) => void): RdbV
   if (dialect === null) return null
   const checksum = new Crc64().add(payload.subarray(0, checksumAt)).bytes
   if (!checksum.equals(payload.subarray(checksumAt))) return null
-  const reader = new RdbReader(new MemorySource(payload.subarray(0, versionAt)), charge)
-  return readValue(reader, reader.byte(), dialect)
+  const reader = new RdbReader(new BufferByteSource(payload.subarray(0, versionAt)), charge)
+  return readRdbValue(reader, reader.byte(), dialect)
 }
 
 /** Completes a DUMP payload: appends the format version and the checksum. */
@@ -48,7 +48,7 @@ const TYPES = { string: 0, list: 1, set: 2, hash: 4, zset: 5 } as const
 const INTEGER_TEXT_MAX = 11
 
 /** Writes a value piece by piece: a string, or the number of members and then each of them. */
-export class DumpWriter {
+export class DumpPayloadWriter {
   readonly #parts: Uint8Array[]
   /** Number of bytes so far. */
   length = 1
@@ -67,7 +67,7 @@ export class DumpWriter {
   }
 
   string(bytes: Uint8Array): void {
-    const number = bytes.length > INTEGER_TEXT_MAX ? null : toInt64(decodeLatin1(bytes))
+    const number = bytes.length > INTEGER_TEXT_MAX ? null : parseInt64OrNull(decodeLatin1(bytes))
     const integer = number === null ? null : integerBytes(Number(number))
     if (integer !== null) return this.#add(integer)
     this.#add(lengthBytes(bytes.length))

@@ -2,18 +2,18 @@
  * Reads RDB files, which Redis and Valkey write with SAVE and BGSAVE, and which `redis-cli --rdb` downloads.
  */
 import { type ByteSource, RdbReader } from './bytes.ts'
-import { dialectForVersion, type RdbDialect, SUPPORTED_VERSIONS_TEXT } from './dialect.ts'
+import { dialectForVersion, type RdbDialect, SUPPORTED_RDB_VERSIONS_TEXT } from './dialect.ts'
 import { RdbError } from './rdb-error.ts'
-import { skipModule, skipModuleMetadata } from './skip-unsupported.ts'
-import { type RdbValue, readValue } from './value-reader.ts'
+import { skipModuleMetadata, skipRdbModuleValue } from './skip-unsupported.ts'
+import { type RdbValue, readRdbValue } from './value-reader.ts'
 
 /** Length of the beginning of a file, such as `REDIS0014` or `VALKEY080`. */
-export const HEADER_BYTES = 9
+export const RDB_HEADER_BYTES = 9
 const HEADER = /^(?:REDIS(\d{4})|VALKEY(\d{3}))/
 
 /** Whether these first bytes of a file are those of an RDB file. */
-export const isRdb = (first: Buffer): boolean =>
-  /^(REDIS|VALKEY)/.test(first.toString('latin1', 0, HEADER_BYTES))
+export const hasRdbSignature = (first: Buffer): boolean =>
+  /^(REDIS|VALKEY)/.test(first.toString('latin1', 0, RDB_HEADER_BYTES))
 
 /** The opcodes of the records in a file that are not keys. */
 const MARK = {
@@ -50,7 +50,7 @@ export interface RdbSource extends ByteSource {
 }
 
 /** A key with its value. Members that the caller does not read are skipped. */
-export interface RdbKey {
+export interface RdbKeyWithValue {
   readonly type: 'key'
   readonly database: number
   readonly key: Buffer
@@ -60,7 +60,7 @@ export interface RdbKey {
 }
 
 /** A key, or other user data that this store does not support. */
-type RdbItem = RdbKey | { readonly type: 'other'; readonly what: string }
+type RdbItem = RdbKeyWithValue | { readonly type: 'other'; readonly what: string }
 
 /**
  * Yields the items of a file in order.
@@ -81,7 +81,7 @@ export function* readRdbItems(source: RdbSource): Generator<RdbItem, void> {
       reader.string()
       yield { type: 'other', what: 'a library of functions: this store has none' }
     } else if (mark === MARK.moduleData) {
-      skipModule(reader)
+      skipRdbModuleValue(reader)
       yield { type: 'other', what: 'the data of a module: this store has no modules' }
     } else if (mark === MARK.slotImport && dialect === 'valkey')
       throw new RdbError('it was saved while slots moved to its server, so keys are missing; save it again')
@@ -97,18 +97,22 @@ export function* readRdbItems(source: RdbSource): Generator<RdbItem, void> {
 }
 
 function readHeader(reader: RdbReader): { readonly version: number; readonly dialect: RdbDialect } {
-  const [header, ofRedis, ofValkey] = HEADER.exec(reader.take(HEADER_BYTES).toString('latin1')) ?? []
+  const [header, ofRedis, ofValkey] = HEADER.exec(reader.take(RDB_HEADER_BYTES).toString('latin1')) ?? []
   if (header === undefined) throw new RdbError('this is no RDB file')
   const version = Number(ofRedis ?? ofValkey)
   const dialect = ofRedis === undefined ? 'valkey' : 'redis'
   if (dialectForVersion(version) === dialect) return { version, dialect }
-  throw new RdbError(`its format ${header} is unknown; the known versions are ${SUPPORTED_VERSIONS_TEXT}`)
+  throw new RdbError(`its format ${header} is unknown; the known versions are ${SUPPORTED_RDB_VERSIONS_TEXT}`)
 }
 
-function readKey(reader: RdbReader, mark: number, dialect: RdbDialect): Pick<RdbKey, 'key' | 'value'> {
+function readKey(
+  reader: RdbReader,
+  mark: number,
+  dialect: RdbDialect,
+): Pick<RdbKeyWithValue, 'key' | 'value'> {
   const type = mark === MARK.metadata ? skipModuleMetadata(reader) : mark
   const key = reader.string()
-  const value = readValue(reader, type, dialect)
+  const value = readRdbValue(reader, type, dialect)
   if (mark !== MARK.metadata) return { key, value }
   const reason = 'a module of Redis has attached data to it'
   return { key, value: { type: 'unsupported', reason, skip: () => skipRest(value) } }

@@ -10,7 +10,7 @@ const LITERALS_MAX = 32
  * @param length - the expected length of the result.
  * @throws {RdbError} the data does not decompress to that length.
  */
-export function unpackLzf(packed: Uint8Array, length: number): Buffer {
+export function decompressLzf(packed: Uint8Array, length: number): Buffer {
   if (length > packed.length * GROWTH_MAX) throw damaged()
   const unpacked = Buffer.allocUnsafeSlow(length)
   let from = 0

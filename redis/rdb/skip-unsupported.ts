@@ -15,7 +15,7 @@ function lengths(reader: RdbReader, count: number): void {
 const [ID_BYTES, TIME_BYTES] = [16, 8]
 
 /** Skips a stream. Its five versions are those of Redis 5, 7, 7.2, 8.6 and 8.8. Each has added fields. */
-export function skipStream(reader: RdbReader, version: 1 | 2 | 3 | 4 | 5): void {
+export function skipRdbStreamValue(reader: RdbReader, version: 1 | 2 | 3 | 4 | 5): void {
   each(reader, () => {
     reader.string()
     reader.string()
@@ -57,7 +57,7 @@ function skipProducers(reader: RdbReader): void {
 const ELEMENT = { string: 0, integer: 1, double: 2, shortString: 3 } as const
 
 /** Skips an array of Redis 8.8. */
-export function skipArray(reader: RdbReader): void {
+export function skipRdbArrayValue(reader: RdbReader): void {
   const count = reader.length()
   if (reader.length() !== 0) reader.length() // the index at which ARINSERT continues
   for (let left = count; left > 0; left--) {
@@ -81,7 +81,7 @@ export function skipModuleMetadata(reader: RdbReader): number {
 /** The codes for the types of the values that a Redis module has saved in an RDB file. */
 const [END, INTEGER, UNSIGNED, FLOAT, DOUBLE, STRING] = [0, 1, 2, 3, 4, 5]
 
-export function skipModule(reader: RdbReader): void {
+export function skipRdbModuleValue(reader: RdbReader): void {
   reader.length() // the module
   skipModuleValues(reader)
 }

@@ -1,11 +1,11 @@
 /** Reads values in the format of DUMP and RDB files. */
 import type { CollectionType } from '../../protocol/collections.ts'
-import { toFloat } from '../resp/numbers.ts'
+import { parseFloatOrNaN } from '../resp/numbers.ts'
 import { type RdbReader, toLatin1Buffer } from './bytes.ts'
 import { intsetEntries, listpackEntries, ziplistEntries, zipmapEntries } from './compact-encodings.ts'
 import type { RdbDialect } from './dialect.ts'
 import { RdbError } from './rdb-error.ts'
-import { skipArray, skipModule, skipStream } from './skip-unsupported.ts'
+import { skipRdbArrayValue, skipRdbModuleValue, skipRdbStreamValue } from './skip-unsupported.ts'
 
 /**
  * A member's name and value, as this store keeps them. Set members have no value, and list items have no
@@ -45,7 +45,7 @@ const hash = (entries: (reader: RdbReader) => Iterable<Buffer>) =>
 const zset = (entries: (reader: RdbReader) => Iterable<Buffer>) =>
   collection('zset', function* (reader) {
     for (const [name, score] of pairsOf(entries(reader)))
-      yield [name, scoreBytes(toFloat(score.toString('latin1')))]
+      yield [name, scoreBytes(parseFloatOrNaN(score.toString('latin1')))]
   })
 
 function* pairsOf(entries: Iterable<Buffer>): Generator<RdbMember, void> {
@@ -135,7 +135,10 @@ function* withScoresAsText(reader: RdbReader): Generator<RdbMember, void> {
   for (let left = reader.length(); left > 0; left--) {
     const name = reader.string()
     const length = reader.byte()
-    yield [name, scoreBytes(SPECIAL_SCORES[length] ?? toFloat(reader.take(length).toString('latin1')))]
+    yield [
+      name,
+      scoreBytes(SPECIAL_SCORES[length] ?? parseFloatOrNaN(reader.take(length).toString('latin1'))),
+    ]
   }
 }
 
@@ -188,7 +191,7 @@ const unsupported =
 
 const STREAM = 'this store has no streams'
 const MODULE = 'its type belongs to a module of Redis'
-export const FIELD_EXPIRY_UNSUPPORTED = 'fields of a hash cannot expire in this store'
+export const HASH_FIELD_EXPIRY_ERROR_TEXT = 'fields of a hash cannot expire in this store'
 
 type Types = Readonly<Record<number, ReadValue>>
 
@@ -200,20 +203,20 @@ const COMMON_TYPES: Types = {
   3: collection('zset', withScoresAsText),
   4: hash(strings(2)),
   5: collection('zset', withBinaryScores),
-  7: unsupported(MODULE, skipModule),
+  7: unsupported(MODULE, skipRdbModuleValue),
   9: hash(inOne(zipmapEntries)),
   10: list(inOne(ziplistEntries)),
   11: set(inOne(intsetEntries)),
   12: zset(inOne(ziplistEntries)),
   13: hash(inOne(ziplistEntries)),
   14: list(ziplists),
-  15: unsupported(STREAM, (reader) => skipStream(reader, 1)),
+  15: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 1)),
   16: hash(inOne(listpackEntries)),
   17: zset(inOne(listpackEntries)),
   18: list(itemsOfNodes),
-  19: unsupported(STREAM, (reader) => skipStream(reader, 2)),
+  19: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 2)),
   20: set(inOne(listpackEntries)),
-  21: unsupported(STREAM, (reader) => skipStream(reader, 3)),
+  21: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 3)),
 }
 
 const TYPES: Readonly<Record<RdbDialect, Types>> = {
@@ -221,15 +224,15 @@ const TYPES: Readonly<Record<RdbDialect, Types>> = {
     ...COMMON_TYPES,
     24: collection('hash', fieldsWithOffsets),
     25: collection('hash', fieldsInListpack),
-    26: unsupported(STREAM, (reader) => skipStream(reader, 4)),
-    27: unsupported(STREAM, (reader) => skipStream(reader, 5)),
-    28: unsupported('this store has no arrays', skipArray),
+    26: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 4)),
+    27: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 5)),
+    28: unsupported('this store has no arrays', skipRdbArrayValue),
   },
   valkey: { ...COMMON_TYPES, 22: collection('hash', fieldsWithMoments) },
 }
 
 /** @throws {RdbError} the type is unknown, or the data is corrupt; also while the members are read. */
-export function readValue(reader: RdbReader, type: number, dialect: RdbDialect): RdbValue {
+export function readRdbValue(reader: RdbReader, type: number, dialect: RdbDialect): RdbValue {
   const read = TYPES[dialect][type]
   if (read === undefined) throw new RdbError(`type ${type} is unknown`)
   return read(reader)

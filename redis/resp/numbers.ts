@@ -2,7 +2,7 @@
 
 import { MILLIS_MAX } from '../../protocol/limits.ts'
 import { ERR_NOT_FLOAT, ERR_NOT_INTEGER, ReplyError } from './reply-error.ts'
-import type { Args } from './request-reader.ts'
+import type { RespRequestArguments } from './request-reader.ts'
 import { parseSafeInteger, SAFE_INTEGER_DIGITS } from './short-integer.ts'
 
 const INTEGER = /^(0|-?[1-9]\d{0,18})$/
@@ -10,7 +10,7 @@ const INT64_MIN = -(2n ** 63n)
 const INT64_MAX = 2n ** 63n - 1n
 
 /** Parses a 64-bit integer in the exact form that Redis prints. Returns null for any other text. */
-export function toInt64(text: string): bigint | null {
+export function parseInt64OrNull(text: string): bigint | null {
   if (!INTEGER.test(text)) return null
   const number = BigInt(text)
   return isInt64(number) ? number : null
@@ -19,8 +19,8 @@ export function toInt64(text: string): bigint | null {
 export const isInt64 = (number: bigint) => number >= INT64_MIN && number <= INT64_MAX
 
 /** Parses an argument as a 64-bit integer. @throws {ReplyError} the argument is not such an integer. */
-export function parseInt64Argument(args: Args, index: number): bigint {
-  const number = toInt64(args.text(index))
+export function parseInt64Argument(args: RespRequestArguments, index: number): bigint {
+  const number = parseInt64OrNull(args.text(index))
   if (number === null) throw new ReplyError(ERR_NOT_INTEGER)
   return number
 }
@@ -39,7 +39,7 @@ export function clampExpiryTime(atWallMs: bigint, command: string): number {
  * Parses a 64-bit integer as a JavaScript number. Above 2^53 it is inexact, which is good enough for
  * comparisons.
  */
-export function parseIntegerArgument(args: Args, index: number): number {
+export function parseIntegerArgument(args: RespRequestArguments, index: number): number {
   return (
     parseSafeInteger(args.buffer, args.starts[index] ?? 0, args.ends[index] ?? 0) ??
     Number(parseInt64Argument(args, index))
@@ -50,7 +50,7 @@ export function parseIntegerArgument(args: Args, index: number): number {
 const FLOAT = /^[+-]?(\d+(\.\d*)?([eE][+-]?\d+)?|\.\d+([eE][+-]?\d+)?|inf(inity)?|0[xX][0-9a-fA-F]+)$/i
 
 /** Returns NaN if the text is not a number. */
-export function toFloat(text: string): number {
+export function parseFloatOrNaN(text: string): number {
   if (!FLOAT.test(text)) return Number.NaN
   const number = Number(text)
   if (!Number.isNaN(number) || !/inf/i.test(text)) return number
@@ -60,8 +60,8 @@ export function toFloat(text: string): number {
 /**
  * Parses a score or a weight. Returns NaN if the text is not a number, or is out of the range of a double.
  */
-export function toScore(text: string): number {
-  const number = toFloat(text)
+export function parseScoreOrNaN(text: string): number {
+  const number = parseFloatOrNaN(text)
   if (number === 0) return /^[^e]*[1-9]/i.test(text) ? Number.NaN : number
   return Number.isFinite(number) || /inf/i.test(text) ? number : Number.NaN
 }
@@ -70,8 +70,8 @@ export function toScore(text: string): number {
  * Adds to a stored integer. Null counts as 0. @throws {ReplyError} the value is not an integer, or the sum
  * overflows.
  */
-export function addToInteger(stored: Uint8Array | null, by: bigint, refusal = ERR_NOT_INTEGER): bigint {
-  const number = stored === null ? 0n : toInt64(decodeLatin1(stored))
+export function addToStoredInteger(stored: Uint8Array | null, by: bigint, refusal = ERR_NOT_INTEGER): bigint {
+  const number = stored === null ? 0n : parseInt64OrNull(decodeLatin1(stored))
   if (number === null) throw new ReplyError(refusal)
   if (!isInt64(number + by)) throw new ReplyError('ERR increment or decrement would overflow')
   return number + by
@@ -81,9 +81,9 @@ export function addToInteger(stored: Uint8Array | null, by: bigint, refusal = ER
  * Adds to a stored number. Null counts as 0. @throws {ReplyError} an operand or the sum is not a valid
  * number.
  */
-export function addToDecimal(stored: Uint8Array | null, by: string, refusal = ERR_NOT_FLOAT): string {
+export function addToStoredDecimal(stored: Uint8Array | null, by: string, refusal = ERR_NOT_FLOAT): string {
   const value = stored === null ? '0' : decodeLatin1(stored)
-  if (Number.isNaN(toFloat(value)) || Number.isNaN(toFloat(by))) throw new ReplyError(refusal)
+  if (Number.isNaN(parseFloatOrNaN(value)) || Number.isNaN(parseFloatOrNaN(by))) throw new ReplyError(refusal)
   const sum = addDecimals(value, by)
   if (sum === null) throw new ReplyError('ERR increment would produce NaN or Infinity')
   return sum
@@ -96,7 +96,7 @@ export function addToDecimal(stored: Uint8Array | null, by: string, refusal = ER
 export function addDecimals(a: string, b: string): string | null {
   const [left, right] = [exact(a), exact(b)]
   if (left === null || right === null) {
-    const sum = toFloat(a) + toFloat(b)
+    const sum = parseFloatOrNaN(a) + parseFloatOrNaN(b)
     return Number.isFinite(sum) ? plain(sum) : null
   }
   const digits = Math.max(left.decimals, right.decimals)

@@ -34,7 +34,7 @@ const SHARED_BYTES_MAX = 128 * 1024
 const NO_KEYS: readonly Key[] = []
 
 /** The arguments of a request, the command's name first, as positions in a buffer. */
-export class Args {
+export class RespRequestArguments {
   buffer: Buffer = NOTHING
   readonly starts: number[]
   readonly ends: number[]
@@ -50,8 +50,8 @@ export class Args {
     this.count = starts.length
   }
 
-  static of(parts: readonly (string | Uint8Array)[]): Args {
-    const args = new Args()
+  static of(parts: readonly (string | Uint8Array)[]): RespRequestArguments {
+    const args = new RespRequestArguments()
     const buffers = parts.map((part) => (typeof part === 'string' ? Buffer.from(part, 'latin1') : part))
     args.buffer = Buffer.concat(buffers)
     let at = 0
@@ -104,8 +104,8 @@ export class Args {
   }
 
   /** Copies the arguments, because the reader overwrites this object. */
-  keep(): Args {
-    const kept = new Args()
+  keep(): RespRequestArguments {
+    const kept = new RespRequestArguments()
     kept.area = this.area
     const [start, end] = this.#span()
     kept.buffer = Buffer.allocUnsafe(end - start)
@@ -118,9 +118,9 @@ export class Args {
    * Copies the positions of the arguments, and shares their bytes, which the reader never overwrites. The
    * copy keeps the whole buffer alive, so use `keep` for a request that is kept for long.
    */
-  share(): Args {
+  share(): RespRequestArguments {
     if (this.buffer.length > SHARED_BYTES_MAX) return this.keep()
-    const shared = new Args(this.starts.slice(0, this.count), this.ends.slice(0, this.count))
+    const shared = new RespRequestArguments(this.starts.slice(0, this.count), this.ends.slice(0, this.count))
     shared.buffer = this.buffer
     shared.area = this.area
     return shared
@@ -149,9 +149,9 @@ export class Args {
   }
 }
 
-export class RequestReader {
+export class RespRequestReader {
   /** The request that `next` has found; the next call overwrites it. */
-  readonly args = new Args()
+  readonly args = new RespRequestArguments()
   /** Whether the client has not logged in yet. */
   isUnauthenticated = false
   readonly #limits: RequestLimits
@@ -335,7 +335,7 @@ export class RequestReader {
     const end = newline > this.#at && this.#buffer[newline - 1] === CR ? newline - 1 : newline
     const words = splitInlineCommand(this.#buffer.toString('latin1', this.#at, end))
     if (words === null) throw new RespProtocolError('unbalanced quotes in request')
-    const line = Args.of(words)
+    const line = RespRequestArguments.of(words)
     this.args.buffer = line.buffer
     for (let i = 0; i < line.count; i++) this.args.add(line.starts[i] ?? 0, line.ends[i] ?? 0)
     this.#at = newline + 1
@@ -415,4 +415,5 @@ function singleQuoted(line: string, start: number): Quoted | null {
 }
 
 /** Recognizes an HTTP request. A malicious web page can make a browser send one to this port. */
-export const isHttpRequest = (args: Args): boolean => /^(post|host:)$/i.test(args.text(0).slice(0, 8))
+export const isHttpRequest = (args: RespRequestArguments): boolean =>
+  /^(post|host:)$/i.test(args.text(0).slice(0, 8))

@@ -2,7 +2,7 @@
  * Adapts the Redis listener's store to the interface that the client library's scan and change feed expect.
  */
 import type { ScanClusterMap } from '../../client/scan.ts'
-import { type ChainConfig, lastMoveNumber } from '../../protocol/chain-config.ts'
+import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import type { Failure } from '../../protocol/commands.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import type { ChainId } from '../../protocol/ids.ts'
@@ -10,7 +10,7 @@ import { mergeRanges, type SlotRange } from '../../protocol/slots.ts'
 import type { RedisStore } from './redis-store.ts'
 
 /** Calls the store once, and returns the result as a promise. @throws {StoreError} the call failed. */
-export function callStore<Result extends { readonly type: string }>(
+export function callStoreAsPromise<Result extends { readonly type: string }>(
   store: RedisStore,
   call: (done: (result: Result | Failure) => void) => void,
 ): Promise<Result> {
@@ -28,13 +28,16 @@ export const findChainConfig = (store: RedisStore, chain: ChainId): ChainConfig 
   store.chains.find((config) => config.chain === chain)
 
 /** Creates a cluster map that always reflects the store's newest configurations. */
-export const createLiveScanMap = (store: RedisStore, chains: () => readonly ChainId[]): ScanClusterMap => ({
+export const createLiveClusterMapForScan = (
+  store: RedisStore,
+  chains: () => readonly ChainId[],
+): ScanClusterMap => ({
   get chains() {
     return chains()
   },
   lastMoveOf: (chain) => {
     const config = findChainConfig(store, chain)
-    return config === undefined ? 0 : lastMoveNumber(config)
+    return config === undefined ? 0 : lastSlotMoveNumber(config)
   },
   endOf: (chain) => {
     const config = findChainConfig(store, chain)

@@ -1,8 +1,8 @@
 /** The replicas of this server, as a store for the Redis listener. */
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type {
-  ChangesCommand,
-  ChangesResult,
+  ChangefeedCommand,
+  ChangefeedPage,
   Failure,
   ReadCommand,
   WriteCommand,
@@ -10,12 +10,12 @@ import type {
 import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { DataServer } from '../../server/data-server.ts'
-import type { Scheduler } from '../../server/scheduler.ts'
-import { callWithFatalErrors } from '../listener/fatal-errors.ts'
-import type { OrderedWriteLane, ReadCallback, RedisStore, WriteCallback } from './redis-store.ts'
-import { LocalWriteLane } from './write-lane.ts'
+import type { ClientWorkScheduler } from '../../server/scheduler.ts'
+import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
+import type { OrderedWriteQueue, ReadCallback, RedisStore, WriteCallback } from './redis-store.ts'
+import { LocalHeadWriteQueue } from './write-lane.ts'
 
-export class LocalStore implements RedisStore {
+export class LocalReplicaRedisStore implements RedisStore {
   readonly #server: DataServer
 
   constructor(server: DataServer) {
@@ -30,7 +30,7 @@ export class LocalStore implements RedisStore {
     return this.#server.view
   }
 
-  get scheduler(): Scheduler {
+  get scheduler(): ClientWorkScheduler {
     return this.#server.scheduler
   }
 
@@ -39,29 +39,33 @@ export class LocalStore implements RedisStore {
   }
 
   updateTime(): void {
-    callWithFatalErrors(() => this.#server.tellTime())
+    callMarkingErrorsFatal(() => this.#server.tellTime())
   }
 
   read(chain: ChainId, command: ReadCommand, done: ReadCallback): void {
-    callWithFatalErrors(() => this.#server.local.read(chain, command, done))
+    callMarkingErrorsFatal(() => this.#server.local.read(chain, command, done))
   }
 
   /** @returns whether the write was appended to the log at once. */
   write(chain: ChainId, command: WriteCommand, done: WriteCallback): boolean {
-    return callWithFatalErrors(() => this.#server.local.write(chain, command, done))
+    return callMarkingErrorsFatal(() => this.#server.local.write(chain, command, done))
   }
 
-  openLane(): OrderedWriteLane {
-    return new LocalWriteLane(this)
+  openLane(): OrderedWriteQueue {
+    return new LocalHeadWriteQueue(this)
   }
 
   sizeAtHead(chain: ChainId, key: Key): number | null {
     if (this.view.isBetweenMaps) return null
-    return callWithFatalErrors(() => this.#server.hosted(chain)?.newestSize?.(key)) ?? null
+    return callMarkingErrorsFatal(() => this.#server.hosted(chain)?.newestSize?.(key)) ?? null
   }
 
-  changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void {
-    callWithFatalErrors(() => this.#server.local.changes(chain, command, done))
+  changes(
+    chain: ChainId,
+    command: ChangefeedCommand,
+    done: (result: ChangefeedPage | Failure) => void,
+  ): void {
+    callMarkingErrorsFatal(() => this.#server.local.changes(chain, command, done))
   }
 
   tellOthers(payload: Uint8Array): void {

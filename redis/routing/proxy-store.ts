@@ -3,7 +3,7 @@
  * *native client*: Catenary's own client library, which also handles retries.
  */
 
-import type { Destination, Operation } from '../../client/core/events.ts'
+import type { RequestDestination, SubmittedOperation } from '../../client/core/events.ts'
 import { CLIENT_LIMITS } from '../../client/core/limits.ts'
 import { createClientState } from '../../client/core/state.ts'
 import { ClientEngine } from '../../client/engine.ts'
@@ -12,8 +12,8 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClusterMap } from '../../protocol/cluster.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type {
-  ChangesCommand,
-  ChangesResult,
+  ChangefeedCommand,
+  ChangefeedPage,
   Failure,
   ReadCommand,
   WriteCommand,
@@ -25,18 +25,18 @@ import { bytesOfCommand } from '../../protocol/message-bytes.ts'
 import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import type { Address, Transport, TransportEvents } from '../../protocol/transport.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
-import type { Scheduler } from '../../server/scheduler.ts'
-import type { RedisPorts } from '../listener/ports.ts'
-import type { OrderedWriteLane, ReadCallback, RedisStore, WriteCallback } from './redis-store.ts'
+import type { ClientWorkScheduler } from '../../server/scheduler.ts'
+import type { RedisListenerRuntime } from '../listener/ports.ts'
+import type { OrderedWriteQueue, ReadCallback, RedisStore, WriteCallback } from './redis-store.ts'
 import { acceptsChainWrites } from './topology.ts'
-import { needsRedirect, ProxyWriteLane } from './write-lane.ts'
+import { needsRedirect, ProxyWriteQueue } from './write-lane.ts'
 
 const TIMEOUT_MS = 10_000
 const CONNECT_TIMEOUT_MS = 5_000
 
 interface ProxyStoreOptions {
   readonly local: RedisStore
-  readonly ports: RedisPorts
+  readonly ports: RedisListenerRuntime
   /**
    * The address at which this server accepts Catenary's own (native) protocol. Null if the transport finds
    * servers by name.
@@ -52,7 +52,7 @@ interface ProxyStoreOptions {
   dial(self: string, events: TransportEvents): Transport | Promise<Transport>
 }
 
-export class ProxyStore implements RedisStore {
+export class ProxyingRedisStore implements RedisStore {
   readonly #local: RedisStore
   readonly #options: ProxyStoreOptions
   /**
@@ -84,7 +84,7 @@ export class ProxyStore implements RedisStore {
     return this.#local.view
   }
 
-  get scheduler(): Scheduler {
+  get scheduler(): ClientWorkScheduler {
     return this.#local.scheduler
   }
 
@@ -105,7 +105,11 @@ export class ProxyStore implements RedisStore {
     this.#local.updateTime()
   }
 
-  changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void {
+  changes(
+    chain: ChainId,
+    command: ChangefeedCommand,
+    done: (result: ChangefeedPage | Failure) => void,
+  ): void {
     if (!this.#reads(chain)) return this.#readElsewhere(chain, command, done)
     this.#local.changes(chain, command, (result) => {
       // If the local replica no longer has the requested changes in its log, ask another replica, which may
@@ -154,10 +158,10 @@ export class ProxyStore implements RedisStore {
    * Opens a lane (a queue of ordered writes) for one Redis connection. Each connection has its own, so that
    * it never waits for the writes of another connection.
    */
-  openLane(): OrderedWriteLane {
+  openLane(): OrderedWriteQueue {
     // Mutant: proxy-reorders
     const lanes = [this.#nextLane++]
-    return new ProxyWriteLane({
+    return new ProxyWriteQueue({
       local: this.#local.openLane(),
       configOf: (chain) => this.view.config(chain),
       isHead: (config) => config !== null && acceptsChainWrites(this, config),
@@ -176,7 +180,7 @@ export class ProxyStore implements RedisStore {
 
   #readElsewhere<Result>(
     chain: ChainId,
-    command: ReadCommand | ChangesCommand,
+    command: ReadCommand | ChangefeedCommand,
     done: (result: Result | Failure) => void,
   ): void {
     const bytes = command.type === 'get' ? command.keys.reduce((sum, key) => sum + key.length, 0) : 64
@@ -210,7 +214,7 @@ export class ProxyStore implements RedisStore {
    * of the calls, so those of each Redis connection stay in order.
    */
   #submit<Result>(
-    request: (id: Operation['id']) => Operation,
+    request: (id: SubmittedOperation['id']) => SubmittedOperation,
     done: (result: Result | Failure) => void,
   ): void {
     if (this.#closed) return done({ type: 'failure', code: 'CLOSED', message: 'this server is stopping' })
@@ -267,7 +271,10 @@ export class ProxyStore implements RedisStore {
  * Chooses where to forward a command. A command with a key is addressed to the key's slot instead of a chain,
  * so that it still arrives if the slot moves to another chain.
  */
-function destinationOf(chain: ChainId, command: ReadCommand | ChangesCommand | WriteCommand): Destination {
+function destinationOf(
+  chain: ChainId,
+  command: ReadCommand | ChangefeedCommand | WriteCommand,
+): RequestDestination {
   const [key] = command.type === 'changes' ? [] : keysOfCommand(command)
   return key === undefined ? { type: 'chain', chain } : { type: 'slot', slot: slotOfKey(key) }
 }
@@ -277,7 +284,7 @@ function destinationOf(chain: ChainId, command: ReadCommand | ChangesCommand | W
  * client. A temporary error tells the client to retry later, unless the request is a write that may have been
  * applied.
  */
-function failureOf(error: StoreError, operation: Operation): Failure {
+function failureOf(error: StoreError, operation: SubmittedOperation): Failure {
   const { code, outcome } = error
   // Pass WRONG_CHAIN on unchanged for a scan. The scan chooses which chains to read, so it must learn that
   // slots have moved.

@@ -3,8 +3,8 @@
  */
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type {
-  ChangesCommand,
-  ChangesResult,
+  ChangefeedCommand,
+  ChangefeedPage,
   Failure,
   ReadCommand,
   ReadResult,
@@ -13,7 +13,7 @@ import type {
 } from '../../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
-import type { Scheduler } from '../../server/scheduler.ts'
+import type { ClientWorkScheduler } from '../../server/scheduler.ts'
 
 export type ReadCallback = (result: ReadResult | Failure) => void
 export type WriteCallback = (result: WriteResult | Failure) => void
@@ -22,7 +22,7 @@ export type WriteCallback = (result: WriteResult | Failure) => void
  * A lane: the queue of ordered writes of one Redis connection. The writes are applied in the order of the
  * calls to `write`.
  */
-export interface OrderedWriteLane {
+export interface OrderedWriteQueue {
   /** True if a write to this chain may be sent now, while earlier writes are still in flight. */
   mayFollow(chain: ChainId): boolean
   /** Call it only if `mayFollow` allows it, or if all earlier writes have ended. */
@@ -41,7 +41,7 @@ export interface RedisStore {
    * its chains or in neither.
    */
   readonly chains: readonly ChainConfig[]
-  readonly scheduler: Scheduler
+  readonly scheduler: ClientWorkScheduler
   /**
    * Passes the current time to the replicas. Call it before a request to the store, except in work that the
    * scheduler runs.
@@ -50,7 +50,7 @@ export interface RedisStore {
   read(chain: ChainId, command: ReadCommand, done: ReadCallback): void
   /** Sends a write that is not ordered relative to any other write. */
   write(chain: ChainId, command: WriteCommand, done: WriteCallback): void
-  openLane(): OrderedWriteLane
+  openLane(): OrderedWriteQueue
   /**
    * Returns the size of a key's newest value at the head, committed or not, or -1 if the key is absent.
    * Returns null if this server could not append a write to the chain's log right now, for example because
@@ -58,7 +58,7 @@ export interface RedisStore {
    */
   sizeAtHead(chain: ChainId, key: Key): number | null
   /** Reads committed changes from this server's replica. It waits a while if there are none. */
-  changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void
+  changes(chain: ChainId, command: ChangefeedCommand, done: (result: ChangefeedPage | Failure) => void): void
   /** Sends a message to the listeners of all other servers. It arrives at most once. */
   tellOthers(payload: Uint8Array): void
   /** Called with each message from the listener of another server. */

@@ -4,7 +4,7 @@
 
 import type { ChainConfig, Member } from '../../protocol/chain-config.ts'
 import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
-import { countSlots, rangesContain, SLOT_COUNT, type SlotRange, slotOfKey } from '../../protocol/slots.ts'
+import { countSlots, rangesContainSlot, SLOT_COUNT, type SlotRange, slotOfKey } from '../../protocol/slots.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { sha1 } from '../programs/sha1.ts'
 import { ERR_CROSS_SLOT, ERR_SLOT_NOT_SERVED, ReplyError } from '../resp/reply-error.ts'
@@ -22,7 +22,7 @@ export interface RedisChainRoute {
 }
 
 /** An address at which clients of Redis find a member of a chain. */
-export interface MemberEndpoint {
+export interface ChainMemberRedisEndpoint {
   readonly server: ServerId
   /** 40 hexadecimal digits, the same at every server and after a restart. */
   readonly id: string
@@ -30,7 +30,7 @@ export interface MemberEndpoint {
 }
 
 /** A node as CLUSTER NODES lists it. */
-export interface ClusterNode extends MemberEndpoint {
+export interface RedisClusterNode extends ChainMemberRedisEndpoint {
   /**
    * True if this node is a server's second Redis port. There the server appears as a replica, for the chains
    * of which it is not the head.
@@ -44,7 +44,7 @@ export interface ClusterNode extends MemberEndpoint {
 
 const serves = (member: Member) => member.serving && !member.leaving
 
-export class Topology {
+export class RedisClusterTopology {
   readonly #store: RedisStore
   #map: unknown = null
   #only: RedisChainRoute | null = null
@@ -137,7 +137,7 @@ export class Topology {
    */
   #incoming(slot: number): RedisChainRoute | null {
     const move = this.#slots[slot]?.config.moving
-    if (move === undefined || !rangesContain(move.slots, slot)) return null
+    if (move === undefined || !rangesContainSlot(move.slots, slot)) return null
     return this.#routes.find(({ chain, isHead }) => chain === move.to && isHead) ?? null
   }
 
@@ -169,7 +169,7 @@ export class Topology {
    * Some clients cache forever whether an address is a master or a replica. So a server that is the head of
    * one chain uses a second port for its other chains.
    */
-  seatsOf(config: ChainConfig): MemberEndpoint[] {
+  seatsOf(config: ChainConfig): ChainMemberRedisEndpoint[] {
     this.#current()
     return config.members.flatMap((member, i) => {
       if (i > 0 && !serves(member)) return []
@@ -178,13 +178,13 @@ export class Topology {
     })
   }
 
-  #seatOf(server: ServerId, follows: boolean): MemberEndpoint | null {
+  #seatOf(server: ServerId, follows: boolean): ChainMemberRedisEndpoint | null {
     const { view } = this.#store
     const address = follows ? view.redisReplicaAddress(server) : view.redisAddress(server)
     return address === null ? null : { server, id: this.idOf(server, follows), address }
   }
 
-  get nodes(): ClusterNode[] {
+  get nodes(): RedisClusterNode[] {
     const { routes } = this
     const members = routes.flatMap(({ config }) => this.seatsOf(config).map(({ server }) => server))
     const servers = [...new Set([...members, this.#store.id])].sort()

@@ -5,7 +5,7 @@
 
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type {
-  ChangesResult,
+  ChangefeedPage,
   Failure,
   ReadResult,
   WriteCommand,
@@ -13,22 +13,22 @@ import type {
 } from '../../protocol/commands.ts'
 import { ERRORS } from '../../protocol/errors.ts'
 import type { ChainId } from '../../protocol/ids.ts'
-import type { LocalCalls } from '../../server/clients/local-calls.ts'
-import type { OrderedWriteLane, WriteCallback } from './redis-store.ts'
+import type { InProcessRequests } from '../../server/clients/local-calls.ts'
+import type { OrderedWriteQueue, WriteCallback } from './redis-store.ts'
 
 /**
  * Sends the writes of one connection, in order, to chains whose head is on this server. A write need not wait
  * for the previous one if that is already in the same chain's log.
  */
-export class LocalWriteLane implements OrderedWriteLane {
-  readonly #calls: Pick<LocalCalls, 'write'>
+export class LocalHeadWriteQueue implements OrderedWriteQueue {
+  readonly #calls: Pick<InProcessRequests, 'write'>
   /**
    * The chain whose log contains this connection's last write. Null if the head delayed or refused that
    * write, instead of appending it immediately.
    */
   #loggedIn: ChainId | null = null
 
-  constructor(calls: Pick<LocalCalls, 'write'>) {
+  constructor(calls: Pick<InProcessRequests, 'write'>) {
     this.#calls = calls
   }
 
@@ -45,7 +45,7 @@ export class LocalWriteLane implements OrderedWriteLane {
  * The two ways in which a proxy can send a write: to a head on this server, or forwarded to another server.
  */
 export interface ProxyWritePaths {
-  readonly local: OrderedWriteLane
+  readonly local: OrderedWriteQueue
   configOf(chain: ChainId): ChainConfig | null
   isHead(config: ChainConfig | null): boolean
   /**
@@ -73,7 +73,7 @@ interface RefusedWrite {
  * server, or is forwarded to another server. Each of these two paths keeps only its own order, so a
  * connection never has writes in flight on both.
  */
-export class ProxyWriteLane implements OrderedWriteLane {
+export class ProxyWriteQueue implements OrderedWriteQueue {
   readonly #paths: ProxyWritePaths
   /**
    * The chain configuration that decided whether writes go to a local head or are forwarded. When it changes,
@@ -127,5 +127,5 @@ export class ProxyWriteLane implements OrderedWriteLane {
 }
 
 /** True if a request had no effect here, and must be sent to another server or chain. */
-export const needsRedirect = (result: ReadResult | WriteResult | ChangesResult | Failure): boolean =>
+export const needsRedirect = (result: ReadResult | WriteResult | ChangefeedPage | Failure): boolean =>
   result.type === 'failure' && ERRORS[result.code].retry === 'after-refresh'

@@ -1,12 +1,12 @@
 /** Joins a member of an ABD group to the data server (`--replication abd`, `abd-no-write-back`). */
-import { failure, validateReadFields, validateWriteFields } from '../../chain/commands/validation.ts'
+import { newFailure, validateReadFields, validateWriteFields } from '../../chain/commands/validation.ts'
 import { CHAIN_LIMITS, type ChainLimits } from '../../chain/limits.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asMillis, asSeq, type Incarnation, NO_EPOCH, type ServerId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import { unsupportedMessage } from '../../protocol/replication.ts'
+import { unsupportedFeatureMessage } from '../../protocol/replication.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
-import type { HostEvent, HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
+import type { ReplicaHost, ReplicaHostEvent, ReplicaHostOptions } from '../../server/hosting/replica-host.ts'
 import { createMessageCodec, type MessageCodec, type ProtocolEvent } from '../base-host.ts'
 import { RegisterHost } from '../leaderless/register-host.ts'
 import type { AbdMessage } from './core/messages.ts'
@@ -14,7 +14,7 @@ import { type AbdEvent, type AbdState, createAbd, type Outbox } from './core/sta
 import { step } from './core/step.ts'
 import { decodeAbdMessage, encodeAbdMessage } from './wire.ts'
 
-interface AbdHostOptions extends HostOptions {
+interface AbdHostOptions extends ReplicaHostOptions {
   readonly writesBack: boolean
 }
 
@@ -118,7 +118,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
   #step(event: AbdEvent): void {
     if (this.abd !== null) step(this.abd, event, this.outbox)
     else if ('request' in event)
-      this.reply(event.request, failure('NOT_SERVING', `${this.server.id} takes no part in ${this.chain}`))
+      this.reply(event.request, newFailure('NOT_SERVING', `${this.server.id} takes no part in ${this.chain}`))
   }
 
   #onConfig(config: ChainConfig): void {
@@ -143,19 +143,19 @@ export class AbdHost extends RegisterHost<AbdMessage> {
   }
 
   /** Every read is a strong one, which also keeps the promises of the weaker kinds. */
-  #onRead({ request, command }: Extract<HostEvent, { type: 'read' }>): void {
+  #onRead({ request, command }: Extract<ReplicaHostEvent, { type: 'read' }>): void {
     const refusal = validateReadFields(command, this.#limits)
     if (refusal !== null) return this.reply(request, refusal)
     const key = command.type === 'get' ? command.keys[0] : undefined
-    if (key === undefined) return this.reply(request, failure('BAD_ARGUMENT', 'a read must name one key'))
+    if (key === undefined) return this.reply(request, newFailure('BAD_ARGUMENT', 'a read must name one key'))
     this.#step({ type: 'read', request, key })
   }
 
-  #onWrite({ request, command }: Extract<HostEvent, { type: 'write' }>): void {
+  #onWrite({ request, command }: Extract<ReplicaHostEvent, { type: 'write' }>): void {
     const refusal = validateWriteFields(command, this.#limits)
     if (refusal !== null) return this.reply(request, refusal)
     if (command.type !== 'put' && command.type !== 'delete')
-      return this.reply(request, failure('BAD_ARGUMENT', unsupportedMessage(command.type)))
+      return this.reply(request, newFailure('BAD_ARGUMENT', unsupportedFeatureMessage(command.type)))
     const value = command.type === 'put' ? command.value : null
     this.#step({ type: 'write', request, key: command.key, value })
   }

@@ -1,9 +1,9 @@
 /** Encodes ABD's messages. */
 import { beginPayload, type FieldWriter } from '../../protocol/codec/field-writer.ts'
 import { FieldReader, throwUnknownKind } from '../../protocol/codec/fields.ts'
-import { readRegister, writeRegister } from '../leaderless/register.ts'
+import { decodeRegisterFields, encodeRegisterFields } from '../leaderless/register.ts'
 import type { KeyedRegister } from '../leaderless/registers.ts'
-import { readTag, writeTag } from '../leaderless/tag.ts'
+import { decodeTagFields, encodeTagFields } from '../leaderless/tag.ts'
 import type { AbdMessage, RegisterQuery } from './core/messages.ts'
 
 const KIND = { query: 0, store: 1, answer: 2, ack: 3 } as const
@@ -19,7 +19,7 @@ export function encodeAbdMessage(message: AbdMessage): Uint8Array {
   if (message.type === 'query') writer.list(message.items, writeQuery)
   else if (message.type === 'store') writer.list(message.items, writeKeyed)
   else writer.flag(message.settles)
-  if (message.type === 'answer') writer.list(message.registers, writeRegister)
+  if (message.type === 'answer') writer.list(message.registers, encodeRegisterFields)
   return writer.end()
 }
 
@@ -45,7 +45,7 @@ function readMessage(reader: FieldReader): AbdMessage {
     case KIND.store:
       return { type: 'store', stamp, items: reader.list(readKeyed) }
     case KIND.answer:
-      return { type: 'answer', stamp, settles: reader.flag(), registers: reader.list(readRegister) }
+      return { type: 'answer', stamp, settles: reader.flag(), registers: reader.list(decodeRegisterFields) }
     case KIND.ack:
       return { type: 'ack', stamp, settles: reader.flag() }
     default:
@@ -56,20 +56,20 @@ function readMessage(reader: FieldReader): AbdMessage {
 function writeQuery(writer: FieldWriter, { key, known }: RegisterQuery): void {
   writer.key(key)
   writer.flag(known !== null)
-  if (known !== null) writeTag(writer, known)
+  if (known !== null) encodeTagFields(writer, known)
 }
 
 const readQuery = (reader: FieldReader): RegisterQuery => ({
   key: reader.key(),
-  known: reader.flag() ? readTag(reader) : null,
+  known: reader.flag() ? decodeTagFields(reader) : null,
 })
 
 function writeKeyed(writer: FieldWriter, { key, register }: KeyedRegister): void {
   writer.key(key)
-  writeRegister(writer, register)
+  encodeRegisterFields(writer, register)
 }
 
 const readKeyed = (reader: FieldReader): KeyedRegister => ({
   key: reader.key(),
-  register: readRegister(reader),
+  register: decodeRegisterFields(reader),
 })

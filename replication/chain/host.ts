@@ -1,8 +1,8 @@
-import type { DeferredEvent, ReplicaEvent } from '../../chain/events.ts'
+import type { ReplicaEvent, ResumedRequestEvent } from '../../chain/events.ts'
 import { hasKeyExpiringSoon } from '../../chain/expiry/expiry.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import { bytesInFlight } from '../../chain/recovery/snapshot-outgoing.ts'
-import { countOwnedKeys, newestHandover } from '../../chain/slots/slot-owner.ts'
+import { countOwnedKeys, newestSlotHandover } from '../../chain/slots/slot-owner.ts'
 import { isHead, type Replica } from '../../chain/state.ts'
 import { isReplicaIdle, replicaStatus } from '../../chain/status/replica-status.ts'
 import { step } from '../../chain/step.ts'
@@ -11,14 +11,14 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { Key, Millis, Seq, ServerId } from '../../protocol/ids.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
-import type { Timer } from '../../protocol/timers.ts'
-import type { HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
+import type { TimerHandle } from '../../protocol/timers.ts'
+import type { ReplicaHost, ReplicaHostOptions } from '../../server/hosting/replica-host.ts'
 import type { ProtocolEvent } from '../base-host.ts'
-import { OutboxHost } from './outbox-host.ts'
+import { ChainOutboxHost } from './outbox-host.ts'
 import { ReconfigurationLogger } from './reconfigurations.ts'
 
 /** Runs a replica of a chain in a data server (`--replication craq`, `chain`). The protocol is in chain/. */
-export class ChainHost extends OutboxHost {
+export class ChainHost extends ChainOutboxHost {
   readonly replica: Replica
   readonly #reconfigurations: ReconfigurationLogger
   /** The last seq and the configuration at the last tick, to detect whether the replica is idle. */
@@ -26,15 +26,15 @@ export class ChainHost extends OutboxHost {
   #wasIdle = false
   /** The time until which the last flush has held the log, or null. */
   #heldUntilMs: Millis | null = null
-  #alarm: { readonly atMs: Millis; readonly timer: Timer } | null = null
+  #alarm: { readonly atMs: Millis; readonly timer: TimerHandle } | null = null
 
-  constructor(options: HostOptions & { readonly tailReadsOnly?: boolean }) {
+  constructor(options: ReplicaHostOptions & { readonly tailReadsOnly?: boolean }) {
     super(options)
     this.replica = createReplica(options)
     this.#reconfigurations = new ReconfigurationLogger(options.self, options.server.ports.logger)
   }
 
-  protected run(event: ProtocolEvent<ChainMessage> | DeferredEvent): void {
+  protected run(event: ProtocolEvent<ChainMessage> | ResumedRequestEvent): void {
     if (event.type === 'tick') {
       this.#wasIdle = this.#isUnchanged && !hasKeyExpiringSoon(this.replica)
       this.#ticked = { last: this.replica.log.last, config: this.replica.config }
@@ -101,7 +101,7 @@ export class ChainHost extends OutboxHost {
   }
 
   get isHandingOver(): boolean {
-    return newestHandover(this.replica) !== null
+    return newestSlotHandover(this.replica) !== null
   }
 
   get delegationCount(): number {

@@ -1,14 +1,19 @@
 import { trimLogToBytes } from '../../chain/commit.ts'
-import type { DeferredEvent, DelegationHolder, LogRecord, Outbox } from '../../chain/events.ts'
+import type {
+  CacheDelegationHolder,
+  ReplicaOutbox,
+  ResumedRequestEvent,
+  WriteAheadLogRecord,
+} from '../../chain/events.ts'
 import { hasCorruptLog } from '../../chain/recovery/decode-failures.ts'
-import { checkpointRecords, restoreReplica } from '../../chain/recovery/restore.ts'
+import { buildCheckpointRecords, restoreReplica } from '../../chain/recovery/restore.ts'
 import type { Replica } from '../../chain/state.ts'
-import type { ChainRecipient } from '../../protocol/chain-config.ts'
+import type { CrossChainRecipient } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
 import { asEpoch, type ChainId, type Key, NO_SEQ } from '../../protocol/ids.ts'
-import type { HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
+import type { ReplicaHost, ReplicaHostOptions } from '../../server/hosting/replica-host.ts'
 import { BaseHost, type MessageCodec, type ProtocolEvent } from '../base-host.ts'
 
 /** The servers' codec already knows the chain's messages, so they need no wrapping. */
@@ -21,20 +26,23 @@ const CHAIN_MESSAGES: MessageCodec<ChainMessage> = {
 }
 
 /**
- * Implements the `Outbox` of a `Replica` from chain/: it passes each effect directly to the part of the
+ * Implements the `ReplicaOutbox` of a `Replica` from chain/: it passes each effect directly to the part of the
  * server that performs it. Primary/backup uses it too, because it is built from the same code.
  */
-export abstract class OutboxHost extends BaseHost<ChainMessage, DeferredEvent> implements Outbox {
+export abstract class ChainOutboxHost
+  extends BaseHost<ChainMessage, ResumedRequestEvent>
+  implements ReplicaOutbox
+{
   abstract readonly replica: Replica
   /** Whether this iteration has had a reader that needs the server's lease, and one that wants to cache. */
   #needsLease = false
   #isCaching = false
 
-  constructor(options: HostOptions) {
+  constructor(options: ReplicaHostOptions) {
     super(options, CHAIN_MESSAGES)
   }
 
-  override step(event: ProtocolEvent<ChainMessage> | DeferredEvent): void {
+  override step(event: ProtocolEvent<ChainMessage> | ResumedRequestEvent): void {
     if (needsLease(event, this.replica)) this.#needsLease = true
     if (event.type === 'read' && event.holder !== undefined) this.#isCaching = true
     super.step(event)
@@ -64,15 +72,15 @@ export abstract class OutboxHost extends BaseHost<ChainMessage, DeferredEvent> i
     trimLogToBytes(this.replica, bytesMax)
   }
 
-  restore(records: readonly LogRecord[]): void {
+  restore(records: readonly WriteAheadLogRecord[]): void {
     restoreReplica(this.replica, records, this)
   }
 
-  restate(): readonly LogRecord[] | null {
-    return checkpointRecords(this.replica)
+  restate(): readonly WriteAheadLogRecord[] | null {
+    return buildCheckpointRecords(this.replica)
   }
 
-  tellChain(chain: ChainId, to: ChainRecipient, message: ChainMessage): void {
+  tellChain(chain: ChainId, to: CrossChainRecipient, message: ChainMessage): void {
     this.server.peers.tellChain(chain, to, message)
   }
 
@@ -80,11 +88,11 @@ export abstract class OutboxHost extends BaseHost<ChainMessage, DeferredEvent> i
     return this.server.durability.policy === 'sync'
   }
 
-  defer(event: DeferredEvent): void {
+  defer(event: ResumedRequestEvent): void {
     this.later(event.request, () => this.step(event))
   }
 
-  recall(holder: DelegationHolder, key: Key): void {
+  recall(holder: CacheDelegationHolder, key: Key): void {
     this.server.delegations.recall(holder, this.chain, key)
   }
 
@@ -94,7 +102,7 @@ export abstract class OutboxHost extends BaseHost<ChainMessage, DeferredEvent> i
 }
 
 /** Whether an event shows that the replica has a reader, for whom the server must keep its lease. */
-function needsLease(event: ProtocolEvent<ChainMessage> | DeferredEvent, replica: Replica): boolean {
+function needsLease(event: ProtocolEvent<ChainMessage> | ResumedRequestEvent, replica: Replica): boolean {
   if (event.type === 'read') return event.options.consistency.type !== 'eventual'
   if (event.type === 'message')
     return event.message.type === 'version-query' || event.message.type === 'slots-query'

@@ -2,7 +2,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { NO_EPOCH } from '../../protocol/ids.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
-import type { HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
+import type { ReplicaHost, ReplicaHostOptions } from '../../server/hosting/replica-host.ts'
 import { RegisterHost } from '../leaderless/register-host.ts'
 import { describeHermesRole } from './core/membership.ts'
 import type { HermesMessage } from './core/messages.ts'
@@ -17,7 +17,7 @@ export class HermesHost extends RegisterHost<HermesMessage> implements Outbox {
   /** Whether this iteration has had a read, for which the server must keep its lease. */
   #hadReader = false
 
-  constructor(options: HostOptions) {
+  constructor(options: ReplicaHostOptions) {
     super(options, HERMES_CODEC)
     this.state = createHermes({ ...options, registers: this.registers })
   }

@@ -4,9 +4,15 @@ import { CodecError, FieldReader, throwUnknownKind } from '../../protocol/codec/
 import { asEpoch, type Key } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { MessageCodec } from '../base-host.ts'
-import { readRegister, writeRegister } from '../leaderless/register.ts'
-import { readTag, writeTag } from '../leaderless/tag.ts'
-import type { ConfigMessage, CopiedKey, HermesMessage, Invalidation, Validation } from './core/messages.ts'
+import { decodeRegisterFields, encodeRegisterFields } from '../leaderless/register.ts'
+import { decodeTagFields, encodeTagFields } from '../leaderless/tag.ts'
+import type {
+  ConfigMessage,
+  HermesMessage,
+  Invalidation,
+  StoreCopyItem,
+  Validation,
+} from './core/messages.ts'
 
 type OwnMessage = Exclude<HermesMessage, ConfigMessage>
 
@@ -88,32 +94,32 @@ const readNumber = (from: FieldReader): number => from.count()
 
 function writeVal(to: FieldWriter, { key, tag }: Validation): void {
   to.key(key)
-  writeTag(to, tag)
+  encodeTagFields(to, tag)
 }
 
-const readVal = (from: FieldReader): Validation => ({ key: from.key(), tag: readTag(from) })
+const readVal = (from: FieldReader): Validation => ({ key: from.key(), tag: decodeTagFields(from) })
 
 function writeInv(to: FieldWriter, { number, key, register }: Invalidation): void {
   to.count(number)
   to.key(key)
-  writeRegister(to, register)
+  encodeRegisterFields(to, register)
 }
 
 const readInv = (from: FieldReader): Invalidation => ({
   number: from.count(),
   key: from.key(),
-  register: readRegister(from),
+  register: decodeRegisterFields(from),
 })
 
-function writeCopied(to: FieldWriter, { key, register, isValid }: CopiedKey): void {
+function writeCopied(to: FieldWriter, { key, register, isValid }: StoreCopyItem): void {
   to.key(key)
-  writeRegister(to, register)
+  encodeRegisterFields(to, register)
   to.flag(isValid)
 }
 
-const readCopied = (from: FieldReader): CopiedKey => ({
+const readCopied = (from: FieldReader): StoreCopyItem => ({
   key: from.key(),
-  register: readRegister(from),
+  register: decodeRegisterFields(from),
   isValid: from.flag(),
 })
 

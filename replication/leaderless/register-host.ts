@@ -1,22 +1,22 @@
-import type { LogRecord } from '../../chain/events.ts'
+import type { WriteAheadLogRecord } from '../../chain/events.ts'
 import { BaseHost, type ProtocolEvent, toLogRecord } from '../base-host.ts'
-import { Registers } from './registers.ts'
+import { RegisterStore } from './registers.ts'
 
 /**
- * The part of a host that joins `Registers` to the server's log and store. A subclass only calls `put`. The
+ * The part of a host that joins `RegisterStore` to the server's log and store. A subclass only calls `put`. The
  * writes are logged at the end of the iteration, and `registers.durable` has grown when `run` gets `durable`.
  */
 export abstract class RegisterHost<
   Message,
   OwnEvent extends { readonly type: string } = never,
 > extends BaseHost<Message, OwnEvent> {
-  readonly registers = new Registers(this.store)
+  readonly registers = new RegisterStore(this.store)
 
   override get keyCount(): number {
     return this.registers.keyCount
   }
 
-  restore(records: readonly LogRecord[]): void {
+  restore(records: readonly WriteAheadLogRecord[]): void {
     this.registers.restore(
       records.flatMap((record) =>
         record.type === 'encoded' ? { number: record.to.seq, payload: record.payload } : [],

@@ -3,10 +3,10 @@ import type { FieldWriter } from '../../protocol/codec/field-writer.ts'
 import type { FieldReader } from '../../protocol/codec/fields.ts'
 import type { ReadResult, VersionedValue, WriteResult } from '../../protocol/commands.ts'
 import { asMillis, NO_SEQ } from '../../protocol/ids.ts'
-import { NO_TAG, readTag, type Tag, versionOfTag, writeTag } from './tag.ts'
+import { decodeTagFields, encodeTagFields, type LogicalTimestampTag, NO_TAG, versionOfTag } from './tag.ts'
 
-export interface Register {
-  readonly tag: Tag
+export interface TaggedRegister {
+  readonly tag: LogicalTimestampTag
   /**
    * Null is a tombstone. It stays for ever, because a late write with a lower tag must not revive the key.
    */
@@ -16,34 +16,34 @@ export interface Register {
 }
 
 /** The register of a key that was never written. */
-export const UNWRITTEN_REGISTER: Register = { tag: NO_TAG, value: null, isRmw: false }
+export const UNWRITTEN_REGISTER: TaggedRegister = { tag: NO_TAG, value: null, isRmw: false }
 
-export function writeRegister(writer: FieldWriter, { tag, value, isRmw }: Register): void {
-  writeTag(writer, tag)
+export function encodeRegisterFields(writer: FieldWriter, { tag, value, isRmw }: TaggedRegister): void {
+  encodeTagFields(writer, tag)
   writer.bytesOrNull(value)
   writer.flag(isRmw)
 }
 
-export const readRegister = (reader: FieldReader): Register => ({
-  tag: readTag(reader),
+export const decodeRegisterFields = (reader: FieldReader): TaggedRegister => ({
+  tag: decodeTagFields(reader),
   value: reader.bytesOrNull(),
   isRmw: reader.flag(),
 })
 
 const NEVER = asMillis(0)
 
-export const registerToVersioned = ({ tag, value }: Register): VersionedValue | null =>
+export const registerToVersionedValue = ({ tag, value }: TaggedRegister): VersionedValue | null =>
   value === null ? null : { value, version: versionOfTag(tag), expiresAtWallMs: NEVER }
 
 /** Returns the answer to a `get`. It names no position in a log, because the members have no common one. */
-export const registerToReadResult = (register: Register): ReadResult => ({
+export const registerToReadResult = (register: TaggedRegister): ReadResult => ({
   type: 'values',
-  values: [registerToVersioned(register)],
+  values: [registerToVersionedValue(register)],
   committed: true,
   at: NO_SEQ,
 })
 
-export const tagToWriteResult = (tag: Tag): WriteResult => ({
+export const tagToWriteResult = (tag: LogicalTimestampTag): WriteResult => ({
   type: 'written',
   version: versionOfTag(tag),
   number: null,
@@ -57,7 +57,7 @@ const TRAILER_BYTES = 2 * NUMBER_BYTES + 2
 const IS_TOMBSTONE = 1
 const IS_RMW = 2
 
-export function encodeStoredRegister({ tag, value, isRmw }: Register): Uint8Array {
+export function encodeStoredRegister({ tag, value, isRmw }: TaggedRegister): Uint8Array {
   const at = value?.length ?? 0
   const bytes = allocate(at + TRAILER_BYTES)
   if (value !== null) bytes.set(value)
@@ -69,7 +69,7 @@ export function encodeStoredRegister({ tag, value, isRmw }: Register): Uint8Arra
 }
 
 /** Decodes a stored value. The register shares its bytes. */
-export function decodeStoredRegister(bytes: Uint8Array): Register {
+export function decodeStoredRegister(bytes: Uint8Array): TaggedRegister {
   const at = bytes.length - TRAILER_BYTES
   const flags = bytes[bytes.length - 1] ?? 0
   return {

@@ -6,32 +6,32 @@
 import type { CleanStore } from '../../chain/store/clean-store.ts'
 import { beginPayload } from '../../protocol/codec/field-writer.ts'
 import { FieldReader } from '../../protocol/codec/fields.ts'
-import type { Write } from '../../protocol/entry.ts'
+import type { KeyWrite } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq, type Epoch, type Key, NO_EPOCH } from '../../protocol/ids.ts'
-import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
+import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import {
+  decodeRegisterFields,
   decodeStoredRegister,
+  encodeRegisterFields,
   encodeStoredRegister,
-  type Register,
-  readRegister,
+  type TaggedRegister,
   UNWRITTEN_REGISTER,
-  writeRegister,
 } from './register.ts'
 import { isHigherTag } from './tag.ts'
 
 export interface KeyedRegister {
   readonly key: Key
-  readonly register: Register
+  readonly register: TaggedRegister
 }
 
-export interface RegisterPage {
+export interface RegisterScanPage {
   readonly items: readonly KeyedRegister[]
   /** The `after` of the next page, or null if this is the last one. */
   readonly next: Key | null
 }
 
 /** A record of the server's log. */
-export interface RegisterRecord {
+export interface RegisterLogRecord {
   readonly number: number
   readonly payload: Uint8Array
 }
@@ -55,7 +55,7 @@ interface Batch {
 
 interface Unsynced {
   readonly key: Key
-  register: Register
+  register: TaggedRegister
   /** The number of the record that holds the write. */
   readonly number: number
 }
@@ -71,10 +71,10 @@ const NEVER = asMillis(0)
 /** The store needs an epoch for each entry, but registers do not use it. */
 const ENTRY_EPOCH = asEpoch(1)
 
-export class Registers {
+export class RegisterStore {
   readonly #store: CleanStore
   /** The newest write of each key that is not synced yet. */
-  #unsynced = new ShortLivedMap<Key, Unsynced>()
+  #unsynced = new ShortLivedEntryMap<Key, Unsynced>()
   /** The batches that are not synced yet, oldest first. */
   readonly #batches: Batch[] = []
   /** The number of the newest record that `takeRecords` has returned. */
@@ -98,12 +98,12 @@ export class Registers {
   // Reading.
 
   /** Returns the register with the highest tag, which may not be synced yet. */
-  newest(key: Key): Register {
+  newest(key: Key): TaggedRegister {
     return this.#unsynced.get(key)?.register ?? this.synced(key)
   }
 
   /** Returns the newest register that a power cut cannot take back. */
-  synced(key: Key): Register {
+  synced(key: Key): TaggedRegister {
     const stored = this.#clearedAt > this.#durable ? null : this.#store.get(key)
     return stored === null ? UNWRITTEN_REGISTER : decodeStoredRegister(stored.value)
   }
@@ -112,7 +112,7 @@ export class Registers {
    * Returns the newest registers after the key `after` in byte order, with the tombstones. The page ends once
    * it has about `bytesMax` bytes.
    */
-  page(after: Key | null, bytesMax: number): RegisterPage {
+  page(after: Key | null, bytesMax: number): RegisterScanPage {
     const from = after ?? SUMMARY_KEY
     const options = { prefix: asKey(''), after: from, limit: PAGE_KEYS_MAX, bytesMax }
     const stored = this.#clearedAt > this.#durable ? [] : this.#store.scan(options)
@@ -166,7 +166,7 @@ export class Registers {
   // Writing.
 
   /** Stores a register if its tag is higher than that of the key's newest one. Returns whether it was. */
-  put(key: Key, register: Register): boolean {
+  put(key: Key, register: TaggedRegister): boolean {
     const unsynced = this.#unsynced.get(key)
     const old = unsynced?.register ?? this.synced(key)
     if (!isHigherTag(register.tag, old.tag)) return false
@@ -196,7 +196,7 @@ export class Registers {
   /** Forgets all registers and the member epoch. A restart brings them back until this is synced. */
   clear(): void {
     this.#summary = EMPTY_SUMMARY
-    this.#unsynced = new ShortLivedMap()
+    this.#unsynced = new ShortLivedEntryMap()
     this.#clearedAt = this.#addBatch({ clears: true }).number
   }
 
@@ -215,7 +215,7 @@ export class Registers {
   // The log.
 
   /** Returns the changes since the last call, as records for the log. Call it once in each iteration. */
-  takeRecords(): RegisterRecord[] {
+  takeRecords(): RegisterLogRecord[] {
     const count = this.syncPoint - this.#taken
     this.#taken += count
     return count === 0 ? [] : this.#batches.slice(-count).map(encodeBatch)
@@ -234,7 +234,7 @@ export class Registers {
   /**
    * Applies the records that the log had at the start, unless the store has them. Call it before any write.
    */
-  restore(records: readonly RegisterRecord[]): void {
+  restore(records: readonly RegisterLogRecord[]): void {
     // Whether the records so far give the whole state. They do not if the log was trimmed and the store is
     // lost. Then only a later record that clears is a new beginning.
     let isWhole = true
@@ -263,7 +263,7 @@ export class Registers {
   }
 }
 
-const storeWrite = (key: Key, value: Uint8Array): Write => ({ key, value, expiresAtWallMs: NEVER })
+const storeWrite = (key: Key, value: Uint8Array): KeyWrite => ({ key, value, expiresAtWallMs: NEVER })
 
 function encodeSummary({ tombstones, memberEpoch }: Summary): Uint8Array {
   const writer = beginPayload()
@@ -277,23 +277,23 @@ const readSummary = (reader: FieldReader): Summary => ({
   memberEpoch: asEpoch(reader.count()),
 })
 
-function encodeBatch({ number, clears, writes, summary }: Batch): RegisterRecord {
+function encodeBatch({ number, clears, writes, summary }: Batch): RegisterLogRecord {
   const writer = beginPayload()
   writer.flag(clears)
   writer.count(summary.tombstones)
   writer.count(summary.memberEpoch)
   for (const { key, register } of writes) {
     writer.key(key)
-    writeRegister(writer, register)
+    encodeRegisterFields(writer, register)
   }
   return { number, payload: writer.end() }
 }
 
-function decodeBatch({ number, payload }: RegisterRecord): Batch {
+function decodeBatch({ number, payload }: RegisterLogRecord): Batch {
   const reader = new FieldReader(payload)
   const clears = reader.flag()
   const summary = readSummary(reader)
   const writes: Unsynced[] = []
-  while (!reader.done) writes.push({ key: reader.key(), register: readRegister(reader), number })
+  while (!reader.done) writes.push({ key: reader.key(), register: decodeRegisterFields(reader), number })
   return { number, clears, writes, bytes: 0, summary }
 }

@@ -4,7 +4,7 @@ import type { FieldReader } from '../../protocol/codec/fields.ts'
 import { asSeq, type Seq } from '../../protocol/ids.ts'
 
 /** Tags are ordered by their counters, and the other fields break ties. Each write of a key has its own. */
-export interface Tag {
+export interface LogicalTimestampTag {
   /** A logical clock. It is higher than that of every write of the key that had ended before this one. */
   readonly counter: number
   /**
@@ -17,22 +17,23 @@ export interface Tag {
 }
 
 /** The tag of a key that was never written. Every other tag is higher. */
-export const NO_TAG: Tag = { counter: 0, incarnation: 0, member: 0 }
+export const NO_TAG: LogicalTimestampTag = { counter: 0, incarnation: 0, member: 0 }
 
 /**
  * Returns a negative number if `a` is lower, 0 if the tags are equal, and a positive number otherwise. Any
  * order would do for breaking ties. This one agrees with the versions that clients see.
  */
-export const compareTags = (a: Tag, b: Tag): number =>
+export const compareTags = (a: LogicalTimestampTag, b: LogicalTimestampTag): number =>
   a.counter - b.counter || tieBreakOf(a) - tieBreakOf(b) || a.incarnation - b.incarnation
 
-export const isHigherTag = (a: Tag, b: Tag): boolean => compareTags(a, b) > 0
-export const sameTag = (a: Tag, b: Tag): boolean => compareTags(a, b) === 0
+export const isHigherTag = (a: LogicalTimestampTag, b: LogicalTimestampTag): boolean => compareTags(a, b) > 0
+export const sameTag = (a: LogicalTimestampTag, b: LogicalTimestampTag): boolean => compareTags(a, b) === 0
 
 const MEMBERS = 32
 const INCARNATIONS = 2048
 
-const tieBreakOf = ({ incarnation, member }: Tag): number => (incarnation % INCARNATIONS) * MEMBERS + member
+const tieBreakOf = ({ incarnation, member }: LogicalTimestampTag): number =>
+  (incarnation % INCARNATIONS) * MEMBERS + member
 
 /**
  * Returns the version that clients see. The version of a key never decreases. Versions of different keys say
@@ -43,15 +44,19 @@ const tieBreakOf = ({ incarnation, member }: Tag): number => (incarnation % INCA
  * multiple of 2,048. In Hermes, which compares versions in conditions, a write would have to stay unfinished
  * for that many epochs.
  */
-export const versionOfTag = (tag: Tag): Seq => asSeq(tag.counter * INCARNATIONS * MEMBERS + tieBreakOf(tag))
+export const versionOfTag = (tag: LogicalTimestampTag): Seq =>
+  asSeq(tag.counter * INCARNATIONS * MEMBERS + tieBreakOf(tag))
 
-export function writeTag(writer: FieldWriter, { counter, incarnation, member }: Tag): void {
+export function encodeTagFields(
+  writer: FieldWriter,
+  { counter, incarnation, member }: LogicalTimestampTag,
+): void {
   writer.count(counter)
   writer.count(incarnation)
   writer.byte(member)
 }
 
-export const readTag = (reader: FieldReader): Tag => ({
+export const decodeTagFields = (reader: FieldReader): LogicalTimestampTag => ({
   counter: reader.count(),
   incarnation: reader.count(),
   member: reader.byte(),

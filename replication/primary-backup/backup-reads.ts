@@ -7,23 +7,27 @@
  * A backup without a lease needs no barrier of its own. The primary replies only if it is sure to be the
  * primary (`reads.ts`), so its commit point was the newest one at some moment after the reads began.
  */
-import { learnCommit } from '../../chain/commit.ts'
-import type { Outbox } from '../../chain/events.ts'
-import { answerCommittedReads, beginQuery, scheduleReadAnswer } from '../../chain/read-path.ts'
+import { learnCommitPoint } from '../../chain/commit.ts'
+import type { ReplicaOutbox } from '../../chain/events.ts'
+import {
+  answerReadsOfCommittedVersions,
+  beginQueryForWaitingReads,
+  scheduleReadAnswer,
+} from '../../chain/read-path.ts'
 import type { Replica } from '../../chain/state.ts'
 import type { Seq } from '../../protocol/ids.ts'
 
 /** Sends one version query to the primary for all waiting reads. Called when an iteration ends. */
-export function sendVersionQuery(replica: Replica, out: Outbox): void {
-  const query = beginQuery(replica, 'version')
+export function startVersionQueryForReads(replica: Replica, out: ReplicaOutbox): void {
+  const query = beginQueryForWaitingReads(replica, 'version')
   if (query === null) return
   replica.counters.versionQueries++
   replica.counters.versionQueryReads += query.reads.length
-  askPrimary(replica, out)
+  transmitPendingVersionQuery(replica, out)
 }
 
 /** Sends the version query in flight, or repeats it. The reply to an earlier copy still counts. */
-export function askPrimary(replica: Replica, out: Outbox): void {
+export function transmitPendingVersionQuery(replica: Replica, out: ReplicaOutbox): void {
   const { query, config, upstream } = replica
   if (query === null || config === null || upstream === null) return
   query.requestedAt = replica.nowMs
@@ -31,12 +35,12 @@ export function askPrimary(replica: Replica, out: Outbox): void {
 }
 
 /** Commits what the primary has committed, and answers the reads of the query from the clean store. */
-export function onVersionReply(replica: Replica, id: number, commit: Seq | null, out: Outbox): void {
+export function onVersionReply(replica: Replica, id: number, commit: Seq | null, out: ReplicaOutbox): void {
   const { query } = replica
   if (query?.id !== id || commit === null) return // the query was cancelled, or is answered already
   replica.query = null
   // Mutant: backup-ignores-version
-  learnCommit(replica, commit, out)
+  learnCommitPoint(replica, commit, out)
   for (const read of query.reads) scheduleReadAnswer(replica, { isAsked: true, ...read }, out)
-  answerCommittedReads(replica, out)
+  answerReadsOfCommittedVersions(replica, out)
 }

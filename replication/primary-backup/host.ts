@@ -3,17 +3,17 @@ import type { Replica } from '../../chain/state.ts'
 import { replicaStatus } from '../../chain/status/replica-status.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
-import type { HostOptions } from '../../server/hosting/replica-host.ts'
-import { OutboxHost } from '../chain/outbox-host.ts'
-import { configWithPrimaryFirst, createPrimaryBackup, isPrimary, type PrimaryBackup } from './state.ts'
+import type { ReplicaHostOptions } from '../../server/hosting/replica-host.ts'
+import { ChainOutboxHost } from '../chain/outbox-host.ts'
+import { configWithPrimaryFirst, createPrimaryBackup, isPrimary, type PrimaryBackupState } from './state.ts'
 import { step } from './step.ts'
 
 /** Runs a primary or a backup in a data server (`--replication primary-backup`, `primary-backup-local`). */
-export class PrimaryBackupHost extends OutboxHost {
-  readonly state: PrimaryBackup
+export class PrimaryBackupHost extends ChainOutboxHost {
+  readonly state: PrimaryBackupState
   readonly replica: Replica
 
-  constructor(options: HostOptions & { readonly localReads?: boolean }) {
+  constructor(options: ReplicaHostOptions & { readonly localReads?: boolean }) {
     super(options)
     this.state = createPrimaryBackup(options)
     this.replica = this.state.replica

@@ -2,16 +2,16 @@
  * The primary's side of replication: it keeps a link to each backup, and decides which entries have
  * committed.
  */
-import { advanceCommit } from '../../chain/commit.ts'
-import type { Outbox } from '../../chain/events.ts'
+import { advanceCommitPoint } from '../../chain/commit.ts'
+import type { ReplicaOutbox } from '../../chain/events.ts'
 import { onLinkRequest, sendEntriesDownstream, updateLinkFromAck } from '../../chain/link-downstream.ts'
-import type { Log } from '../../chain/log.ts'
+import type { InMemoryChainLog } from '../../chain/log.ts'
 import { onSnapshotAck, sendSnapshotPages } from '../../chain/recovery/snapshot-outgoing.ts'
 import { localDurableSeq, type Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import { asSeq, NO_SEQ, type Position, type Seq, type ServerId } from '../../protocol/ids.ts'
-import { configAsChain, type PrimaryBackup } from './state.ts'
+import { asSeq, type LogPosition, NO_SEQ, type Seq, type ServerId } from '../../protocol/ids.ts'
+import { configAsChain, type PrimaryBackupState } from './state.ts'
 
 type LinkRequest = Extract<ChainMessage, { type: 'link-request' }>
 type Ack = Extract<ChainMessage, { type: 'ack' }>
@@ -21,7 +21,7 @@ type SnapshotAck = Extract<ChainMessage, { type: 'snapshot-ack' }>
  * Creates a link for each other member, and for the joiner. A link is kept if its server has the same
  * incarnation.
  */
-export function updateBackupLinks(state: PrimaryBackup, config: ChainConfig): void {
+export function updateBackupLinks(state: PrimaryBackupState, config: ChainConfig): void {
   const { links, replica } = state
   const others = [...config.members, ...(config.joining === null ? [] : [config.joining])].filter(
     ({ server }) => server !== replica.self,
@@ -56,22 +56,27 @@ function newLink(replica: Replica): Replica {
  * 2. n1 is asked to leave, so n2 is the primary, and n3 drops entry 9. n1 misses this epoch.
  * 3. n1 is to stay after all. n2 gets entry 9 and confirms it, and n1 would commit it although n3 lacks it.
  */
-export function forgetAcks({ links }: PrimaryBackup): void {
+export function forgetBackupAcks({ links }: PrimaryBackupState): void {
   for (const { downstream } of links.values()) if (downstream !== null) downstream.received = NO_SEQ
 }
 
 export function onBackupLinkRequest(
-  state: PrimaryBackup,
+  state: PrimaryBackupState,
   from: ServerId,
   message: LinkRequest,
-  out: Outbox,
+  out: ReplicaOutbox,
 ): void {
   const { replica } = state
   const link = state.links.get(from)
   if (link === undefined) return
   const before = link.downstream
   link.transfers = replica.transfers
-  onLinkRequest(link, from, { ...message, last: newestCommonPosition(replica.log, message.last) }, out)
+  onLinkRequest(
+    link,
+    from,
+    { ...message, last: newestPossiblySharedLogPosition(replica.log, message.last) },
+    out,
+  )
   replica.transfers = link.transfers // all links share one counter of snapshots
   // The backup may have entries only in memory. In primary/backup, only durable entries count as received.
   if (link.downstream !== null && link.downstream !== before) link.downstream.received = NO_SEQ
@@ -87,7 +92,7 @@ export function onBackupLinkRequest(
  * No entry that both logs have is dropped. Such an entry may be committed, and would be lost if a backup
  * dropped it and then became the primary.
  */
-export function newestCommonPosition(log: Log, last: Position): Position {
+export function newestPossiblySharedLogPosition(log: InMemoryChainLog, last: LogPosition): LogPosition {
   for (let seq = Math.min(last.seq, log.last); seq >= log.base.seq; seq--) {
     const mine = log.positionAt(asSeq(seq))
     if (mine !== null && mine.epoch <= last.epoch) return mine
@@ -96,7 +101,12 @@ export function newestCommonPosition(log: Log, last: Position): Position {
 }
 
 /** Handles a backup's ack. Its `received` is the last entry that is durable at that backup. */
-export function onBackupAck(state: PrimaryBackup, from: ServerId, message: Ack, out: Outbox): void {
+export function onBackupAck(
+  state: PrimaryBackupState,
+  from: ServerId,
+  message: Ack,
+  out: ReplicaOutbox,
+): void {
   const link = state.links.get(from)
   const downstream = link?.downstream ?? null
   if (link === undefined || downstream === null || downstream.attempt !== message.attempt) return
@@ -104,23 +114,23 @@ export function onBackupAck(state: PrimaryBackup, from: ServerId, message: Ack, 
   commitDurableEntries(state, out)
 }
 
-export function onBackupSnapshotAck(state: PrimaryBackup, from: ServerId, message: SnapshotAck): void {
+export function onBackupSnapshotAck(state: PrimaryBackupState, from: ServerId, message: SnapshotAck): void {
   const link = state.links.get(from)
   if (link !== undefined) onSnapshotAck(link, from, message)
 }
 
 /** Commits the entries that are durable at every member. */
-export function commitDurableEntries(state: PrimaryBackup, out: Outbox): void {
+export function commitDurableEntries(state: PrimaryBackupState, out: ReplicaOutbox): void {
   const { replica } = state
   if (!replica.serving) return
   const commit = Math.min(leastDurable(state, null), replica.log.last)
-  if (commit > replica.log.commit.seq) advanceCommit(replica, asSeq(commit), out)
+  if (commit > replica.log.commit.seq) advanceCommitPoint(replica, asSeq(commit), out)
 }
 
 /**
  * Returns the last seq that is durable at all members other than `without`, or 0 if one of them has no link.
  */
-function leastDurable({ config, replica, links }: PrimaryBackup, without: ServerId | null): Seq {
+function leastDurable({ config, replica, links }: PrimaryBackupState, without: ServerId | null): Seq {
   let least = localDurableSeq(replica)
   for (const { server, incarnation } of config?.members ?? []) {
     if (server === replica.self || server === without) continue
@@ -142,7 +152,7 @@ function leastDurable({ config, replica, links }: PrimaryBackup, without: Server
  * 1. A backup learns that a write is durable at all members, and returns its value to a client.
  * 2. That backup's ack is still on its way, so the primary returns the older value to the next client.
  */
-export function sendEntriesToBackups(state: PrimaryBackup, out: Outbox): void {
+export function sendEntriesToBackups(state: PrimaryBackupState, out: ReplicaOutbox): void {
   const { replica } = state
   for (const [server, link] of state.links) {
     const { downstream } = link
@@ -157,7 +167,7 @@ export function sendEntriesToBackups(state: PrimaryBackup, out: Outbox): void {
 }
 
 /** Returns a backup that has been silent for `stallMs` or longer, or null if there is none. */
-export function stalledBackup({ links, replica }: PrimaryBackup): ServerId | null {
+export function stalledBackup({ links, replica }: PrimaryBackupState): ServerId | null {
   for (const [server, { downstream }] of links)
     if (downstream !== null && replica.nowMs - downstream.heardAt >= replica.limits.stallMs) return server
   return null

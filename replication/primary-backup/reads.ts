@@ -4,14 +4,14 @@
  * conditions. Every member answers eventual reads.
  */
 
-import { failure } from '../../chain/commands/validation.ts'
-import type { ClearedRead, Outbox, ReplicaEvent } from '../../chain/events.ts'
+import { newFailure } from '../../chain/commands/validation.ts'
+import type { ReadyReadEvent, ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import {
   answerFromCleanStore,
-  answerLocally,
+  answerReadLocally,
   failReads,
+  isCertainlyServingMember,
   isReadStillAnswerable,
-  isSurelyMember,
   scheduleReadAnswer,
   serveStrongRead,
   toWaitingRead,
@@ -19,12 +19,12 @@ import {
 } from '../../chain/read-path.ts'
 import { onWeakRead } from '../../chain/weak-reads/weak-reads.ts'
 import type { Seq, ServerId } from '../../protocol/ids.ts'
-import { type BarrierRound, isPrimary, type PrimaryBackup } from './state.ts'
+import { isPrimary, type PrimaryBackupState, type PrimaryConfirmationRound } from './state.ts'
 
 type Read = Extract<ReplicaEvent, { type: 'read' }>
-type Waiting = Pick<BarrierRound, 'reads' | 'queries'>
+type Waiting = Pick<PrimaryConfirmationRound, 'reads' | 'queries'>
 
-export function onRead(state: PrimaryBackup, read: Read, out: Outbox): void {
+export function onRead(state: PrimaryBackupState, read: Read, out: ReplicaOutbox): void {
   const { replica } = state
   const { request } = read
   const refusal = validateRead(replica, read.command)
@@ -37,24 +37,24 @@ export function onRead(state: PrimaryBackup, read: Read, out: Outbox): void {
     default:
       return out.reply(
         request,
-        failure('BAD_ARGUMENT', 'primary/backup answers strong and eventual reads, no bounded ones'),
+        newFailure('BAD_ARGUMENT', 'primary/backup answers strong and eventual reads, no bounded ones'),
       )
   }
 }
 
-function onStrongRead(state: PrimaryBackup, read: Read, out: Outbox): void {
+function onStrongRead(state: PrimaryBackupState, read: Read, out: ReplicaOutbox): void {
   const { replica } = state
   if (isPrimary(state)) {
-    if (mayAnswer(state)) answerLocally(replica, read, out)
+    if (mayAnswer(state)) answerReadLocally(replica, read, out)
     else replica.waitingReads.push(toWaitingRead(replica, read))
   } else if (state.localReads) serveStrongRead(replica, read, out)
   else {
     const message = `${replica.self} is a backup of ${replica.chain}; the primary answers strong reads`
-    out.reply(read.request, failure('NOT_SERVING', message))
+    out.reply(read.request, newFailure('NOT_SERVING', message))
   }
 }
 
-export function onClearedRead(state: PrimaryBackup, read: ClearedRead, out: Outbox): void {
+export function onClearedRead(state: PrimaryBackupState, read: ReadyReadEvent, out: ReplicaOutbox): void {
   const { request, command, options } = read
   if (isReadStillAnswerable(state.replica, read)) answerFromCleanStore(state.replica, read, out)
   else onRead(state, { type: 'read', request, command, options }, out)
@@ -64,11 +64,11 @@ export function onClearedRead(state: PrimaryBackup, read: ClearedRead, out: Outb
  * Whether the primary may answer a strong read from its store now. It needs no version query, because it
  * decides the commits itself.
  */
-const mayAnswer = (state: PrimaryBackup): boolean => isReadable(state) && isSurelyPrimary(state)
+const mayAnswer = (state: PrimaryBackupState): boolean => isReadable(state) && isSurelyPrimary(state)
 
 // Mutant: primary-without-lease
-function isSurelyPrimary({ replica }: PrimaryBackup): boolean {
-  return isSurelyMember(replica)
+function isSurelyPrimary({ replica }: PrimaryBackupState): boolean {
+  return isCertainlyServingMember(replica)
 }
 
 /**
@@ -76,19 +76,23 @@ function isSurelyPrimary({ replica }: PrimaryBackup): boolean {
  * clients.
  */
 // Mutant: new-primary-answers-early
-function isReadable({ replica, readableFrom }: PrimaryBackup): boolean {
+function isReadable({ replica, readableFrom }: PrimaryBackupState): boolean {
   return replica.log.commit.seq >= readableFrom
 }
 
 /** Takes a backup's version query. It is answered like a strong read, when the iteration ends. */
-export function onVersionQuery(state: PrimaryBackup, from: ServerId, query: number): void {
+export function onVersionQuery(state: PrimaryBackupState, from: ServerId, query: number): void {
   // A query must not join the round in flight, because backups may have replied before its reads began.
   // Mutant: query-joins-round
   const queries = state.waitingQueries
   if (isPrimary(state)) queries.set(from, query)
 }
 
-function answer({ replica, config }: PrimaryBackup, { reads, queries }: Waiting, out: Outbox): void {
+function answer(
+  { replica, config }: PrimaryBackupState,
+  { reads, queries }: Waiting,
+  out: ReplicaOutbox,
+): void {
   if (config === null) return
   for (const [backup, query] of queries)
     out.send(backup, { type: 'version-reply', epoch: config.epoch, query, commit: replica.log.commit.seq })
@@ -98,7 +102,7 @@ function answer({ replica, config }: PrimaryBackup, { reads, queries }: Waiting,
   }
 }
 
-function takeWaiting(state: PrimaryBackup): Waiting {
+function takeWaiting(state: PrimaryBackupState): Waiting {
   const waiting = { reads: state.replica.waitingReads.splice(0), queries: state.waitingQueries }
   state.waitingQueries = new Map()
   return waiting
@@ -109,7 +113,7 @@ function takeWaiting(state: PrimaryBackup): Waiting {
  * lease first asks all backups to confirm that it is still the primary (a barrier). Reads that arrive
  * meanwhile share the next barrier.
  */
-export function answerOrSendBarrier(state: PrimaryBackup, out: Outbox): void {
+export function answerReadsOrConfirmPrimary(state: PrimaryBackupState, out: ReplicaOutbox): void {
   const { replica, config } = state
   if (replica.waitingReads.length + state.waitingQueries.size === 0 && state.round === null) return
   if (config === null || !replica.serving || !isReadable(state)) return
@@ -134,7 +138,12 @@ export function answerOrSendBarrier(state: PrimaryBackup, out: Outbox): void {
   answerRound(state, out)
 }
 
-export function onBarrierReply(state: PrimaryBackup, from: ServerId, query: number, out: Outbox): void {
+export function onBarrierReply(
+  state: PrimaryBackupState,
+  from: ServerId,
+  query: number,
+  out: ReplicaOutbox,
+): void {
   if (state.round?.query !== query) return
   state.round.waitsFor.delete(from)
   answerRound(state, out)
@@ -144,7 +153,7 @@ export function onBarrierReply(state: PrimaryBackup, from: ServerId, query: numb
  * Answers the reads of a round once all backups have replied. They confirmed this primary after the reads had
  * begun, so no newer primary can have committed anything before the reads.
  */
-function answerRound(state: PrimaryBackup, out: Outbox): void {
+function answerRound(state: PrimaryBackupState, out: ReplicaOutbox): void {
   const { round } = state
   if (round === null || round.waitsFor.size > 0) return
   state.round = null
@@ -153,10 +162,10 @@ function answerRound(state: PrimaryBackup, out: Outbox): void {
 
 /** Replies to the primary's barrier, which confirms that this backup is still in the same epoch. */
 export function onBarrier(
-  { replica, config }: PrimaryBackup,
+  { replica, config }: PrimaryBackupState,
   from: ServerId,
   query: number,
-  out: Outbox,
+  out: ReplicaOutbox,
 ): void {
   if (config === null) return
   const commit: Seq = replica.log.commit.seq
@@ -164,21 +173,21 @@ export function onBarrier(
 }
 
 /** Cancels the round of an epoch that ends. Its reads wait for the next one, and the backups ask again. */
-export function cancelBarrierRound(state: PrimaryBackup): void {
+export function cancelBarrierRound(state: PrimaryBackupState): void {
   if (state.round !== null) state.replica.waitingReads.unshift(...state.round.reads)
   state.round = null
   state.waitingQueries.clear()
 }
 
 /** Sends the barrier again to the backups that have not replied. Replies to the earlier copy still count. */
-export function resendBarrier({ round, replica, config }: PrimaryBackup, out: Outbox): void {
+export function resendBarrier({ round, replica, config }: PrimaryBackupState, out: ReplicaOutbox): void {
   if (round === null || config === null || replica.nowMs - round.requestedAt < replica.limits.retryMs) return
   round.requestedAt = replica.nowMs
   for (const server of round.waitsFor)
     out.send(server, { type: 'barrier', epoch: config.epoch, query: round.query, origin: replica.self })
 }
 
-export function failReadsAndQueries(state: PrimaryBackup, reason: string, out: Outbox): void {
+export function failReadsAndQueries(state: PrimaryBackupState, reason: string, out: ReplicaOutbox): void {
   cancelBarrierRound(state)
   failReads(state.replica, state.replica.waitingReads.splice(0), reason, out)
 }

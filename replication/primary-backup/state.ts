@@ -21,7 +21,7 @@ export type WaitingVersionQueries = Map<ServerId, number>
  * One barrier that asks all backups whether they still follow the primary. It proves that a primary without a
  * lease has not been replaced.
  */
-export interface BarrierRound {
+export interface PrimaryConfirmationRound {
   readonly query: number
   readonly waitsFor: Set<ServerId>
   readonly reads: readonly WaitingRead[]
@@ -31,7 +31,7 @@ export interface BarrierRound {
   requestedAt: Millis
 }
 
-export interface PrimaryBackup {
+export interface PrimaryBackupState {
   /**
    * This member's state, in the form that the chain's code uses. Its configuration is not the real one, but
    * the chain that `configAsChain` builds for this member.
@@ -53,13 +53,13 @@ export interface PrimaryBackup {
   readableFrom: Seq
   /** The version queries that wait for the next round. The primary's own reads wait in `replica`. */
   waitingQueries: WaitingVersionQueries
-  round: BarrierRound | null
+  round: PrimaryConfirmationRound | null
   rounds: number
 }
 
 export function createPrimaryBackup(
   options: ReplicaOptions & { readonly localReads?: boolean },
-): PrimaryBackup {
+): PrimaryBackupState {
   return {
     replica: createReplica({ ...options, hasPrimary: true }),
     localReads: options.localReads ?? false,
@@ -81,7 +81,7 @@ function primaryOf(config: ChainConfig): ServerId | null {
   return (serving.find((member) => !member.leaving) ?? serving[0])?.server ?? null
 }
 
-export const isPrimary = ({ config, replica }: PrimaryBackup): boolean =>
+export const isPrimary = ({ config, replica }: PrimaryBackupState): boolean =>
   config !== null &&
   replica.alive &&
   primaryOf(config) === replica.self &&

@@ -1,38 +1,43 @@
 /** The core of primary/backup: events in, effects out, like the chain's. */
-import { resetBackgroundAllowance, runBackgroundWork } from '../../chain/background/background.ts'
+import { resetBackgroundStepLimits, runBackgroundWork } from '../../chain/background/background.ts'
 import { recordDurablePosition } from '../../chain/commit.ts'
-import { onConfig, onNewIncarnation, onSessionLost, onStorageFailed } from '../../chain/configuration.ts'
-import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import {
-  advanceExpiryQueries,
-  dropDisconnectedReads,
+  onConfig,
+  onCoordinatorSessionLost,
+  onNewIncarnation,
+  onStorageFailed,
+} from '../../chain/configuration.ts'
+import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
+import {
+  advanceReadsOfExpiredKeys,
+  dropReadsOfDisconnectedClients,
   onExpiryQuery,
 } from '../../chain/expiry/expiry-reads.ts'
-import { retryOrTimeOutParked } from '../../chain/leaving/leaving.ts'
+import { retryOrTimeOutParkedRequests } from '../../chain/leaving/leaving.ts'
 import {
-  advanceReplica,
+  advanceCommitAndRecovery,
   onAppend,
   onLinkAccept,
   onPeerDown,
   onSnapshotPage,
   retryUpstreamHandshake,
 } from '../../chain/link-upstream.ts'
-import { answerCommittedReads, failAllWaitingReads } from '../../chain/read-path.ts'
+import { answerReadsOfCommittedVersions, failAllWaitingReads } from '../../chain/read-path.ts'
 import { onStoreFlushed } from '../../chain/recovery/snapshot-incoming.ts'
-import { sendReport } from '../../chain/report.ts'
-import { isJoiner, localDurableSeq, selfMember } from '../../chain/state.ts'
+import { sendReplicaReportIfChanged } from '../../chain/report.ts'
+import { isJoiner, localDurableSeq, ownMemberRecord } from '../../chain/state.ts'
 import { passesEpochFence, resendAfterEpochMismatch } from '../../chain/step.ts'
-import { answerCaughtUpReads, timeOutWeakReads } from '../../chain/weak-reads/weak-reads.ts'
+import { answerWeakReadsAfterCatchUp, timeOutWeakReads } from '../../chain/weak-reads/weak-reads.ts'
 import { onWrite } from '../../chain/write-path.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asMillis, type ServerId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import { askPrimary, onVersionReply, sendVersionQuery } from './backup-reads.ts'
+import { onVersionReply, startVersionQueryForReads, transmitPendingVersionQuery } from './backup-reads.ts'
 import {
   commitDurableEntries,
-  forgetAcks,
-  newestCommonPosition,
+  forgetBackupAcks,
+  newestPossiblySharedLogPosition,
   onBackupAck,
   onBackupLinkRequest,
   onBackupSnapshotAck,
@@ -41,7 +46,7 @@ import {
   updateBackupLinks,
 } from './links.ts'
 import {
-  answerOrSendBarrier,
+  answerReadsOrConfirmPrimary,
   cancelBarrierRound,
   failReadsAndQueries,
   onBarrier,
@@ -51,13 +56,13 @@ import {
   onVersionQuery,
   resendBarrier,
 } from './reads.ts'
-import { configAsChain, isPrimary, type PrimaryBackup } from './state.ts'
+import { configAsChain, isPrimary, type PrimaryBackupState } from './state.ts'
 
 /**
  * Handles one event. It is deterministic: the same state and event always give the same effects. It changes
  * only `state` and `out`.
  */
-export function step(state: PrimaryBackup, event: ReplicaEvent, out: Outbox): void {
+export function step(state: PrimaryBackupState, event: ReplicaEvent, out: ReplicaOutbox): void {
   const { replica } = state
   switch (event.type) {
     case 'clock':
@@ -90,7 +95,7 @@ export function step(state: PrimaryBackup, event: ReplicaEvent, out: Outbox): vo
       replica.leaseUntil = event.untilMs
       return
     case 'session-lost':
-      onSessionLost(replica, out)
+      onCoordinatorSessionLost(replica, out)
       return retire(state, 'lost its coordinator session', out)
     case 'incarnation':
       onNewIncarnation(replica, event.incarnation, out)
@@ -107,22 +112,22 @@ export function step(state: PrimaryBackup, event: ReplicaEvent, out: Outbox): vo
   }
 }
 
-function advanceByRole(state: PrimaryBackup, out: Outbox): void {
+function advanceByRole(state: PrimaryBackupState, out: ReplicaOutbox): void {
   if (isPrimary(state)) commitDurableEntries(state, out)
-  else advanceReplica(state.replica, out)
+  else advanceCommitAndRecovery(state.replica, out)
 }
 
-function retire(state: PrimaryBackup, reason: string, out: Outbox): void {
+function retire(state: PrimaryBackupState, reason: string, out: ReplicaOutbox): void {
   state.links.clear()
   failReadsAndQueries(state, reason, out)
 }
 
-function adopt(state: PrimaryBackup, config: ChainConfig, out: Outbox): void {
+function adopt(state: PrimaryBackupState, config: ChainConfig, out: ReplicaOutbox): void {
   const { replica } = state
   if (config.chain !== replica.chain || config.epoch <= (state.config?.epoch ?? -1)) return
   const wasPrimary = isPrimary(state)
   // Mutant: primary-misses-epoch
-  if (config.epoch !== (state.config?.epoch ?? 0) + 1) forgetAcks(state)
+  if (config.epoch !== (state.config?.epoch ?? 0) + 1) forgetBackupAcks(state)
   state.config = config
   // Reset `upstreamDurable`, which says how far the log is durable at the other members. Its value was about
   // the members of the old epoch. The primary sends a new value with each heartbeat.
@@ -141,11 +146,16 @@ function adopt(state: PrimaryBackup, config: ChainConfig, out: Outbox): void {
   commitDurableEntries(state, out)
 }
 
-function onMessage(state: PrimaryBackup, from: ServerId, message: ChainMessage, out: Outbox): void {
+function onMessage(
+  state: PrimaryBackupState,
+  from: ServerId,
+  message: ChainMessage,
+  out: ReplicaOutbox,
+): void {
   const { replica } = state
   if (message.type === 'config') return adopt(state, message.config, out)
   if (!passesEpochFence(state.config, from, message, out)) return
-  if (!replica.alive || (selfMember(replica) === null && !isJoiner(replica))) return
+  if (!replica.alive || (ownMemberRecord(replica) === null && !isJoiner(replica))) return
   switch (message.type) {
     case 'link-request':
       return onBackupLinkRequest(state, from, message, out)
@@ -185,26 +195,31 @@ function onMessage(state: PrimaryBackup, from: ServerId, message: ChainMessage, 
  * Sends again what another member has dropped while the two were in different epochs, as a chain does.
  * Clients would otherwise wait for the next heartbeat or retry.
  */
-function repeatDropped(state: PrimaryBackup, from: ServerId, message: ChainMessage, out: Outbox): void {
+function repeatDropped(
+  state: PrimaryBackupState,
+  from: ServerId,
+  message: ChainMessage,
+  out: ReplicaOutbox,
+): void {
   const { replica, config } = state
   if ((message.type !== 'config' && message.type !== 'config-request') || message.epoch !== config?.epoch)
     return
   resendAfterEpochMismatch(replica, from, message, out)
   const downstream = state.links.get(from)?.downstream ?? null
   if (downstream !== null) downstream.sentAt = asMillis(0) // a heartbeat is due
-  if (replica.upstream?.server === from) askPrimary(replica, out)
+  if (replica.upstream?.server === from) transmitPendingVersionQuery(replica, out)
 }
 
 /** Takes entries and the news of a commit, which may answer reads before their version query does. */
 function onPrimaryAppend(
-  { replica }: PrimaryBackup,
+  { replica }: PrimaryBackupState,
   from: ServerId,
   message: Extract<ChainMessage, { type: 'append' }>,
-  out: Outbox,
+  out: ReplicaOutbox,
 ): void {
   const before = replica.log.commit.seq
   onAppend(replica, from, message, out)
-  if (replica.log.commit.seq > before) answerCommittedReads(replica, out)
+  if (replica.log.commit.seq > before) answerReadsOfCommittedVersions(replica, out)
 }
 
 /**
@@ -213,17 +228,17 @@ function onPrimaryAppend(
  * as not serving while `onLinkAccept` runs.
  */
 function onPrimaryAccept(
-  { replica }: PrimaryBackup,
+  { replica }: PrimaryBackupState,
   from: ServerId,
   message: Extract<ChainMessage, { type: 'link-accept' }>,
-  out: Outbox,
+  out: ReplicaOutbox,
 ): void {
   const { upstream, log, config, serving } = replica
   if (message.transfer === 0 && upstream !== null && config !== null && !log.has(message.from)) {
     if (upstream.server !== from || upstream.attempt !== message.attempt || upstream.linked) return
     upstream.attempt = ++replica.attempts
     const { incarnation } = replica
-    const last = newestCommonPosition(log, message.from)
+    const last = newestPossiblySharedLogPosition(log, message.from)
     const request = { epoch: config.epoch, incarnation, attempt: upstream.attempt, last, transfer: 0 }
     return out.send(from, { type: 'link-request', ...request, commit: log.commit })
   }
@@ -235,38 +250,38 @@ function onPrimaryAccept(
   else failAllWaitingReads(replica, 'receives a snapshot', out)
 }
 
-function onTick(state: PrimaryBackup, out: Outbox): void {
+function onTick(state: PrimaryBackupState, out: ReplicaOutbox): void {
   const { replica } = state
   retryUpstreamHandshake(replica, out)
   timeOutWeakReads(replica, out)
-  retryOrTimeOutParked(replica, out)
+  retryOrTimeOutParkedRequests(replica, out)
   resendBarrier(state, out)
   const { upstream, query, limits, nowMs } = replica
-  if (query !== null && nowMs - query.requestedAt >= limits.retryMs) askPrimary(replica, out)
+  if (query !== null && nowMs - query.requestedAt >= limits.retryMs) transmitPendingVersionQuery(replica, out)
   const above = upstream !== null && nowMs - upstream.heardAt >= limits.stallMs ? upstream.server : null
   replica.suspects = stalledBackup(state) ?? above
-  dropDisconnectedReads(replica, out)
-  resetBackgroundAllowance(replica)
+  dropReadsOfDisconnectedClients(replica, out)
+  resetBackgroundStepLimits(replica)
 }
 
-function flush(state: PrimaryBackup, out: Outbox): void {
+function flush(state: PrimaryBackupState, out: ReplicaOutbox): void {
   const { replica } = state
-  answerCaughtUpReads(replica, out)
-  advanceExpiryQueries(replica, out, (_, read) => onRead(state, read, out))
+  answerWeakReadsAfterCatchUp(replica, out)
+  advanceReadsOfExpiredKeys(replica, out, (_, read) => onRead(state, read, out))
   if (isPrimary(state)) {
     runBackgroundWork(replica, out)
     sendEntriesToBackups(state, out)
     commitDurableEntries(state, out)
-    answerOrSendBarrier(state, out)
+    answerReadsOrConfirmPrimary(state, out)
   } else {
     ackDurable(state, out)
-    sendVersionQuery(replica, out)
+    startVersionQueryForReads(replica, out)
   }
-  sendReport(replica, out)
+  sendReplicaReportIfChanged(replica, out)
 }
 
 /** Sends the primary an ack with the last seq that is durable at this backup. */
-function ackDurable({ replica }: PrimaryBackup, out: Outbox): void {
+function ackDurable({ replica }: PrimaryBackupState, out: ReplicaOutbox): void {
   const { upstream, config, log } = replica
   if (upstream === null || !upstream.linked || config === null) return
   const durable = localDurableSeq(replica)

@@ -1,4 +1,4 @@
-import type { Scheduler, WorkQueue } from '../../server/scheduler.ts'
+import type { ClientWorkScheduler, WorkQueue } from '../../server/scheduler.ts'
 
 /**
  * Applies committed commands in order. Some commands are programs, such as Lua scripts, which every Raft
@@ -10,7 +10,7 @@ export class CommandApplier {
   readonly #queue: WorkQueue
   #count = 0
 
-  constructor(scheduler: Scheduler) {
+  constructor(scheduler: ClientWorkScheduler) {
     this.#queue = scheduler.queue()
   }
 

@@ -3,17 +3,23 @@
  * between them, such as the time, is in the command.
  */
 import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
-import type { RequestIdentity } from '../../protocol/client-messages.ts'
+import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
 import {
-  readKey,
+  readKeyField,
   readWriteCommand,
-  writeKey,
+  writeKeyField,
   writeWriteCommand,
 } from '../../protocol/codec/command-fields.ts'
 import { beginPayload } from '../../protocol/codec/field-writer.ts'
 import { FieldReader, throwUnknownKind } from '../../protocol/codec/fields.ts'
 import type { WriteCommand } from '../../protocol/commands.ts'
-import { asRequestNumber, asSessionId, type Key, type Millis, type SessionId } from '../../protocol/ids.ts'
+import {
+  asSessionId,
+  asSessionRequestNumber,
+  type Key,
+  type Millis,
+  type SessionId,
+} from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 
 export type QuorumCommand =
@@ -23,7 +29,7 @@ export type QuorumCommand =
       readonly wallMs: Millis
       /** The user who made the request, as `sessionOwnerName` returns it. */
       readonly owner: string
-      readonly identity: RequestIdentity | null
+      readonly identity: ExactlyOnceWriteId | null
       readonly command: WriteCommand
     }
   /** Deletes keys that the leader found expired, unless they have been written again. */
@@ -56,7 +62,7 @@ const KIND = {
 /** Stands for "no session", because sessions start from 1. */
 const NO_SESSION = 0
 
-export function encodeCommand(command: QuorumCommand): Uint8Array {
+export function encodeQuorumCommand(command: QuorumCommand): Uint8Array {
   const to = beginPayload()
   const kind = kindOf(command)
   to.byte(kind)
@@ -76,7 +82,7 @@ export function encodeCommand(command: QuorumCommand): Uint8Array {
     }
     case 'expire':
       to.millis(command.wallMs)
-      to.list(command.keys, writeKey)
+      to.list(command.keys, writeKeyField)
       break
     case 'empty-tombstones':
     case 'finish-trims':
@@ -96,8 +102,8 @@ function kindOf(command: QuorumCommand): number {
   return command.owner === OPERATOR_SESSION_OWNER ? KIND.write : KIND.usersWrite
 }
 
-/** @throws {CodecError} the bytes do not come from `encodeCommand`. */
-export function decodeCommand(bytes: Uint8Array): QuorumCommand {
+/** @throws {CodecError} the bytes do not come from `encodeQuorumCommand`. */
+export function decodeQuorumCommand(bytes: Uint8Array): QuorumCommand {
   const reader = new FieldReader(bytes)
   const kind = reader.byte()
   switch (kind) {
@@ -110,7 +116,7 @@ export function decodeCommand(bytes: Uint8Array): QuorumCommand {
       return { type: 'write', wallMs, owner, identity, command: readWriteCommand(reader) }
     }
     case KIND.expire:
-      return { type: 'expire', wallMs: reader.millis(), keys: reader.list(readKey) }
+      return { type: 'expire', wallMs: reader.millis(), keys: reader.list(readKeyField) }
     case KIND['empty-tombstones']:
       return { type: 'empty-tombstones' }
     case KIND['finish-trims']:
@@ -122,13 +128,15 @@ export function decodeCommand(bytes: Uint8Array): QuorumCommand {
   }
 }
 
-function readIdentity(reader: FieldReader, isOrdered: boolean): RequestIdentity | null {
+function readIdentity(reader: FieldReader, isOrdered: boolean): ExactlyOnceWriteId | null {
   const session = reader.count()
   if (session === NO_SESSION) return null
   const identity = {
     session: asSessionId(session),
-    requestNumber: asRequestNumber(reader.count()),
-    answeredBelow: asRequestNumber(reader.count()),
+    requestNumber: asSessionRequestNumber(reader.count()),
+    answeredBelow: asSessionRequestNumber(reader.count()),
   }
-  return isOrdered ? { after: reader.list((each) => asRequestNumber(each.count())), ...identity } : identity
+  return isOrdered
+    ? { after: reader.list((each) => asSessionRequestNumber(each.count())), ...identity }
+    : identity
 }

@@ -16,7 +16,7 @@ let last: { readonly entries: readonly LogEntry[]; readonly bytes: Uint8Array } 
 const writer = new FieldWriter()
 
 /** Returns the first index, and then each entry's term and command. The caller must not modify the bytes. */
-export function encodeEntryBlock(entries: readonly LogEntry[]): Uint8Array {
+export function encodeRaftEntryBatch(entries: readonly LogEntry[]): Uint8Array {
   const known = last.entries
   if (entries.length === known.length && entries.every((entry, i) => entry === known[i])) return last.bytes
   writer.begin()
@@ -33,9 +33,9 @@ export function encodeEntryBlock(entries: readonly LogEntry[]): Uint8Array {
 /**
  * Decodes entries. Their commands are parts of `bytes`, which the caller must not modify afterwards.
  *
- * @throws {CodecError} the bytes do not come from `encodeEntryBlock`.
+ * @throws {CodecError} the bytes do not come from `encodeRaftEntryBatch`.
  */
-export function decodeEntryBlock(bytes: Uint8Array): readonly LogEntry[] {
+export function decodeRaftEntryBatch(bytes: Uint8Array): readonly LogEntry[] {
   const entries: LogEntry[] = []
   if (bytes.length === 0) return entries
   const reader = new FieldReader(bytes)

@@ -2,15 +2,15 @@
  * The leader's background work, as at a chain's head. It proposes commands that delete expired keys, delete
  * the parts of deleted or trimmed collections, and expire idle client sessions.
  */
-import { StepBudget } from '../../chain/background/budget.ts'
+import { BackgroundStepBudget } from '../../chain/background/budget.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import { findIdleSessions } from '../../chain/sessions/idle-sessions.ts'
 import type { CleanStore } from '../../chain/store/clean-store.ts'
-import { TOMBSTONE_KEYS_START, TRIM_KEYS_START } from '../../protocol/collections.ts'
+import { TOMBSTONE_KEYS_START, TRIM_RECORD_KEYS_START } from '../../protocol/collections.ts'
 import type { Key, Millis, SessionId } from '../../protocol/ids.ts'
 import type { QuorumCommand } from './commands.ts'
 
-export class Housekeeping {
+export class LeaderGarbageCollector {
   readonly #heard = new Map<SessionId, Millis>()
   #scannedAt: Millis | null = null
   /** The session after which the search for idle sessions continues, or null if no search is in progress. */
@@ -47,11 +47,11 @@ export class Housekeeping {
   due(store: CleanStore, limits: ChainLimits, nowMs: Millis, wallMs: Millis): QuorumCommand[] {
     if (this.#pending > 0) return []
     const commands: QuorumCommand[] = []
-    const keys = expiredKeys(store, new StepBudget(limits), wallMs)
+    const keys = expiredKeys(store, new BackgroundStepBudget(limits), wallMs)
     if (keys.length > 0) commands.push({ type: 'expire', wallMs, keys })
     const hasAny = (prefix: Key) => store.hasParts && store.scan({ prefix, after: null, limit: 1 }).length > 0
     if (hasAny(TOMBSTONE_KEYS_START)) commands.push({ type: 'empty-tombstones' })
-    if (hasAny(TRIM_KEYS_START)) commands.push({ type: 'finish-trims' })
+    if (hasAny(TRIM_RECORD_KEYS_START)) commands.push({ type: 'finish-trims' })
     const sessions = this.#idleSessions(store, limits, nowMs)
     if (sessions.length > 0) commands.push({ type: 'expire-sessions', sessions })
     this.#pending = commands.length
@@ -76,7 +76,7 @@ export class Housekeeping {
  * Returns as many expired keys as one command may delete. The values count against the budget, because each
  * member reads them.
  */
-function expiredKeys(store: CleanStore, budget: StepBudget, wallMs: Millis): Key[] {
+function expiredKeys(store: CleanStore, budget: BackgroundStepBudget, wallMs: Millis): Key[] {
   const keys: Key[] = []
   for (const { key } of store.expired(wallMs, budget.scanBounds.limit)) {
     if (budget.isSpent) break

@@ -9,10 +9,10 @@
  * whatever the term, because the Raft core forgets its leader when the term changes.
  */
 import type { RaftMessage } from '../../coordinator/raft/messages.ts'
-import { type Raft, reachedByQuorum } from '../../coordinator/raft/state.ts'
+import { highestValueReachedByQuorum, type RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { Millis } from '../../protocol/ids.ts'
-import { UNDETECTED_SUSPEND_MS } from '../../protocol/suspend-detector.ts'
-import { DRIFT_BOUND, NO_VOTE_PROMISE_MS_MAX } from './limits.ts'
+import { UNDETECTED_SUSPEND_MS_MAX } from '../../protocol/suspend-detector.ts'
+import { CLOCK_DRIFT_BOUND, NO_VOTE_PROMISE_MS_MAX } from './limits.ts'
 
 /** A round of heartbeats: when it began, and the promise that all its messages ask for. */
 interface Round {
@@ -59,7 +59,7 @@ export class LeaderLease {
   }
 
   /** Extends the lease if a majority has answered a newer round. */
-  observe(raft: Raft, nowMs: Millis): void {
+  observe(raft: RaftNodeState, nowMs: Millis): void {
     const { role } = raft
     if (role.type !== 'leader') return
     // A leader without followers sends nothing, and nobody can replace it.
@@ -68,7 +68,7 @@ export class LeaderLease {
       this.#endsAtMs = Number.MAX_SAFE_INTEGER
     }
     if (this.#open.length === 0) return
-    const confirmed = reachedByQuorum(raft, (voter) =>
+    const confirmed = highestValueReachedByQuorum(raft, (voter) =>
       voter === raft.self ? role.round : (role.progress.get(voter)?.round ?? 0),
     )
     const answered = this.#open.find(({ round }) => round === confirmed)
@@ -97,7 +97,7 @@ export class LeaderLease {
 }
 
 const endOf = ({ atMs, promiseMs }: Round): number =>
-  atMs + promiseMs * (1 - DRIFT_BOUND) - UNDETECTED_SUSPEND_MS
+  atMs + promiseMs * (1 - CLOCK_DRIFT_BOUND) - UNDETECTED_SUSPEND_MS_MAX
 
 /** Keeps a member from voting while a leader may still have a lease. */
 export class NoVotePromise {

@@ -4,7 +4,7 @@ import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../coordinator/raft/lim
  * Clock rates of two machines are assumed to differ by less than this, as for the chain's leases
  * (docs/architecture/leases.md).
  */
-export const DRIFT_BOUND = 0.1
+export const CLOCK_DRIFT_BOUND = 0.1
 
 const MiB = 1024 * 1024
 
@@ -24,7 +24,7 @@ export const QUORUM_RAFT_LIMITS: RaftLimits = {
   readTicksMax: 80,
 }
 
-export const TIMING_LIMITS = {
+export const RAFT_TIMING_PARAMETERS = {
   /** A shorter time of silence counts as this one, which is four ticks. */
   silenceMsMin: 100,
   /** An election timeout is drawn between the time of silence and this multiple of it (Raft §5.2). */
@@ -51,7 +51,7 @@ export const TIMING_LIMITS = {
 } as const
 
 /** A snapshot is made only for a follower that has sent something within this time. */
-export const FOLLOWER_ALIVE_MS = 1_000
+export const FOLLOWER_LIVENESS_WINDOW_MS = 1_000
 
 /** The longest promise not to vote. A member that starts keeps one of this length. */
 export const NO_VOTE_PROMISE_MS_MAX = 1_000

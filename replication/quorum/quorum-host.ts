@@ -4,13 +4,13 @@
  * The coordinator's `RaftHost` and `RaftStorage` run the core; this file joins them to the data server.
  */
 
-import { failure, validateWriteFields } from '../../chain/commands/validation.ts'
-import type { LogRecord } from '../../chain/events.ts'
+import { newFailure, validateWriteFields } from '../../chain/commands/validation.ts'
+import type { WriteAheadLogRecord } from '../../chain/events.ts'
 import { CHAIN_LIMITS, type ChainLimits, checkChainLimits } from '../../chain/limits.ts'
 import type { ProgramRunner } from '../../chain/programs/programs.ts'
 import { RaftHost, type RaftHostCallbacks } from '../../coordinator/process/raft-host.ts'
 import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
-import type { Proposal, RejectReason, Rng } from '../../coordinator/raft/events.ts'
+import type { Proposal, ProposalRejectReason, Rng } from '../../coordinator/raft/events.ts'
 import {
   asLogIndex,
   asMemberId,
@@ -19,9 +19,9 @@ import {
   type ProposalId,
 } from '../../coordinator/raft/ids.ts'
 import type { AppendEntries, RaftMessage, SnapshotChunk } from '../../coordinator/raft/messages.ts'
-import { answerUnderLease } from '../../coordinator/raft/read-index.ts'
+import { answerReadIndexUnderLease } from '../../coordinator/raft/read-index.ts'
 import { trimRaftLogToBytes } from '../../coordinator/raft/snapshot.ts'
-import type { Raft } from '../../coordinator/raft/state.ts'
+import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { Failure } from '../../protocol/commands.ts'
 import {
@@ -29,31 +29,36 @@ import {
   asMillis,
   asSeq,
   asServerId,
+  type LogPosition,
   type Millis,
-  type Position,
   type RequestId,
   type SessionId,
 } from '../../protocol/ids.ts'
 import { invariant, unreachable } from '../../protocol/invariants.ts'
-import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
+import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
-import type { HostEvent, HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
+import type { ReplicaHost, ReplicaHostEvent, ReplicaHostOptions } from '../../server/hosting/replica-host.ts'
 import { BaseHost, type ProtocolEvent } from '../base-host.ts'
 import { CommandApplier } from './command-applier.ts'
-import { decodeCommand, encodeCommand, type QuorumCommand } from './commands.ts'
+import { decodeQuorumCommand, encodeQuorumCommand, type QuorumCommand } from './commands.ts'
 import { configWithLeader, termToEpoch } from './group-config.ts'
-import { Housekeeping } from './housekeeping.ts'
+import { LeaderGarbageCollector } from './housekeeping.ts'
 import { LeaderLease, NoVotePromise } from './leader-lease.ts'
-import { FOLLOWER_ALIVE_MS, NO_VOTE_PROMISE_MS_MAX, QUORUM_RAFT_LIMITS, TIMING_LIMITS } from './limits.ts'
+import {
+  FOLLOWER_LIVENESS_WINDOW_MS,
+  NO_VOTE_PROMISE_MS_MAX,
+  QUORUM_RAFT_LIMITS,
+  RAFT_TIMING_PARAMETERS,
+} from './limits.ts'
 import { QuorumLog } from './quorum-log.ts'
 import { RaftTicker } from './raft-ticker.ts'
 import { QuorumReads } from './reads.ts'
-import { type RecoveredQuorumLog, recoverQuorumLog, withTermAtLeast } from './recover.ts'
-import { commandToEntry } from './state-machine.ts'
-import { replaceStore, StoreSnapshots } from './store-snapshot.ts'
+import { hardStateWithTermAtLeast, type RecoveredQuorumLog, recoverQuorumLog } from './recover.ts'
+import { raftCommandToStoreEntry } from './state-machine.ts'
+import { replaceStoreFromSnapshot, StoreSnapshots } from './store-snapshot.ts'
 import { QUORUM_CODEC, type QuorumMessage } from './wire.ts'
 
-interface QuorumOptions extends HostOptions {
+interface QuorumOptions extends ReplicaHostOptions {
   /** Whether strong reads at the leader use a lease, instead of a round of messages. */
   readonly lease: boolean
   readonly rng: Rng
@@ -69,7 +74,7 @@ interface OwnProposal extends Proposal {
   term: number
 }
 
-type WriteEvent = Extract<HostEvent, { type: 'write' }>
+type WriteEvent = Extract<ReplicaHostEvent, { type: 'write' }>
 
 export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly limits: ChainLimits
@@ -81,7 +86,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly #log: QuorumLog
   readonly #lease = new LeaderLease()
   readonly #reads: QuorumReads
-  readonly #housekeeping = new Housekeeping()
+  readonly #housekeeping = new LeaderGarbageCollector()
   readonly #snapshots: StoreSnapshots
   readonly #loyalty = new NoVotePromise()
   /** When each other member last sent a message. */
@@ -101,7 +106,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   #proposals: OwnProposal[] = []
   #proposalCount = 0
   /** The proposals that are in the log and not applied yet, by index. */
-  readonly #waiters = new ShortLivedMap<number, OwnProposal>()
+  readonly #waiters = new ShortLivedEntryMap<number, OwnProposal>()
   #writes = 0
 
   constructor(options: QuorumOptions) {
@@ -116,7 +121,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       this.store,
       () => this.raft?.log.base.lastIndex ?? 0,
       (follower) =>
-        this.#nowMs - (this.#heardAt.get(follower) ?? Number.NEGATIVE_INFINITY) < FOLLOWER_ALIVE_MS,
+        this.#nowMs - (this.#heardAt.get(follower) ?? Number.NEGATIVE_INFINITY) < FOLLOWER_LIVENESS_WINDOW_MS,
     )
     this.#log = new QuorumLog({
       persist: (record) => this.persist(record),
@@ -130,7 +135,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
    * The state of the Raft core. It is null until the first configuration has named the group's members, and
    * after the disk has failed.
    */
-  get raft(): Raft | null {
+  get raft(): RaftNodeState | null {
     return this.#failed ? null : (this.#raftHost?.raft ?? null)
   }
 
@@ -180,7 +185,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   }
 
   #isRecent(atMs: number): boolean {
-    return this.#nowMs - atMs < TIMING_LIMITS.idleAfterMs
+    return this.#nowMs - atMs < RAFT_TIMING_PARAMETERS.idleAfterMs
   }
 
   get tickMsMax(): number | undefined {
@@ -224,7 +229,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   // Recovery and events.
 
-  restore(records: readonly LogRecord[]): void {
+  restore(records: readonly WriteAheadLogRecord[]): void {
     this.#recovered = recoverQuorumLog(this, this.#log, records)
   }
 
@@ -245,7 +250,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       limits: { ...QUORUM_RAFT_LIMITS, retainedBytesMax },
       hasEagerFollowers: false,
       readsSkipDisk: true,
-      hardState: withTermAtLeast(stored.hardState, this.#snapshots.newest),
+      hardState: hardStateWithTermAtLeast(stored.hardState, this.#snapshots.newest),
       entries: stored.entries,
       storage,
       snapshots: this.#snapshots,
@@ -347,7 +352,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       if (message.type === 'read-index-request') {
         this.#readAtMs = nowMs
         if (message.term <= raft.term && this.leadsUnderLease)
-          return answerUnderLease(raft, from, message, host)
+          return answerReadIndexUnderLease(raft, from, message, host)
       }
       host.step({ type: 'message', from, message })
       if (!isOfLeader(message) || raft.leader !== from || raft.term !== message.term) return
@@ -373,7 +378,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     })
   }
 
-  override onStoreFlushed(at: Position): void {
+  override onStoreFlushed(at: LogPosition): void {
     const meta = { lastIndex: at.seq as number, lastTerm: at.epoch as number } as SnapshotMeta
     this.#stepped((host) => {
       const { log } = host.raft
@@ -385,7 +390,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     })
   }
 
-  restate(): readonly LogRecord[] | null {
+  restate(): readonly WriteAheadLogRecord[] | null {
     const log = this.raft?.log
     const storage = this.#recovered?.storage
     if (log === undefined || storage === undefined || this.#log.isWaiting) return null
@@ -420,7 +425,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const id = asProposalId(this.#proposals.length)
     this.#proposalCount++
     this.#proposedAtMs = this.#nowMs
-    this.#proposals.push({ id, command: encodeCommand(decoded), decoded, asker, term: 0 })
+    this.#proposals.push({ id, command: encodeQuorumCommand(decoded), decoded, asker, term: 0 })
   }
 
   #reject(id: ProposalId, answer: Failure): void {
@@ -429,7 +434,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     else this.reply(asker, answer)
   }
 
-  #onRejected(id: ProposalId, reason: RejectReason): void {
+  #onRejected(id: ProposalId, reason: ProposalRejectReason): void {
     switch (reason) {
       case 'not-leader':
       case 'transferring':
@@ -439,22 +444,25 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       case 'overloaded':
         return this.#reject(id, this.#overloaded())
       case 'too-large':
-        return this.#reject(id, failure('TOO_LARGE', `${this.chain}: the command is too large for one entry`))
+        return this.#reject(
+          id,
+          newFailure('TOO_LARGE', `${this.chain}: the command is too large for one entry`),
+        )
       default:
         return unreachable(reason)
     }
   }
 
   #overloaded(): Failure {
-    return failure('OVERLOADED', `${this.chain}: too many writes wait for their commit; try again later`)
+    return newFailure('OVERLOADED', `${this.chain}: too many writes wait for their commit; try again later`)
   }
 
   #notServing(): Failure {
-    return failure('NOT_SERVING', `${this.#self} takes no part in ${this.chain}`)
+    return newFailure('NOT_SERVING', `${this.#self} takes no part in ${this.chain}`)
   }
 
   #notLeader(): Failure {
-    return failure('NOT_HEAD', `${this.#self} is not the leader of ${this.chain}`)
+    return newFailure('NOT_HEAD', `${this.#self} is not the leader of ${this.chain}`)
   }
 
   /**
@@ -465,13 +473,13 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     this.#waiters.clear()
     const message = `${this.#self} ${reason}; the write may have happened`
     for (const { asker } of waiters)
-      if (asker !== null) this.reply(asker, failure('CONNECTION_LOST', message))
+      if (asker !== null) this.reply(asker, newFailure('CONNECTION_LOST', message))
   }
 
   #onCommit(entries: readonly LogEntry[]): void {
     for (const { term, index, command } of entries) {
       const at = { epoch: asEpoch(term), seq: asSeq(index) }
-      const decoded = this.#waiterAt(at)?.decoded ?? (command === null ? null : decodeCommand(command))
+      const decoded = this.#waiterAt(at)?.decoded ?? (command === null ? null : decodeQuorumCommand(command))
       const mayBeLong = decoded?.type === 'write' && decoded.command.type === 'call'
       if (this.committed.count === 0 && !mayBeLong) this.#apply(at, decoded)
       else this.committed.run(() => this.#apply(at, decoded), { mayBeLong })
@@ -479,15 +487,15 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   }
 
   /** Returns the proposal that became this entry, unless the entry is another leader's. */
-  #waiterAt({ epoch, seq }: Position): OwnProposal | null {
+  #waiterAt({ epoch, seq }: LogPosition): OwnProposal | null {
     const waiter = this.#waiters.get(seq)
     return waiter?.term === epoch ? waiter : null
   }
 
-  #apply(at: Position, command: QuorumCommand | null): void {
+  #apply(at: LogPosition, command: QuorumCommand | null): void {
     // A snapshot from the leader may have replaced the store while this command was queued.
     if (this.#failed || at.seq <= this.store.meta.applied.seq) return
-    const { entry, answer } = commandToEntry(this.store, at, command, this)
+    const { entry, answer } = raftCommandToStoreEntry(this.store, at, command, this)
     this.store.apply(entry)
     if (command !== null && command.type !== 'write') this.#housekeeping.done()
     if (entry.sessions?.opens) this.#housekeeping.heard(at.seq as number as SessionId, this.#nowMs)
@@ -517,7 +525,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     restore: ({ meta, payload }) => {
       this.note(`takes over the leader's state at ${meta.lastIndex}`)
       this.#log.awaitState()
-      replaceStore(this.store, payload, meta)
+      replaceStoreFromSnapshot(this.store, payload, meta)
       this.flushStore()
     },
     touched: () => {}, // the server flushes by itself after each iteration

@@ -1,13 +1,13 @@
 /** Stores Raft's records in the data server's log. Each is an `encoded` record, numbered from 1. */
 
-import type { LogRecord } from '../../chain/events.ts'
-import { encodeRecordPayload, RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
-import type { RecordLog } from '../../coordinator/process/raft-storage.ts'
+import type { WriteAheadLogRecord } from '../../chain/events.ts'
+import { encodeRaftRecordPayload, RAFT_RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
+import type { RaftRecordLog } from '../../coordinator/process/raft-storage.ts'
 import { type LogEntry, raftEntryBytes } from '../../coordinator/raft/entry.ts'
 import { beginPayload } from '../../protocol/codec/field-writer.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
 import { toLogRecord } from '../base-host.ts'
-import { decodeEntryBlock, encodeEntryBlock } from './entry-block.ts'
+import { decodeRaftEntryBatch, encodeRaftEntryBatch } from './entry-block.ts'
 
 /**
  * The type of a log record that cancels all earlier records, except Raft's term and vote. It is written when
@@ -19,8 +19,8 @@ const ENTRIES = 254
 const RECORD_BYTES = 256 * 1024
 const NO_BYTES = new Uint8Array(0)
 
-export class QuorumLog implements RecordLog {
-  readonly #persist: (record: LogRecord) => void
+export class QuorumLog implements RaftRecordLog {
+  readonly #persist: (record: WriteAheadLogRecord) => void
   readonly #release: (position: number) => void
   #last = 0
   #forgetAt: number | null = null
@@ -29,10 +29,13 @@ export class QuorumLog implements RecordLog {
    * each such snapshot. They include the record which says that the snapshot has replaced the log. That
    * record must not reach the disk before the snapshot does.
    */
-  #replacing: LogRecord[][] = []
+  #replacing: WriteAheadLogRecord[][] = []
 
   /** @param options.release - called with the position up to which the log may be deleted. */
-  constructor(options: { persist: (record: LogRecord) => void; release: (position: number) => void }) {
+  constructor(options: {
+    persist: (record: WriteAheadLogRecord) => void
+    release: (position: number) => void
+  }) {
     this.#persist = options.persist
     this.#release = options.release
   }
@@ -59,7 +62,7 @@ export class QuorumLog implements RecordLog {
     entries.forEach((entry, i) => {
       bytes += raftEntryBytes(entry)
       if (bytes < RECORD_BYTES && i < entries.length - 1) return
-      this.append(ENTRIES, encodeEntryBlock(entries.slice(from, i + 1)))
+      this.append(ENTRIES, encodeRaftEntryBatch(entries.slice(from, i + 1)))
       from = i + 1
       bytes = 0
     })
@@ -81,7 +84,7 @@ export class QuorumLog implements RecordLog {
   }
 
   /** Returns the records that `write` appends, instead of persisting them. */
-  capture(write: () => void): LogRecord[] {
+  capture(write: () => void): WriteAheadLogRecord[] {
     this.#replacing.push([])
     write()
     return this.#replacing.pop() ?? []
@@ -118,20 +121,20 @@ export class QuorumLog implements RecordLog {
   }
 
   /** Converts the log's records for `RaftStorage` after a restart. New records continue their numbering. */
-  read(records: readonly LogRecord[]): WalRecord[] {
+  read(records: readonly WriteAheadLogRecord[]): WalRecord[] {
     let found: WalRecord[] = []
     for (const record of records) {
       if (record.type !== 'encoded') continue
       const type = record.payload[0] ?? 0
       const position = record.to.seq
       this.#last = position
-      if (type === FORGET) found = found.filter((one) => one.type === RECORD_TYPES['hard-state'])
+      if (type === FORGET) found = found.filter((one) => one.type === RAFT_RECORD_TYPES['hard-state'])
       else if (type !== ENTRIES) found.push({ type, payload: record.payload.subarray(1), position })
       else
-        for (const entry of decodeEntryBlock(record.payload.subarray(1)))
+        for (const entry of decodeRaftEntryBatch(record.payload.subarray(1)))
           found.push({
-            type: RECORD_TYPES.entry,
-            payload: encodeRecordPayload({ type: 'entry', entry }),
+            type: RAFT_RECORD_TYPES.entry,
+            payload: encodeRaftRecordPayload({ type: 'entry', entry }),
             position,
           })
     }

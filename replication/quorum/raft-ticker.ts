@@ -3,13 +3,13 @@
  * tells the server how often to wake up: rarely while the group is idle, and often during an election.
  */
 import type { RaftHost } from '../../coordinator/process/raft-host.ts'
-import { setTimeouts } from '../../coordinator/raft/election.ts'
-import type { Raft } from '../../coordinator/raft/state.ts'
-import { silenceTimeoutMs } from '../../protocol/cluster.ts'
+import { setRaftTimeouts } from '../../coordinator/raft/election.ts'
+import type { RaftNodeState } from '../../coordinator/raft/state.ts'
+import { serverSilenceTimeoutMs } from '../../protocol/cluster.ts'
 import { asServerId, type Millis } from '../../protocol/ids.ts'
 import type { ServerContext } from '../../server/context.ts'
-import { TIMING_LIMITS as LIMITS, RAFT_TICK_MS } from './limits.ts'
-import { RaftTimeouts, type TimeoutConditions } from './timing.ts'
+import { RAFT_TICK_MS, RAFT_TIMING_PARAMETERS } from './limits.ts'
+import { type ElectionTimeoutInputs, RaftTimeouts } from './timing.ts'
 
 export class RaftTicker {
   timing: RaftTimeouts
@@ -36,7 +36,7 @@ export class RaftTicker {
   }
 
   #presentTiming(): RaftTimeouts {
-    return new RaftTimeouts(silenceTimeoutMs(this.#server.ports.memory?.options ?? {}))
+    return new RaftTimeouts(serverSilenceTimeoutMs(this.#server.ports.memory?.options ?? {}))
   }
 
   onLeaderHeard(nowMs: Millis, isIdle: boolean): void {
@@ -58,15 +58,15 @@ export class RaftTicker {
     if (ticks === this.#ticks) return
     const { timing } = this
     const { raft } = this.#raftHost
-    const situation: TimeoutConditions = {
+    const situation: ElectionTimeoutInputs = {
       isNew: this.leaderHeardAtMs === null && raft.term === this.#firstTerm,
-      isLeaderDead: raft.leader === null && raft.term <= this.#deathTerm + LIMITS.quickTerms,
+      isLeaderDead: raft.leader === null && raft.term <= this.#deathTerm + RAFT_TIMING_PARAMETERS.quickTerms,
       isLeaderIdle: this.#isLeaderIdle && raft.role.type === 'follower' && raft.leader !== null,
       isSaturated: this.#isSaturated,
     }
     const electionTicksMin = timing.electionTicks(situation)
-    const electionTicksMax = Math.ceil(electionTicksMin * LIMITS.electionSpread)
-    setTimeouts(raft, { electionTicksMin, electionTicksMax, heartbeatTicks: timing.heartbeatTicks })
+    const electionTicksMax = Math.ceil(electionTicksMin * RAFT_TIMING_PARAMETERS.electionSpread)
+    setRaftTimeouts(raft, { electionTicksMin, electionTicksMax, heartbeatTicks: timing.heartbeatTicks })
     const due = Math.min(ticks - this.#ticks, timing.ticksAtOnceMax(raft, situation))
     this.#ticks = ticks
     for (let i = 0; i < due; i++) this.#raftHost.step({ type: 'tick' })
@@ -87,12 +87,12 @@ export class RaftTicker {
    * Whether much data is on its way from the leader to its followers. On a narrow link, one message may take
    * longer than the election timeout. A chain also takes a part of a large payload as a sign of life.
    */
-  #carriesBulk({ role, leader, log, commit }: Raft): boolean {
-    if (role.type === 'leader') return log.bytesBetween(commit, log.last) >= LIMITS.bulkBytes
+  #carriesBulk({ role, leader, log, commit }: RaftNodeState): boolean {
+    if (role.type === 'leader') return log.bytesBetween(commit, log.last) >= RAFT_TIMING_PARAMETERS.bulkBytes
     const before = this.#receivedBytes
     this.#receivedBytes =
       leader === null ? 0 : (this.#server.outgoing.carrier.receivedBytes?.(asServerId(leader)) ?? 0)
-    return this.#receivedBytes - before >= LIMITS.bulkBytesPerTick
+    return this.#receivedBytes - before >= RAFT_TIMING_PARAMETERS.bulkBytesPerTick
   }
 
   /** Whether this member follows a leader that is idle, and whose heartbeats arrive. */
@@ -104,7 +104,7 @@ export class RaftTicker {
   tickMs(nowMs: Millis): number {
     const isCalm = this.#raftHost.raft.role.type === 'leader' || !this.#missesLeader(nowMs)
     // The timer is a little slower than the heartbeats, so that one is due at every tick.
-    return isCalm ? this.timing.heartbeatMs + LIMITS.timerSlackMs : RAFT_TICK_MS
+    return isCalm ? this.timing.heartbeatMs + RAFT_TIMING_PARAMETERS.timerSlackMs : RAFT_TICK_MS
   }
 
   #missesLeader(nowMs: Millis): boolean {

@@ -1,4 +1,4 @@
-import { asReadId, type ReadId } from '../../coordinator/raft/ids.ts'
+import { asReadIndexRequestId, type ReadIndexRequestId } from '../../coordinator/raft/ids.ts'
 import type { ReadCommand } from '../../protocol/commands.ts'
 import type { Millis, RequestId } from '../../protocol/ids.ts'
 import { READ_TIMEOUT_MS } from './limits.ts'
@@ -18,7 +18,7 @@ export class ReadIndexBatches {
   /** Reads that the next request will cover: new reads, and retried ones. */
   #gathered: WaitingRead[] = []
   #refused: WaitingRead[] = []
-  readonly #asked = new Map<ReadId, readonly WaitingRead[]>()
+  readonly #asked = new Map<ReadIndexRequestId, readonly WaitingRead[]>()
   #askedCount = 0
   #ids = 0
 
@@ -34,9 +34,9 @@ export class ReadIndexBatches {
    * Groups the gathered reads into one request at the end of an iteration. Returns its id, or null if there
    * are no reads.
    */
-  ask(): ReadId | null {
+  ask(): ReadIndexRequestId | null {
     if (this.#gathered.length === 0) return null
-    const id = asReadId(++this.#ids)
+    const id = asReadIndexRequestId(++this.#ids)
     this.#asked.set(id, this.#gathered)
     this.#askedCount += this.#gathered.length
     this.#gathered = []
@@ -44,7 +44,7 @@ export class ReadIndexBatches {
   }
 
   /** Removes and returns the reads that waited for the request `id` to the Raft core. */
-  ready(id: ReadId): readonly WaitingRead[] {
+  ready(id: ReadIndexRequestId): readonly WaitingRead[] {
     const reads = this.#asked.get(id) ?? []
     this.#asked.delete(id)
     this.#askedCount -= reads.length
@@ -52,7 +52,7 @@ export class ReadIndexBatches {
   }
 
   /** Keeps the reads of a request that the core has refused, to retry them at the next tick. */
-  refused(id: ReadId): void {
+  refused(id: ReadIndexRequestId): void {
     this.#refused.push(...this.ready(id))
   }
 

@@ -5,14 +5,14 @@
  * atomic, because the store is always at one applied index.
  */
 
-import { failure, validateReadFields } from '../../chain/commands/validation.ts'
+import { newFailure, validateReadFields } from '../../chain/commands/validation.ts'
 import type { ReplicaEvent } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import { type ProgramRunner, runReadOnlyProgram } from '../../chain/programs/programs.ts'
-import { UsedKeyCollector, validateUsedKeys } from '../../chain/programs/undeclared-keys.ts'
-import { scanVisiblePage } from '../../chain/scans/newest-page.ts'
-import type { ReadId } from '../../coordinator/raft/ids.ts'
-import type { Raft } from '../../coordinator/raft/state.ts'
+import { UndeclaredKeyCollector, validateKeysUsedByProgram } from '../../chain/programs/undeclared-keys.ts'
+import { scanPageOfClientKeys } from '../../chain/scans/newest-page.ts'
+import type { ReadIndexRequestId } from '../../coordinator/raft/ids.ts'
+import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type {
   Failure,
@@ -23,13 +23,13 @@ import type {
 } from '../../protocol/commands.ts'
 import type { Millis, RequestId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import type { DeferredStore } from '../../server/storage/deferred-store.ts'
+import type { DeferredApplyStore } from '../../server/storage/deferred-store.ts'
 import { ReadIndexBatches, type WaitingRead } from './read-rounds.ts'
 
 /** The fields and methods of a Raft member (`QuorumHost`) that the read path uses. */
 interface ReadingHost {
-  readonly raft: Raft | null
-  readonly store: DeferredStore
+  readonly raft: RaftNodeState | null
+  readonly store: DeferredApplyStore
   readonly committed: { readonly count: number }
   readonly limits: ChainLimits
   readonly config: ChainConfig | null
@@ -77,9 +77,9 @@ export class QuorumReads {
 
   #refusal(command: ReadCommand): Failure | null {
     if (this.#quorumHost.raft === null)
-      return failure('NOT_SERVING', 'this member takes no part in its quorum; ask another one')
+      return newFailure('NOT_SERVING', 'this member takes no part in its quorum; ask another one')
     if (this.#rounds.count >= this.#limits.waitingReadsMax)
-      return failure('OVERLOADED', `${this.#rounds.count} reads wait; try again later`)
+      return newFailure('OVERLOADED', `${this.#rounds.count} reads wait; try again later`)
     return validateReadFields(command, this.#limits)
   }
 
@@ -119,28 +119,28 @@ export class QuorumReads {
    * Asks Raft for one read index for all reads that have arrived since the last call. Called at the end of
    * each event loop iteration.
    */
-  ask(askRead: (id: ReadId) => void): void {
+  ask(askRead: (id: ReadIndexRequestId) => void): void {
     const id = this.#rounds.ask()
     if (id === null) return
     this.counters.versionQueries++
     askRead(id)
   }
 
-  onReady(id: ReadId): void {
+  onReady(id: ReadIndexRequestId): void {
     const reads = this.#rounds.ready(id)
     this.counters.versionQueryReads += reads.length
     for (const { request, command } of reads)
       this.#quorumHost.later(request, () => this.#quorumHost.reply(request, this.#answer(command)))
   }
 
-  onRefused(id: ReadId): void {
+  onRefused(id: ReadIndexRequestId): void {
     this.#rounds.refused(id)
   }
 
   retry(): void {
     const { nowMs } = this.#quorumHost
     const late = this.#rounds.retry(nowMs, (request) => this.#quorumHost.isWanted(request))
-    this.#fail(late, failure('NOT_SERVING', 'no leader of the quorum is known here; ask another member'))
+    this.#fail(late, newFailure('NOT_SERVING', 'no leader of the quorum is known here; ask another member'))
   }
 
   failAll(why: Failure): void {
@@ -156,7 +156,7 @@ export class QuorumReads {
     const at = store.meta.applied.seq
     if (command.type === 'scan') {
       const { prefix, after, limit } = command
-      const { items, more } = scanVisiblePage(store, {
+      const { items, more } = scanPageOfClientKeys(store, {
         prefix,
         after,
         limit,
@@ -167,10 +167,10 @@ export class QuorumReads {
       return { type: 'page', keys, values: items, more, committed: true, at, ...counted }
     }
     if (command.type === 'call') {
-      const used = new UsedKeyCollector(command, this.#quorumHost.config)
+      const used = new UndeclaredKeyCollector(command, this.#quorumHost.config)
       const answer = runReadOnlyProgram(command, this.#quorumHost, at, used)
       const { all } = used
-      return (all && validateUsedKeys(all, this.#quorumHost)) ?? answer
+      return (all && validateKeysUsedByProgram(all, this.#quorumHost)) ?? answer
     }
     const values: (VersionedValue | null)[] = []
     let bytes = 0
@@ -180,7 +180,7 @@ export class QuorumReads {
       bytes += value?.value.length ?? 0
       if (bytes > this.#limits.readBytesMax) {
         const message = `get: the values of these keys have more than ${this.#limits.readBytesMax} bytes together; read fewer at a time`
-        return failure('TOO_LARGE', message)
+        return newFailure('TOO_LARGE', message)
       }
     }
     return { type: 'values', values, committed: true, at }

@@ -1,6 +1,6 @@
 /** Reads what a member of a quorum has on its disk. */
-import type { LogRecord } from '../../chain/events.ts'
-import { RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
+import type { WriteAheadLogRecord } from '../../chain/events.ts'
+import { RAFT_RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
 import { RaftStorage, type StoredRaftState } from '../../coordinator/process/raft-storage.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import { asTerm } from '../../coordinator/raft/ids.ts'
@@ -16,7 +16,7 @@ export interface RecoveredQuorumLog {
 export function recoverQuorumLog(
   { chain, store }: Pick<ReplicaHost, 'chain' | 'store'>,
   log: QuorumLog,
-  records: readonly LogRecord[],
+  records: readonly WriteAheadLogRecord[],
 ): RecoveredQuorumLog {
   const found = log.read(records)
   const torso = store.meta.receivingSnapshot
@@ -30,7 +30,7 @@ export function recoverQuorumLog(
   const recovered = RaftStorage.recover({
     log,
     where: `the log of ${chain}`,
-    records: torso ? found.filter(({ type }) => type === RECORD_TYPES['hard-state']) : found,
+    records: torso ? found.filter(({ type }) => type === RAFT_RECORD_TYPES['hard-state']) : found,
     snapshot: state,
   })
   if (torso) log.forget()
@@ -42,7 +42,7 @@ export function recoverQuorumLog(
  * happen after a crash, because the store may reach the disk before the record of the new term. The member
  * cannot have voted in that term yet, so the vote is null.
  */
-export const withTermAtLeast = (
+export const hardStateWithTermAtLeast = (
   hardState: StoredRaftState['hardState'],
   { lastTerm }: SnapshotMeta,
 ): StoredRaftState['hardState'] =>

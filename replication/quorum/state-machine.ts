@@ -3,19 +3,19 @@
  * command and on earlier ones. The rules are those of a chain's head (docs/architecture/chain.md), applied to
  * the committed state.
  */
-import { StepBudget } from '../../chain/background/budget.ts'
-import { findTombstonedKeys, tombstonesFor } from '../../chain/collections/tombstones.ts'
-import { nextTrimWrites, type TrimKeyReader } from '../../chain/collections/trims.ts'
-import { type EvaluationContext, evaluate } from '../../chain/commands/evaluate.ts'
-import { failure } from '../../chain/commands/validation.ts'
+import { BackgroundStepBudget } from '../../chain/background/budget.ts'
+import { findTombstonedKeys, tombstonesForDeletedCollections } from '../../chain/collections/tombstones.ts'
+import { nextTrimCleanupWrites, type TrimCleanupStoreView } from '../../chain/collections/trims.ts'
+import { type EvaluationContext, evaluateWriteCommand } from '../../chain/commands/evaluate.ts'
+import { newFailure } from '../../chain/commands/validation.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import type { ProgramOutcome, ProgramRunner, ProgramState } from '../../chain/programs/programs.ts'
-import { newEntryOrigin, openSessionChange } from '../../chain/sessions/exactly-once.ts'
-import { ownerQuota } from '../../chain/sessions/quotas.ts'
+import type { ProgramOutcome, ProgramRunner, ProgramStoreView } from '../../chain/programs/programs.ts'
+import { newEntryOrigin, newSessionOpeningChange } from '../../chain/sessions/exactly-once.ts'
+import { sessionOwnerQuota } from '../../chain/sessions/quotas.ts'
 import { validateEarlierWritesLogged } from '../../chain/sessions/write-order.ts'
 import type { CleanStore, StoredItem } from '../../chain/store/clean-store.ts'
-import type { RequestIdentity } from '../../protocol/client-messages.ts'
-import { isReservedKey, TRIM_KEYS_START } from '../../protocol/collections.ts'
+import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
+import { isReservedKey, TRIM_RECORD_KEYS_START } from '../../protocol/collections.ts'
 import {
   type Failure,
   isExpired,
@@ -23,8 +23,8 @@ import {
   type VersionedValue,
   type WriteResult,
 } from '../../protocol/commands.ts'
-import type { Entry, Write } from '../../protocol/entry.ts'
-import { asMillis, type Key, type Millis, type Position, type Seq } from '../../protocol/ids.ts'
+import type { Entry, KeyWrite } from '../../protocol/entry.ts'
+import { asMillis, type Key, type LogPosition, type Millis, type Seq } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { QuorumCommand } from './commands.ts'
 
@@ -51,9 +51,9 @@ interface Applied {
  * index.
  * @param rules - they must be the same at every replica, or the states diverge.
  */
-export function commandToEntry(
+export function raftCommandToStoreEntry(
   store: CleanStore,
-  at: Position,
+  at: LogPosition,
   command: QuorumCommand | null,
   rules: Rules,
 ): Applied {
@@ -67,7 +67,7 @@ export function commandToEntry(
       return { entry: { ...emptyEntry(at), writes }, answer: null }
     }
     case 'empty-tombstones': {
-      const writes = findTombstonedKeys(store, new StepBudget(rules.limits), {
+      const writes = findTombstonedKeys(store, new BackgroundStepBudget(rules.limits), {
         from: null,
         isOwn: null,
       }).keys.map(tombstone)
@@ -82,7 +82,7 @@ export function commandToEntry(
   }
 }
 
-const emptyEntry = ({ epoch, seq }: Position): Entry => ({
+const emptyEntry = ({ epoch, seq }: LogPosition): Entry => ({
   epoch,
   seq,
   origin: null,
@@ -90,31 +90,31 @@ const emptyEntry = ({ epoch, seq }: Position): Entry => ({
   sessions: null,
 })
 
-function withTombstones(store: CleanStore, writes: readonly Write[]): readonly Write[] {
+function withTombstones(store: CleanStore, writes: readonly KeyWrite[]): readonly KeyWrite[] {
   // If the store has no parts of collections, no write has to delete any. That saves a read of each key.
   if (!store.hasParts && !writes.some(isInternal)) return writes
-  const tombstones = tombstonesFor(writes, (key) => store.get(key))
+  const tombstones = tombstonesForDeletedCollections(writes, (key) => store.get(key))
   return tombstones.length === 0 ? writes : [...writes, ...tombstones]
 }
 
-const isInternal = ({ key }: Write): boolean => isReservedKey(key)
+const isInternal = ({ key }: KeyWrite): boolean => isReservedKey(key)
 
-const tombstone = (key: Key): Write => ({ key, value: null, expiresAtWallMs: asMillis(0) })
+const tombstone = (key: Key): KeyWrite => ({ key, value: null, expiresAtWallMs: asMillis(0) })
 
-function trimWrites(store: CleanStore, { seq }: Position, { limits, programRunner }: Rules): Write[] {
-  const [record] = store.scan({ prefix: TRIM_KEYS_START, after: null, limit: 1 })
+function trimWrites(store: CleanStore, { seq }: LogPosition, { limits, programRunner }: Rules): KeyWrite[] {
+  const [record] = store.scan({ prefix: TRIM_RECORD_KEYS_START, after: null, limit: 1 })
   if (record === undefined) return []
-  const keys: TrimKeyReader = {
+  const keys: TrimCleanupStoreView = {
     newest: (key) => store.get(key),
     newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
     seq,
   }
-  return nextTrimWrites(record.key, keys, programRunner, new StepBudget(limits))
+  return nextTrimCleanupWrites(record.key, keys, programRunner, new BackgroundStepBudget(limits))
 }
 
 function appliedWrite(
   store: CleanStore,
-  at: Position,
+  at: LogPosition,
   { owner, identity, command, wallMs }: Extract<QuorumCommand, { type: 'write' }>,
   rules: Rules,
 ): Applied {
@@ -124,7 +124,7 @@ function appliedWrite(
   const known = refusal ?? (identity === null ? null : answerWithout(store, identity, owner, limits))
   if (known !== null) return { entry: emptyEntry(at), answer: known }
   const context = new CommittedContext(store, rules, { seq: at.seq, wallMs, keepsResult: identity !== null })
-  const { writes, result } = evaluate(command, context)
+  const { writes, result } = evaluateWriteCommand(command, context)
   const { expired } = context
   if (expired !== null) for (const { key } of writes) expired.delete(key)
   const entry: Entry = {
@@ -133,13 +133,13 @@ function appliedWrite(
     origin: identity === null ? null : newEntryOrigin(identity, result),
     // A command that finds an expired key deletes it, so that no replica returns it later.
     writes: withTombstones(store, expired === null ? writes : [...writes, ...[...expired].map(tombstone)]),
-    sessions: opens ? openSessionChange(owner) : null,
+    sessions: opens ? newSessionOpeningChange(owner) : null,
   }
   return { entry, answer: result }
 }
 
 /** The state that every replica evaluates a committed command against. */
-class CommittedContext implements EvaluationContext, ProgramState {
+class CommittedContext implements EvaluationContext, ProgramStoreView {
   readonly isRepeated = true
   readonly seq: Seq
   readonly wallMs: Millis
@@ -178,8 +178,8 @@ class CommittedContext implements EvaluationContext, ProgramState {
 
 function refuseSession(store: CleanStore, owner: string, limits: ChainLimits): Failure | null {
   const own = store.sessionUse(owner).count
-  const hasRoom = own < ownerQuota(owner, own, store.sessionCount, limits.sessionsMax)
-  return hasRoom ? null : failure('OVERLOADED', `you have ${own} client sessions open; idle ones expire`)
+  const hasRoom = own < sessionOwnerQuota(owner, own, store.sessionCount, limits.sessionsMax)
+  return hasRoom ? null : newFailure('OVERLOADED', `you have ${own} client sessions open; idle ones expire`)
 }
 
 /**
@@ -188,14 +188,14 @@ function refuseSession(store: CleanStore, owner: string, limits: ChainLimits): F
  */
 function answerWithout(
   store: CleanStore,
-  identity: RequestIdentity,
+  identity: ExactlyOnceWriteId,
   owner: string,
   limits: ChainLimits,
 ): WriteResult | Failure | null {
   const { session, requestNumber, answeredBelow } = identity
   const results = store.results(session)
   if (results?.owner !== owner)
-    return failure(
+    return newFailure(
       'SESSION_EXPIRED',
       `client session ${session} expired after being idle, or never was yours`,
     )
@@ -203,7 +203,7 @@ function answerWithout(
   if (first !== null) return first
   if (requestNumber < results.answeredBelow) {
     const message = `request ${requestNumber} of session ${session} was answered before; its result is forgotten`
-    return failure('BAD_ARGUMENT', message)
+    return newFailure('BAD_ARGUMENT', message)
   }
   const isFull = results.count >= limits.sessionResultsMax || results.bytes >= limits.sessionResultBytesMax
   // Refuse a write if its session stores too many results, unless it is the client's oldest unanswered
@@ -211,7 +211,7 @@ function answerWithout(
   // cannot shrink until that request is answered.
   if (!isFull || requestNumber === answeredBelow)
     return validateEarlierWritesLogged(identity, (earlier) => results.result(earlier))
-  return failure(
+  return newFailure(
     'OVERLOADED',
     `${results.count} results with ${results.bytes} bytes of values are kept for client session ${session}, which has not said that they arrived`,
   )

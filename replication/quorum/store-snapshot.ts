@@ -5,7 +5,7 @@
 import type { CleanStore } from '../../chain/store/clean-store.ts'
 import type { SnapshotStore } from '../../coordinator/process/raft-host.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
-import type { SnapshotPart } from '../../coordinator/raft/events.ts'
+import type { SnapshotChunkFromDisk } from '../../coordinator/raft/events.ts'
 import type { MemberId } from '../../coordinator/raft/ids.ts'
 import { decodeChainBatch, encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
@@ -24,7 +24,7 @@ const EPOCH = asEpoch(0)
 export const storeSnapshotMeta = ({ meta }: CleanStore): SnapshotMeta =>
   ({ lastIndex: meta.applied.seq as number, lastTerm: meta.applied.epoch as number }) as SnapshotMeta
 
-export function storeToBytes(store: CleanStore): Uint8Array {
+export function encodeStoreSnapshot(store: CleanStore): Uint8Array {
   const pages: Uint8Array[] = []
   for (let after = null as ReturnType<typeof asKey> | null; ; ) {
     const items = store.scan({ prefix: asKey(''), after, limit: ITEMS_PER_PAGE, bytesMax: PAGE_BYTES })
@@ -75,9 +75,9 @@ function withLengths(pages: readonly Uint8Array[]): Uint8Array {
  * Replaces the content of a store with a snapshot. If a crash interrupts it, the store's `receivingSnapshot`
  * stays set.
  *
- * @throws {CodecError} the bytes do not come from `storeToBytes`.
+ * @throws {CodecError} the bytes do not come from `encodeStoreSnapshot`.
  */
-export function replaceStore(store: CleanStore, bytes: Uint8Array, meta: SnapshotMeta): void {
+export function replaceStoreFromSnapshot(store: CleanStore, bytes: Uint8Array, meta: SnapshotMeta): void {
   store.clear()
   store.setMeta({ receivingSnapshot: true })
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
@@ -125,11 +125,15 @@ export class StoreSnapshots implements SnapshotStore {
     return storeSnapshotMeta(this.#store)
   }
 
-  read({ meta: wanted, offset: from, bytesMax }: Parameters<SnapshotStore['read']>[0]): SnapshotPart {
+  read({
+    meta: wanted,
+    offset: from,
+    bytesMax,
+  }: Parameters<SnapshotStore['read']>[0]): SnapshotChunkFromDisk {
     const held = this.#outgoing
     const goesOn = wanted !== null && held?.meta.lastIndex === wanted.lastIndex
     const isUseful = held !== null && (goesOn || held.meta.lastIndex >= this.#logBegins())
-    const { meta, bytes } = isUseful ? held : { meta: this.newest, bytes: storeToBytes(this.#store) }
+    const { meta, bytes } = isUseful ? held : { meta: this.newest, bytes: encodeStoreSnapshot(this.#store) }
     this.#outgoing = { meta, bytes }
     const offset = goesOn ? from : 0
     const end = Math.min(bytes.length, offset + bytesMax)
@@ -140,7 +144,7 @@ export class StoreSnapshots implements SnapshotStore {
     this.#outgoing = null
   }
 
-  stage({ offset, bytes }: SnapshotPart): void {
+  stage({ offset, bytes }: SnapshotChunkFromDisk): void {
     if (offset === 0) this.#incoming = []
     this.#incoming.push(bytes)
   }

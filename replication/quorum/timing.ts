@@ -2,11 +2,11 @@
  * Gives a Raft group the times by which a chain notices a failure (docs/architecture/health.md). All of them
  * follow the cluster's time of silence, which an operator may change at any moment. Safety depends on none.
  */
-import type { Raft } from '../../coordinator/raft/state.ts'
-import { TIMING_LIMITS as LIMITS, NO_VOTE_PROMISE_MS_MAX, RAFT_TICK_MS } from './limits.ts'
+import type { RaftNodeState } from '../../coordinator/raft/state.ts'
+import { NO_VOTE_PROMISE_MS_MAX, RAFT_TICK_MS, RAFT_TIMING_PARAMETERS } from './limits.ts'
 
 /** What a member knows that changes its timeout. */
-export interface TimeoutConditions {
+export interface ElectionTimeoutInputs {
   /** The member has neither heard a leader nor seen an election since its start. */
   readonly isNew: boolean
   /** The leader's process has ended, and the first elections after that have no winner yet. */
@@ -23,8 +23,11 @@ export class RaftTimeouts {
   readonly heartbeatTicks: number
 
   constructor(silenceMs: number) {
-    this.silenceMs = Math.max(silenceMs, LIMITS.silenceMsMin)
-    const heartbeatMs = Math.min(LIMITS.heartbeatMsMax, this.silenceMs / LIMITS.heartbeatsPerTimeout)
+    this.silenceMs = Math.max(silenceMs, RAFT_TIMING_PARAMETERS.silenceMsMin)
+    const heartbeatMs = Math.min(
+      RAFT_TIMING_PARAMETERS.heartbeatMsMax,
+      this.silenceMs / RAFT_TIMING_PARAMETERS.heartbeatsPerTimeout,
+    )
     this.heartbeatTicks = Math.max(1, Math.floor(heartbeatMs / RAFT_TICK_MS))
   }
 
@@ -33,13 +36,13 @@ export class RaftTimeouts {
   }
 
   /** Returns the shortest election timeout, in ticks. A leader resigns after this long without a majority. */
-  electionTicks({ isNew, isLeaderDead, isLeaderIdle, isSaturated }: TimeoutConditions): number {
+  electionTicks({ isNew, isLeaderDead, isLeaderIdle, isSaturated }: ElectionTimeoutInputs): number {
     let ms = this.silenceMs
     // Pre-votes protect a leader that is alive, so neither the first election nor a split vote after a death
     // needs a long timeout.
-    if (isNew || isLeaderDead) ms = Math.min(ms, LIMITS.firstElectionMsMax)
-    else if (isSaturated) ms = Math.max(ms, LIMITS.saturatedMs)
-    else if (isLeaderIdle) ms = Math.max(ms, LIMITS.idleHeartbeats * this.heartbeatMs)
+    if (isNew || isLeaderDead) ms = Math.min(ms, RAFT_TIMING_PARAMETERS.firstElectionMsMax)
+    else if (isSaturated) ms = Math.max(ms, RAFT_TIMING_PARAMETERS.saturatedMs)
+    else if (isLeaderIdle) ms = Math.max(ms, RAFT_TIMING_PARAMETERS.idleHeartbeats * this.heartbeatMs)
     return Math.ceil(ms / RAFT_TICK_MS)
   }
 
@@ -47,7 +50,7 @@ export class RaftTimeouts {
    * Returns how many ticks may pass at once. A pause of the process counts for no more, so that the messages
    * which arrived meanwhile are handled before a timeout fires.
    */
-  ticksAtOnceMax({ role }: Raft, { isLeaderIdle }: TimeoutConditions): number {
+  ticksAtOnceMax({ role }: RaftNodeState, { isLeaderIdle }: ElectionTimeoutInputs): number {
     if (role.type === 'leader') return this.heartbeatTicks
     return isLeaderIdle ? 5 * this.heartbeatTicks : this.heartbeatTicks + 1
   }
@@ -57,8 +60,8 @@ export class RaftTimeouts {
    * and never longer than the election timeout.
    */
   promiseMs(roundTripMs: number): number {
-    const usualMs = Math.min(LIMITS.promiseMs, this.silenceMs / 2)
-    const wantedMs = Math.max(usualMs, LIMITS.promiseRoundTrips * roundTripMs)
+    const usualMs = Math.min(RAFT_TIMING_PARAMETERS.promiseMs, this.silenceMs / 2)
+    const wantedMs = Math.max(usualMs, RAFT_TIMING_PARAMETERS.promiseRoundTrips * roundTripMs)
     return Math.ceil(Math.min(wantedMs, this.silenceMs, NO_VOTE_PROMISE_MS_MAX))
   }
 }

@@ -7,15 +7,15 @@ import { asLogIndex, asTerm } from '../../coordinator/raft/ids.ts'
 import {
   type AppendEntries,
   type AppendReply,
-  fromWire,
   hasConsecutiveEntries,
   type RaftMessage,
-  toWire,
+  raftMessageFromArray,
+  raftMessageToArray,
 } from '../../coordinator/raft/messages.ts'
 import { beginPayload, type FieldWriter } from '../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader, throwUnknownKind } from '../../protocol/codec/fields.ts'
 import { createMessageCodec } from '../base-host.ts'
-import { decodeEntryBlock, encodeEntryBlock } from './entry-block.ts'
+import { decodeRaftEntryBatch, encodeRaftEntryBatch } from './entry-block.ts'
 
 /** A message of Raft, with what a leader adds to its entries, heartbeats and snapshots. */
 export interface QuorumMessage {
@@ -42,7 +42,7 @@ export function encodeQuorumMessage({ message, promiseMs, isIdle }: QuorumMessag
     to.count(message.prevIndex)
     to.count(message.prevTerm)
     to.count(message.commit)
-    to.bytes(encodeEntryBlock(message.entries))
+    to.bytes(encodeRaftEntryBatch(message.entries))
   } else if (message.type === 'append-reply' && message.outcome.type === 'matched') {
     to.byte(KIND.matched)
     to.count(message.term)
@@ -50,7 +50,7 @@ export function encodeQuorumMessage({ message, promiseMs, isIdle }: QuorumMessag
     to.count(message.outcome.index)
   } else {
     to.byte(KIND.other)
-    writeValue(to, toWire(message))
+    writeValue(to, raftMessageToArray(message))
   }
   return to.end()
 }
@@ -74,7 +74,7 @@ function readMessage(reader: FieldReader): RaftMessage | null {
     case KIND.matched:
       return readMatched(reader)
     case KIND.other:
-      return fromWire(readValue(reader))
+      return raftMessageFromArray(readValue(reader))
     default:
       return throwUnknownKind('message', kind)
   }
@@ -88,7 +88,7 @@ function readAppend(reader: FieldReader): AppendEntries | null {
     prevIndex: asLogIndex(reader.count()),
     prevTerm: asTerm(reader.count()),
     commit: asLogIndex(reader.count()),
-    entries: decodeEntryBlock(sharedBytes(reader)),
+    entries: decodeRaftEntryBatch(sharedBytes(reader)),
   }
   return hasConsecutiveEntries(message) ? message : null
 }

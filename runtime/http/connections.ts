@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import { formatRemoteAddress } from '../../protocol/address.ts'
-import { addressCountKey } from '../../transport/address-counts.ts'
+import { connectionLimitKeyOfAddress } from '../../transport/address-counts.ts'
 
 interface Connection {
   readonly socket: Socket
@@ -15,7 +15,7 @@ interface Connection {
  * longest is closed, but never one with an unanswered request. So a client that keeps many connections open
  * cannot lock out other clients.
  */
-export class HttpConnections {
+export class HttpConnectionLimiter {
   readonly #max: number
   /**
    * Connections, least recently used first. The key is the remote address, because with TLS a request has a
@@ -35,7 +35,7 @@ export class HttpConnections {
     const remote = formatRemoteAddress(socket)
     const connection = {
       socket,
-      network: addressCountKey(socket.remoteAddress ?? ''),
+      network: connectionLimitKeyOfAddress(socket.remoteAddress ?? ''),
       asks: 0,
       hasAsked: false,
     }

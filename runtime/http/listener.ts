@@ -2,12 +2,12 @@
 import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import { isAdmin, type Principal } from '../../protocol/access.ts'
-import type { Certificates } from '../../transport/certificates.ts'
+import type { CertificateAuthenticator } from '../../transport/certificates.ts'
 import { listen } from '../../transport/listen.ts'
 import { packageVersion } from '../package-version.ts'
 import type { LoginChecker } from '../security/logins.ts'
 import type { NodeTls } from '../security/tls.ts'
-import { HttpConnections } from './connections.ts'
+import { HttpConnectionLimiter } from './connections.ts'
 
 /** How often Node.js checks the connections for timeouts. */
 const CHECK_MS = 1000
@@ -50,7 +50,7 @@ interface HttpListenerOptions {
   /** Checks logins (HTTP Basic) for all paths except /healthz and /readyz. Default: no login is needed. */
   readonly logins?: Pick<LoginChecker, 'check'> | null
   /** Authenticates clients by their certificates. Default: certificates are ignored. */
-  readonly certificates?: Certificates | null
+  readonly certificates?: CertificateAuthenticator | null
   /** Default: null, no TLS. */
   readonly tls?: NodeTls | null
 }
@@ -81,7 +81,7 @@ export interface HttpListener {
  * @throws as `listen` does, for example `EADDRINUSE`.
  */
 export async function openHttpListener(options: HttpListenerOptions): Promise<HttpListener> {
-  const connections = new HttpConnections(options.connectionsMax ?? CONNECTIONS_MAX)
+  const connections = new HttpConnectionLimiter(options.connectionsMax ?? CONNECTIONS_MAX)
   let metrics: Promise<MetricsPage> | null = null
   const server = createHttpServer(options.tls ?? null, (request, response) => {
     const { socket } = request

@@ -1,6 +1,6 @@
 /** The page of metrics for Prometheus. Numbers are only computed when the page is read. */
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client'
-import { LATENCY_BOUNDS_MS, type Latencies } from '../../protocol/status.ts'
+import { type CumulativeLatencyHistogram, LATENCY_BUCKET_BOUNDS_MS } from '../../protocol/status.ts'
 import { packageVersion } from '../package-version.ts'
 
 /** All labels of counters and gauges. The library rejects others, and so does the type `MetricSample`. */
@@ -27,7 +27,7 @@ export type MetricFamily<View> =
       /** By Prometheus's convention, the name must end in `_seconds`. */
       readonly name: string
       readonly help: string
-      readonly times: (view: View) => readonly (readonly [Labels, Latencies])[]
+      readonly times: (view: View) => readonly (readonly [Labels, CumulativeLatencyHistogram])[]
     }
 
 export const gauge = <View>(name: string, help: string, rows: Rows<View>): MetricFamily<View> => ({
@@ -51,7 +51,7 @@ export const counter = <View>(name: string, help: string, rows: Rows<View>): Met
 const LOOP_SAMPLE_MS = 50
 
 /** The answer to `GET /metrics`. */
-export class MetricPage<View> {
+export class PrometheusMetricsPage<View> {
   readonly #registry = new Registry()
   readonly #families: readonly MetricFamily<View>[]
   readonly #look: () => View
@@ -109,7 +109,7 @@ export class MetricPage<View> {
  * histograms, which are put into `rows`.
  */
 class CollectedHistogram extends Histogram {
-  rows: readonly (readonly [Labels, Latencies])[] = []
+  rows: readonly (readonly [Labels, CumulativeLatencyHistogram])[] = []
   readonly #name: string
   readonly #help: string
 
@@ -139,8 +139,8 @@ class CollectedHistogram extends Histogram {
     return this.get()
   }
 
-  #valuesOf(labels: Labels, times: Latencies) {
-    const buckets = LATENCY_BOUNDS_MS.map((boundMs, i) => ({
+  #valuesOf(labels: Labels, times: CumulativeLatencyHistogram) {
+    const buckets = LATENCY_BUCKET_BOUNDS_MS.map((boundMs, i) => ({
       metricName: `${this.#name}_bucket`,
       labels: { ...labels, le: String(boundMs / 1000) },
       value: times.atMost[i] ?? 0,

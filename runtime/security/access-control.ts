@@ -3,45 +3,45 @@
  * every client that is not a process of the cluster must log in as a user.
  */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
-import { Certificates } from '../../transport/certificates.ts'
-import type { ControlEnvironment } from '../control-environment.ts'
+import { CertificateAuthenticator } from '../../transport/certificates.ts'
+import type { ControlPlaneEnvironment } from '../control-environment.ts'
 import type { Logger } from '../logger.ts'
 import { LoginChecker } from './logins.ts'
-import { AdminTickets, type TicketSecret } from './tickets.ts'
+import { AdminLoginTickets, type LoginTicketSecret } from './tickets.ts'
 import type { NodeTls } from './tls.ts'
-import { Users } from './users.ts'
+import { ClusterUserCache } from './users.ts'
 import {
-  CERTIFICATE_ZNODE_ACCESS,
-  deriveZnodeAccess,
-  type ZnodeAccess,
-  type ZnodeSecret,
+  CERTIFICATE_AUTH_AND_ACL,
+  deriveZnodeAuthAndAcl,
+  type ZnodeAccessSecret,
+  type ZnodeAuthAndAcl,
 } from './znode-access.ts'
 
-interface GuardSecret extends TicketSecret {
+interface GuardSecret extends LoginTicketSecret {
   /** The password of the user `member`, with which processes read each other's http listeners. */
   readonly httpPassword: string
 }
 
 interface GuardOptions {
   readonly secret: GuardSecret | null
-  readonly former?: ZnodeSecret | null
+  readonly former?: ZnodeAccessSecret | null
   readonly tls: NodeTls | null
   readonly logger: Logger
 }
 
 export interface AccessControl {
   /** The login that this process uses at the coordinators, and the ACL for the znodes that it creates. */
-  readonly tree: ZnodeAccess
+  readonly tree: ZnodeAuthAndAcl
   /** Checks logins with passwords. Null if passwords are not used. */
   readonly logins: LoginChecker | null
   /**
    * Checks logins with certificates. Null if certificates are not used. If `logins` is also null, no login is
    * needed.
    */
-  readonly certificates: Certificates | null
-  readonly users: Users | null
+  readonly certificates: CertificateAuthenticator | null
+  readonly users: ClusterUserCache | null
   /** Issues and checks the tickets of users. Null if the cluster has no secret. */
-  readonly tickets: AdminTickets | null
+  readonly tickets: AdminLoginTickets | null
 }
 
 /**
@@ -50,21 +50,21 @@ export interface AccessControl {
  * @throws if other processes would not accept this process's certificate as that of a cluster member.
  */
 export function createAccessControl({ secret, former = null, tls, logger }: GuardOptions): AccessControl {
-  const tree = deriveZnodeAccess(secret, former)
-  const users = new Users(logger)
+  const tree = deriveZnodeAuthAndAcl(secret, former)
+  const users = new ClusterUserCache(logger)
   if (secret !== null) {
-    const tickets = new AdminTickets(secret, users)
+    const tickets = new AdminLoginTickets(secret, users)
     const logins = new LoginChecker({ users, memberPassword: secret.httpPassword, tickets, logger })
     return { tree, users, logins, tickets, certificates: null }
   }
   if (tls?.mutual !== true) return { tree, users: null, logins: null, tickets: null, certificates: null }
   tls.relyOnUnit()
   return {
-    tree: CERTIFICATE_ZNODE_ACCESS,
+    tree: CERTIFICATE_AUTH_AND_ACL,
     users,
     logins: null,
     tickets: null,
-    certificates: new Certificates(users),
+    certificates: new CertificateAuthenticator(users),
   }
 }
 
@@ -77,7 +77,7 @@ const SESSION_TIMEOUT_MS = 10_000
 export function watchUsers(
   { users }: AccessControl,
   coordinators: readonly string[],
-  { openSession }: Pick<ControlEnvironment, 'openSession'>,
+  { openSession }: Pick<ControlPlaneEnvironment, 'openSession'>,
 ): CoordinatorClient | null {
   if (users === null) return null
   const client = openSession({

@@ -4,8 +4,8 @@
  */
 import { pbkdf2Sync } from 'node:crypto'
 import { CLUSTER_PRINCIPAL } from '../../protocol/access.ts'
-import { createScramRecord, ITERATIONS_MIN, type UserDirectory } from '../../protocol/scram.ts'
-import type { AuthenticatorOptions } from '../../transport/authenticator.ts'
+import { createScramPasswordRecord, PBKDF2_ITERATIONS_MIN, type UserDirectory } from '../../protocol/scram.ts'
+import type { ScramAuthenticatorOptions } from '../../transport/authenticator.ts'
 import { type Credentials, NODE_SCRAM_CRYPTO } from '../../transport/node-scram.ts'
 import type { Logger } from '../logger.ts'
 
@@ -18,14 +18,14 @@ export interface LinkAuthentication {
   /** The credentials for outgoing connections. */
   readonly credentials: Credentials
   /** The authentication of incoming connections. */
-  readonly gate: AuthenticatorOptions
+  readonly gate: ScramAuthenticatorOptions
 }
 
 const KEY_BYTES = 32
 const MEMBER_SALT = new TextEncoder().encode('catenary member')
 
 /** The login of a process of the cluster, or of a tool of its operator. */
-export const memberCredentials = ({ linkKey }: Pick<LinkSecret, 'linkKey'>): Credentials => ({
+export const clusterMemberCredentials = ({ linkKey }: Pick<LinkSecret, 'linkKey'>): Credentials => ({
   user: CLUSTER_PRINCIPAL.name,
   password: Buffer.from(linkKey).toString('base64url'),
 })
@@ -34,19 +34,19 @@ export const memberCredentials = ({ linkKey }: Pick<LinkSecret, 'linkKey'>): Cre
  * Builds one process's credentials and its check of incoming connections.
  * @param users - users that may also connect, or null for none.
  * @example
- * const transport = await openTcp({ self: 'n1', ...createLinkAuthentication(secret, users), ... })
+ * const transport = await openTcpServerTransport({ self: 'n1', ...createLinkAuthentication(secret, users), ... })
  */
 export function createLinkAuthentication(
   secret: LinkSecret,
   users: UserDirectory | null,
 ): LinkAuthentication {
-  const credentials = memberCredentials(secret)
+  const credentials = clusterMemberCredentials(secret)
   // A random salt and many PBKDF2 iterations protect weak passwords. This password is a 256-bit key that
   // cannot be guessed, so a fixed salt and few iterations are enough.
-  const [salt, iterations] = [MEMBER_SALT, ITERATIONS_MIN]
+  const [salt, iterations] = [MEMBER_SALT, PBKDF2_ITERATIONS_MIN]
   const salted = pbkdf2Sync(credentials.password, salt, iterations, KEY_BYTES, 'sha256')
   const member = {
-    ...createScramRecord(NODE_SCRAM_CRYPTO, { salted, salt, iterations }),
+    ...createScramPasswordRecord(NODE_SCRAM_CRYPTO, { salted, salt, iterations }),
     principal: CLUSTER_PRINCIPAL,
   }
   const directory: UserDirectory = {
@@ -61,7 +61,7 @@ export function createLinkAuthentication(
  * Logs a warning if the processes communicate through a NATS message broker. The cluster's secret does not
  * protect those links; only the broker's own access control does.
  */
-export function warnIfBrokerUsed(transport: string, logger: Logger): void {
+export function warnIfNatsBypassesLinkAuth(transport: string, logger: Logger): void {
   if (transport !== 'tcp')
     logger.warn(
       {},

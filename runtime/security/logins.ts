@@ -9,10 +9,10 @@ import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CLUSTER_PRINCIPAL, type Principal } from '../../protocol/access.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
-import { addressCountKey } from '../../transport/address-counts.ts'
+import { connectionLimitKeyOfAddress } from '../../transport/address-counts.ts'
 import type { Logger } from '../logger.ts'
 import { DUMMY_PASSWORD_RECORD, verifyPassword } from './passwords.ts'
-import type { AdminTickets } from './tickets.ts'
+import type { AdminLoginTickets } from './tickets.ts'
 
 /**
  * A failed login is answered only after this time. The delay is the same for a wrong password and for an
@@ -58,7 +58,7 @@ interface LoginsOptions {
   /** The password of the user `member`, which the cluster's processes use to log in. */
   readonly memberPassword: string
   /** Checks the tickets that the http listener accepts instead of passwords. Default: none are accepted. */
-  readonly tickets?: AdminTickets
+  readonly tickets?: AdminLoginTickets
   readonly logger: Logger
   /** Delay before a login is refused. Default: 1000. */
   readonly refusalMs?: number
@@ -113,7 +113,7 @@ export class LoginChecker {
     const fingerprint = this.#fingerprint(name, password)
     const known = this.#known(name, fingerprint)
     if (known !== null) return known
-    const network = addressCountKey(remote)
+    const network = connectionLimitKeyOfAddress(remote)
     const key = `${network} ${fingerprint.toString('base64')}`
     const same = this.#underWay.get(key)
     if (same !== undefined) return same
@@ -143,7 +143,7 @@ export class LoginChecker {
 
   async #verify(claim: LoginAttempt, fingerprint: Buffer, rank: number): Promise<LoginResult> {
     const begunMs = performance.now()
-    const network = addressCountKey(claim.remote)
+    const network = connectionLimitKeyOfAddress(claim.remote)
     const found = this.#options.users.find(claim.name)
     await this.#waitForCheck(rank)
     const principal = await this.#derive(claim, found).finally(() => this.#endCheck())

@@ -1,7 +1,11 @@
 /** Stores passwords as SCRAM records (protocol/scram.ts), which can also check a password in plain text. */
 import { pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
-import { createScramRecord, DEFAULT_ITERATIONS, type ScramRecord } from '../../protocol/scram.ts'
+import {
+  createScramPasswordRecord,
+  DEFAULT_PBKDF2_ITERATIONS,
+  type ScramPasswordRecord,
+} from '../../protocol/scram.ts'
 import { NODE_SCRAM_CRYPTO } from '../../transport/node-scram.ts'
 
 /** Runs PBKDF2 in a pool thread, so that it does not block the event loop. */
@@ -11,26 +15,28 @@ const SALT_BYTES = 16
 const KEY_BYTES = 32
 
 /** Returns what is stored for a new password: a SCRAM record with a new random salt. */
-export const newPasswordRecord = (password: string, iterations = DEFAULT_ITERATIONS): Promise<ScramRecord> =>
-  recordWith(password, { salt: randomBytes(SALT_BYTES), iterations })
+export const newPasswordRecord = (
+  password: string,
+  iterations = DEFAULT_PBKDF2_ITERATIONS,
+): Promise<ScramPasswordRecord> => recordWith(password, { salt: randomBytes(SALT_BYTES), iterations })
 
 /** A dummy password record, which is checked when the user name is unknown. No password matches it. */
-export const DUMMY_PASSWORD_RECORD: ScramRecord = {
+export const DUMMY_PASSWORD_RECORD: ScramPasswordRecord = {
   salt: randomBytes(SALT_BYTES),
-  iterations: DEFAULT_ITERATIONS,
+  iterations: DEFAULT_PBKDF2_ITERATIONS,
   storedKey: randomBytes(KEY_BYTES),
   serverKey: randomBytes(KEY_BYTES),
 }
 
-export async function verifyPassword(record: ScramRecord, password: string): Promise<boolean> {
+export async function verifyPassword(record: ScramPasswordRecord, password: string): Promise<boolean> {
   const { storedKey } = await recordWith(password, record)
   return timingSafeEqual(storedKey, record.storedKey)
 }
 
 async function recordWith(
   password: string,
-  { salt, iterations }: Pick<ScramRecord, 'salt' | 'iterations'>,
-): Promise<ScramRecord> {
+  { salt, iterations }: Pick<ScramPasswordRecord, 'salt' | 'iterations'>,
+): Promise<ScramPasswordRecord> {
   const salted = await derive(password, salt, iterations, KEY_BYTES, 'sha256')
-  return createScramRecord(NODE_SCRAM_CRYPTO, { salted, salt, iterations })
+  return createScramPasswordRecord(NODE_SCRAM_CRYPTO, { salted, salt, iterations })
 }

@@ -10,17 +10,17 @@ import { createHmac, timingSafeEqual } from 'node:crypto'
 import { isAdmin, type Principal } from '../../protocol/access.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
 import type { AdminTicket, TicketVerdict } from '../../protocol/ticket.ts'
-import { clusterDigestId, type ZnodeSecret } from './znode-access.ts'
+import { clusterDigestAclId, type ZnodeAccessSecret } from './znode-access.ts'
 
-export interface TicketSecret extends ZnodeSecret {
+export interface LoginTicketSecret extends ZnodeAccessSecret {
   readonly ticketKey: Uint8Array
 }
 
-export class AdminTickets {
-  readonly #secret: TicketSecret
+export class AdminLoginTickets {
+  readonly #secret: LoginTicketSecret
   readonly #users: UserDirectory
 
-  constructor(secret: TicketSecret, users: UserDirectory) {
+  constructor(secret: LoginTicketSecret, users: UserDirectory) {
     this.#secret = secret
     this.#users = users
   }
@@ -34,7 +34,7 @@ export class AdminTickets {
     return {
       user: principal.name,
       password: this.#passwordOf(principal),
-      treeId: isAdmin(principal) ? clusterDigestId(this.#secret) : null,
+      treeId: isAdmin(principal) ? clusterDigestAclId(this.#secret) : null,
     }
   }
 

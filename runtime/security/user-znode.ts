@@ -3,18 +3,22 @@
  * carefully, because an operator may have written it by hand.
  */
 import * as v from 'valibot'
-import { CLUSTER_PRINCIPAL, type Grant, grantFromText, grantToText } from '../../protocol/access.ts'
-import { count, parseJson } from '../../protocol/json.ts'
+import { type AccessGrant, CLUSTER_PRINCIPAL, grantFromText, grantToText } from '../../protocol/access.ts'
+import { countSchema, parseJson } from '../../protocol/json.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
-import { ITERATIONS_MAX, ITERATIONS_MIN, type ScramRecord } from '../../protocol/scram.ts'
+import {
+  PBKDF2_ITERATIONS_MAX,
+  PBKDF2_ITERATIONS_MIN,
+  type ScramPasswordRecord,
+} from '../../protocol/scram.ts'
 
 export interface UserZnode {
-  readonly grants: readonly Grant[]
+  readonly grants: readonly AccessGrant[]
   /** The record of the password (RFC 5802 §3), which can check it but does not reveal it. */
-  readonly record: ScramRecord
+  readonly record: ScramPasswordRecord
 }
 
-export const GRANTS_MAX = 64
+export const GRANTS_PER_USER_MAX = 64
 const SALT_BYTES_MIN = 8
 const SALT_BYTES_MAX = 64
 const KEY_BYTES = 32
@@ -47,9 +51,9 @@ const bytes = v.pipe(
 )
 const userSchema = v.object({
   // The user's permissions. If one of them is invalid, the whole user is rejected.
-  grants: v.pipe(v.array(grant), v.maxLength(GRANTS_MAX)),
+  grants: v.pipe(v.array(grant), v.maxLength(GRANTS_PER_USER_MAX)),
   salt: v.pipe(bytes, v.minLength(SALT_BYTES_MIN), v.maxLength(SALT_BYTES_MAX)),
-  iterations: v.pipe(count, v.minValue(ITERATIONS_MIN), v.maxValue(ITERATIONS_MAX)),
+  iterations: v.pipe(countSchema, v.minValue(PBKDF2_ITERATIONS_MIN), v.maxValue(PBKDF2_ITERATIONS_MAX)),
   storedKey: v.pipe(bytes, v.length(KEY_BYTES)),
   serverKey: v.pipe(bytes, v.length(KEY_BYTES)),
 })

@@ -3,9 +3,9 @@
  * last known state is used.
  */
 import type { CoordinatorClient, Stop } from '../../client/coordinator/api.ts'
-import type { Grant, Principal } from '../../protocol/access.ts'
-import type { ScramRecord, UserDirectory } from '../../protocol/scram.ts'
-import { PATHS } from '../cluster-znodes.ts'
+import type { AccessGrant, Principal } from '../../protocol/access.ts'
+import type { ScramPasswordRecord, UserDirectory } from '../../protocol/scram.ts'
+import { CLUSTER_ZNODE_PATHS } from '../cluster-znodes.ts'
 import type { Logger } from '../logger.ts'
 import { type UserZnode, userFromJson, whyInvalidUserName } from './user-znode.ts'
 
@@ -20,9 +20,9 @@ const USERS_MAX = 10_000
 class User implements Principal {
   readonly name: string
   readonly member = false
-  readonly record: ScramRecord
+  readonly record: ScramPasswordRecord
   readonly generation: string
-  grants: readonly Grant[]
+  grants: readonly AccessGrant[]
 
   constructor(name: string, { grants, record }: UserZnode) {
     this.name = name
@@ -46,7 +46,7 @@ class User implements Principal {
  */
 type UserChange = 'grants' | 'gone'
 
-export class Users implements UserDirectory {
+export class ClusterUserCache implements UserDirectory {
   readonly #logger: Logger
   readonly #users = new Map<string, User>()
   readonly #watched = new Map<string, Stop>()
@@ -61,7 +61,7 @@ export class Users implements UserDirectory {
   }
 
   /** Finds the record that checks a user's password, and the rights of that user. */
-  find(name: string): (ScramRecord & { readonly principal: Principal }) | null {
+  find(name: string): (ScramPasswordRecord & { readonly principal: Principal }) | null {
     const user = this.#users.get(name)
     return user === undefined ? null : { ...user.record, principal: user }
   }
@@ -92,7 +92,9 @@ export class Users implements UserDirectory {
     this.#watched.clear()
     this.#awaited.clear()
     this.#hasNames = false
-    this.#stop = client.watchChildren(PATHS.users, (names) => this.#onNames(client, names ?? []))
+    this.#stop = client.watchChildren(CLUSTER_ZNODE_PATHS.users, (names) =>
+      this.#onNames(client, names ?? []),
+    )
   }
 
   #onNames(client: CoordinatorClient, names: readonly string[]): void {
@@ -110,7 +112,7 @@ export class Users implements UserDirectory {
     for (const name of known) {
       if (this.#watched.has(name)) continue
       this.#awaited.add(name)
-      const stop = client.watchData(`${PATHS.users}/${name}`, (znode) => {
+      const stop = client.watchData(`${CLUSTER_ZNODE_PATHS.users}/${name}`, (znode) => {
         this.#awaited.delete(name)
         if (znode === null) this.#forget(name)
         else this.learn(name, new TextDecoder().decode(znode.data))
@@ -127,8 +129,8 @@ export class Users implements UserDirectory {
     const znode = whyInvalidUserName(name) === null ? userFromJson(json) : null
     if (znode === null) {
       this.#logger.error(
-        { znode: `${PATHS.users}/${name}` },
-        `${PATHS.users}/${name} holds no user: nobody logs in by it; \`catenary user remove\` it, and add it again`,
+        { znode: `${CLUSTER_ZNODE_PATHS.users}/${name}` },
+        `${CLUSTER_ZNODE_PATHS.users}/${name} holds no user: nobody logs in by it; \`catenary user remove\` it, and add it again`,
       )
       return this.#forget(name)
     }

@@ -5,12 +5,12 @@
  * ACLs that name only that user.
  */
 import type { CoordinatorOptions } from '../../client/coordinator/api.ts'
-import { digestIdOf } from '../../protocol/zookeeper/digest.ts'
-import { PERMS } from '../../protocol/zookeeper/ops.ts'
+import { aclDigestId } from '../../protocol/zookeeper/digest.ts'
+import { ACL_PERMISSION_BITS } from '../../protocol/zookeeper/ops.ts'
 import type { Acl, AclIdentity } from '../../protocol/zookeeper/records.ts'
 
 /** The part of the cluster's secret that gives access to the tree. */
-export interface ZnodeSecret {
+export interface ZnodeAccessSecret {
   readonly coordinatorPassword: string
 }
 
@@ -18,46 +18,50 @@ export interface ZnodeSecret {
  * Logins and ACL for the sessions of the cluster's processes and the operator's tools. Empty means no
  * protection.
  */
-export type ZnodeAccess = Pick<CoordinatorOptions, 'auth' | 'acl'>
+export type ZnodeAuthAndAcl = Pick<CoordinatorOptions, 'auth' | 'acl'>
 
 /**
  * Derives the login and the ACL from a secret.
  * @param former - the previous secret. Znodes that it protects stay accessible, so that their ACLs can be
  * changed to the new secret.
  * @example
- * const client = coordinator({ servers, ...deriveZnodeAccess(secret) }) // only the cluster can open what it
+ * const client = coordinator({ servers, ...deriveZnodeAuthAndAcl(secret) }) // only the cluster can open what it
  * creates
  */
-export function deriveZnodeAccess(
-  secret: ZnodeSecret | null,
-  former: ZnodeSecret | null = null,
-): ZnodeAccess {
+export function deriveZnodeAuthAndAcl(
+  secret: ZnodeAccessSecret | null,
+  former: ZnodeAccessSecret | null = null,
+): ZnodeAuthAndAcl {
   if (secret === null) return {}
   const shown = [secret, ...(former === null ? [] : [former])].map(userOf)
   return {
     auth: shown.map((auth) => ({ scheme: 'digest', auth })),
     // Name the user explicitly in the ACL. We do not use ZooKeeper's shortcut scheme `auth`, because it
     // grants access to every identity of our session, and other clients might share one of those.
-    acl: clusterOnlyAcl(clusterDigestId(secret)),
+    acl: clusterOnlyAcl(clusterDigestAclId(secret)),
   }
 }
 
 /** The `digest` id of the cluster. It is a hash, and not enough to log in. */
-export const clusterDigestId = (secret: ZnodeSecret): string => digestIdOf(userOf(secret))
+export const clusterDigestAclId = (secret: ZnodeAccessSecret): string => aclDigestId(userOf(secret))
 
 /** The ACL that opens a znode only to the cluster with this `digest` id. */
-export const clusterOnlyAcl = (id: string): Acl[] => [{ perms: PERMS.all, id: { scheme: 'digest', id } }]
+export const clusterOnlyAcl = (id: string): Acl[] => [
+  { perms: ACL_PERMISSION_BITS.all, id: { scheme: 'digest', id } },
+]
 
 /**
  * The identity that coordinators give to a session whose TLS certificate marks it as a process of the
  * cluster.
  */
-export const CERTIFIED_MEMBER_ID: AclIdentity = { scheme: 'x509', id: 'member' }
+export const MEMBER_CERTIFICATE_ACL_ID: AclIdentity = { scheme: 'x509', id: 'member' }
 
 /**
  * The ACL for the cluster's znodes if its processes authenticate with certificates instead of a secret. It
  * works only with our own coordinators, not with Apache ZooKeeper.
  */
-export const CERTIFICATE_ZNODE_ACCESS: ZnodeAccess = { acl: [{ perms: PERMS.all, id: CERTIFIED_MEMBER_ID }] }
+export const CERTIFICATE_AUTH_AND_ACL: ZnodeAuthAndAcl = {
+  acl: [{ perms: ACL_PERMISSION_BITS.all, id: MEMBER_CERTIFICATE_ACL_ID }],
+}
 
-const userOf = ({ coordinatorPassword }: ZnodeSecret): string => `catenary:${coordinatorPassword}`
+const userOf = ({ coordinatorPassword }: ZnodeAccessSecret): string => `catenary:${coordinatorPassword}`

@@ -4,18 +4,18 @@ import { join } from 'node:path'
 import * as v from 'valibot'
 import type { Incarnation } from '../../protocol/ids.ts'
 import { asIncarnation } from '../../protocol/ids.ts'
-import { lenientObject, type Parsed, parseJsonOrThrow } from '../../protocol/json.ts'
+import { lenientObjectSchema, parseJsonOrThrow, type SchemaOutput } from '../../protocol/json.ts'
 import type { Logger } from '../logger.ts'
 import { packageVersion } from '../package-version.ts'
 import { writeFileAtomically, writeFileAtomicallyAsync } from './atomic-file.ts'
-import { checkDirectoryFormat, DIRECTORY_FORMAT } from './directory-format.ts'
+import { checkDirectoryFormat, DIRECTORY_FORMAT_VERSION } from './directory-format.ts'
 import { type DirectoryLock, lockDirectory } from './directory-lock.ts'
 import { restrictToOwner } from './private-files.ts'
 
 /** The content of `identity.json`. */
-type Identity = Parsed<typeof identitySchema>
-const identitySchema = lenientObject({
-  format: v.literal(DIRECTORY_FORMAT),
+type Identity = SchemaOutput<typeof identitySchema>
+const identitySchema = lenientObjectSchema({
+  format: v.literal(DIRECTORY_FORMAT_VERSION),
   kind: v.picklist(['server', 'coordinator']),
   id: v.string(),
   /** The cluster that the data belongs to; null until the process has joined one. */
@@ -92,7 +92,15 @@ export function openDataDirectory(options: {
     if (identity === null) {
       refuseForeignFiles(path)
       const [dataId, version] = [randomUUID(), packageVersion()]
-      identity = { format: DIRECTORY_FORMAT, kind, id, clusterId: null, dataId, incarnation: 0, version }
+      identity = {
+        format: DIRECTORY_FORMAT_VERSION,
+        kind,
+        id,
+        clusterId: null,
+        dataId,
+        incarnation: 0,
+        version,
+      }
       writeIdentity(file, identity)
     }
     if (identity.kind !== kind || identity.id !== id) {

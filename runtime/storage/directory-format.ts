@@ -8,7 +8,7 @@ import { packageVersion } from '../package-version.ts'
  * entry does when it is applied. Servers, coordinators and nodes share the number, so either all processes of
  * a cluster refuse their directories or none does. The earlier version can then still start the whole cluster.
  */
-export const DIRECTORY_FORMAT = 4
+export const DIRECTORY_FORMAT_VERSION = 4
 
 /** The fields that mean the same in every format, past and future. */
 const formatSchema = v.object({ format: v.number(), version: v.optional(v.unknown()) })
@@ -22,15 +22,15 @@ const formatSchema = v.object({ format: v.number(), version: v.optional(v.unknow
  */
 export function checkDirectoryFormat(path: string, json: string): void {
   const found = parseJson(formatSchema, json)
-  if (found === null || found.format === DIRECTORY_FORMAT) return
+  if (found === null || found.format === DIRECTORY_FORMAT_VERSION) return
   const writer = typeof found.version === 'string' ? ` from version ${found.version}` : ''
   const advice =
-    found.format < DIRECTORY_FORMAT
+    found.format < DIRECTORY_FORMAT_VERSION
       ? 'Start the cluster with the build that used it last, and run its `catenary backup take`. Then start this build on empty ' +
         'directories, and run `catenary restore`, once with --tree. "Upgrading" in docs/OPERATIONS.md has the steps.'
       : 'Start the newer version that has written it. The data is not damaged.'
   throw new Error(
     `data directory ${path} has format ${found.format}${writer}, and this build of version ${packageVersion()} ` +
-      `reads only format ${DIRECTORY_FORMAT}. Nothing was changed. ${advice}`,
+      `reads only format ${DIRECTORY_FORMAT_VERSION}. Nothing was changed. ${advice}`,
   )
 }

@@ -1,11 +1,11 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { type Parsed, parseJson } from '../../protocol/json.ts'
+import { parseJson, type SchemaOutput } from '../../protocol/json.ts'
 import { createFileAtomically, writeFileAtomically } from './atomic-file.ts'
 
 /** The process that holds the lock. Its start time is stored too, because a pid can be reused. */
-type Holder = Parsed<typeof holderSchema>
+type Holder = SchemaOutput<typeof holderSchema>
 const holderSchema = v.object({
   pid: v.number(),
   /** Boot id and start time in clock ticks (Linux), or null if the system does not report them. */

@@ -9,7 +9,7 @@ import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { StoredItem } from '../../chain/store/clean-store.ts'
 import { asChainId, asKey, type ChainId } from '../../protocol/ids.ts'
-import { supportsFeature, unsupportedMessage } from '../../protocol/replication.ts'
+import { supportsFeature, unsupportedFeatureMessage } from '../../protocol/replication.ts'
 import { sumOverSlots } from '../../protocol/slots.ts'
 import type { RouteHandler } from '../../runtime/http/listener.ts'
 import type { Logger } from '../../runtime/logger.ts'
@@ -57,7 +57,8 @@ export function backupRoute(options: {
         400,
         `this server writes backups of format ${BACKUP_FORMAT_VERSION}: use \`catenary backup\` of its version`,
       )
-    if (!supportsFeature(server.view.protocol, 'backup')) return refuse(501, unsupportedMessage('backup'))
+    if (!supportsFeature(server.view.protocol, 'backup'))
+      return refuse(501, unsupportedFeatureMessage('backup'))
     const name = query.get('chain') ?? ''
     if (running >= BACKUPS_MAX) return refuse(503, `${running} backups are being taken here; try again later`)
     const unsure = await catchUp(server, asChainId(name))

@@ -25,16 +25,22 @@ import {
   RESERVED_KEYS_START,
 } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq, NO_SEQ } from '../../protocol/ids.ts'
-import { count, type Parsed, parseJsonOrThrow, type Schema, slotRanges } from '../../protocol/json.ts'
+import {
+  countSchema,
+  parseJsonOrThrow,
+  type Schema,
+  type SchemaOutput,
+  slotRangesSchema,
+} from '../../protocol/json.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 
-export const MAGIC = Buffer.from('CTNRYBK1', 'latin1')
+export const BACKUP_MAGIC_BYTES = Buffer.from('CTNRYBK1', 'latin1')
 export const BACKUP_FORMAT_VERSION = 3
 
 const BLOCK_TYPES = ['head', 'chain', 'items', 'chain-end', 'end', 'znodes'] as const
 type BlockType = (typeof BLOCK_TYPES)[number]
 
-export type BackupHeader = Parsed<typeof backupHeaderSchema>
+export type BackupHeader = SchemaOutput<typeof backupHeaderSchema>
 export const backupHeaderSchema = v.object({
   /** The version of the file format. From version 2 on, a file may also contain the coordinators' znodes. */
   format: v.picklist([1, 2, BACKUP_FORMAT_VERSION]),
@@ -43,11 +49,11 @@ export const backupHeaderSchema = v.object({
   begunAt: v.string(),
   chains: v.array(v.string()),
   /** Number of the coordinators' znodes. Absent: the backup has none. */
-  znodes: v.exactOptional(count),
+  znodes: v.exactOptional(countSchema),
 })
 
 /** One znode of the coordinators. */
-export type SavedZnode = Parsed<typeof savedZnodesSchema>[number]
+export type SavedZnode = SchemaOutput<typeof savedZnodesSchema>[number]
 export const savedZnodesSchema = v.array(
   v.object({
     path: v.string(),
@@ -61,35 +67,35 @@ export const savedZnodesSchema = v.array(
 )
 
 /** The header of one chain in a backup. It says at which point of its log the chain was copied. */
-export type ChainHeader = Parsed<typeof chainHeaderSchema>
+export type ChainHeader = SchemaOutput<typeof chainHeaderSchema>
 export const chainHeaderSchema = v.object({
   chain: v.string(),
   clusterId: v.string(),
   server: v.string(),
-  epoch: count,
-  seq: count,
+  epoch: countSchema,
+  seq: countSchema,
   /**
    * Number of keys that clients see. A collection, such as a hash, counts once, although each of its fields
    * is a separate item in the file.
    */
-  keys: count,
+  keys: countSchema,
   /** The slots that the chain owned at that time. Absent in backups of older releases. */
-  slots: v.exactOptional(slotRanges),
+  slots: v.exactOptional(slotRangesSchema),
   /** The format of the chain's items. Absent if the server had an earlier build, which sends parts. */
   format: v.exactOptional(v.literal(BACKUP_FORMAT_VERSION)),
 })
 
-export type ChainTrailer = Parsed<typeof chainTrailerSchema>
-export const chainTrailerSchema = v.object({ chain: v.string(), items: count })
+export type ChainTrailer = SchemaOutput<typeof chainTrailerSchema>
+export const chainTrailerSchema = v.object({ chain: v.string(), items: countSchema })
 
-export type BackupTrailer = Parsed<typeof backupTrailerSchema>
+export type BackupTrailer = SchemaOutput<typeof backupTrailerSchema>
 export const backupTrailerSchema = v.object({
-  items: count,
+  items: countSchema,
   /** SHA-256 of every byte before this block, in hexadecimal digits. */
   sha256: v.string(),
 })
 
-export interface Block {
+export interface BackupBlock {
   readonly type: BlockType
   readonly payload: Buffer
   /** The whole block as it is in the file. */
@@ -168,7 +174,10 @@ export function* decodeItemBlock(payload: Buffer): Generator<StoredItem, void> {
 }
 
 /** Returns the item that begins a collection. Its value is a root that has only the type and the size. */
-export const collectionStartItem = (item: StoredItem, { type, counts }: CollectionRoot): StoredItem => ({
+export const buildCollectionHeaderItem = (
+  item: StoredItem,
+  { type, counts }: CollectionRoot,
+): StoredItem => ({
   ...item,
   value: encodeCollectionRoot({ type, born: NO_SEQ, counts: counts.slice(0, 1) }),
 })
@@ -181,7 +190,7 @@ export const collectionTypeOfItem = ({ value }: StoredItem): CollectionType | nu
  * Returns the item for one member. Its key is one that no client can write. The items of a list have no name,
  * and a member of a sorted set has its score as text.
  */
-export const collectionMemberItem = (name: string, value: Uint8Array): StoredItem => ({
+export const buildCollectionMemberItem = (name: string, value: Uint8Array): StoredItem => ({
   key: asKey(RESERVED_KEYS_START + name),
   value,
   version: NO_SEQ,
@@ -189,11 +198,11 @@ export const collectionMemberItem = (name: string, value: Uint8Array): StoredIte
 })
 
 /** Returns the name of the member that an item holds, or null if the item is a key. */
-export const memberNameOfItem = ({ key }: StoredItem): string | null =>
+export const collectionMemberNameOfItem = ({ key }: StoredItem): string | null =>
   key.startsWith(RESERVED_KEYS_START) ? key.slice(RESERVED_KEYS_START.length) : null
 
 /** Counts the items of a block, and the keys that clients see among them. */
-export function countItems(payload: Buffer): { readonly items: number; readonly keys: number } {
+export function countItemsInBlock(payload: Buffer): { readonly items: number; readonly keys: number } {
   let [items, keys] = [0, 0]
   for (const { key } of decodeItemBlock(payload)) {
     items++
@@ -203,7 +212,7 @@ export function countItems(payload: Buffer): { readonly items: number; readonly 
 }
 
 /** Reads a block of JSON. @throws {BackupDamagedError} it does not fit the schema. */
-export function parseJsonBlock<Data>(schema: Schema<Data>, block: Block): Data {
+export function parseJsonBlock<Data>(schema: Schema<Data>, block: BackupBlock): Data {
   const refuse = (problem: string) => new BackupDamagedError(`a block "${block.type}" is damaged: ${problem}`)
   return parseJsonOrThrow(schema, block.payload.toString('utf8'), refuse)
 }
@@ -213,7 +222,10 @@ export function parseJsonBlock<Data>(schema: Schema<Data>, block: Block): Data {
  * @param offset - position of the stream in the file, for error messages.
  * @throws {BackupDamagedError} a checksum is wrong, or the stream ends within a block.
  */
-export async function* readBlocks(stream: AsyncIterable<Buffer>, offset = 0): AsyncGenerator<Block, void> {
+export async function* readBlocks(
+  stream: AsyncIterable<Buffer>,
+  offset = 0,
+): AsyncGenerator<BackupBlock, void> {
   let parts: Buffer[] = []
   let held = 0
   let at = offset
@@ -241,7 +253,7 @@ export async function* readBlocks(stream: AsyncIterable<Buffer>, offset = 0): As
   if (held > 0) throw new BackupDamagedError(`it ends inside of the block at byte ${at}: it is incomplete`)
 }
 
-function decodeBlock(bytes: Buffer, at: number): Block {
+function decodeBlock(bytes: Buffer, at: number): BackupBlock {
   const end = bytes.length - CHECKSUM_BYTES
   const type = BLOCK_TYPES[bytes.readUInt8(4)]
   if (crc32(bytes.subarray(0, end)) !== bytes.readUInt32LE(end) || type === undefined)

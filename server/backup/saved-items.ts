@@ -6,20 +6,20 @@
 import type { StoredItem } from '../../chain/store/clean-store.ts'
 import {
   type CollectionRoot,
+  collectionPartKeyPrefix,
   decodeCollectionRoot,
   isReservedKey,
-  MEMBER_KEY_LETTERS,
-  MEMBER_POSITION_BYTES,
-  partKeyPrefix,
+  MEMBER_KEY_TYPE_TAGS,
+  MEMBER_NAME_HASH_BYTES,
   RESERVED_KEYS_END,
 } from '../../protocol/collections.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
-import { listItems } from '../../protocol/list-layout.ts'
-import { PackedMembers } from '../../protocol/packed-members.ts'
-import { rangesContain, type SlotRange, slotOfKey } from '../../protocol/slots.ts'
-import { storedMembers } from '../../protocol/sorted-set-layout.ts'
+import { iterateListItems } from '../../protocol/list-layout.ts'
+import { PackedCollectionMembers } from '../../protocol/packed-members.ts'
+import { rangesContainSlot, type SlotRange, slotOfKey } from '../../protocol/slots.ts'
+import { iterateSortedSetMembers } from '../../protocol/sorted-set-layout.ts'
 import type { StoreSnapshot } from '../storage/durable-store.ts'
-import { collectionMemberItem, collectionStartItem, ITEM_BLOCK_BYTES } from './format.ts'
+import { buildCollectionHeaderItem, buildCollectionMemberItem, ITEM_BLOCK_BYTES } from './format.ts'
 
 type Member = readonly [name: string, value: Uint8Array]
 
@@ -35,11 +35,12 @@ export function* itemsToBackUp(
 ): Generator<StoredItem | null, void> {
   for (const item of itemsOfClients(snapshot)) {
     const root = decodeCollectionRoot(item.value)
-    if (!rangesContain(slots, slotOfKey(item.key))) yield null
+    if (!rangesContainSlot(slots, slotOfKey(item.key))) yield null
     else if (root === null) yield item
     else {
-      yield collectionStartItem(item, root)
-      for (const [name, value] of membersOf(snapshot, item.key, root)) yield collectionMemberItem(name, value)
+      yield buildCollectionHeaderItem(item, root)
+      for (const [name, value] of membersOf(snapshot, item.key, root))
+        yield buildCollectionMemberItem(name, value)
     }
   }
 }
@@ -63,24 +64,25 @@ function* itemsIn(snapshot: StoreSnapshot, prefix: Key, from: Key | null): Gener
 
 function* membersOf(snapshot: StoreSnapshot, key: Key, root: CollectionRoot): Generator<Member, void> {
   const { type, body, counts } = root
-  const parts = partKeyPrefix(key, root.born)
+  const parts = collectionPartKeyPrefix(key, root.born)
   const part = (suffix: string) => {
     const wanted = asKey(parts + suffix)
     const [first] = snapshot.page(null, 1, wanted)
     return first?.key === wanted ? first.value : null
   }
-  if (type === 'list') for (const item of listItems(root, part)) yield ['', item]
+  if (type === 'list') for (const item of iterateListItems(root, part)) yield ['', item]
   else if (type === 'zset')
-    for (const { name, score } of storedMembers(root, part)) yield [name, Buffer.from(String(score))]
+    for (const { name, score } of iterateSortedSetMembers(root, part))
+      yield [name, Buffer.from(String(score))]
   else if (body !== undefined) {
-    const packed = new PackedMembers(type, body, counts[0] ?? 0)
+    const packed = new PackedCollectionMembers(type, body, counts[0] ?? 0)
     for (let i = 0; i < packed.size; i++) {
       const { name, value } = packed.at(i)
       yield [name, value]
     }
   } else {
-    const prefix = asKey(parts + MEMBER_KEY_LETTERS[type])
+    const prefix = asKey(parts + MEMBER_KEY_TYPE_TAGS[type])
     for (const item of itemsIn(snapshot, prefix, null))
-      yield [item.key.slice(prefix.length + MEMBER_POSITION_BYTES), item.value]
+      yield [item.key.slice(prefix.length + MEMBER_NAME_HASH_BYTES), item.value]
   }
 }

@@ -2,10 +2,10 @@
  * The server's part in client caches. A delegation lets a client answer reads of one key from its cache. Only
  * the replicas know which keys are delegated to which clients.
  */
-import type { DelegationHolder } from '../../chain/events.ts'
+import type { CacheDelegationHolder } from '../../chain/events.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { hasRoleOnPrefix, type Principal, sessionOwnerName } from '../../protocol/access.ts'
-import type { ClientMessage } from '../../protocol/client-messages.ts'
+import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { ReadCommand } from '../../protocol/commands.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
@@ -27,7 +27,7 @@ const PAUSE_FACTOR = 10
  * Identifies one delegation: a client's right to cache one key. The chain and the key are needed too, because
  * the client chooses the request number `call` and may use the same one many times.
  */
-interface Held extends DelegationHolder {
+interface Held extends CacheDelegationHolder {
   readonly chain: ChainId
   readonly key: Key
 }
@@ -38,7 +38,7 @@ interface User {
   pausedUntilMs: number
 }
 
-export class DelegationRelay {
+export class CacheDelegationRelay {
   readonly #server: ServerContext
   readonly #slowHolders: SlowHolders
   /** The longest time for which a client may answer reads of a key from its cache. */
@@ -73,14 +73,14 @@ export class DelegationRelay {
    * Asks a client to return a delegation. If the client has disconnected, the write waits until the
    * delegation expires.
    */
-  recall({ client, call }: DelegationHolder, chain: ChainId, key: Key): void {
+  recall({ client, call }: CacheDelegationHolder, chain: ChainId, key: Key): void {
     this.#slowHolders.recalled({ client, call, chain, key })
     this.#server.outgoing.toClient(client, { type: 'recall', call, chain, key })
   }
 
   onReturned(
     client: string,
-    { call, chain, key }: ClientMessage & { type: 'returned' },
+    { call, chain, key }: ClientToServerMessage & { type: 'returned' },
     principal: Principal,
   ): void {
     if (!principal.member && this.#slowHolders.isOfOtherUser(sessionOwnerName(principal), client)) return

@@ -39,22 +39,27 @@ const WRITES = [
 ] as const satisfies readonly WriteCommand['type'][]
 
 /** A number for each write operation, and for each pair of a read operation and its consistency. */
-export type RequestKind = number
+export type RequestLatencyCategory = number
 
 const WRITES_FROM = READS.length * CONSISTENCIES.length
 const KIND_OF_WRITE = Object.fromEntries(WRITES.map((type, i) => [type, WRITES_FROM + i])) as Readonly<
-  Record<WriteCommand['type'], RequestKind>
+  Record<WriteCommand['type'], RequestLatencyCategory>
 >
 const KIND_OF_CONSISTENCY = Object.fromEntries(CONSISTENCIES.map((type, i) => [type, i])) as Readonly<
   Record<Consistency['type'], number>
 >
 
-export const kindOfRead = (command: ReadCommand, consistency: Consistency): RequestKind =>
+export const latencyCategoryOfRead = (
+  command: ReadCommand,
+  consistency: Consistency,
+): RequestLatencyCategory =>
   READS.indexOf(command.type) * CONSISTENCIES.length + KIND_OF_CONSISTENCY[consistency.type]
 
-export const isReadKind = (kind: RequestKind): boolean => kind >= 0 && kind < WRITES_FROM
+export const isReadLatencyCategory = (kind: RequestLatencyCategory): boolean =>
+  kind >= 0 && kind < WRITES_FROM
 
-export const kindOfWrite = (command: WriteCommand): RequestKind => KIND_OF_WRITE[command.type]
+export const latencyCategoryOfWrite = (command: WriteCommand): RequestLatencyCategory =>
+  KIND_OF_WRITE[command.type]
 
 export interface RequestLatencies {
   readonly operation: string
@@ -87,7 +92,7 @@ export class ListenerLatencies {
   }
 
   /** @param stamp - the time that was noted when the request began. */
-  answered(kind: RequestKind, stamp: number): void {
+  answered(kind: RequestLatencyCategory, stamp: number): void {
     if (this.#answered === ANSWERS_MAX) this.endIteration(this.#nowMs)
     this.#kinds[this.#answered] = kind
     this.#stamps[this.#answered] = stamp
@@ -119,7 +124,7 @@ export class ListenerLatencies {
     this.#answered = 0
   }
 
-  #times(kind: RequestKind): LatencyHistogram {
+  #times(kind: RequestLatencyCategory): LatencyHistogram {
     let times = this.#byKind[kind]
     if (times === undefined || times === null) {
       times = new LatencyHistogram()
@@ -158,7 +163,7 @@ export function requestStatistics(
   }
 }
 
-function nameOf(kind: RequestKind): Omit<RequestLatencies, 'times'> {
+function nameOf(kind: RequestLatencyCategory): Omit<RequestLatencies, 'times'> {
   if (kind >= WRITES_FROM) return { operation: WRITES[kind - WRITES_FROM] ?? '', consistency: '' }
   return {
     operation: READS[Math.floor(kind / CONSISTENCIES.length)] ?? '',

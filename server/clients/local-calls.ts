@@ -5,29 +5,35 @@
 
 import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import {
-  type ChangesCommand,
-  type ChangesResult,
+  type ChangefeedCommand,
+  type ChangefeedPage,
   type Failure,
   type ReadCommand,
   type ReadResult,
-  STRONG_READ,
+  STRONG_READ_OPTIONS,
   type WriteCommand,
   type WriteResult,
 } from '../../protocol/commands.ts'
 import { asRequestId, type ChainId, type RequestId } from '../../protocol/ids.ts'
-import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
+import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import type { ServerContext } from '../context.ts'
-import { noReplicaFailure } from '../hosting/hosted-replicas.ts'
+import { chainNotHostedFailure } from '../hosting/hosted-replicas.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
 import type { WorkQueue } from '../scheduler.ts'
-import { isReadKind, kindOfRead, kindOfWrite, ListenerLatencies, type RequestKind } from './listener-times.ts'
+import {
+  isReadLatencyCategory,
+  ListenerLatencies,
+  latencyCategoryOfRead,
+  latencyCategoryOfWrite,
+  type RequestLatencyCategory,
+} from './listener-times.ts'
 
-type Result = WriteResult | ReadResult | ChangesResult | Failure
+type Result = WriteResult | ReadResult | ChangefeedPage | Failure
 type Done = (result: Result) => void
 
 interface Waiting {
   readonly done: Done
-  readonly kind: RequestKind
+  readonly kind: RequestLatencyCategory
   readonly stamp: number
   /** The scheduler queue of the connection that made the request. */
   readonly queue: WorkQueue
@@ -40,7 +46,7 @@ interface Waiting {
 const UNTIMED = -1
 const ABANDONED: Failure = { type: 'failure', code: 'CONNECTION_LOST', message: 'the client has gone' }
 
-export class LocalCalls {
+export class InProcessRequests {
   readonly #server: ServerContext
   /**
    * The scheduler queue for reads that do not run in a connection's own queue. They come from asynchronous
@@ -48,7 +54,7 @@ export class LocalCalls {
    */
   readonly #tasks: WorkQueue
   readonly times = new ListenerLatencies()
-  readonly #waiting = new ShortLivedMap<RequestId, Waiting>()
+  readonly #waiting = new ShortLivedEntryMap<RequestId, Waiting>()
   /** The last request id. Local ids count down from zero, and those of native clients count up. */
   #last = 0
 
@@ -70,8 +76,8 @@ export class LocalCalls {
     if (this.#server.scheduler.current.isAbandoned) return done(ABANDONED)
     const hosted = this.#hostOf(chain, command, done)
     if (hosted === null) return
-    const request = this.#begin(done as Done, kindOfRead(command, STRONG_READ.consistency))
-    hosted.step({ type: 'read', request, command, options: STRONG_READ })
+    const request = this.#begin(done as Done, latencyCategoryOfRead(command, STRONG_READ_OPTIONS.consistency))
+    hosted.step({ type: 'read', request, command, options: STRONG_READ_OPTIONS })
   }
 
   /**
@@ -84,7 +90,7 @@ export class LocalCalls {
     const hosted = this.#hostOf(chain, command, done)
     if (hosted === null) return false
     const before = hosted.writesOrdered
-    const request = this.#begin(done as Done, kindOfWrite(command))
+    const request = this.#begin(done as Done, latencyCategoryOfWrite(command))
     hosted.step({ type: 'write', request, owner: OPERATOR_SESSION_OWNER, identity: null, command })
     return hosted.writesOrdered !== before
   }
@@ -93,13 +99,17 @@ export class LocalCalls {
    * Asks this server's replica for a page of the changefeed. `done` is called exactly once, as described for
    * `read`, but perhaps much later.
    */
-  changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void {
+  changes(
+    chain: ChainId,
+    command: ChangefeedCommand,
+    done: (result: ChangefeedPage | Failure) => void,
+  ): void {
     const hosted = this.#hostOf(chain, command, done)
     if (hosted === null) return
     hosted.step({ type: 'changes', request: this.#begin(done as Done, UNTIMED), command })
   }
 
-  #begin(done: Done, kind: RequestKind): RequestId {
+  #begin(done: Done, kind: RequestLatencyCategory): RequestId {
     const request = asRequestId(--this.#last)
     const queue = this.#server.scheduler.current ?? this.#tasks
     this.#waiting.set(request, { done, kind, stamp: this.times.stamp, queue })
@@ -108,12 +118,12 @@ export class LocalCalls {
 
   #hostOf(
     chain: ChainId,
-    command: ReadCommand | WriteCommand | ChangesCommand,
+    command: ReadCommand | WriteCommand | ChangefeedCommand,
     done: (result: Failure) => void,
   ): ReplicaHost | null {
     const { replicas, view } = this.#server
     const hosted = replicas.get(chain) ?? null
-    const refusal = hosted === null ? noReplicaFailure(chain) : view.refusalOf(chain, command)
+    const refusal = hosted === null ? chainNotHostedFailure(chain) : view.refusalOf(chain, command)
     if (refusal === null) return hosted
     this.times.failed(refusal.code)
     this.#end(done, refusal)
@@ -139,7 +149,7 @@ export class LocalCalls {
   later(request: RequestId, piece: () => void): void {
     const waiting = this.#waiting.get(request)
     waiting?.queue.add(() => {
-      if (waiting.queue.isAbandoned && isReadKind(waiting.kind)) this.reply(request, ABANDONED)
+      if (waiting.queue.isAbandoned && isReadLatencyCategory(waiting.kind)) this.reply(request, ABANDONED)
       else piece()
     })
   }

@@ -5,10 +5,10 @@
 
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { type Principal, sessionOwnerName, whyAccessDenied } from '../../protocol/access.ts'
-import type { ClientMessage } from '../../protocol/client-messages.ts'
+import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import type {
-  ChangesCommand,
-  ChangesResult,
+  ChangefeedCommand,
+  ChangefeedPage,
   Failure,
   ReadCommand,
   ReadResult,
@@ -20,11 +20,11 @@ import type { ChainId, RequestId } from '../../protocol/ids.ts'
 import { bytesOfCommand } from '../../protocol/message-bytes.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { ServerContext } from '../context.ts'
-import { noReplicaFailure } from '../hosting/hosted-replicas.ts'
+import { chainNotHostedFailure } from '../hosting/hosted-replicas.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
-import type { OutgoingMessages } from '../network/outgoing.ts'
-import { kindOfRead, kindOfWrite, ListenerLatencies } from './listener-times.ts'
-import { PendingCalls, type WaitingUser } from './pending-calls.ts'
+import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
+import { ListenerLatencies, latencyCategoryOfRead, latencyCategoryOfWrite } from './listener-times.ts'
+import { PendingReplicaRequests, type UserAwaitingReply } from './pending-calls.ts'
 
 /** Most waiting requests of one user. It is a quarter of a replica's limit, so that other users have room. */
 const USER_WAITS_MAX = CHAIN_LIMITS.waitingReadsMax / 4
@@ -47,7 +47,7 @@ const TOO_MUCH_UNREAD: Failure = {
   message: 'too many replies are waiting for you; read them, then try again',
 }
 
-function waitingUser(principal: Principal, message: ClientMessage): WaitingUser {
+function waitingUser(principal: Principal, message: ClientToServerMessage): UserAwaitingReply {
   const bytes = 'command' in message ? bytesOfCommand(message.command) : 0
   if (message.type === 'write') return { principal, weight: 1 + bytes / BYTES_WEIGHT, refusal: MAY_HEAR }
   // Check the user's permissions again before the reply is sent. A read, and especially a watch, may wait so
@@ -74,10 +74,10 @@ const sentBy = <Command extends ReadCommand | WriteCommand>(
  */
 const MAY_HEAR = () => null
 
-export class NativeListener {
+export class NativeProtocolListener {
   readonly times = new ListenerLatencies()
   readonly mapHolders: ClusterMapSubscribers
-  readonly #pending = new PendingCalls()
+  readonly #pending = new PendingReplicaRequests()
   /**
    * The clients that have already received the cluster map as part of an error reply in this event loop
    * iteration. Further error replies to them omit the map.
@@ -98,7 +98,7 @@ export class NativeListener {
   }
 
   /** Handles one request. @param principal - the authenticated sender. */
-  onMessage(client: string, message: ClientMessage, principal: Principal): void {
+  onMessage(client: string, message: ClientToServerMessage, principal: Principal): void {
     const refusal = principal.member ? null : whyAccessDenied(principal, message)
     if (refusal !== null) return this.#forbid(client, message.call, refusal)
     if (message.type === 'returned') return this.#server.delegations.onReturned(client, message, principal)
@@ -121,7 +121,7 @@ export class NativeListener {
           message.command.type === 'scan'
             ? { lastMove: 0, ...message.command }
             : sentBy(principal, message.command)
-        const kind = kindOfRead(command, options.consistency)
+        const kind = latencyCategoryOfRead(command, options.consistency)
         const request = this.#pending.add(client, call, kind, this.times.stamp, user)
         const event = { type: 'read', request, command, options } as const
         const delegates =
@@ -133,7 +133,13 @@ export class NativeListener {
         const hosted = this.#hostOf(client, message)
         if (hosted === null) return
         const [{ identity }, command] = [message, sentBy(principal, message.command)]
-        const request = this.#pending.add(client, call, kindOfWrite(command), this.times.stamp, user)
+        const request = this.#pending.add(
+          client,
+          call,
+          latencyCategoryOfWrite(command),
+          this.times.stamp,
+          user,
+        )
         hosted.step({ type: 'write', request, owner: sessionOwnerName(principal), identity, command })
         return
       }
@@ -169,7 +175,7 @@ export class NativeListener {
    * Refuses the requests of a client of another cluster. The client has an outdated address, or this server
    * has taken over that address.
    */
-  refuseCluster(client: string, messages: readonly ClientMessage[], cluster: string): void {
+  refuseCluster(client: string, messages: readonly ClientToServerMessage[], cluster: string): void {
     const message = `it belongs to cluster "${this.#server.view.map.clusterId}", and the client began with "${cluster}"`
     for (const { call } of messages)
       if (!this.#server.outgoing.refuses(client))
@@ -192,11 +198,11 @@ export class NativeListener {
       call,
       chain,
       command,
-    }: { call: number; chain: ChainId; command: ReadCommand | WriteCommand | ChangesCommand },
+    }: { call: number; chain: ChainId; command: ReadCommand | WriteCommand | ChangefeedCommand },
   ): ReplicaHost | null {
     const { replicas, view } = this.#server
     const hosted = replicas.get(chain) ?? null
-    const refusal = hosted === null ? noReplicaFailure(chain) : view.refusalOf(chain, command)
+    const refusal = hosted === null ? chainNotHostedFailure(chain) : view.refusalOf(chain, command)
     if (refusal === null) return hosted
     this.#fail(client, call, refusal)
     return null
@@ -216,7 +222,7 @@ export class NativeListener {
     return pending !== null && !this.#server.outgoing.refuses(pending.client)
   }
 
-  reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void {
+  reply(request: RequestId, result: WriteResult | ReadResult | ChangefeedPage | Failure): void {
     const pending = this.#pending.take(request)
     if (pending === null) return // the client has disconnected
     const { client, call } = pending
@@ -288,7 +294,7 @@ const WAITING_MS = 2_000
  */
 export class ClusterMapSubscribers {
   readonly #view: ClusterView
-  readonly #outgoing: Pick<OutgoingMessages, 'toClient'>
+  readonly #outgoing: Pick<OutgoingMessageBatcher, 'toClient'>
   readonly #nowMs: () => number
   /** When each client last asked, oldest first. */
   readonly #clients = new Map<string, number>()
@@ -296,7 +302,7 @@ export class ClusterMapSubscribers {
   /** Clients that have not been sent the newest map yet. */
   #outdated = new Set<string>()
 
-  constructor(view: ClusterView, outgoing: Pick<OutgoingMessages, 'toClient'>, nowMs: () => number) {
+  constructor(view: ClusterView, outgoing: Pick<OutgoingMessageBatcher, 'toClient'>, nowMs: () => number) {
     this.#nowMs = nowMs
     this.#view = view
     this.#outgoing = outgoing

@@ -1,7 +1,7 @@
 import type { Principal } from '../../protocol/access.ts'
 import { asRequestId, type RequestId } from '../../protocol/ids.ts'
-import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
-import type { RequestKind } from './listener-times.ts'
+import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
+import type { RequestLatencyCategory } from './listener-times.ts'
 
 /** A request that a replica will answer. */
 interface PendingCall {
@@ -10,13 +10,13 @@ interface PendingCall {
   /** The number that the client gave the request. */
   readonly call: number
   /** The kind of the request, as `ListenerLatencies` counts it. */
-  readonly kind: RequestKind
+  readonly kind: RequestLatencyCategory
   readonly stamp: number
-  readonly user: WaitingUser | null
+  readonly user: UserAwaitingReply | null
 }
 
 /** A user who waits for an answer. */
-export interface WaitingUser {
+export interface UserAwaitingReply {
   readonly principal: Principal
   /**
    * How much this request counts against the user's limit of waiting requests. A small request counts as
@@ -33,11 +33,11 @@ const RING_SIZE = 4096
  * The requests that wait for a replica's reply. Nearly all finish in the order in which they began, so a ring
  * buffer holds most of them. Using a `Map` instead would make a read a tenth slower.
  */
-export class PendingCalls {
+export class PendingReplicaRequests {
   readonly #ring: (PendingCall | null)[] = new Array<PendingCall | null>(RING_SIZE).fill(null)
   /** The requests that are not in the ring buffer, because an older request still occupied their position. */
-  readonly #others = new ShortLivedMap<RequestId, PendingCall>()
-  readonly #users = new ShortLivedMap<Principal, number>()
+  readonly #others = new ShortLivedEntryMap<RequestId, PendingCall>()
+  readonly #users = new ShortLivedEntryMap<Principal, number>()
   #requests = 0
   #count = 0
 
@@ -53,9 +53,9 @@ export class PendingCalls {
   add(
     client: string,
     call: number,
-    kind: RequestKind = 0,
+    kind: RequestLatencyCategory = 0,
     stamp = 0,
-    user: WaitingUser | null = null,
+    user: UserAwaitingReply | null = null,
   ): RequestId {
     const request = asRequestId(++this.#requests)
     const index = request % RING_SIZE
@@ -82,7 +82,7 @@ export class PendingCalls {
     return pending
   }
 
-  #relieve({ principal, weight }: WaitingUser): void {
+  #relieve({ principal, weight }: UserAwaitingReply): void {
     const left = this.weightOf(principal) - weight
     if (left > 0) this.#users.set(principal, left)
     else this.#users.delete(principal)

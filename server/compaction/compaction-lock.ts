@@ -1,7 +1,7 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
-import { PATHS } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { compactionLockPath } from '../../runtime/compaction-znodes.ts'
 
 /**
@@ -25,7 +25,7 @@ export class CompactionLock {
     const path = compactionLockPath(chain)
     const held = await this.#read(path)
     if (held !== null) return new TextDecoder().decode(held.data)
-    await this.#client.ensurePath(PATHS.compactionLocks)
+    await this.#client.ensurePath(CLUSTER_ZNODE_PATHS.compactionLocks)
     this.#path = path
     try {
       await this.#client.create(path, this.#server, { ephemeral: true })

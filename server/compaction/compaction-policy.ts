@@ -1,7 +1,7 @@
 /** Decides when a store's file is compacted without an operator, and whether the disk has room for that. */
-import { sizeText } from '../../runtime/number-text.ts'
+import { formatBinaryBytes } from '../../runtime/number-text.ts'
 import type { DiskSpace } from '../../runtime/storage/disk-space.ts'
-import type { FileSize } from '../storage/durable-store.ts'
+import type { StoreFileUsage } from '../storage/durable-store.ts'
 
 const COMPACTION_LIMITS = {
   /** A file with fewer free bytes is left alone. */
@@ -31,7 +31,7 @@ export class CompactionPolicy {
   #notBeforeMs = 0
 
   /** Notes the size of the file. Call it regularly. @returns whether the file should be compacted now. */
-  isDue(size: FileSize, nowMs: number): boolean {
+  isDue(size: StoreFileUsage, nowMs: number): boolean {
     const { fileBytes, usedBytes } = size
     const freeBytes = fileBytes - usedBytes
     if (freeBytes <= usedBytes || freeBytes < COMPACTION_LIMITS.compactedFreeBytesMin) {
@@ -45,7 +45,7 @@ export class CompactionPolicy {
   }
 
   /** Notes an automatic compaction of a file that had this size. */
-  onCompacted(before: FileSize): void {
+  onCompacted(before: StoreFileUsage): void {
     if (!hasShrunk(before)) this.#afterOverwritesMs *= 2
     this.#retryMs = COMPACTION_LIMITS.retryMs
     this.#waiting = null
@@ -60,7 +60,7 @@ export class CompactionPolicy {
 /**
  * Whether deletions explain at least a quarter of the free space. The rest may be the pages that they needed.
  */
-const hasShrunk = ({ fileBytes, usedBytes, peakUsedBytes }: FileSize): boolean =>
+const hasShrunk = ({ fileBytes, usedBytes, peakUsedBytes }: StoreFileUsage): boolean =>
   4 * (peakUsedBytes - usedBytes) >= fileBytes - usedBytes
 
 /**
@@ -69,12 +69,15 @@ const hasShrunk = ({ fileBytes, usedBytes, peakUsedBytes }: FileSize): boolean =
  *
  * @throws if there is too little room.
  */
-export function checkRoomForCopy(disk: DiskSpace, copy: { usedBytes: number; copiedBytes: number }): void {
+export function checkDiskRoomForCompaction(
+  disk: DiskSpace,
+  copy: { usedBytes: number; copiedBytes: number },
+): void {
   const { usedBytes, copiedBytes } = copy
   const spareBytes = Math.min(disk.reserveBytes, usedBytes + SPARE_BYTES_MIN)
   const neededBytes = Math.max(0, usedBytes - copiedBytes) + spareBytes
   if (disk.freeBytes >= neededBytes) return
   throw new Error(
-    `the copy needs ${sizeText(neededBytes)} on the disk, and ${sizeText(disk.freeBytes)} are free. Make room`,
+    `the copy needs ${formatBinaryBytes(neededBytes)} on the disk, and ${formatBinaryBytes(disk.freeBytes)} are free. Make room`,
   )
 }

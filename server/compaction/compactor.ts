@@ -5,15 +5,15 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { CoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ChainId } from '../../protocol/ids.ts'
-import type { Timer } from '../../protocol/timers.ts'
+import type { TimerHandle } from '../../protocol/timers.ts'
 import { asError } from '../../runtime/as-error.ts'
-import { PATHS } from '../../runtime/cluster-znodes.ts'
-import { type CompactionReport, chainOfOrder } from '../../runtime/compaction-znodes.ts'
-import { sizeText } from '../../runtime/number-text.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import { type CompactionReport, chainOfCompactionOrder } from '../../runtime/compaction-znodes.ts'
+import { formatBinaryBytes } from '../../runtime/number-text.ts'
 import type { ServerContext } from '../context.ts'
-import type { CompactableFile, CompactionStep } from '../storage/durable-store.ts'
+import type { CompactableFile, CompactionProgress } from '../storage/durable-store.ts'
 import { CompactionLock } from './compaction-lock.ts'
-import { CompactionPolicy, checkRoomForCopy } from './compaction-policy.ts'
+import { CompactionPolicy, checkDiskRoomForCompaction } from './compaction-policy.ts'
 
 interface Order {
   readonly chain: ChainId
@@ -42,7 +42,7 @@ const LOOK_EVERY_MS = 1000
 export class Compactor {
   readonly #server: ServerContext
   readonly #policies = new WeakMap<CompactableFile, CompactionPolicy>()
-  readonly #timer: Timer
+  readonly #timer: TimerHandle
   #session: Session | null = null
   /** The chain whose store is being compacted. */
   #running: ChainId | null = null
@@ -58,10 +58,10 @@ export class Compactor {
     const lock = new CompactionLock(client, id)
     const session: Session = { client, lock, orders: new Map(), isLooking: false }
     this.#session = session
-    client.watchChildren(PATHS.compactionOrders, (names) => {
+    client.watchChildren(CLUSTER_ZNODE_PATHS.compactionOrders, (names) => {
       const orders = new Map<string, Order>()
       for (const name of names ?? []) {
-        const chain = chainOfOrder(name, id)
+        const chain = chainOfCompactionOrder(name, id)
         if (chain === null) continue
         const report = { state: 'waiting', reason: `${id} is about to begin` } as const
         orders.set(name, session.orders.get(name) ?? { chain, report, published: '' })
@@ -169,7 +169,7 @@ export class Compactor {
       const result = { beforeBytes, afterBytes, tookMs: Math.round(ports.clock.nowMs() - begunMs) }
       if (order === null) this.#policyOf(file).onCompacted(before)
       tell({ state: 'done', ...result })
-      const sizes = `from ${sizeText(beforeBytes)} to ${sizeText(afterBytes)}`
+      const sizes = `from ${formatBinaryBytes(beforeBytes)} to ${formatBinaryBytes(afterBytes)}`
       ports.logger.info({ ...fields, ...result }, `the store of ${chain} was compacted ${sizes}`)
     } catch (error) {
       const reason = asError(error).message
@@ -180,7 +180,7 @@ export class Compactor {
   }
 
   /** @throws if the compaction must not go on. */
-  #checkStep(session: Session, { order }: Task, file: CompactableFile, step: CompactionStep): void {
+  #checkStep(session: Session, { order }: Task, file: CompactableFile, step: CompactionProgress): void {
     const { ports, storageError } = this.#server
     const { state } = session.client
     if (storageError !== null) throw storageError
@@ -192,14 +192,14 @@ export class Compactor {
       throw new Error('auto-compact was turned off')
     const disk = ports.disk?.()
     if (disk !== undefined)
-      checkRoomForCopy(disk, { usedBytes: file.size.usedBytes, copiedBytes: step.copiedBytes })
+      checkDiskRoomForCompaction(disk, { usedBytes: file.size.usedBytes, copiedBytes: step.copiedBytes })
   }
 
   async #publish({ client, orders }: Session): Promise<void> {
     for (const [name, order] of orders) {
       const json = JSON.stringify(order.report)
       if (json === order.published) continue
-      await client.setData(`${PATHS.compactionOrders}/${name}`, json)
+      await client.setData(`${CLUSTER_ZNODE_PATHS.compactionOrders}/${name}`, json)
       order.published = json
     }
   }

@@ -2,10 +2,10 @@
  * Measures a server's syncs, and decides when to make one only to test the disk (a probe sync). The age of a
  * running sync is counted in ticks, so a pause of the process does not make the disk look hung.
  */
-import { HEALTH_LIMITS as LIMITS } from './limits.ts'
-import { RecentSamples } from './recent-samples.ts'
+import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
+import { RecentDurationSamples } from './recent-samples.ts'
 
-export interface DiskSensorInput {
+export interface DiskHealthSensorInput {
   /** The time since the last tick, without a long pause of the process. */
   readonly stepMs: number
   /** Whether the server is in no chain. */
@@ -22,8 +22,8 @@ const SAMPLES = 7
 /** A running sync is reported from this age on. A younger one may be a single spike. */
 const AGE_SHOWN_MS = 1000
 
-export class DiskSensor {
-  readonly #samples = new RecentSamples(SAMPLES)
+export class DiskHealthSensor {
+  readonly #samples = new RecentDurationSamples(SAMPLES)
   /** The syncs that are running. The age is null until their first tick. */
   readonly #running = new Set<{ ageMs: number | null }>()
   #endedCount = 0
@@ -46,20 +46,22 @@ export class DiskSensor {
   }
 
   /** @returns whether the caller must begin a probe sync now. */
-  onTick({ stepMs, isSpare, isWriting }: DiskSensorInput): boolean {
+  onTick({ stepMs, isSpare, isWriting }: DiskHealthSensorInput): boolean {
     for (const sync of this.#running) sync.ageMs = sync.ageMs === null ? 0 : sync.ageMs + stepMs
     this.#unusedMs = this.#endedCount + this.#running.size > 0 ? 0 : this.#unusedMs + stepMs
     if (this.#endedCount > 0) this.#samples.add(this.#endedMs / this.#endedCount)
     this.#endedCount = 0
     this.#endedMs = 0
 
-    const isSlow = this.syncMs >= LIMITS.slowSyncMs
+    const isSlow = this.syncMs >= HEALTH_SENSOR_PARAMETERS.slowSyncMs
     if (isSlow || !isSpare) this.#wasSlow = isSlow
     const isInDoubt =
-      this.#wasSlow || this.#samples.newest >= LIMITS.slowSyncMs || (isWriting && this.#wasWriting)
+      this.#wasSlow ||
+      this.#samples.newest >= HEALTH_SENSOR_PARAMETERS.slowSyncMs ||
+      (isWriting && this.#wasWriting)
     this.#wasWriting = isWriting
-    if (isInDoubt) return this.#unusedMs >= LIMITS.diskProbeEveryMs
-    return isSpare && this.#unusedMs >= LIMITS.spareDiskProbeEveryMs
+    if (isInDoubt) return this.#unusedMs >= HEALTH_SENSOR_PARAMETERS.diskProbeEveryMs
+    return isSpare && this.#unusedMs >= HEALTH_SENSOR_PARAMETERS.spareDiskProbeEveryMs
   }
 
   /** The age of the oldest running sync, or 0 if none runs. */

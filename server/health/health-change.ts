@@ -1,14 +1,17 @@
 import type { HealthReport, LinkHealth } from '../../protocol/health.ts'
-import { HEALTH_LIMITS as LIMITS } from './limits.ts'
+import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
 
 /**
  * What a report says that the published one does not.
  * - `state`: a link or the disk has stopped working, or works again. The manager must know at once.
  * - `numbers`: a duration has changed much, or another set of links is measured.
  */
-export type HealthChange = 'state' | 'numbers' | 'nothing'
+export type HealthReportChangeKind = 'state' | 'numbers' | 'nothing'
 
-export function classifyHealthChange(report: HealthReport, published: HealthReport | null): HealthChange {
+export function classifyHealthChange(
+  report: HealthReport,
+  published: HealthReport | null,
+): HealthReportChangeKind {
   if (published?.incarnation !== report.incarnation || published.isDiskHung !== report.isDiskHung)
     return 'state'
   const before = new Map<string, LinkHealth>(Object.entries(published.links))
@@ -31,4 +34,5 @@ export function classifyHealthChange(report: HealthReport, published: HealthRepo
 }
 
 const differ = (aMs: number, bMs: number): boolean =>
-  Math.abs(aMs - bMs) >= LIMITS.newsMs && Math.max(aMs, bMs) >= LIMITS.newsFactor * Math.min(aMs, bMs)
+  Math.abs(aMs - bMs) >= HEALTH_SENSOR_PARAMETERS.newsMs &&
+  Math.max(aMs, bMs) >= HEALTH_SENSOR_PARAMETERS.newsFactor * Math.min(aMs, bMs)

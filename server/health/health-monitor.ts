@@ -3,19 +3,19 @@
  * (docs/architecture/health.md). The server only measures. The manager decides who is to blame.
  */
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { type ClusterMap, silenceTimeoutMs } from '../../protocol/cluster.ts'
+import { type ClusterMap, serverSilenceTimeoutMs } from '../../protocol/cluster.ts'
 import type { HealthReport, LinkHealth } from '../../protocol/health.ts'
 import { asMillis, type Incarnation, type ServerId } from '../../protocol/ids.ts'
-import { NO_CHAIN, type Probe, type ProbeReply } from '../../protocol/peer-messages.ts'
+import { type HealthProbe, type HealthProbeReply, NO_CHAIN } from '../../protocol/peer-messages.ts'
 import type { ServerContext } from '../context.ts'
-import { DiskSensor } from './disk-sensor.ts'
+import { DiskHealthSensor } from './disk-sensor.ts'
 import { classifyHealthChange } from './health-change.ts'
-import { HEALTH_LIMITS as LIMITS } from './limits.ts'
-import { LinkSensor } from './link-sensor.ts'
+import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
+import { PeerLinkHealthSensor } from './link-sensor.ts'
 import { type ClockAndCpuTime, EventLoopSensor } from './loop-sensor.ts'
 
 interface Link {
-  readonly sensor: LinkSensor
+  readonly sensor: PeerLinkHealthSensor
   sharesChain: boolean
   /** The transport's count of the bytes from that server, as of the last tick. */
   receivedBytes: number
@@ -23,7 +23,7 @@ interface Link {
 
 export class HealthMonitor {
   readonly #server: ServerContext
-  readonly #disk = new DiskSensor()
+  readonly #disk = new DiskHealthSensor()
   readonly #loop = new EventLoopSensor()
   /** The links that are probed. */
   readonly #links = new Map<ServerId, Link>()
@@ -57,7 +57,7 @@ export class HealthMonitor {
       incarnation: replicas.incarnation,
       // With a weaker durability no write waits for a sync, so a slow disk does not slow the chain.
       syncMs: durability.present === 'sync' ? Math.round(this.#disk.syncMs) : 0,
-      isDiskHung: this.#disk.runningMs >= Math.max(LIMITS.hungMs, 4 * this.#silenceMs),
+      isDiskHung: this.#disk.runningMs >= Math.max(HEALTH_SENSOR_PARAMETERS.hungMs, 4 * this.#silenceMs),
       lagMs: Math.round(this.#loop.lagMs),
       loadMs: Math.round(this.#loop.loadMs),
       isBusy: this.#loop.isBusy,
@@ -76,7 +76,7 @@ export class HealthMonitor {
     if (options.onHealth === undefined || storageError !== null) return
     const nowMs = this.#nowMs
     if (nowMs >= this.#tickLateAtMs) this.#pauseEndedMs = nowMs
-    this.#tickLateAtMs = nowMs + nextMs + LIMITS.pauseMs
+    this.#tickLateAtMs = nowMs + nextMs + HEALTH_SENSOR_PARAMETERS.pauseMs
     this.#chooseLinks()
     const silenceMs = this.#silenceMs
     for (const [server, link] of this.#links) {
@@ -87,7 +87,9 @@ export class HealthMonitor {
       if (link.sensor.onTick({ stepMs, silenceMs, sharesChain: link.sharesChain })) this.#probe(server, link)
     }
     // Count the real time since the last tick, so that late ticks do not delay the report of a hung disk.
-    this.#watchDisk(Math.min(nowMs - this.#tickAtMs, Math.max(stepMs, LIMITS.diskStepMsMax)))
+    this.#watchDisk(
+      Math.min(nowMs - this.#tickAtMs, Math.max(stepMs, HEALTH_SENSOR_PARAMETERS.diskStepMsMax)),
+    )
     this.#tickAtMs = nowMs
     this.#watchLoop()
     this.#publish()
@@ -97,7 +99,10 @@ export class HealthMonitor {
     const { report } = this
     const nowMs = this.#nowMs
     const news = classifyHealthChange(report, this.#published)
-    if (news === 'nothing' || (news === 'numbers' && nowMs - this.#publishedAtMs < LIMITS.reportEveryMs))
+    if (
+      news === 'nothing' ||
+      (news === 'numbers' && nowMs - this.#publishedAtMs < HEALTH_SENSOR_PARAMETERS.reportEveryMs)
+    )
       return
     if (this.#server.options.onHealth?.(report) !== true) return
     this.#logDisk(report)
@@ -175,7 +180,7 @@ export class HealthMonitor {
       else if (known !== undefined) known.sharesChain = sharesChain
       else
         this.#links.set(server, {
-          sensor: new LinkSensor(incarnation, this.#nowMs),
+          sensor: new PeerLinkHealthSensor(incarnation, this.#nowMs),
           sharesChain,
           receivedBytes: 0,
         })
@@ -198,7 +203,7 @@ export class HealthMonitor {
     iteration.schedule()
   }
 
-  onProbe(from: ServerId, { sentAt, wasQueued, isUnheard }: Probe): void {
+  onProbe(from: ServerId, { sentAt, wasQueued, isUnheard }: HealthProbe): void {
     const { outgoing, replicas } = this.#server
     outgoing.toServer(from, NO_CHAIN, {
       type: 'probe-reply',
@@ -211,12 +216,13 @@ export class HealthMonitor {
     // After a pause, the probes of all others say that they did not hear this server. That is no fault of the
     // links, and passing it on would accuse the healthy servers.
     const nowMs = this.#nowMs
-    const wasPaused = nowMs >= this.#tickLateAtMs || nowMs - this.#pauseEndedMs < LIMITS.afterPauseMs
+    const wasPaused =
+      nowMs >= this.#tickLateAtMs || nowMs - this.#pauseEndedMs < HEALTH_SENSOR_PARAMETERS.afterPauseMs
     link.sensor.onProbe(isUnheard && !wasPaused)
     if (isUnheard) this.#publish()
   }
 
-  onProbeReply(from: ServerId, { sentAt, wasQueued, incarnation }: ProbeReply): void {
+  onProbeReply(from: ServerId, { sentAt, wasQueued, incarnation }: HealthProbeReply): void {
     this.learnIncarnation(from, incarnation)
     this.#links.get(from)?.sensor.onAnswer(sentAt, this.#nowMs, wasQueued)
   }
@@ -235,11 +241,13 @@ export class HealthMonitor {
   }
 
   #isSaturated(server: ServerId): boolean {
-    return (this.#server.outgoing.carrier.waitingBytes?.(server) ?? 0) > LIMITS.saturatedBytes
+    return (
+      (this.#server.outgoing.carrier.waitingBytes?.(server) ?? 0) > HEALTH_SENSOR_PARAMETERS.saturatedBytes
+    )
   }
 
   get #silenceMs(): number {
-    return silenceTimeoutMs(this.#server.ports.memory?.options ?? {})
+    return serverSilenceTimeoutMs(this.#server.ports.memory?.options ?? {})
   }
 
   get #nowMs(): number {

@@ -1,5 +1,5 @@
 /** The times and thresholds of a server's measurements. docs/architecture/health.md explains them. */
-export const HEALTH_LIMITS = {
+export const HEALTH_SENSOR_PARAMETERS = {
   /** A server that shares a chain with this one is probed this often, to measure the round trip. */
   probeEveryMs: 400,
   /** It is also probed when nothing has arrived from it for this long. */

@@ -6,10 +6,10 @@
  */
 import type { LinkHealth } from '../../protocol/health.ts'
 import type { Incarnation } from '../../protocol/ids.ts'
-import { HEALTH_LIMITS as LIMITS } from './limits.ts'
-import { RecentSamples } from './recent-samples.ts'
+import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
+import { RecentDurationSamples } from './recent-samples.ts'
 
-export interface LinkSensorInput {
+export interface PeerLinkHealthSensorInput {
   /** The interval of the ticks. */
   readonly stepMs: number
   /** The cluster's time of silence. */
@@ -32,7 +32,7 @@ const REDIALS_MAX = 3
  */
 const UNANSWERED_TICKS = 2
 
-export class LinkSensor {
+export class PeerLinkHealthSensor {
   readonly incarnation: Incarnation
   #state: LinkHealth['state'] = 'answers'
   #wasHeard = false
@@ -47,7 +47,7 @@ export class LinkSensor {
   #countsFromMs: number
   #sampleCount = 0
   #shortestMs = Number.POSITIVE_INFINITY
-  #roundTrips: RecentSamples | null = null
+  #roundTrips: RecentDurationSamples | null = null
 
   constructor(incarnation: Incarnation, nowMs: number) {
     this.incarnation = incarnation
@@ -75,7 +75,7 @@ export class LinkSensor {
   }
 
   /** @returns whether the caller must send a probe now. */
-  onTick(tick: LinkSensorInput): boolean {
+  onTick(tick: PeerLinkHealthSensorInput): boolean {
     const before = this.#state
     this.#countSilence(tick)
     this.#sinceProbeMs += tick.stepMs
@@ -85,7 +85,7 @@ export class LinkSensor {
     return true
   }
 
-  #countSilence({ stepMs, silenceMs }: LinkSensorInput): void {
+  #countSilence({ stepMs, silenceMs }: PeerLinkHealthSensorInput): void {
     if (this.#wasHeard) {
       this.#wasHeard = false
       this.#quietMs = 0
@@ -93,11 +93,13 @@ export class LinkSensor {
       if (this.#state === 'silent') this.#state = 'answers'
     } else if (this.#unansweredTicks === null) {
       // Nobody has asked the other server, so it may have had nothing to say.
-      this.#quietMs = Math.min(this.#quietMs + stepMs, LIMITS.quietMs)
+      this.#quietMs = Math.min(this.#quietMs + stepMs, HEALTH_SENSOR_PARAMETERS.quietMs)
     } else {
       this.#quietMs += stepMs
       const allowedMs =
-        this.#sampleCount === 0 ? LIMITS.firstAnswerMs : LIMITS.silenceRoundTrips * this.#roundTripMs
+        this.#sampleCount === 0
+          ? HEALTH_SENSOR_PARAMETERS.firstAnswerMs
+          : HEALTH_SENSOR_PARAMETERS.silenceRoundTrips * this.#roundTripMs
       // Round to the nearest tick, so that a tiny round trip does not cost a whole one.
       const isLate = this.#quietMs + stepMs / 2 >= silenceMs + allowedMs
       if (++this.#unansweredTicks >= UNANSWERED_TICKS && isLate && this.#state === 'answers')
@@ -105,11 +107,13 @@ export class LinkSensor {
     }
   }
 
-  #probeEveryMs({ sharesChain }: LinkSensorInput): number {
-    if (this.#state !== 'answers') return sharesChain ? LIMITS.probeRetryMs : LIMITS.spareProbeEveryMs
-    const isInDoubt = this.#quietMs >= LIMITS.quietMs && (sharesChain || this.#unansweredTicks !== null)
-    if (isInDoubt || this.#sampleCount < FIRST_SAMPLES) return LIMITS.quietMs
-    return sharesChain ? LIMITS.probeEveryMs : LIMITS.spareProbeEveryMs
+  #probeEveryMs({ sharesChain }: PeerLinkHealthSensorInput): number {
+    if (this.#state !== 'answers')
+      return sharesChain ? HEALTH_SENSOR_PARAMETERS.probeRetryMs : HEALTH_SENSOR_PARAMETERS.spareProbeEveryMs
+    const isInDoubt =
+      this.#quietMs >= HEALTH_SENSOR_PARAMETERS.quietMs && (sharesChain || this.#unansweredTicks !== null)
+    if (isInDoubt || this.#sampleCount < FIRST_SAMPLES) return HEALTH_SENSOR_PARAMETERS.quietMs
+    return sharesChain ? HEALTH_SENSOR_PARAMETERS.probeEveryMs : HEALTH_SENSOR_PARAMETERS.spareProbeEveryMs
   }
 
   /**
@@ -129,7 +133,8 @@ export class LinkSensor {
     const ms = nowMs - sentAtMs
     this.#shortestMs = Math.min(this.#shortestMs, ms)
     this.#roundTrips?.add(ms)
-    if (++this.#sampleCount === FIRST_SAMPLES) this.#roundTrips = new RecentSamples(SAMPLES, this.#shortestMs)
+    if (++this.#sampleCount === FIRST_SAMPLES)
+      this.#roundTrips = new RecentDurationSamples(SAMPLES, this.#shortestMs)
   }
 
   /**

@@ -3,8 +3,8 @@
  * process that works hard shows its load. In a process that does almost nothing, it shows that the machine
  * does not let the process run.
  */
-import { HEALTH_LIMITS as LIMITS } from './limits.ts'
-import { RecentSamples } from './recent-samples.ts'
+import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
+import { RecentDurationSamples } from './recent-samples.ts'
 
 /** The monotonic clock, and the CPU time that the process has used so far. */
 export interface ClockAndCpuTime {
@@ -22,8 +22,8 @@ const DELAYS_MS = [15, 35, 55]
 const CPU_WINDOW_MS = 1000
 
 export class EventLoopSensor {
-  readonly #lags = new RecentSamples(SAMPLES)
-  readonly #loads = new RecentSamples(SAMPLES)
+  readonly #lags = new RecentDurationSamples(SAMPLES)
+  readonly #loads = new RecentDurationSamples(SAMPLES)
   #sampleCount = 0
   #sampledAtMs = Number.NEGATIVE_INFINITY
   #window: ClockAndCpuTime | null = null
@@ -38,13 +38,15 @@ export class EventLoopSensor {
 
   /** Handles a timer that was started at `began`, and has run at `ended`. */
   onTimer(delayMs: number, began: ClockAndCpuTime, ended: ClockAndCpuTime): void {
-    const isIdle = cpuShare(began, ended) < LIMITS.idleCpuShare
+    const isIdle = cpuShare(began, ended) < HEALTH_SENSOR_PARAMETERS.idleCpuShare
     const lateMs = Math.max(0, ended.nowMs - began.nowMs - delayMs)
     this.#lags.add(isIdle ? lateMs : 0)
     this.#loads.add(isIdle ? 0 : lateMs)
     this.#window ??= began
     if (ended.nowMs - this.#window.nowMs < CPU_WINDOW_MS) return
-    this.#isBusy = cpuShare(this.#window, ended) >= (this.#isBusy ? LIMITS.calmCpuShare : LIMITS.busyCpuShare)
+    this.#isBusy =
+      cpuShare(this.#window, ended) >=
+      (this.#isBusy ? HEALTH_SENSOR_PARAMETERS.calmCpuShare : HEALTH_SENSOR_PARAMETERS.busyCpuShare)
     this.#window = ended
   }
 

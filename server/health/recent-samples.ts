@@ -1,5 +1,5 @@
 /** The last few samples of a duration. Their median ignores single spikes. */
-export class RecentSamples {
+export class RecentDurationSamples {
   readonly #samples: number[]
   #median = 0
 

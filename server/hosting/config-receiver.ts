@@ -29,7 +29,7 @@ interface Waiting {
 const MESSAGES_MAX = 4096
 const DONE = Promise.resolve()
 
-export class ConfigReceiver {
+export class ChainConfigReceiver {
   readonly #server: ServerContext
   /** The newest epoch of each chain that is on the disk. */
   readonly #stored = new Map<ChainId, number>()

@@ -8,20 +8,20 @@ import {
   type ChainId,
   type Epoch,
   type Incarnation,
+  type LogPosition,
   type Millis,
-  type Position,
 } from '../../protocol/ids.ts'
 import type { HostedReplicaStatus, StoreFileStatus } from '../../protocol/status.ts'
-import { UNDETECTED_SUSPEND_MS } from '../../protocol/suspend-detector.ts'
+import { UNDETECTED_SUSPEND_MS_MAX } from '../../protocol/suspend-detector.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { ServerContext } from '../context.ts'
-import type { DataServerEnvironment, StoredRecord } from '../environment.ts'
+import type { ChainWalRecord, DataServerEnvironment } from '../environment.ts'
 import type { RegistrationState } from '../membership/membership-ports.ts'
-import { DeferredStore } from '../storage/deferred-store.ts'
+import { DeferredApplyStore } from '../storage/deferred-store.ts'
 import type { CompactableFile } from '../storage/durable-store.ts'
 import { LogMemoryBudget } from './log-memory-budget.ts'
-import type { HostEvent, ReplicaHost } from './replica-host.ts'
+import type { ReplicaHost, ReplicaHostEvent } from './replica-host.ts'
 
 /** Most bytes of changes that may wait in memory to be written to the stores, for all chains together. */
 const OVERLAY_BYTES_MAX = 192 * 1024 * 1024
@@ -60,7 +60,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   // Opening and removing.
 
   /** Opens every chain that has a store or records here. @throws if a store cannot be opened. */
-  restore(records: Iterable<StoredRecord>): void {
+  restore(records: Iterable<ChainWalRecord>): void {
     const { log, ports, view } = this.#server
     const byChain = log.collect(records)
     for (const chain of new Set([...byChain.keys(), ...ports.storedChains()])) {
@@ -70,7 +70,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       }
       const hosted = this.#open(chain)
       hosted.restore(byChain.get(chain) ?? [])
-      logDecodeFailure(hosted, ports.logger)
+      logIfEntryUndecodable(hosted, ports.logger)
     }
   }
 
@@ -94,7 +94,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
 
   /**
    * Notes a configuration that a replica has adopted. One that needed to be on the disk first already is (see
-   * `ConfigReceiver`). Any other is written in the background.
+   * `ChainConfigReceiver`). Any other is written in the background.
    */
   remember(config: ChainConfig): void {
     const { view, configs } = this.#server
@@ -158,7 +158,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       chain,
       self: server.id,
       incarnation: this.#incarnation,
-      store: new DeferredStore(store),
+      store: new DeferredApplyStore(store),
       limits,
       programRunner,
       server,
@@ -169,7 +169,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     return hosted
   }
 
-  #onStoreFlushed(chain: ChainId, applied: Position, memberEpoch: Epoch): void {
+  #onStoreFlushed(chain: ChainId, applied: LogPosition, memberEpoch: Epoch): void {
     const hosted = this.get(chain)
     if (hosted === undefined) return
     hosted.onStoreFlushed(applied, memberEpoch)
@@ -214,11 +214,11 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   }
 
   /** Gives an event to the replica of a chain, if there is one here. */
-  stepChain(chain: ChainId, event: HostEvent): void {
+  stepChain(chain: ChainId, event: ReplicaHostEvent): void {
     this.atPresentTime(chain)?.step(event)
   }
 
-  stepAll(event: HostEvent): void {
+  stepAll(event: ReplicaHostEvent): void {
     for (const chain of this.keys()) this.stepChain(chain, event)
   }
 
@@ -251,7 +251,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     const nowMs = this.#readClock()
     // Mutant: renewal-survives-suspension
     const isVoid = sentAtMs <= this.#wokeAtMs
-    const untilMs = asMillis(isVoid ? 0 : Math.max(0, grantedUntilMs - UNDETECTED_SUSPEND_MS))
+    const untilMs = asMillis(isVoid ? 0 : Math.max(0, grantedUntilMs - UNDETECTED_SUSPEND_MS_MAX))
     if (this.#lease > 0) {
       this.#leaseMarginMs = this.#lease - nowMs
       if (this.#leaseMarginMs < 0) this.#leaseExpiries++
@@ -334,14 +334,14 @@ function fileStatusOf({ size: { fileBytes, usedBytes }, compactions }: Compactab
   }
 }
 
-export const noReplicaFailure = (chain: ChainId): Failure => ({
+export const chainNotHostedFailure = (chain: ChainId): Failure => ({
   type: 'failure',
   code: 'WRONG_CHAIN',
   message: `no replica of ${chain.slice(0, NAME_SHOWN)} is here`,
 })
 
 /** Logs an error if the replica has received, or found in its log, an entry that it cannot decode. */
-export function logDecodeFailure({ chain, status: { unreadable } }: ReplicaHost, logger: Logger): void {
+export function logIfEntryUndecodable({ chain, status: { unreadable } }: ReplicaHost, logger: Logger): void {
   if (!unreadable) return
   logger.error(
     { event: 'unreadable', chain, seq: unreadable.seq },

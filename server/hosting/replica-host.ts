@@ -5,20 +5,20 @@
  *
  * A group of replicas is called a chain here, whichever protocol replicates it.
  */
-import type { DelegationHolder, LogRecord } from '../../chain/events.ts'
+import type { CacheDelegationHolder, WriteAheadLogRecord } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ProgramRunner } from '../../chain/programs/programs.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import type { RequestIdentity } from '../../protocol/client-messages.ts'
+import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
-import type { ChangesCommand, ReadCommand, ReadOptions, WriteCommand } from '../../protocol/commands.ts'
+import type { ChangefeedCommand, ReadCommand, ReadOptions, WriteCommand } from '../../protocol/commands.ts'
 import type {
   ChainId,
   Epoch,
   Incarnation,
   Key,
+  LogPosition,
   Millis,
-  Position,
   RequestId,
   Seq,
   ServerId,
@@ -27,23 +27,23 @@ import type { ReplicaMessage } from '../../protocol/peer-messages.ts'
 import type { ProtocolTraits } from '../../protocol/replication.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { ServerContext } from '../context.ts'
-import type { DeferredStore } from '../storage/deferred-store.ts'
+import type { DeferredApplyStore } from '../storage/deferred-store.ts'
 
 export interface ReplicationProtocol extends ProtocolTraits {
-  readonly makeHost: HostFactory
+  readonly makeHost: ReplicaHostFactory
 }
 
 /**
  * Creates a host: the object that runs one replica inside the server. It is called once for each chain that
  * has a replica on this server.
  */
-export type HostFactory = (options: HostOptions) => ReplicaHost
+export type ReplicaHostFactory = (options: ReplicaHostOptions) => ReplicaHost
 
-export interface HostOptions {
+export interface ReplicaHostOptions {
   readonly chain: ChainId
   readonly self: ServerId
   readonly incarnation: Incarnation
-  readonly store: DeferredStore
+  readonly store: DeferredApplyStore
   readonly limits: Partial<ChainLimits>
   readonly programRunner: ProgramRunner
   readonly server: ServerContext
@@ -74,7 +74,7 @@ export interface HostOptions {
 export interface ReplicaHost {
   readonly chain: ChainId
   /** The committed keys of this replica. Backups and the operator's tools read it. */
-  readonly store: DeferredStore
+  readonly store: DeferredApplyStore
   /**
    * The configuration that clients get, or null until it is known. The epoch must grow with each change. The
    * server stores a configuration of the manager before it gives it to a replica that has a part in it.
@@ -89,7 +89,7 @@ export interface ReplicaHost {
   /** The number of keys that clients see; null: it is not known at present. */
   readonly keyCount: number | null
 
-  restore(records: readonly LogRecord[]): void
+  restore(records: readonly WriteAheadLogRecord[]): void
   /** Sets the replica's clocks. This has no other effect. */
   setClock(nowMs: Millis, wallMs: Millis): void
   /**
@@ -97,7 +97,7 @@ export interface ReplicaHost {
    * that it asked for until then.
    */
   onWoke?(atMs: Millis): void
-  step(event: HostEvent): void
+  step(event: ReplicaHostEvent): void
   /** Handles a message from a server of this cluster, which need not be a member of this chain. */
   receive(from: ServerId, message: ReplicaMessage): void
   /** Sends the messages that this iteration's events have caused, in one batch. */
@@ -105,7 +105,7 @@ export interface ReplicaHost {
   /**
    * Called when the store is durable up to `applied`. The host may then release the log records up to there.
    */
-  onStoreFlushed(applied: Position, memberEpoch: Epoch): void
+  onStoreFlushed(applied: LogPosition, memberEpoch: Epoch): void
 
   // The remaining members are optional. They let the server save work, or report more.
 
@@ -114,7 +114,7 @@ export interface ReplicaHost {
    * possible now. It is called when the store has all applied entries on the disk, and the replica still
    * keeps the shared log from being trimmed. Absent if a flush of the store releases every record.
    */
-  restate?(): readonly LogRecord[] | null
+  restate?(): readonly WriteAheadLogRecord[] | null
   /**
    * Counts the writes that have got their final place in the order of writes, so that no later write can
    * overtake them. If the count grows during a `write` event, the server can submit the client's next
@@ -147,7 +147,7 @@ export interface ReplicaHost {
 }
 
 /** The events that a server sends to a replica. A protocol ignores the events that it does not need. */
-export type HostEvent =
+export type ReplicaHostEvent =
   | {
       readonly type: 'read'
       readonly request: RequestId
@@ -157,7 +157,7 @@ export type HostEvent =
        * Set if the client asks for a delegation: the right to answer reads of the key from its cache. Only
        * for protocols that support `delegations`.
        */
-      readonly holder?: DelegationHolder
+      readonly holder?: CacheDelegationHolder
     }
   | {
       readonly type: 'write'
@@ -165,20 +165,20 @@ export type HostEvent =
       /** The user who sent the write, as `sessionOwnerName` returns it. */
       readonly owner: string
       /** A write that is retried with the same identity must be applied only once. */
-      readonly identity: RequestIdentity | null
+      readonly identity: ExactlyOnceWriteId | null
       readonly command: WriteCommand
     }
   /** A client requests a page of the changefeed. Sent only if the protocol supports `changes`. */
-  | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangesCommand }
+  | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangefeedCommand }
   /** A client has stopped answering reads of this key from its cache. */
-  | { readonly type: 'returned'; readonly key: Key; readonly holder: DelegationHolder }
+  | { readonly type: 'returned'; readonly key: Key; readonly holder: CacheDelegationHolder }
   /** The timer event, about every `tickMs`. */
   | { readonly type: 'tick' }
   /**
    * This replica's log records up to `position` are durable. The position is local: it need not mean anything
    * at other replicas.
    */
-  | { readonly type: 'durable'; readonly position: Position; readonly rewrites: number }
+  | { readonly type: 'durable'; readonly position: LogPosition; readonly rewrites: number }
   /** The manager has written this configuration. It may be older than one that the replica knows. */
   | { readonly type: 'config'; readonly config: ChainConfig; readonly reason?: string | null }
   /**

@@ -6,7 +6,7 @@
 import type { CoordinatorClient, Znode } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
-import { clusterOptionsFromJson, PATHS } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS, clusterOptionsFromJson } from '../../runtime/cluster-znodes.ts'
 import type { MembershipOptions } from './membership-ports.ts'
 
 export const ACCESS_DENIED_MESSAGE =
@@ -19,7 +19,7 @@ export const INITIAL_SESSION_TIMEOUT_MS = 2000
 const PAUSE_MS_MAX = 1000
 
 /** A session with the coordinators of our own cluster. */
-export interface VerifiedSession {
+export interface ClusterVerifiedSession {
   readonly client: CoordinatorClient
   /** The timeout that the session has asked for. The coordinators may have granted another one. */
   readonly askedMs: number
@@ -34,7 +34,7 @@ const optionsOf = ({ data }: Pick<Znode, 'data'>) => clusterOptionsFromJson(new 
 export const clusterIdInZnode = (znode: Pick<Znode, 'data'>): string | null =>
   optionsOf(znode)?.clusterId ?? null
 
-export class ClusterVerifier {
+export class ClusterIdentityVerifier {
   readonly #options: MembershipOptions
   /** The session that `find` has open at present, so that `stop` can close it. */
   #client: CoordinatorClient | null = null
@@ -46,7 +46,7 @@ export class ClusterVerifier {
   }
 
   /** Opens sessions until one reaches our own cluster. @returns null once `stop` was called. */
-  async find(): Promise<VerifiedSession | null> {
+  async find(): Promise<ClusterVerifiedSession | null> {
     const { server, coordinators, clusterId, ports, sessionTimeoutMs, memory } = this.#options
     for (let tries = 1; !this.#stopped; tries++) {
       const askedMs = sessionTimeoutMs ?? memory?.options?.sessionTimeoutMs ?? INITIAL_SESSION_TIMEOUT_MS
@@ -78,9 +78,11 @@ export class ClusterVerifier {
   async #readCluster(client: CoordinatorClient): Promise<Znode | null> {
     for (;;) {
       try {
-        const znode = await client.getData(PATHS.cluster)
+        const znode = await client.getData(CLUSTER_ZNODE_PATHS.cluster)
         if (clusterIdInZnode(znode) === null)
-          this.#complain(`${PATHS.cluster} holds no cluster options: waiting until somebody corrects it`)
+          this.#complain(
+            `${CLUSTER_ZNODE_PATHS.cluster} holds no cluster options: waiting until somebody corrects it`,
+          )
         return znode
       } catch (error) {
         if (!isCoordinatorError(error)) throw error

@@ -2,9 +2,9 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { CoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ChainId, Incarnation } from '../../protocol/ids.ts'
-import type { Timer } from '../../protocol/timers.ts'
-import type { Lease } from './lease.ts'
-import type { ReportPublisher } from './reports.ts'
+import type { TimerHandle } from '../../protocol/timers.ts'
+import type { ServerLease } from './lease.ts'
+import type { StatusReportPublisher } from './reports.ts'
 
 /**
  * The state of one incarnation, which is one run of the server as the coordinators see it. An incarnation
@@ -22,15 +22,15 @@ export interface IncarnationState {
   registered: boolean
   /** The registration as it was last written, or null if that is not known. */
   published: string | null
-  refreshes: Timer | null
+  refreshes: TimerHandle | null
   /** Null until the incarnation has registered. */
-  lease: Lease | null
+  lease: ServerLease | null
   /** The error code of the last refused write. It is kept so that each refusal is logged only once. */
   refusal: string | null
   readonly watched: Set<string>
   /** The chains whose newest readable configuration names this server, as a member or as the joiner. */
   readonly ownChains: Set<ChainId>
-  readonly reports: ReportPublisher
+  readonly reports: StatusReportPublisher
 }
 
 export const coordinatorErrorCode = (error: unknown): string | null =>

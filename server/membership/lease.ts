@@ -7,31 +7,31 @@ import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Incarnation } from '../../protocol/ids.ts'
 import {
-  FAR_LEASE_MS_MAX,
-  LEASE_MS,
+  BASE_LEASE_MS,
+  HIGH_LATENCY_LEASE_MS_MAX,
   LEASE_MS_MAX,
   type LeaseFence,
   type PublishedLease,
 } from '../../protocol/leases.ts'
-import { DRIFT_BOUND } from '../../protocol/timers.ts'
+import { CLOCK_DRIFT_FRACTION_MAX } from '../../protocol/timers.ts'
 import {
-  fenceFromJson,
-  fencePath,
   incarnationPath,
+  leaseFenceFromJson,
+  leaseFencePath,
   leaseMsFromJson,
   leasePath,
 } from '../../runtime/cluster-znodes.ts'
-import type { ControlEnvironment } from '../../runtime/control-environment.ts'
+import type { ControlPlaneEnvironment } from '../../runtime/control-environment.ts'
 import { isConnectionOrSessionLost } from './incarnation.ts'
-import type { MembershipServer } from './membership-ports.ts'
+import type { DataServerForMembership } from './membership-ports.ts'
 
 interface LeaseOptions {
   readonly client: CoordinatorClient
-  readonly server: MembershipServer
+  readonly server: DataServerForMembership
   readonly incarnation: Incarnation
   /** See `MembershipOptions.steadyLeaseMs`. */
   readonly steadyMs: number | undefined
-  readonly timers: ControlEnvironment['timers']
+  readonly timers: ControlPlaneEnvironment['timers']
   /** Reads the configurations of all chains. Resolves when the server's replicas have taken them. */
   readonly takeConfigurations: () => Promise<void>
   /** Called when the coordinators have refused a request. The lease tries again after a pause. */
@@ -54,9 +54,9 @@ const NEVER = Number.NEGATIVE_INFINITY
 const decoder = new TextDecoder()
 
 /** The lease of one incarnation. It covers what earlier incarnations have stated. */
-export class Lease {
+export class ServerLease {
   readonly #options: LeaseOptions
-  readonly #server: MembershipServer
+  readonly #server: DataServerForMembership
   /** The fence as last read, or null if it may have changed since. */
   #fence: (LeaseFence & { readonly version: number }) | null = null
   #fenceChanges = 0
@@ -115,7 +115,7 @@ export class Lease {
         else if (!isConnectionOrSessionLost(error)) this.#options.onRefused(error)
         // A new connection ends this pause, and it may have come already.
         if (!isConnectionOrSessionLost(error) || this.#options.client.state !== 'connected')
-          await this.#sleep(LEASE_MS)
+          await this.#sleep(BASE_LEASE_MS)
       }
     }
   }
@@ -172,8 +172,8 @@ export class Lease {
   async #readFence(): Promise<void> {
     const changes = this.#fenceChanges
     const lifted: LeaseFence = { isRaised: false }
-    const { data, stat } = await this.#readOrCreate(fencePath(this.#server.id), lifted, this.lookAgain)
-    const { isRaised } = fenceFromJson(decoder.decode(data))
+    const { data, stat } = await this.#readOrCreate(leaseFencePath(this.#server.id), lifted, this.lookAgain)
+    const { isRaised } = leaseFenceFromJson(decoder.decode(data))
     if (this.#isOver) return
     // Mutant: renewal-before-configuration
     await this.#options.takeConfigurations()
@@ -201,8 +201,8 @@ export class Lease {
     const sorted = [...this.#roundTripsMs].sort((a, b) => a - b)
     const usualMs = sorted[(sorted.length - 1) >> 1] ?? 0
     return Math.min(
-      Math.max(this.#options.steadyMs ?? LEASE_MS, Math.ceil(ROUND_TRIPS * usualMs)),
-      FAR_LEASE_MS_MAX,
+      Math.max(this.#options.steadyMs ?? BASE_LEASE_MS, Math.ceil(ROUND_TRIPS * usualMs)),
+      HIGH_LATENCY_LEASE_MS_MAX,
     )
   }
 
@@ -224,7 +224,7 @@ export class Lease {
     if (this.#isOver || this.#server.storageError !== null) return
     if (this.#roundTripsMs.push(clock.nowMs() - sentAtMs) > SAMPLES) this.#roundTripsMs.shift()
     // Mutant: no-drift-margin
-    const usedShare = 1 - DRIFT_BOUND
+    const usedShare = 1 - CLOCK_DRIFT_FRACTION_MAX
     this.#server.renewLease(sentAtMs + wantedMs * usedShare, sentAtMs)
   }
 
@@ -247,7 +247,7 @@ export class Lease {
   }
 
   #fenceCheck(version: number): MultiStep {
-    return { type: 'check', path: fencePath(this.#server.id), version }
+    return { type: 'check', path: leaseFencePath(this.#server.id), version }
   }
 
   /** Writes the lease's length. A write that arrives after its incarnation has ended fails. */

@@ -2,16 +2,16 @@ import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { Incarnation, ServerId } from '../../protocol/ids.ts'
-import type { ControlEnvironment } from '../../runtime/control-environment.ts'
+import type { ControlPlaneEnvironment } from '../../runtime/control-environment.ts'
 import type { SavedClusterState } from './saved-cluster-state.ts'
 
 /** Whether a server is registered with the coordinators, and if so, whether it is connected to them. */
 export type RegistrationState = 'unregistered' | 'disconnected' | 'connected'
 
 /**
- * The interface through which `Membership`, the code that talks to the coordinators, uses the data server.
+ * The interface through which `ClusterMembershipAgent`, the code that talks to the coordinators, uses the data server.
  */
-export interface MembershipServer {
+export interface DataServerForMembership {
   readonly id: ServerId
   /** The clock that leases are measured with. */
   readonly clock: { nowMs(): number }
@@ -57,7 +57,7 @@ export interface MembershipServer {
 }
 
 export interface MembershipOptions {
-  readonly server: MembershipServer
+  readonly server: DataServerForMembership
   /** The cluster whose data this server holds. It joins no other one. */
   readonly clusterId: string
   /** Stores the cluster's options. Default: they are not stored. */
@@ -82,5 +82,5 @@ export interface MembershipOptions {
   readonly nextIncarnation: () => Incarnation | Promise<Incarnation>
   /** Called with each new session, so that other components can set their watches. */
   readonly onSession?: (client: CoordinatorClient) => void
-  readonly ports: ControlEnvironment
+  readonly ports: ControlPlaneEnvironment
 }

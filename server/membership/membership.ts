@@ -10,36 +10,40 @@ import { findMember } from '../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
 import { asChainId, type ChainId, type Incarnation, type ServerId } from '../../protocol/ids.ts'
-import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import {
-  chainFromJson,
-  chainPath,
+  CLUSTER_ZNODE_PATHS,
+  chainConfigFromJson,
+  chainConfigPath,
+  changeReasonFromConfigJson,
   clusterIdFromConfigJson,
   clusterOptionsFromJson,
   incarnationPath,
-  PATHS,
-  reasonFromConfigJson,
   registrationFromJson,
-  serverPath,
+  serverRegistrationPath,
 } from '../../runtime/cluster-znodes.ts'
-import type { ControlEnvironment } from '../../runtime/control-environment.ts'
-import { ACCESS_DENIED_MESSAGE, ClusterVerifier, type VerifiedSession } from './cluster-verifier.ts'
+import type { ControlPlaneEnvironment } from '../../runtime/control-environment.ts'
+import {
+  ACCESS_DENIED_MESSAGE,
+  ClusterIdentityVerifier,
+  type ClusterVerifiedSession,
+} from './cluster-verifier.ts'
 import { coordinatorErrorCode, type IncarnationState, isConnectionOrSessionLost } from './incarnation.ts'
-import { Lease } from './lease.ts'
-import type { MembershipOptions, MembershipServer } from './membership-ports.ts'
-import { ReportPublisher } from './reports.ts'
+import { ServerLease } from './lease.ts'
+import type { DataServerForMembership, MembershipOptions } from './membership-ports.ts'
+import { StatusReportPublisher } from './reports.ts'
 
 const decoder = new TextDecoder()
 const DELEGATIONS_END_PAUSE_MS = 10
 /** How often a server looks whether its registration has changed, or a report must be written again. */
 const REFRESH_MS = 500
 
-export class Membership {
+export class ClusterMembershipAgent {
   readonly #options: MembershipOptions
-  readonly #server: MembershipServer
-  readonly #ports: ControlEnvironment
-  readonly #logger: ControlEnvironment['logger']
-  readonly #ownTree: ClusterVerifier
+  readonly #server: DataServerForMembership
+  readonly #ports: ControlPlaneEnvironment
+  readonly #logger: ControlPlaneEnvironment['logger']
+  readonly #ownTree: ClusterIdentityVerifier
   #incarnation: IncarnationState | null = null
   #closed = false
 
@@ -48,7 +52,7 @@ export class Membership {
     this.#server = options.server
     this.#ports = options.ports
     this.#logger = options.ports.logger
-    this.#ownTree = new ClusterVerifier(options)
+    this.#ownTree = new ClusterIdentityVerifier(options)
   }
 
   /**
@@ -72,7 +76,7 @@ export class Membership {
     this.#beginIncarnation(found, incarnation)
   }
 
-  #beginIncarnation({ client, askedMs, clusterVersion }: VerifiedSession, number: Incarnation): void {
+  #beginIncarnation({ client, askedMs, clusterVersion }: ClusterVerifiedSession, number: Incarnation): void {
     const incarnation: IncarnationState = {
       client,
       number,
@@ -85,7 +89,7 @@ export class Membership {
       refusal: null,
       watched: new Set(),
       ownChains: new Set(),
-      reports: new ReportPublisher({
+      reports: new StatusReportPublisher({
         client,
         server: this.#server.id,
         ports: this.#ports,
@@ -165,7 +169,7 @@ export class Membership {
   }
 
   get #path(): string {
-    return serverPath(this.#server.id)
+    return serverRegistrationPath(this.#server.id)
   }
 
   /**
@@ -187,7 +191,7 @@ export class Membership {
       ...(this.#options.sessionTimeoutMs === null && { followedTimeoutMs: incarnation.askedMs }),
       draining: false,
       ...(this.#server.isFull && { full: true }),
-      protocolVersion: PROTOCOL_VERSIONS.newest,
+      protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest,
     }
     return JSON.stringify(registration)
   }
@@ -197,7 +201,7 @@ export class Membership {
       const json = this.#registration(incarnation)
       try {
         await incarnation.client.multi([
-          { type: 'check', path: PATHS.cluster, version: incarnation.clusterVersion },
+          { type: 'check', path: CLUSTER_ZNODE_PATHS.cluster, version: incarnation.clusterVersion },
           { type: 'create', path: this.#incarnationPath(incarnation.number), data: null, ephemeral: true },
           { type: 'create', path: this.#path, data: json, ephemeral: true },
         ])
@@ -285,7 +289,7 @@ export class Membership {
     this.#logger.info({ incarnation: incarnation.number }, 'registered')
     this.#server.setStanding('connected')
     if (incarnation.lease !== null) return
-    incarnation.lease = new Lease({
+    incarnation.lease = new ServerLease({
       client: incarnation.client,
       server: this.#server,
       incarnation: incarnation.number,
@@ -318,7 +322,7 @@ export class Membership {
     }
   }
 
-  /** Tells the lease that a replica has a reader. See `Lease.noteReader`. */
+  /** Tells the lease that a replica has a reader. See `ServerLease.noteReader`. */
   noteReader(isCaching: boolean): boolean {
     return this.#incarnation?.lease?.noteReader(isCaching) ?? false
   }
@@ -347,16 +351,16 @@ export class Membership {
   #watch(incarnation: IncarnationState): void {
     if (incarnation.watched.has('/')) return
     incarnation.watched.add('/')
-    incarnation.client.watchData(PATHS.cluster, (znode) => {
+    incarnation.client.watchData(CLUSTER_ZNODE_PATHS.cluster, (znode) => {
       if (this.#isCurrent(incarnation)) this.#onCluster(incarnation, znode)
     })
     this.#options.onSession?.(incarnation.client)
-    incarnation.client.watchChildren(PATHS.servers, (servers) => {
+    incarnation.client.watchChildren(CLUSTER_ZNODE_PATHS.servers, (servers) => {
       this.#server.learnRegistered?.(servers ?? [])
       for (const id of servers ?? []) this.#inBackground(this.#lookAtServer(incarnation, id))
       if (servers?.includes(this.#server.id) !== true) this.#inBackground(this.#publish(incarnation, 'anew'))
     })
-    incarnation.client.watchChildren(PATHS.chains, (chains) => {
+    incarnation.client.watchChildren(CLUSTER_ZNODE_PATHS.chains, (chains) => {
       for (const id of chains ?? []) this.#watchChain(incarnation, asChainId(id))
     })
   }
@@ -367,12 +371,12 @@ export class Membership {
    * those of our cluster.
    */
   #onCluster(incarnation: IncarnationState, znode: Znode | null): void {
-    if (znode === null) return this.#complain(PATHS.cluster, 'is gone')
+    if (znode === null) return this.#complain(CLUSTER_ZNODE_PATHS.cluster, 'is gone')
     incarnation.clusterVersion = znode.stat.version
     const options = clusterOptionsFromJson(decoder.decode(znode.data))
     const owner = options?.clusterId ?? null
     if (options !== null && owner === this.#options.clusterId) return this.#learnOptions(options)
-    if (owner === null) return this.#complain(PATHS.cluster, 'holds no cluster options')
+    if (owner === null) return this.#complain(CLUSTER_ZNODE_PATHS.cluster, 'holds no cluster options')
     this.#giveUp(incarnation, 'the coordinators no longer serve this cluster')
   }
 
@@ -401,7 +405,7 @@ export class Membership {
    * server rewrites its registration often.
    */
   async #lookAtServer(incarnation: IncarnationState, id: string): Promise<void> {
-    const path = serverPath(id)
+    const path = serverRegistrationPath(id)
     if (incarnation.watched.has(path)) return
     incarnation.watched.add(path)
     let registration: ServerRegistration | null | 'unread' = 'unread'
@@ -426,7 +430,7 @@ export class Membership {
   }
 
   #watchChain(incarnation: IncarnationState, chain: ChainId): void {
-    const path = chainPath(chain)
+    const path = chainConfigPath(chain)
     if (incarnation.watched.has(path)) return
     incarnation.watched.add(path)
     incarnation.client.watchData(path, (znode) => {
@@ -446,7 +450,7 @@ export class Membership {
   async #takeChain(incarnation: IncarnationState, chain: ChainId, { data }: Znode): Promise<string | null> {
     if (!this.#isCurrent(incarnation)) return null
     const json = decoder.decode(data)
-    const config = chainFromJson(chain, json)
+    const config = chainConfigFromJson(chain, json)
     if (config === null) return 'holds no configuration of that chain'
     if ((clusterIdFromConfigJson(json) ?? this.#options.clusterId) !== this.#options.clusterId)
       return 'holds a configuration of another cluster'
@@ -454,7 +458,7 @@ export class Membership {
     if (findMember(config, id) !== null || config.joining?.server === id) incarnation.ownChains.add(chain)
     else incarnation.ownChains.delete(chain)
     await this.#server
-      .learnConfig(config, reasonFromConfigJson(json))
+      .learnConfig(config, changeReasonFromConfigJson(json))
       .catch((error: Error) => this.#server.failStorage(error))
     return null
   }
@@ -472,7 +476,7 @@ export class Membership {
       if (isComplete) return
       if (tries === 0)
         this.#logger.error(
-          { znodes: unread.map(chainPath) },
+          { znodes: unread.map(chainConfigPath) },
           'a configuration cannot be read: strong reads are slower until it is corrected',
         )
       await this.#pause(REFRESH_MS)
@@ -482,10 +486,10 @@ export class Membership {
   /** Takes the configuration of every chain. @returns those of this server's chains that have none. */
   async #takeChains(incarnation: IncarnationState): Promise<ChainId[]> {
     const { client, ownChains } = incarnation
-    const chains = (await client.getChildren(PATHS.chains)).map(asChainId)
+    const chains = (await client.getChildren(CLUSTER_ZNODE_PATHS.chains)).map(asChainId)
     const problems = await Promise.all(
       chains.map(async (chain) =>
-        this.#takeChain(incarnation, chain, await client.getData(chainPath(chain))),
+        this.#takeChain(incarnation, chain, await client.getData(chainConfigPath(chain))),
       ),
     )
     return [...ownChains].filter((chain) => problems[chains.indexOf(chain)] !== null)

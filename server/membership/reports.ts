@@ -9,13 +9,13 @@ import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
-import { healthPath, reportPath } from '../../runtime/cluster-znodes.ts'
-import type { ControlEnvironment } from '../../runtime/control-environment.ts'
+import { healthReportPath, replicaReportPath } from '../../runtime/cluster-znodes.ts'
+import type { ControlPlaneEnvironment } from '../../runtime/control-environment.ts'
 
 interface ReportsOptions {
   readonly client: CoordinatorClient
   readonly server: ServerId
-  readonly ports: Pick<ControlEnvironment, 'timers' | 'onBug'>
+  readonly ports: Pick<ControlPlaneEnvironment, 'timers' | 'onBug'>
   /**
    * Whether these reports still belong to the server's current run (incarnation), and not to one that has
    * ended.
@@ -35,7 +35,7 @@ interface OwnReport {
 
 const PARENT_PAUSE_MS = 100
 
-export class ReportPublisher {
+export class StatusReportPublisher {
   readonly #options: ReportsOptions
   /** The reports, by the path of their znode. */
   readonly #reports = new Map<string, OwnReport>()
@@ -46,12 +46,12 @@ export class ReportPublisher {
 
   /** Writes a report that replaces all earlier ones of its chain. */
   send(chain: ChainId, report: ReplicaReport): void {
-    this.#send(reportPath(chain, this.#options.server), report)
+    this.#send(replicaReportPath(chain, this.#options.server), report)
   }
 
   /** Writes a health report that replaces all earlier ones. */
   sendHealth(report: HealthReport): void {
-    this.#send(healthPath(report.server), report)
+    this.#send(healthReportPath(report.server), report)
   }
 
   #send(path: string, report: OwnReport['newest']): void {

@@ -11,7 +11,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asChainId, type ChainId } from '../../protocol/ids.ts'
 import { asError } from '../../runtime/as-error.ts'
-import { chainFromJson, clusterOptionsFromJson } from '../../runtime/cluster-znodes.ts'
+import { chainConfigFromJson, clusterOptionsFromJson } from '../../runtime/cluster-znodes.ts'
 import { writeFileAtomicallyAsync, writeJsonAtomicallyAsync } from '../../runtime/storage/atomic-file.ts'
 import { syncDirectoryAsync } from '../../runtime/storage/wal/segments.ts'
 
@@ -41,7 +41,7 @@ export class SavedClusterState {
     const configurations = join(directory, CONFIGURATIONS)
     for (const name of existsSync(configurations) ? readdirSync(configurations) : []) {
       const chain = asChainId(name.replace(/\.json$/, ''))
-      const config = name.endsWith('.json') ? chainFromJson(chain, this.#read(name)) : null
+      const config = name.endsWith('.json') ? chainConfigFromJson(chain, this.#read(name)) : null
       if (config !== null) this.#chains.set(chain, config)
     }
   }

@@ -4,16 +4,16 @@
  */
 
 import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
-import type { ClientMessage } from '../../protocol/client-messages.ts'
-import { decodeRequests, type MessageBatch, type RequestBatch } from '../../protocol/codec/batch.ts'
-import { CodecError, FieldReader, UnreadableError } from '../../protocol/codec/fields.ts'
+import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
+import { decodeRequestBatch, type MessageBatch, type RequestBatch } from '../../protocol/codec/batch.ts'
+import { CodecError, FieldReader, UndecodableMessageError } from '../../protocol/codec/fields.ts'
 import { PAYLOAD_KIND, readPayloadKind } from '../../protocol/codec/payloads.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import { asServerId, type ServerId } from '../../protocol/ids.ts'
 import type { BufferingConnection } from '../../transport/buffer-memory-limit.ts'
 import { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
 import type { ServerContext } from '../context.ts'
-import { logDecodeFailure } from '../hosting/hosted-replicas.ts'
+import { logIfEntryUndecodable } from '../hosting/hosted-replicas.ts'
 import type { WorkQueue } from '../scheduler.ts'
 
 /** An unauthenticated client may send a cluster id of any length. This much of it is repeated in errors. */
@@ -24,7 +24,7 @@ const NAME_SHOWN = 64
  */
 const WAITING_BYTES_MAX = 256 * 1024 * 1024
 
-export class IncomingMessages {
+export class IncomingMessageDispatcher {
   /** Counts the waiting requests of all clients. */
   readonly held = new BufferMemoryLimit(WAITING_BYTES_MAX)
   readonly #server: ServerContext
@@ -46,7 +46,7 @@ export class IncomingMessages {
     try {
       this.onBatch(from, batchOf(payload), principal)
     } catch (error) {
-      if (!(error instanceof UnreadableError)) throw error
+      if (!(error instanceof UndecodableMessageError)) throw error
       this.#onUnreadable(asServerId(from), error)
       throw new FrameError(error.message)
     }
@@ -121,7 +121,7 @@ export class IncomingMessages {
   /**
    * Returns the requests of a payload. @throws {FrameError} it is malformed, or this sender may not send it.
    */
-  requestsIn(client: string, payload: Payload, principal: Principal): readonly ClientMessage[] {
+  requestsIn(client: string, payload: Payload, principal: Principal): readonly ClientToServerMessage[] {
     // Refuse server messages from a user without decoding them, because they have higher size limits.
     if (payload instanceof Uint8Array && isOfServer(payload)) throw noMember(principal)
     const batch = payload instanceof Uint8Array ? clientsBatchOf(payload) : payload
@@ -137,12 +137,12 @@ export class IncomingMessages {
    * Tells a replica that a neighbour has sent a message that cannot be decoded. The transport then closes
    * that connection.
    */
-  #onUnreadable(server: ServerId, { chain, seq, message }: UnreadableError): void {
+  #onUnreadable(server: ServerId, { chain, seq, message }: UndecodableMessageError): void {
     const { replicas, view, ports } = this.#server
     const hosted = replicas.get(chain)
     if (hosted === undefined || !view.knows(server)) return
     replicas.stepChain(chain, { type: 'peer-down', server, unreadable: { seq, reason: message } })
-    logDecodeFailure(hosted, ports.logger)
+    logIfEntryUndecodable(hosted, ports.logger)
   }
 }
 
@@ -166,7 +166,7 @@ function isOfServer(payload: Uint8Array): boolean {
 
 function clientsBatchOf(payload: Uint8Array): RequestBatch {
   try {
-    return decodeRequests(payload)
+    return decodeRequestBatch(payload)
   } catch (error) {
     throw error instanceof CodecError ? new FrameError(error.message) : error
   }
@@ -174,9 +174,9 @@ function clientsBatchOf(payload: Uint8Array): RequestBatch {
 
 function batchOf(payload: Uint8Array): RequestBatch {
   try {
-    return decodeRequests(payload)
+    return decodeRequestBatch(payload)
   } catch (error) {
-    const isOther = error instanceof UnreadableError || !(error instanceof CodecError)
+    const isOther = error instanceof UndecodableMessageError || !(error instanceof CodecError)
     throw isOther ? error : new FrameError(error.message)
   }
 }
@@ -199,7 +199,7 @@ interface Waiting {
   readonly principal: Principal
   readonly bytes: number
   /** Null until the payload is decoded. */
-  messages: readonly ClientMessage[] | null
+  messages: readonly ClientToServerMessage[] | null
   handled: number
 }
 
@@ -275,7 +275,7 @@ class ClientInput implements BufferingConnection {
     waiting.messages ??= this.#server.incoming.requestsIn(this.#client, payload, principal)
     const { messages } = waiting
     for (let shortReads = 0; waiting.handled < messages.length; ) {
-      const message = messages[waiting.handled++] as ClientMessage
+      const message = messages[waiting.handled++] as ClientToServerMessage
       this.#server.native.onMessage(this.#client, message, principal)
       if (isShortRead(message) && ++shortReads % SHORT_READS_MAX !== 0) continue
       if (waiting.handled < messages.length && this.queue.isOver) return false
@@ -292,5 +292,5 @@ class ClientInput implements BufferingConnection {
   }
 }
 
-const isShortRead = (message: ClientMessage): boolean =>
+const isShortRead = (message: ClientToServerMessage): boolean =>
   message.type === 'read' && message.command.type === 'get' && message.command.keys.length === 1

@@ -3,14 +3,14 @@
  * payload, or several where one would get too long.
  */
 
-import type { ServerMessage } from '../../protocol/client-messages.ts'
-import { encodeChainPayloads, type MessageWithChain } from '../../protocol/codec/chain-codec.ts'
+import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
+import { encodeChainPayloads, type MessageWithChainId } from '../../protocol/codec/chain-codec.ts'
 import { encodeServerPayloads } from '../../protocol/codec/client-codec.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import { chainMessageBytes, serverMessageBytes } from '../../protocol/message-bytes.ts'
 import type { PeerMessage } from '../../protocol/peer-messages.ts'
 import { TRANSPORT_LIMITS, type Transport } from '../../protocol/transport.ts'
-import type { MessageSender, TrafficCounters } from '../environment.ts'
+import type { MessageSender, TrafficAndSyncCounters } from '../environment.ts'
 
 /**
  * A batch is sent early when it reaches this size. Even with one more value of the largest size, it is far
@@ -26,7 +26,7 @@ const PAYLOAD_BYTES = 4 * 1024 * 1024
 const UNREAD_BYTES_MAX = 24 * 1024 * 1024
 
 /** The counters of what this server has sent to other servers. */
-export type SentCounters = Record<Exclude<keyof TrafficCounters, 'syncs'>, number>
+export type SentTrafficCounters = Record<Exclude<keyof TrafficAndSyncCounters, 'syncs'>, number>
 
 interface Batch<Name, Item> {
   readonly to: Name
@@ -46,11 +46,11 @@ const NO_LINKS: MessageSender = {
   close: () => Promise.resolve(),
 }
 
-export class OutgoingMessages {
+export class OutgoingMessageBatcher {
   /** Sends the batches. It is replaced once, when the server starts to listen. */
   carrier = NO_LINKS
-  readonly #toServers = new Batches<ServerId, MessageWithChain>()
-  readonly #toClients = new Batches<string, ServerMessage>()
+  readonly #toServers = new Batches<ServerId, MessageWithChainId>()
+  readonly #toClients = new Batches<string, ServerToClientMessage>()
   /**
    * Clients to which a send has failed in this event loop iteration. They have disconnected, or are too slow
    * and are being disconnected.
@@ -82,7 +82,7 @@ export class OutgoingMessages {
     return waiting + this.#toClients.bytesOf(client) > UNREAD_BYTES_MAX
   }
 
-  toClient(to: string, message: ServerMessage): void {
+  toClient(to: string, message: ServerToClientMessage): void {
     if (this.#refused.has(to)) return
     const batch = this.#toClients.add(to, message)
     const bytes = serverMessageBytes(message)
@@ -103,13 +103,13 @@ export class OutgoingMessages {
     this.#toClients.forget(client)
   }
 
-  #sendServer(batch: Batch<ServerId, MessageWithChain>): void {
+  #sendServer(batch: Batch<ServerId, MessageWithChainId>): void {
     if (batch.items.length > 0) this.carrier.toServer(batch.to, batch.items)
     batch.items = []
     batch.bytes = 0
   }
 
-  #sendClient(batch: Batch<string, ServerMessage>): void {
+  #sendClient(batch: Batch<string, ServerToClientMessage>): void {
     if (batch.items.length > 0 && !this.carrier.toClient(batch.to, batch.items)) this.#refused.add(batch.to)
     batch.items = []
     batch.bytes = 0
@@ -165,7 +165,7 @@ class Batches<Name, Item> {
  */
 export const createMessageSender = (
   transport: Transport,
-  sent: SentCounters,
+  sent: SentTrafficCounters,
   notSent: (to: string, reason: string) => void = () => {},
   clusterId = '',
 ): MessageSender => ({

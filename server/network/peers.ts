@@ -1,5 +1,5 @@
 /** Routes the messages between data servers: those of replicas, probes, and what Redis clients publish. */
-import { type ChainRecipient, resolveRecipients } from '../../protocol/chain-config.ts'
+import { type CrossChainRecipient, resolveCrossChainRecipients } from '../../protocol/chain-config.ts'
 import { asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { NO_CHAIN, type PeerMessage, type ReplicaMessage } from '../../protocol/peer-messages.ts'
 import type { ServerContext } from '../context.ts'
@@ -33,9 +33,9 @@ export class PeerRouter {
   }
 
   /** Sends a message to replicas of a chain whose members the sender does not know. */
-  tellChain(chain: ChainId, to: ChainRecipient, message: ReplicaMessage): void {
+  tellChain(chain: ChainId, to: CrossChainRecipient, message: ReplicaMessage): void {
     const { id, view, outgoing } = this.#server
-    for (const { server } of resolveRecipients(to, view.config(chain)))
+    for (const { server } of resolveCrossChainRecipients(to, view.config(chain)))
       if (server === id) this.#own.push({ chain, message })
       else outgoing.toServer(server, chain, message)
   }

@@ -16,15 +16,15 @@ import { overwriteFileAsync } from '../../runtime/storage/atomic-file.ts'
 import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 import { type DiskSpace, diskSpaceAt } from '../../runtime/storage/disk-space.ts'
 import { openWal, type Wal } from '../../runtime/storage/wal/wal.ts'
-import type { Certificates } from '../../transport/certificates.ts'
+import type { CertificateAuthenticator } from '../../transport/certificates.ts'
 import { openServerTransport } from '../../transport/open-server.ts'
 import type { DataServerOptions } from '../context.ts'
 import { DataServer } from '../data-server.ts'
-import type { DataServerEnvironment, StoredRecord, WalEvents } from '../environment.ts'
+import type { ChainWalRecord, DataServerEnvironment, WalCallbacks } from '../environment.ts'
 import type { SavedClusterState } from '../membership/saved-cluster-state.ts'
-import { createMessageSender, type SentCounters } from '../network/outgoing.ts'
-import { decodeWalRecord, recordWriter } from '../storage/chain-records.ts'
-import { isStoreWriting } from '../storage/lmdb/writer-thread.ts'
+import { createMessageSender, type SentTrafficCounters } from '../network/outgoing.ts'
+import { createChainRecordWriter, decodeWalRecord } from '../storage/chain-records.ts'
+import { isAnyStoreWritingToDisk } from '../storage/lmdb/writer-thread.ts'
 import { openLmdbStore } from '../storage/lmdb-store.ts'
 
 interface OpenDataServerOptions extends DataServerOptions {
@@ -45,7 +45,7 @@ interface OpenDataServerOptions extends DataServerOptions {
    * Authenticates clients by their certificates if there is no `proof`. Default: null, every client is
    * accepted.
    */
-  readonly certificates?: Certificates | null
+  readonly certificates?: CertificateAuthenticator | null
   readonly logger: Logger
   /** Records the duration of each fdatasync of the log. */
   readonly syncTimes?: { add(ms: number): void }
@@ -97,7 +97,7 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
   return server
 }
 
-function nodePorts(options: OpenDataServerOptions, sent: SentCounters): DataServerEnvironment {
+function nodePorts(options: OpenDataServerOptions, sent: SentTrafficCounters): DataServerEnvironment {
   const version = packageVersion()
   let wal: Wal | null = null
   const chainsPath = join(options.data.path, 'chains')
@@ -122,7 +122,7 @@ function nodePorts(options: OpenDataServerOptions, sent: SentCounters): DataServ
       // A failure is left to the next real write, which reports it.
       overwriteFileAsync(join(options.data.path, PROBE_FILE), `${Date.now()}\n`).then(onEnded, onEnded)
     },
-    isStoreWriting,
+    isStoreWriting: isAnyStoreWritingToDisk,
     cpuMs: () => {
       const { user, system } = process.cpuUsage()
       return (user + system) / 1000
@@ -137,17 +137,17 @@ function nodePorts(options: OpenDataServerOptions, sent: SentCounters): DataServ
   }
 }
 
-function openServerWal({ data, fsync, logger, syncTimes }: OpenDataServerOptions, events: WalEvents) {
+function openServerWal({ data, fsync, logger, syncTimes }: OpenDataServerOptions, events: WalCallbacks) {
   const { wal, replay } = openWal({
     ...data.wal,
     fsync,
     ...(syncTimes !== undefined && { syncTimes }),
     ...events,
   })
-  function* records(): Generator<StoredRecord> {
+  function* records(): Generator<ChainWalRecord> {
     for (const record of replay()) yield* decodeWalRecord(record)
     if (wal.tornTail !== null)
       logger.warn(wal.tornTail, 'the log ended in an incomplete record, which was cut')
   }
-  return { wal, writer: recordWriter(wal), records: records() }
+  return { wal, writer: createChainRecordWriter(wal), records: records() }
 }

@@ -12,7 +12,7 @@ import { whyServerNotReady } from '../status/readiness.ts'
 import { slotUsageRoutes } from '../status/slot-usage.ts'
 
 /** @throws if the port is taken. */
-export async function openServerHttp(options: {
+export async function openServerHttpListener(options: {
   readonly server: DataServer
   readonly cluster: ClusterOptions
   readonly listen: Address
@@ -32,8 +32,8 @@ export async function openServerHttp(options: {
     unhealthy: () => server.storageError?.message ?? null,
     unready: () => whyServerNotReady(server.status()),
     metrics: async () => {
-      const { serverMetrics } = await import('../status/metrics.ts')
-      return serverMetrics(() => ({
+      const { createServerMetricsPage } = await import('../status/metrics.ts')
+      return createServerMetricsPage(() => ({
         status: server.status(),
         syncTimes,
         certificateSeconds: tls?.secondsLeft ?? null,

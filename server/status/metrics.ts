@@ -1,6 +1,6 @@
 /** The metrics of a data server. For each metric, docs/METRICS.md says what to do about a bad value. */
 
-import { wantedMemberCount } from '../../protocol/cluster.ts'
+import { desiredChainLength } from '../../protocol/cluster.ts'
 import type { LinkHealth } from '../../protocol/health.ts'
 import type { DataServerStatus, HostedReplicaStatus } from '../../protocol/status.ts'
 import type { LatencyHistogram } from '../../runtime/latency.ts'
@@ -13,8 +13,8 @@ import {
   counter,
   gauge,
   type MetricFamily,
-  MetricPage,
   type MetricSample,
+  PrometheusMetricsPage,
 } from '../../runtime/metrics/metric-page.ts'
 import { whyServerNotReady } from './readiness.ts'
 
@@ -23,8 +23,10 @@ export interface ServerMetricsSource extends CertificateMetricsSource {
   readonly syncTimes: LatencyHistogram
 }
 
-export const serverMetrics = (look: () => ServerMetricsSource): MetricPage<ServerMetricsSource> =>
-  new MetricPage([...REQUESTS, ...SERVER, ...HEALTH, ...CERTIFICATE_METRICS, ...REPLICAS], look)
+export const createServerMetricsPage = (
+  look: () => ServerMetricsSource,
+): PrometheusMetricsPage<ServerMetricsSource> =>
+  new PrometheusMetricsPage([...REQUESTS, ...SERVER, ...HEALTH, ...CERTIFICATE_METRICS, ...REPLICAS], look)
 
 const REQUESTS: readonly MetricFamily<ServerMetricsSource>[] = [
   {
@@ -165,7 +167,7 @@ const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
   gauge('catenary_chain_wanted_members', 'Members that the chain should have', ({ status }) => {
     const { cluster, replicas } = status
     return cluster
-      ? replicas.map(({ chain }): MetricSample => [{ chain }, wantedMemberCount(cluster, chain)])
+      ? replicas.map(({ chain }): MetricSample => [{ chain }, desiredChainLength(cluster, chain)])
       : []
   }),
   counterOfEach(

@@ -1,4 +1,4 @@
-import { wantedMemberCount } from '../../protocol/cluster.ts'
+import { desiredChainLength } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 
@@ -16,7 +16,7 @@ export function whyServerNotReady(status: DataServerStatus): string | null {
   if (status.otherCluster !== null)
     return `the coordinators serve another cluster (${status.otherCluster}), not that of this server's data (${status.clusterId})`
   if (!status.admitted) return 'this server is not registered at the coordinators yet'
-  const wanted = (chain: ChainId) => (status.cluster === null ? 0 : wantedMemberCount(status.cluster, chain))
+  const wanted = (chain: ChainId) => (status.cluster === null ? 0 : desiredChainLength(status.cluster, chain))
   for (const { chain, members, serving, leaving, role, epoch, holdsData, unreadable } of status.replicas) {
     if (unreadable) return `${chain}: ${unreadable.text}`
     if (role === 'joining') return `${chain}: joining, it is being copied`

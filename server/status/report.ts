@@ -1,11 +1,15 @@
-import type { ServerReport } from '../../coordinator/manager/recovery.ts'
+import type { ServerChainsReport } from '../../coordinator/manager/recovery.ts'
 import { asChainId, asServerId } from '../../protocol/ids.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 
 /**
  * Extracts the parts of a server's status that are needed to recover coordinators that have lost their data.
  */
-export const toRecoveryReport = ({ server, configurations, replicas }: DataServerStatus): ServerReport => ({
+export const toCoordinatorRecoveryReport = ({
+  server,
+  configurations,
+  replicas,
+}: DataServerStatus): ServerChainsReport => ({
   server: asServerId(server),
   configurations,
   held: new Map(

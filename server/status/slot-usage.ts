@@ -6,18 +6,18 @@ import * as v from 'valibot'
 import { slotOfStoredKey } from '../../chain/slots/slot-records.ts'
 import { isReservedKey } from '../../protocol/collections.ts'
 import { asChainId, type Key } from '../../protocol/ids.ts'
-import { count } from '../../protocol/json.ts'
+import { countSchema } from '../../protocol/json.ts'
 import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import type { RouteHandler } from '../../runtime/http/listener.ts'
 import type { DataServer } from '../data-server.ts'
 import type { StoreSnapshot } from '../storage/durable-store.ts'
 
 /** A list with one number for each slot. */
-export const perSlotSchema = v.array(count)
+export const countPerSlotSchema = v.array(countSchema)
 
 export type SlotSizes = v.InferOutput<typeof slotSizesSchema>
 /** The number of keys in each slot, and the bytes of its keys and values. */
-export const slotSizesSchema = v.object({ keys: perSlotSchema, bytes: perSlotSchema })
+export const slotSizesSchema = v.object({ keys: countPerSlotSchema, bytes: countPerSlotSchema })
 
 /** Requests are counted for this long. */
 export const LOAD_SAMPLE_SECONDS = 3

@@ -1,11 +1,11 @@
 /** The server's one write-ahead log, shared by its replicas: one fdatasync serves all chains. */
-import type { LogRecord } from '../../chain/events.ts'
-import { type ClusterOptions, DURABILITIES, type Durability } from '../../protocol/cluster.ts'
-import type { ChainId, Position } from '../../protocol/ids.ts'
-import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
+import type { WriteAheadLogRecord } from '../../chain/events.ts'
+import { type ClusterOptions, DURABILITY_MODES, type Durability } from '../../protocol/cluster.ts'
+import type { ChainId, LogPosition } from '../../protocol/ids.ts'
+import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
-import type { LogCopyMarker, RecordWriter, ServerWal, StoredRecord } from '../environment.ts'
-import { recordBytes, UnflushedRecords, type WalRecordPosition } from './unflushed-records.ts'
+import type { ChainRecordWriter, ChainWalRecord, ServerWal, WalCopyForwardMarker } from '../environment.ts'
+import { estimateRecordBytes, UnflushedRecords, type WalRecordPosition } from './unflushed-records.ts'
 
 /** A chain holds the log back if the other chains have appended this much after a record that it needs. */
 const LAG_BYTES = 64 * 1024 * 1024
@@ -15,13 +15,13 @@ const SPANS_PER_LAG = 64
 /** The newest position of a chain that has become durable. */
 export interface DurablePosition {
   readonly walPosition: number
-  readonly position: Position
+  readonly position: LogPosition
   readonly rewrites: number
 }
 
 interface Pending extends DurablePosition {
   walPosition: number
-  position: Position
+  position: LogPosition
   rewrites: number
 }
 
@@ -44,7 +44,7 @@ interface ChainTrack {
   needed: UnflushedRecords
 }
 
-type Wanted = Exclude<LogRecord, { type: 'commit' }>
+type Wanted = Exclude<WriteAheadLogRecord, { type: 'commit' }>
 
 /** Records that are written together: consecutive entries of one chain, or one record of another type. */
 interface Run {
@@ -64,14 +64,14 @@ const RUN_BYTES_MAX = 256 * 1024
  * others. If a chain holds the log back, its store is asked for a flush. If the chain needs old records even
  * after that flush, they are copied to the end of the log.
  */
-export class ChainLog {
+export class ChainWalManager {
   readonly #wal: ServerWal
-  readonly #writer: RecordWriter
+  readonly #writer: ChainRecordWriter
   /** The records of this iteration, and earlier ones of the chains in `#held`. */
   #runs: Run[] = []
   readonly #held = new Set<ChainId>()
   readonly #tracks = new Map<ChainId, ChainTrack>()
-  readonly #commits = new ShortLivedMap<ChainId, Position>()
+  readonly #commits = new ShortLivedEntryMap<ChainId, LogPosition>()
   readonly #lagBytes: number
   readonly #askFlush: (chain: ChainId) => void
   /** The size of all records so far. Copies do not count, so that one copy never causes another. */
@@ -82,7 +82,7 @@ export class ChainLog {
   /** @param options.askFlush - makes the store of a chain flush soon, even if nothing has changed. */
   constructor(
     wal: ServerWal,
-    writer: RecordWriter,
+    writer: ChainRecordWriter,
     options: { readonly askFlush?: (chain: ChainId) => void; readonly lagBytes?: number | undefined } = {},
   ) {
     this.#wal = wal
@@ -95,13 +95,13 @@ export class ChainLog {
    * Queues a record. It is encoded at the end of the iteration, after the entries have been sent to the
    * successor.
    */
-  append(chain: ChainId, record: LogRecord): void {
+  append(chain: ChainId, record: WriteAheadLogRecord): void {
     if (record.type === 'commit') {
       this.#commits.set(chain, record.position)
       return
     }
     if (record.type === 'reset') this.#commits.delete(chain) // that commit point is in the discarded log
-    const bytes = recordBytes(record)
+    const bytes = estimateRecordBytes(record)
     const run = this.#runs.at(-1)
     const continues = run?.chain === chain && record.type === 'entry' && run.records[0]?.type === 'entry'
     if (continues && run.bytes < RUN_BYTES_MAX) {
@@ -222,7 +222,7 @@ export class ChainLog {
    *
    * @param restate - returns the records of the copy, or null if there can be none now.
    */
-  copyForward(chain: ChainId, restate: () => readonly LogRecord[] | null): void {
+  copyForward(chain: ChainId, restate: () => readonly WriteAheadLogRecord[] | null): void {
     const track = this.#track(chain)
     if (!this.#holdsBack(track.needed) || track.needed.hasMember) return
     if (this.#runs.some((run) => run.chain === chain)) return // they would follow the copy, which has them
@@ -233,12 +233,12 @@ export class ChainLog {
     for (const record of records) {
       this.#writer.appendHint(chain, record)
       const place = { walPosition: this.#wal.lastPosition, atBytes: this.#bytes }
-      track.needed.add(record, recordBytes(record), place)
+      track.needed.add(record, estimateRecordBytes(record), place)
     }
     this.#mark(chain, 'end')
   }
 
-  #mark(chain: ChainId, step: LogCopyMarker['step']): void {
+  #mark(chain: ChainId, step: WalCopyForwardMarker['step']): void {
     this.#writer.appendHint(chain, { type: 'copy', step })
     this.#cancelledAt = this.#wal.lastPosition
   }
@@ -248,8 +248,8 @@ export class ChainLog {
    * replaces the chain's earlier records. A copy that a crash has cut off is ignored, and gets the mark
    * `abort`, so that later starts can tell it from the records that follow it.
    */
-  collect(records: Iterable<StoredRecord>): Map<ChainId, LogRecord[]> {
-    const found = new Map<ChainId, (WalRecordPosition & { readonly record: LogRecord })[]>()
+  collect(records: Iterable<ChainWalRecord>): Map<ChainId, WriteAheadLogRecord[]> {
+    const found = new Map<ChainId, (WalRecordPosition & { readonly record: WriteAheadLogRecord })[]>()
     /** The index at which a chain's open copy begins. If the mark `begin` was trimmed, that is 0. */
     const copies = new Map<ChainId, number>()
     for (const { chain, record, walPosition } of records) {
@@ -257,7 +257,7 @@ export class ChainLog {
       found.set(chain, list)
       if (record.type !== 'copy') {
         list.push({ record, walPosition, atBytes: this.#bytes })
-        this.#bytes += recordBytes(record)
+        this.#bytes += estimateRecordBytes(record)
       } else if (record.step === 'begin') copies.set(chain, list.length)
       else {
         if (record.step === 'end') list.splice(0, copies.get(chain) ?? 0)
@@ -269,10 +269,10 @@ export class ChainLog {
       found.get(chain)?.splice(begin)
       this.#mark(chain, 'abort')
     }
-    const byChain = new Map<ChainId, LogRecord[]>()
+    const byChain = new Map<ChainId, WriteAheadLogRecord[]>()
     for (const [chain, list] of found) {
       const { needed } = this.#track(chain)
-      for (const one of list) needed.add(one.record, recordBytes(one.record), one)
+      for (const one of list) needed.add(one.record, estimateRecordBytes(one.record), one)
       byChain.set(
         chain,
         list.map(({ record }) => record),
@@ -288,7 +288,7 @@ function awaitDurable(
   record: Exclude<Wanted, { type: 'member' }>,
   walPosition: number,
 ): void {
-  const position: Position = record.type === 'entry' ? record.entry : record.to
+  const position: LogPosition = record.type === 'entry' ? record.entry : record.to
   if (record.type === 'truncate' || record.type === 'reset') track.rewrites++
   if (track.open === null) {
     track.open = { walPosition, position, rewrites: track.rewrites }
@@ -308,7 +308,7 @@ export const FSYNC_BY_DURABILITY: Readonly<Record<Durability, FsyncPolicy>> = {
 }
 
 /** The durability setting of one server's log. An operator may change it while the server runs. */
-export class LogDurability {
+export class WalDurabilitySetting {
   readonly #wal: Pick<ServerWal, 'policy' | 'usePolicy'>
   readonly #first: FsyncPolicy
 
@@ -323,7 +323,7 @@ export class LogDurability {
 
   /** The durability that applies to new writes now. */
   get present(): Durability {
-    return DURABILITIES.find((durability) => FSYNC_BY_DURABILITY[durability] === this.policy) ?? 'memory'
+    return DURABILITY_MODES.find((durability) => FSYNC_BY_DURABILITY[durability] === this.policy) ?? 'memory'
   }
 
   /** Switches to the cluster's durability setting, as soon as all earlier records are synced. */

@@ -2,18 +2,18 @@
  * Encodes the records of chains for the server's shared log. A record has a type, the name of its chain, and
  * its content.
  */
-import type { LogRecord } from '../../chain/events.ts'
+import type { WriteAheadLogRecord } from '../../chain/events.ts'
 import { decodeEntriesUntilError, encodeEntries } from '../../protocol/codec/entry-codec.ts'
 import { type Entry, emptyEntry } from '../../protocol/entry.ts'
-import { asChainId, asEpoch, asSeq, type ChainId, NO_SEQ, type Position } from '../../protocol/ids.ts'
+import { asChainId, asEpoch, asSeq, type ChainId, type LogPosition, NO_SEQ } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { WalCorruptError } from '../../runtime/storage/wal/errors.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
 import type { Wal } from '../../runtime/storage/wal/wal.ts'
-import type { LogCopyMarker, RecordWriter, StoredRecord } from '../environment.ts'
+import type { ChainRecordWriter, ChainWalRecord, WalCopyForwardMarker } from '../environment.ts'
 
 /** A record of type `entry` holds one or more entries that a chain has appended in one iteration. */
-export const RECORD_TYPE = {
+export const WAL_RECORD_TYPE = {
   entry: 1,
   truncate: 2,
   reset: 3,
@@ -21,7 +21,7 @@ export const RECORD_TYPE = {
   member: 5,
   encoded: 6,
   copy: 7,
-} as const satisfies Record<StoredRecord['record']['type'], number>
+} as const satisfies Record<ChainWalRecord['record']['type'], number>
 
 const COPY_STEPS = ['begin', 'end', 'abort'] as const
 
@@ -29,12 +29,12 @@ const COPY_STEPS = ['begin', 'end', 'abort'] as const
  * Appends records to a log on the disk. Entries that are appended together share one record, because each
  * record costs a header, a checksum and a dozen calls.
  */
-export function recordWriter(wal: Wal): RecordWriter {
+export function createChainRecordWriter(wal: Wal): ChainRecordWriter {
   const headers = new Map<ChainId, Uint8Array>()
   const headerOf = (chain: ChainId): Uint8Array => {
     let header = headers.get(chain)
     if (header === undefined) {
-      header = recordHeader(chain)
+      header = encodeChainNamePrefix(chain)
       headers.set(chain, header)
     }
     return header
@@ -44,18 +44,18 @@ export function recordWriter(wal: Wal): RecordWriter {
       const entries: Entry[] = []
       for (const record of records) {
         if (record.type !== 'entry')
-          return wal.append(RECORD_TYPE[record.type], encodeChainRecord(record), headerOf(chain))
+          return wal.append(WAL_RECORD_TYPE[record.type], encodeChainRecord(record), headerOf(chain))
         entries.push(record.entry)
       }
-      return wal.append(RECORD_TYPE.entry, encodeEntries(entries), headerOf(chain))
+      return wal.append(WAL_RECORD_TYPE.entry, encodeEntries(entries), headerOf(chain))
     },
     appendHint: (chain, record) =>
-      wal.appendHint(RECORD_TYPE[record.type], encodeChainRecord(record), headerOf(chain)),
+      wal.appendHint(WAL_RECORD_TYPE[record.type], encodeChainRecord(record), headerOf(chain)),
   }
 }
 
 /** Returns the prefix of each record of a chain: the length of the chain's name, and the name. */
-export function recordHeader(chain: ChainId): Uint8Array {
+export function encodeChainNamePrefix(chain: ChainId): Uint8Array {
   const header = new Uint8Array(1 + chain.length)
   header[0] = chain.length
   for (let i = 0; i < chain.length; i++) header[1 + i] = chain.charCodeAt(i)
@@ -65,7 +65,7 @@ export function recordHeader(chain: ChainId): Uint8Array {
 /**
  * Encodes a record's content. The log must copy the result at once, because the next call may overwrite it.
  */
-export function encodeChainRecord(record: LogRecord | LogCopyMarker): Uint8Array {
+export function encodeChainRecord(record: WriteAheadLogRecord | WalCopyForwardMarker): Uint8Array {
   switch (record.type) {
     case 'entry':
       return encodeEntries([record.entry])
@@ -94,11 +94,11 @@ export function* decodeWalRecord({
   type,
   payload: bytes,
   position,
-}: WalRecord): Generator<StoredRecord, void> {
+}: WalRecord): Generator<ChainWalRecord, void> {
   const nameEnd = 1 + (bytes[0] ?? 0)
   const chain = asChainId(String.fromCharCode(...bytes.subarray(1, nameEnd)))
   const payload = bytes.subarray(nameEnd)
-  if (type === RECORD_TYPE.entry) {
+  if (type === WAL_RECORD_TYPE.entry) {
     const { entries, unreadable } = decodeEntriesUntilError(payload)
     for (const entry of entries) yield { chain, record: { type: 'entry', entry }, walPosition: position }
     if (unreadable === null) return
@@ -117,19 +117,19 @@ export function* decodeWalRecord({
   yield { chain, record, walPosition: position }
 }
 
-function decodeRecord(type: number, payload: Uint8Array): LogRecord | LogCopyMarker | null {
+function decodeRecord(type: number, payload: Uint8Array): WriteAheadLogRecord | WalCopyForwardMarker | null {
   switch (type) {
-    case RECORD_TYPE.truncate:
+    case WAL_RECORD_TYPE.truncate:
       return { type: 'truncate', to: decodePosition(payload) }
-    case RECORD_TYPE.reset:
+    case WAL_RECORD_TYPE.reset:
       return { type: 'reset', to: decodePosition(payload) }
-    case RECORD_TYPE.commit:
+    case WAL_RECORD_TYPE.commit:
       return { type: 'commit', position: decodePosition(payload) }
-    case RECORD_TYPE.member:
+    case WAL_RECORD_TYPE.member:
       return { type: 'member', epoch: decodePosition(payload).epoch }
-    case RECORD_TYPE.encoded:
+    case WAL_RECORD_TYPE.encoded:
       return { type: 'encoded', to: decodePosition(payload), payload: payload.slice(POSITION_BYTES) }
-    case RECORD_TYPE.copy: {
+    case WAL_RECORD_TYPE.copy: {
       const step = COPY_STEPS[payload[0] ?? -1]
       return step === undefined ? null : { type: 'copy', step }
     }
@@ -142,13 +142,13 @@ const POSITION_BYTES = 16
 const positionBytes = new Uint8Array(POSITION_BYTES)
 const positionView = new DataView(positionBytes.buffer)
 
-function encodePosition({ epoch, seq }: Position): Uint8Array {
+function encodePosition({ epoch, seq }: LogPosition): Uint8Array {
   positionView.setFloat64(0, epoch)
   positionView.setFloat64(8, seq)
   return positionBytes
 }
 
-function decodePosition(bytes: Uint8Array): Position {
+function decodePosition(bytes: Uint8Array): LogPosition {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   return { epoch: asEpoch(view.getFloat64(0)), seq: asSeq(view.getFloat64(8)) }
 }

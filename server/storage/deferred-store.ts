@@ -1,15 +1,21 @@
 import type {
   ExpiringKey,
   ScanOptions,
+  SessionQuotaUsage,
   SessionRecord,
-  SessionResults,
-  SessionUsage,
+  SessionWriteResults,
   StoredItem,
   StoreMeta,
 } from '../../chain/store/clean-store.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { type Entry, entryBytes } from '../../protocol/entry.ts'
-import { type Key, type Millis, type Position, type SessionId, samePosition } from '../../protocol/ids.ts'
+import {
+  isSameLogPosition,
+  type Key,
+  type LogPosition,
+  type Millis,
+  type SessionId,
+} from '../../protocol/ids.ts'
 import type { CompactableFile, DurableStore, StoreSnapshot } from './durable-store.ts'
 
 /**
@@ -23,7 +29,7 @@ const GATHERED_BYTES = 128 * 1024
  * Readers see no difference. But the ack is sent first, so the predecessor works while this replica applies
  * the entries. Otherwise an ack would wait for the store of each replica on its way back to the head.
  */
-export class DeferredStore implements DurableStore {
+export class DeferredApplyStore implements DurableStore {
   readonly #store: DurableStore
   #entries: Entry[] = []
   #bytes = 0
@@ -90,12 +96,12 @@ export class DeferredStore implements DurableStore {
   }
 
   /** Whether no entry was applied after this position. It leaves the delayed entries delayed. */
-  isAt(position: Position): boolean {
-    return this.#entries.length === 0 && samePosition(this.#store.meta.applied, position)
+  isAt(position: LogPosition): boolean {
+    return this.#entries.length === 0 && isSameLogPosition(this.#store.meta.applied, position)
   }
 
   /** Whether the store was set back to before this position, as the beginning of a snapshot does. */
-  isBefore(position: Position): boolean {
+  isBefore(position: LogPosition): boolean {
     return this.#store.meta.applied.seq < position.seq
   }
 
@@ -107,7 +113,7 @@ export class DeferredStore implements DurableStore {
     return this.#current().session(session)
   }
 
-  results(session: SessionId): SessionResults | null {
+  results(session: SessionId): SessionWriteResults | null {
     return this.#current().results(session)
   }
 
@@ -131,7 +137,7 @@ export class DeferredStore implements DurableStore {
   get sessionCount(): number {
     return this.#current().sessionCount
   }
-  sessionUse(owner?: string): SessionUsage {
+  sessionUse(owner?: string): SessionQuotaUsage {
     return this.#current().sessionUse(owner)
   }
 
@@ -152,7 +158,7 @@ export class DeferredStore implements DurableStore {
     return this.#current().snapshot?.() ?? null
   }
 
-  flush(): Promise<Position> {
+  flush(): Promise<LogPosition> {
     return this.#current().flush()
   }
 

@@ -1,10 +1,10 @@
 import type { CleanStore, StoredItem } from '../../chain/store/clean-store.ts'
-import type { Key, Position } from '../../protocol/ids.ts'
+import type { Key, LogPosition } from '../../protocol/ids.ts'
 
 /** A store of clean versions that is written to the disk in the background. */
 export interface DurableStore extends CleanStore {
   /** Makes everything applied so far survive a power cut. Resolves with its position. */
-  flush(): Promise<Position>
+  flush(): Promise<LogPosition>
   close(): Promise<void>
   /** The memory used by changes that are not on the disk yet. */
   readonly overlayBytes: number
@@ -21,7 +21,7 @@ export interface DurableStore extends CleanStore {
  * is closed.
  */
 export interface StoreSnapshot {
-  readonly applied: Position
+  readonly applied: LogPosition
   readonly keyCount: number
   /**
    * Returns the items after `after` in byte order, until they have `bytesMax` bytes; none at the end. A page
@@ -37,7 +37,7 @@ export interface StoreSnapshot {
 /** A file that keeps its size when data is deleted, until it is compacted. */
 export interface CompactableFile {
   /** The size after the last batch. */
-  readonly size: FileSize
+  readonly size: StoreFileUsage
   readonly compactions: {
     /** Number of compactions since the store was opened. */
     readonly count: number
@@ -54,10 +54,10 @@ export interface CompactableFile {
    * @param stepBytes - the size of a step. Default: 2 MiB.
    * @throws if the copy fails or is abandoned, or the store is closed. The store then keeps its file.
    */
-  compact(beforeStep: (step: CompactionStep) => void, stepBytes?: number): Promise<void>
+  compact(beforeStep: (step: CompactionProgress) => void, stepBytes?: number): Promise<void>
 }
 
-export interface FileSize {
+export interface StoreFileUsage {
   readonly fileBytes: number
   /** Size of the pages that hold data. The rest of the file is free. */
   readonly usedBytes: number
@@ -65,7 +65,7 @@ export interface FileSize {
   readonly peakUsedBytes: number
 }
 
-export interface CompactionStep {
+export interface CompactionProgress {
   /** The share of the data that is copied, from 0 to 1. */
   readonly share: number
   /** Size of the copy so far. */

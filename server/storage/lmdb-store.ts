@@ -11,43 +11,43 @@
 import type {
   ExpiringKey,
   ScanOptions,
+  SessionQuotaUsage,
   SessionRecord,
-  SessionResults,
-  SessionUsage,
+  SessionWriteResults,
   StoredItem,
   StoreMeta,
 } from '../../chain/store/clean-store.ts'
 import {
-  EMPTY_META,
-  EMPTY_POSITION,
+  EMPTY_LOG_POSITION,
+  EMPTY_STORE_META,
   EXPIRY_INDEX_START,
   expiresBefore,
   SessionTable,
-  scanStart,
+  scanStartKey,
   takeFirstMatching,
 } from '../../chain/store/memory-store.ts'
-import { isChangeNoteKey, isReservedKey, RESERVED_KEYS_START } from '../../protocol/collections.ts'
+import { isChangefeedHintKey, isReservedKey, RESERVED_KEYS_START } from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
-import { type Entry, versionOfWrite, type Write } from '../../protocol/entry.ts'
+import { type Entry, type KeyWrite, versionOfWrite } from '../../protocol/entry.ts'
 import {
   asKey,
   asMillis,
   asSeq,
   type Epoch,
   type Key,
+  type LogPosition,
   type Millis,
-  type Position,
   type Seq,
   type SessionId,
 } from '../../protocol/ids.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { isDiskFull } from '../../runtime/storage/disk-space.ts'
 import type { CompactableFile, DurableStore, StoreSnapshot } from './durable-store.ts'
-import { BatchMemoryQuota } from './lmdb/batch-memory-quota.ts'
+import { WriteBatchMemoryQuota } from './lmdb/batch-memory-quota.ts'
 import { PAGE_BYTES } from './lmdb/file-options.ts'
 import { ItemReadCache } from './lmdb/item-read-cache.ts'
-import { scanLayers, visibleLayers } from './lmdb/merged-items.ts'
-import { type OverlaidItem, Overlay, type SealedOverlay } from './lmdb/overlay.ts'
+import { overlaysSinceLastClear, scanOverlaysAndLmdb } from './lmdb/merged-items.ts'
+import { type SealedOverlay, type UnflushedItem, UnflushedWriteOverlay } from './lmdb/overlay.ts'
 import { StoreFile } from './lmdb/store-file.ts'
 
 const NEVER = asMillis(0)
@@ -61,12 +61,12 @@ export interface LmdbStoreOptions {
    * Called when the store is on the disk up to the position `applied`, so that the write-ahead log before it
    * is no longer needed. `memberEpoch` is the stored last epoch in which the replica was a member.
    */
-  readonly onFlushed?: (applied: Position, memberEpoch: Epoch) => void
+  readonly onFlushed?: (applied: LogPosition, memberEpoch: Epoch) => void
   /** Called once if a batch could not be written. Reads continue, but nothing more is written to the disk. */
   readonly onFailure?: (error: Error) => void
   /**
    * Changes are written to LMDB in a batch when they reach this size, number of keys or age. Defaults: 32
-   * MiB, 16,384 keys, 5 s. Beside other busy stores, batches are smaller (see `BatchMemoryQuota`).
+   * MiB, 16,384 keys, 5 s. Beside other busy stores, batches are smaller (see `WriteBatchMemoryQuota`).
    *
    * Batches are rare on purpose. Each batch costs an fsync, which delays the write-ahead log's own sync, and
    * rewrites a page for nearly every key. In a large batch, a key that changes often is also written only
@@ -78,7 +78,7 @@ export interface LmdbStoreOptions {
 }
 
 const BATCH = { bytes: 32 * 1024 * 1024, keys: 16_384, delayMs: 5000 }
-const batchShares = new Set<BatchMemoryQuota>()
+const batchShares = new Set<WriteBatchMemoryQuota>()
 /**
  * Keys that are copied from another chain in a slot move are written in smaller batches of this many keys,
  * which delay clients less. Small batches cost little here: the keys arrive in order, so few LMDB pages are
@@ -98,20 +98,20 @@ export class LmdbStore implements DurableStore {
    */
   readonly #recent = new ItemReadCache()
   readonly #batch: typeof BATCH
-  readonly #share: BatchMemoryQuota
+  readonly #share: WriteBatchMemoryQuota
   /** The metadata except `applied`, which is kept apart because it changes with every entry. */
-  #meta: Omit<StoreMeta, 'applied'> = EMPTY_META
-  #applied: Position = EMPTY_POSITION
+  #meta: Omit<StoreMeta, 'applied'> = EMPTY_STORE_META
+  #applied: LogPosition = EMPTY_LOG_POSITION
   #keyCount = 0
   hasParts = false
   storedBytes = 0
-  #active = new Overlay()
+  #active = new UnflushedWriteOverlay()
   /** Batches that wait to be written, the newest first. */
   #sealed: SealedOverlay[] = []
   #writing: Promise<void> | null = null
   #sealCount = 0
   #writtenCount = 0
-  #flushed = EMPTY_POSITION
+  #flushed = EMPTY_LOG_POSITION
   #timer: NodeJS.Timeout | null = null
   #immediate: NodeJS.Immediate | null = null
   #failure: Error | null = null
@@ -131,7 +131,7 @@ export class LmdbStore implements DurableStore {
     // cleared. Reads then skip LMDB. The file is created when changes are first written to the disk.
     if (this.#file.exists) this.#load()
     else this.#active.clear()
-    this.#share = new BatchMemoryQuota(batchShares)
+    this.#share = new WriteBatchMemoryQuota(batchShares)
   }
 
   get(key: Key): VersionedValue | null {
@@ -149,15 +149,15 @@ export class LmdbStore implements DurableStore {
 
   scan(options: ScanOptions): StoredItem[] {
     const layers = this.#layers()
-    const stored = layers.at(-1)?.cleared === true ? null : this.#file.items.from(scanStart(options))
-    return scanLayers(layers, stored, options)
+    const stored = layers.at(-1)?.cleared === true ? null : this.#file.items.from(scanStartKey(options))
+    return scanOverlaysAndLmdb(layers, stored, options)
   }
 
   apply(entry: Entry): void {
     let i = 0
     for (const write of entry.writes) {
       const version = versionOfWrite(entry, i++)
-      if (!isChangeNoteKey(write.key)) this.#write(write.key, write, version)
+      if (!isChangefeedHintKey(write.key)) this.#write(write.key, write, version)
     }
     this.#sessions.apply(entry, this.#onSessionTouched)
     this.#applied = { epoch: entry.epoch, seq: entry.seq }
@@ -183,7 +183,7 @@ export class LmdbStore implements DurableStore {
     this.#recent.clear()
     this.#sessions.clear()
     this.#keyCount = 0
-    this.setMeta({ ...EMPTY_META, memberEpoch: this.#meta.memberEpoch })
+    this.setMeta({ ...EMPTY_STORE_META, memberEpoch: this.#meta.memberEpoch })
   }
 
   setMeta(meta: Partial<StoreMeta>): void {
@@ -200,7 +200,7 @@ export class LmdbStore implements DurableStore {
   }
 
   expired(wallMs: Millis, limit: number, from = EXPIRY_INDEX_START): ExpiringKey[] {
-    const above: Overlay[] = []
+    const above: UnflushedWriteOverlay[] = []
     const isNewest = ({ key }: ExpiringKey) => !above.some((overlay) => overlay.items.has(key))
     const found: ExpiringKey[][] = []
     for (const overlay of this.#layers()) {
@@ -217,7 +217,7 @@ export class LmdbStore implements DurableStore {
     return this.#sessions.copy(session)
   }
 
-  results(session: SessionId): SessionResults | null {
+  results(session: SessionId): SessionWriteResults | null {
     return this.#sessions.results(session)
   }
 
@@ -233,7 +233,7 @@ export class LmdbStore implements DurableStore {
     return this.#sessions.count
   }
 
-  sessionUse(owner?: string): SessionUsage {
+  sessionUse(owner?: string): SessionQuotaUsage {
     return this.#sessions.use(owner)
   }
 
@@ -247,7 +247,7 @@ export class LmdbStore implements DurableStore {
   }
 
   /** The newest position that would survive a power cut. */
-  get flushedPosition(): Position {
+  get flushedPosition(): LogPosition {
     return this.#flushed
   }
 
@@ -260,7 +260,7 @@ export class LmdbStore implements DurableStore {
    * @returns the position that is now durable: the one at the time of the call, or a later one.
    * @throws if a batch fails or has failed.
    */
-  async flush(): Promise<Position> {
+  async flush(): Promise<LogPosition> {
     this.#seal()
     const upTo = this.#sealCount
     while (this.#writtenCount < upTo && this.#failure === null) await this.#writeSealed()
@@ -289,7 +289,7 @@ export class LmdbStore implements DurableStore {
    * the caller must read LMDB. Returns `null` if the key is absent because the store was cleared, although
    * LMDB may still have the old data.
    */
-  #overlaid(key: Key): OverlaidItem | null | undefined {
+  #overlaid(key: Key): UnflushedItem | null | undefined {
     return this.#active.items.get(key) ?? this.#overlaidBelow(key)
   }
 
@@ -297,7 +297,7 @@ export class LmdbStore implements DurableStore {
    * Looks up a key only in the batches that wait to be written to LMDB (the sealed overlays), and not in the
    * newest changes.
    */
-  #overlaidBelow(key: Key): OverlaidItem | null | undefined {
+  #overlaidBelow(key: Key): UnflushedItem | null | undefined {
     if (this.#active.cleared) return null
     for (const { overlay } of this.#sealed) {
       const sealed = overlay.items.get(key)
@@ -308,8 +308,8 @@ export class LmdbStore implements DurableStore {
   }
 
   /** Returns the overlays (sets of changes that are not in LMDB yet) that a read must check, newest first. */
-  #layers(): readonly Overlay[] {
-    return visibleLayers([this.#active, ...this.#sealed.map(({ overlay }) => overlay)])
+  #layers(): readonly UnflushedWriteOverlay[] {
+    return overlaysSinceLastClear([this.#active, ...this.#sealed.map(({ overlay }) => overlay)])
   }
 
   #stampBelow(key: Key): Stamp | null {
@@ -319,7 +319,7 @@ export class LmdbStore implements DurableStore {
   }
 
   /** Puts or deletes a key, unless the stored version is newer. */
-  #write(key: Key, change: Pick<Write, 'value' | 'expiresAtWallMs'>, version: Seq): void {
+  #write(key: Key, change: Pick<KeyWrite, 'value' | 'expiresAtWallMs'>, version: Seq): void {
     const own = this.#active.items.get(key)
     if (own !== undefined) return this.#rewrite(key, own, change, version)
     const stored = this.#stampBelow(key)
@@ -344,8 +344,8 @@ export class LmdbStore implements DurableStore {
   /** Puts or deletes a key that already has a change in the current in-memory batch (the active overlay). */
   #rewrite(
     key: Key,
-    own: OverlaidItem,
-    { value, expiresAtWallMs }: Pick<Write, 'value' | 'expiresAtWallMs'>,
+    own: UnflushedItem,
+    { value, expiresAtWallMs }: Pick<KeyWrite, 'value' | 'expiresAtWallMs'>,
     version: Seq,
   ): void {
     const absent = own.value === null
@@ -369,7 +369,7 @@ export class LmdbStore implements DurableStore {
     const keyCount = this.#keyCount
     this.#seal()
     void this.#writeSealed()
-    const layers = visibleLayers(this.#sealed.map(({ overlay }) => overlay))
+    const layers = overlaysSinceLastClear(this.#sealed.map(({ overlay }) => overlay))
     const reading = layers.at(-1)?.cleared === true ? null : this.#file.beginReading()
     let open = true
     const close = () => {
@@ -385,8 +385,8 @@ export class LmdbStore implements DurableStore {
       page: (after, bytesMax, prefix = asKey('')) => {
         if (!open) throw new Error(`the store in ${this.#options.path} was closed while it was copied`)
         const options = { prefix, after, limit: SNAPSHOT_PAGE_ITEMS_MAX, bytesMax }
-        const stored = reading?.from(scanStart(options)) ?? null
-        return scanLayers(layers, stored, options)
+        const stored = reading?.from(scanStartKey(options)) ?? null
+        return scanOverlaysAndLmdb(layers, stored, options)
       },
       close,
     }
@@ -427,7 +427,7 @@ export class LmdbStore implements DurableStore {
     this.#sealed.unshift({ overlay, sessions, meta: { ...this.meta, keyCount: this.#keyCount } })
     this.#sealCount++
     this.#share.onSealed()
-    this.#active = new Overlay()
+    this.#active = new UnflushedWriteOverlay()
   }
 
   /** Writes the sealed batches one after another. It never rejects, and never runs twice at once. */

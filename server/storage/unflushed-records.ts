@@ -1,5 +1,5 @@
 /** Tracks which part of the server's shared log one chain still needs for its recovery. */
-import type { LogRecord } from '../../chain/events.ts'
+import type { WriteAheadLogRecord } from '../../chain/events.ts'
 import { entryBytes } from '../../protocol/entry.ts'
 import type { Epoch } from '../../protocol/ids.ts'
 
@@ -20,7 +20,7 @@ interface Span extends WalRecordPosition {
 const HEADER_BYTES = 32
 
 /** Returns the approximate size of a record in the log. */
-export function recordBytes(record: LogRecord): number {
+export function estimateRecordBytes(record: WriteAheadLogRecord): number {
   if (record.type === 'entry') return entryBytes(record.entry)
   return HEADER_BYTES + (record.type === 'encoded' ? record.payload.length : 0)
 }
@@ -56,7 +56,7 @@ export class UnflushedRecords {
   }
 
   /** Adds records that were appended together. `last` is the newest of them, and `bytes` the size of all. */
-  add(last: LogRecord, bytes: number, { walPosition, atBytes }: WalRecordPosition): void {
+  add(last: WriteAheadLogRecord, bytes: number, { walPosition, atBytes }: WalRecordPosition): void {
     if (last.type === 'commit') return
     if (last.type === 'member') {
       this.#member = { epoch: last.epoch, walPosition, atBytes }

@@ -1,10 +1,10 @@
 /** The rules of ABD, and how to disable each. The scenarios are in test/replication/abd/abd-stories.ts. */
 import type { Key } from '../../protocol/ids.ts'
 import type { AbdState } from '../../replication/abd/core/state.ts'
-import type { Registers } from '../../replication/leaderless/registers.ts'
-import type { BrokenRule } from './rule.ts'
+import type { RegisterStore } from '../../replication/leaderless/registers.ts'
+import type { BreakableRule } from './rule.ts'
 
-export const ABD_RULES = {
+export const BREAKABLE_ABD_RULES = {
   'abd-skips-write-back': {
     rule: 'an ABD read writes back what a majority has not shown',
     mutant: { change: () => false, noticed: { story: 'ABD: a read writes back' } },
@@ -16,7 +16,7 @@ export const ABD_RULES = {
   'abd-shows-unsynced': {
     rule: 'an ABD member shows only what it has synced',
     mutant: {
-      change: (_: never, registers: Registers, key: Key) => registers.newest(key),
+      change: (_: never, registers: RegisterStore, key: Key) => registers.newest(key),
       noticed: { story: 'ABD: a query sees only what is synced' },
     },
   },
@@ -47,4 +47,4 @@ export const ABD_RULES = {
     rule: 'ABD reads share an operation only if their member has synced nothing in between',
     mutant: { change: 'remove', noticed: { story: 'ABD: a read shares no answer' } },
   },
-} as const satisfies Readonly<Record<string, BrokenRule>>
+} as const satisfies Readonly<Record<string, BreakableRule>>

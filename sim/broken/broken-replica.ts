@@ -2,14 +2,14 @@
  * A replica with one protocol rule disabled. It is the real replica code, in a wrapper that changes its
  * events or its state.
  */
-import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
+import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { answerFromCleanStore, validateRead } from '../../chain/read-path.ts'
-import { HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
-import { isLeaseValid, type Replica, selfMember } from '../../chain/state.ts'
+import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
+import { isLeaseValid, ownMemberRecord, type Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asMillis, asSeq, NO_SEQ } from '../../protocol/ids.ts'
-import type { BrokenReplica } from './rule.ts'
+import type { BrokenReplicaBehaviour } from './rule.ts'
 
 const FOREVER = asMillis(Number.MAX_SAFE_INTEGER)
 
@@ -18,10 +18,10 @@ type Read = Extract<ReplicaEvent, { type: 'read' }>
 
 /** Lets the replica handle one event, with the rule that `broken` describes disabled. */
 export function stepWithBrokenRule(
-  broken: BrokenReplica,
+  broken: BrokenReplicaBehaviour,
   replica: Replica,
   event: ReplicaEvent,
-  out: Outbox,
+  out: ReplicaOutbox,
 ): void {
   const real: Step = (given) => step(replica, given, out)
   if (broken.ignoresLease === 'always' || (broken.ignoresLease !== undefined && isVersionQuery(event)))
@@ -82,7 +82,7 @@ export const acceptLinkAtCommitSeq = ({ log }: Replica, message: ChainMessage): 
 
 export function stepServingBeforeCatchUp(replica: Replica, event: ReplicaEvent, step: Step): void {
   step(event)
-  if (selfMember(replica) !== null && replica.incoming === null) replica.serving = true
+  if (ownMemberRecord(replica) !== null && replica.incoming === null) replica.serving = true
 }
 
 /**
@@ -91,7 +91,7 @@ export function stepServingBeforeCatchUp(replica: Replica, event: ReplicaEvent, 
  */
 export function stepIgnoringSlotMove(replica: Replica, event: ReplicaEvent, step: Step): void {
   const { config, log } = replica
-  if (event.type !== 'write' || config === null || !log.isDirty(HANDOVER_KEY)) return step(event)
+  if (event.type !== 'write' || config === null || !log.isDirty(SLOT_HANDOVER_KEY)) return step(event)
   const { moving: _, ...resting } = config
   replica.config = resting
   step(event)
@@ -108,7 +108,7 @@ export function stepReadingStaleCleanVersion(
   replica: Replica,
   event: ReplicaEvent,
   step: Step,
-  out: Outbox,
+  out: ReplicaOutbox,
 ): void {
   if (isDirtyRead(replica, event) && validateRead(replica, event.command) === null)
     answerFromCleanStore(replica, event, out)

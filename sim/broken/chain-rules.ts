@@ -1,10 +1,10 @@
 /** The rules of a chain, its members and its manager, and how to disable each. */
 
 import type { ClientWrite, WaitingRead } from '../../chain/events.ts'
-import type { ProgramState } from '../../chain/programs/programs.ts'
+import type { ProgramStoreView } from '../../chain/programs/programs.ts'
 import { localDurableSeq, type Replica } from '../../chain/state.ts'
-import type { ChainContext, ConfigChange } from '../../coordinator/manager/chain-context.ts'
-import type { moveHead } from '../../coordinator/manager/shape-rules.ts'
+import type { ChainPlanningContext, ConfigChange } from '../../coordinator/manager/chain-context.ts'
+import type { planRequestedHeadChange } from '../../coordinator/manager/shape-rules.ts'
 import { type ChainConfig, findMember, type Member, rotateHeadToTail } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asEpoch, type Key, NO_SEQ } from '../../protocol/ids.ts'
@@ -18,9 +18,9 @@ import {
   stepServingBeforeCatchUp,
   stepWithoutEpochFence,
 } from './broken-replica.ts'
-import type { BrokenRule } from './rule.ts'
+import type { BreakableRule } from './rule.ts'
 
-export const CHAIN_RULES = {
+export const BREAKABLE_CHAIN_RULES = {
   // Rules about leases, which allow a replica to answer reads by itself (docs/architecture/leases.md).
   'no-lease-check': {
     rule: 'a replica answers strong reads by itself only while its lease is valid',
@@ -204,7 +204,7 @@ export const CHAIN_RULES = {
     rule: 'a member stores a configuration before it obeys it',
     mutant: { change: () => true, noticed: { seed: 1 } },
   },
-} as const satisfies Readonly<Record<string, BrokenRule>>
+} as const satisfies Readonly<Record<string, BreakableRule>>
 
 const withAllServing = (config: ChainConfig, members: readonly Member[] = config.members): ChainConfig => ({
   ...config,
@@ -220,7 +220,10 @@ function withoutTheDead(config: ChainConfig, isAlive: (server: string) => boolea
   return nextEpoch(withAllServing(config, alive))
 }
 
-function rotatingAtOnce(real: typeof moveHead, chain: ChainContext): ConfigChange | null {
+function rotatingAtOnce(
+  real: typeof planRequestedHeadChange,
+  chain: ChainPlanningContext,
+): ConfigChange | null {
   const change = real(chain)
   return change && { ...change, step: 'rotate', members: rotateHeadToTail(chain.config.members) }
 }
@@ -239,7 +242,7 @@ function joiningTheQuery(wait: () => void, { query, waitingReads }: Replica): vo
   if (query !== null) (query.reads as WaitingRead[]).push(...waitingReads.splice(-1))
 }
 
-function withCleanStoreForPrograms(newRun: () => ProgramState, replica: Replica): ProgramState {
+function withCleanStoreForPrograms(newRun: () => ProgramStoreView, replica: Replica): ProgramStoreView {
   const run = newRun()
   run.newest = (key: Key) => replica.store.get(key)
   run.newestFrom = () => []

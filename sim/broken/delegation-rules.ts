@@ -2,9 +2,9 @@
  * The rules of delegations, and how to disable each. A delegation lets a client answer reads of one key from
  * its cache for a limited time (docs/architecture/chain.md).
  */
-import type { BrokenRule } from './rule.ts'
+import type { BreakableRule } from './rule.ts'
 
-export const DELEGATION_RULES = {
+export const BREAKABLE_CLIENT_CACHE_RULES = {
   'write-does-not-wait': {
     rule: 'a write commits only when clients no longer answer reads of its key by themselves',
     mutant: { change: 'remove', noticed: { seed: 14 } },
@@ -21,4 +21,4 @@ export const DELEGATION_RULES = {
     rule: 'a client prolongs no delegation after a recall was lost',
     mutant: { change: () => true, noticed: { seed: 160, faults: 'client-pause' } },
   },
-} as const satisfies Readonly<Record<string, BrokenRule>>
+} as const satisfies Readonly<Record<string, BreakableRule>>

@@ -2,9 +2,9 @@
 
 import type { Replica } from '../../chain/state.ts'
 import { isExpired, type VersionedValue } from '../../protocol/commands.ts'
-import type { BrokenRule } from './rule.ts'
+import type { BreakableRule } from './rule.ts'
 
-export const EXPIRY_RULES = {
+export const BREAKABLE_KEY_EXPIRY_RULES = {
   'expired-key-shown': {
     rule: 'a replica that finds a key past its time waits for the verdict of the head',
     mutant: { change: () => true, noticed: { seed: 2 } },
@@ -13,7 +13,7 @@ export const EXPIRY_RULES = {
     rule: 'a replica hides no key by its own clock',
     mutant: { change: hidingExpired, noticed: { seed: 2 } },
   },
-} as const satisfies Readonly<Record<string, BrokenRule>>
+} as const satisfies Readonly<Record<string, BreakableRule>>
 
 function hidingExpired(read: () => (VersionedValue | null)[] | null, { wallMs }: Replica): unknown {
   return read()?.map((value) => (isExpired(value, wallMs) ? null : value)) ?? null

@@ -1,7 +1,7 @@
 /** The rules that keep a chain going (docs/architecture/health.md), and how to disable each. */
-import type { BrokenRule } from './rule.ts'
+import type { BreakableRule } from './rule.ts'
 
-export const HEALTH_RULES = {
+export const BREAKABLE_HEALTH_RULES = {
   'hung-member-stays': {
     rule: 'a member whose disk hangs has to leave',
     mutant: { change: 'remove', noticed: { seed: 13, faults: 'hung-disk' } },
@@ -30,4 +30,4 @@ export const HEALTH_RULES = {
     rule: 'a manager that has just found the tree changes no chain before the servers have had time to register',
     mutant: { change: () => false, noticed: { story: 'a dropped member does not return' } },
   },
-} as const satisfies Readonly<Record<string, BrokenRule>>
+} as const satisfies Readonly<Record<string, BreakableRule>>

@@ -1,17 +1,22 @@
 /** The rules of Hermes (replication/hermes), and how to disable each. */
 
-import { failure } from '../../chain/commands/validation.ts'
-import { answerUpdate, closeRound } from '../../replication/hermes/core/coordinator.ts'
-import type { BusyKey, HermesState, InvalidationRound, Outbox } from '../../replication/hermes/core/state.ts'
-import type { BrokenRule, SourceMutation } from './rule.ts'
+import { newFailure } from '../../chain/commands/validation.ts'
+import { answerClientWrite, closeInvalidationRound } from '../../replication/hermes/core/coordinator.ts'
+import type {
+  HermesState,
+  InvalidationRound,
+  KeyWithPendingWrites,
+  Outbox,
+} from '../../replication/hermes/core/state.ts'
+import type { BreakableRule, SourceMutation } from './rule.ts'
 
 /** Returns a rule whose scenario in test/replication/hermes/hermes-stories.ts has the rule as its title. */
-const told = (rule: string, change: SourceMutation['change']): BrokenRule => ({
+const told = (rule: string, change: SourceMutation['change']): BreakableRule => ({
   rule,
   mutant: { change, noticed: { story: rule } },
 })
 
-export const HERMES_RULES = {
+export const BREAKABLE_HERMES_RULES = {
   'hermes-read-without-lease': told('a Hermes member answers a read only under its lease', () => true),
   'hermes-no-fence': told('a Hermes member drops the messages of other epochs', () => false),
   'hermes-ack-before-sync': told('an ACK waits for the sync of its write', () => 0),
@@ -31,15 +36,16 @@ export const HERMES_RULES = {
   'hermes-joiner-keeps-store': told('a new Hermes member empties its store', 'remove'),
   'hermes-copy-outlives-return': told('a copy begins again after a member has returned alone', () => true),
   'hermes-tag-without-epoch': told('the tag of a Hermes write names the epoch', () => 0),
-} as const satisfies Readonly<Record<string, BrokenRule>>
+} as const satisfies Readonly<Record<string, BreakableRule>>
 
 function tellingAbort(
   _real: unknown,
   state: HermesState,
-  _busy: BusyKey,
+  _busy: KeyWithPendingWrites,
   round: InvalidationRound,
   out: Outbox,
 ): void {
-  closeRound(state, round)
-  for (const { update } of round.answers) answerUpdate(state, update, failure('OVERLOADED', 'aborted'), out)
+  closeInvalidationRound(state, round)
+  for (const { update } of round.answers)
+    answerClientWrite(state, update, newFailure('OVERLOADED', 'aborted'), out)
 }

@@ -1,7 +1,7 @@
 /** The rules of leases and fences (docs/architecture/leases.md), and how to disable each. */
-import type { ManagerView } from '../../coordinator/manager/view.ts'
+import type { ManagerClusterView } from '../../coordinator/manager/view.ts'
 import type { ServerId } from '../../protocol/ids.ts'
-import type { BrokenRule } from './rule.ts'
+import type { BreakableRule } from './rule.ts'
 
 const FENCE = { story: 'a fence stops the renewals' }
 const RESTARTS = { story: 'each restart waits' }
@@ -9,7 +9,7 @@ const COVER = { story: 'a new incarnation covers' }
 const STUCK = { story: 'a stuck member' }
 const FAR = { story: 'a lease is longer where' }
 
-export const LEASE_RULES = {
+export const BREAKABLE_LEASE_RULES = {
   // At the server.
   'renewal-ignores-fence': {
     rule: 'a renewal commits only at the version of the fence that the server has read',
@@ -84,7 +84,7 @@ export const LEASE_RULES = {
     rule: 'a member that leaves on purpose gets time to finish its writes',
     mutant: { change: () => false, noticed: STUCK },
   },
-} as const satisfies Readonly<Record<string, BrokenRule>>
+} as const satisfies Readonly<Record<string, BreakableRule>>
 
 /**
  * Returns a fake timestamp that reads the clock only when it is used in arithmetic. So a lease wrongly counts
@@ -94,7 +94,12 @@ function readingTheClockLate(now: () => number): object {
   return { valueOf: now }
 }
 
-function onceFenced(_real: unknown, { fences }: ManagerView, _state: unknown, server: ServerId): boolean {
+function onceFenced(
+  _real: unknown,
+  { fences }: ManagerClusterView,
+  _state: unknown,
+  server: ServerId,
+): boolean {
   return fences.get(server)?.isRaised === true
 }
 

@@ -3,9 +3,9 @@
 import type { ClientState, PendingRequest } from '../../client/core/state.ts'
 import { unblockNextWrites } from '../../client/core/write-order.ts'
 import type { ChainId } from '../../protocol/ids.ts'
-import type { BrokenRule } from './rule.ts'
+import type { BreakableRule } from './rule.ts'
 
-export const ORDER_RULES = {
+export const BREAKABLE_WRITE_ORDER_RULES = {
   'write-overtakes': {
     rule: 'the head takes a write only behind the writes that it names',
     mutant: { change: () => null, noticed: { seed: 3 } },
@@ -14,7 +14,7 @@ export const ORDER_RULES = {
     rule: 'a write keeps its position in its lanes when it goes to another chain',
     mutant: { change: leavingItsLanes, noticed: { seed: 12, faults: 'slot-moves' } },
   },
-} as const satisfies Readonly<Record<string, BrokenRule>>
+} as const satisfies Readonly<Record<string, BreakableRule>>
 
 function leavingItsLanes(
   real: (state: ClientState, request: PendingRequest, chain: ChainId) => void,

@@ -1,10 +1,10 @@
 /** The rules of primary/backup, most of them for local reads at the backups, and how to disable each. */
 
 import { isTail, type Replica } from '../../chain/state.ts'
-import type { PrimaryBackup } from '../../replication/primary-backup/state.ts'
-import type { BrokenRule } from './rule.ts'
+import type { PrimaryBackupState } from '../../replication/primary-backup/state.ts'
+import type { BreakableRule } from './rule.ts'
 
-export const PRIMARY_BACKUP_RULES = {
+export const BREAKABLE_PRIMARY_BACKUP_RULES = {
   'backup-reads-as-tail': {
     rule: 'a backup asks the primary about a dirty key',
     mutant: {
@@ -31,7 +31,8 @@ export const PRIMARY_BACKUP_RULES = {
   'query-joins-round': {
     rule: 'a version query waits for a round that begins after it',
     mutant: {
-      change: (_real: unknown, { round, waitingQueries }: PrimaryBackup) => round?.queries ?? waitingQueries,
+      change: (_real: unknown, { round, waitingQueries }: PrimaryBackupState) =>
+        round?.queries ?? waitingQueries,
       noticed: { story: 'query-during-a-round' },
     },
   },
@@ -39,4 +40,4 @@ export const PRIMARY_BACKUP_RULES = {
     rule: 'a primary that has missed an epoch forgets what its backups have confirmed',
     mutant: { change: 'remove', noticed: { story: 'missed-epoch' } },
   },
-} as const satisfies Readonly<Record<string, BrokenRule>>
+} as const satisfies Readonly<Record<string, BreakableRule>>

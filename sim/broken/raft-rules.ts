@@ -1,12 +1,12 @@
 /** The rules of Raft, and how to disable each. */
 import type { LogEntry } from '../../coordinator/raft/entry.ts'
-import { NO_WRITE } from '../../coordinator/raft/ids.ts'
+import { NO_DISK_WRITE } from '../../coordinator/raft/ids.ts'
 import type { RaftLog } from '../../coordinator/raft/log.ts'
 import type { RaftMessage } from '../../coordinator/raft/messages.ts'
-import type { Raft } from '../../coordinator/raft/state.ts'
-import type { BrokenRule } from './rule.ts'
+import type { RaftNodeState } from '../../coordinator/raft/state.ts'
+import type { BreakableRule } from './rule.ts'
 
-export const RAFT_RULES = {
+export const BREAKABLE_RAFT_RULES = {
   'votes-twice': {
     rule: 'a member votes for one candidate a term (Raft §5.2)',
     raft: { hears: forgettingItsVote },
@@ -32,7 +32,7 @@ export const RAFT_RULES = {
   'acks-before-the-disk': {
     rule: 'a member promises only what is on its disk (Raft §5.1)',
     raft: { impatient: true },
-    mutant: { change: () => NO_WRITE, noticed: { seed: 2 } },
+    mutant: { change: () => NO_DISK_WRITE, noticed: { seed: 2 } },
   },
   'disk-lies': {
     rule: 'a disk reports a write only once the write would survive a power cut (Raft §5.1)',
@@ -62,9 +62,9 @@ export const RAFT_RULES = {
     rule: 'a follower that reads is sent the commit index at once',
     mutant: { change: 'remove', noticed: { story: 'a follower reads' } },
   },
-} as const satisfies Readonly<Record<string, BrokenRule>>
+} as const satisfies Readonly<Record<string, BreakableRule>>
 
-function forgettingItsVote(raft: Raft, message: RaftMessage): RaftMessage {
+function forgettingItsVote(raft: RaftNodeState, message: RaftMessage): RaftMessage {
   if (message.type === 'vote-request' && message.term === raft.term) raft.votedFor = null
   return message
 }
@@ -73,12 +73,12 @@ function forgettingItsVote(raft: Raft, message: RaftMessage): RaftMessage {
  * Rewrites a vote request so that the candidate's last log term seems equal to the voter's. The voter then
  * compares only the lengths of the two logs.
  */
-function comparingLengths({ log }: Raft, message: RaftMessage): RaftMessage {
+function comparingLengths({ log }: RaftNodeState, message: RaftMessage): RaftMessage {
   if (message.type !== 'vote-request' && message.type !== 'pre-vote-request') return message
   return { ...message, lastTerm: log.lastTerm }
 }
 
-function countingTheWholeLog({ log }: Raft, message: RaftMessage): RaftMessage {
+function countingTheWholeLog({ log }: RaftNodeState, message: RaftMessage): RaftMessage {
   if (message.type !== 'append-reply') return message
   return { ...message, outcome: { type: 'matched', index: log.last } }
 }

@@ -1,7 +1,7 @@
 /** The rules of the Redis listener (REDIS, "Guarantees"), and how to disable each. */
-import type { BrokenRule } from './rule.ts'
+import type { BreakableRule } from './rule.ts'
 
-export const REDIS_RULES = {
+export const BREAKABLE_REDIS_RULES = {
   'scan-ignores-moves': {
     rule: 'a chain refuses a scan that knows another last move of slots',
     mutant: {
@@ -25,7 +25,7 @@ export const REDIS_RULES = {
     rule: 'reads within MULTI are tracked',
     mutant: { change: untrackedInTransaction, noticed: { seed: 1, faults: 'none', redis: true } },
   },
-} as const satisfies Readonly<Record<string, BrokenRule>>
+} as const satisfies Readonly<Record<string, BreakableRule>>
 
 export interface RedisBatchFields {
   readonly isTracked: boolean

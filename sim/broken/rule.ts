@@ -1,8 +1,8 @@
-import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
+import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import type { Replica } from '../../chain/state.ts'
 import type { ConfigProposal } from '../../coordinator/manager/view.ts'
 import type { RaftMessage } from '../../coordinator/raft/messages.ts'
-import type { Raft } from '../../coordinator/raft/state.ts'
+import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 
@@ -11,19 +11,19 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
  * resulting bug. There are two ways to disable it. The exhaustive search (test/explore) and the teaching page
  * use the hooks below at run time. The other way is a mutant: a build of the program without the rule.
  */
-export interface BrokenRule {
+export interface BreakableRule {
   /** A description of the rule. It must complete the sentence "without the rule that ...". */
   readonly rule: string
-  readonly replica?: BrokenReplica
-  readonly raft?: BrokenRaft
-  readonly manager?: BrokenManager
+  readonly replica?: BrokenReplicaBehaviour
+  readonly raft?: BrokenRaftBehaviour
+  readonly manager?: BrokenChainManagerBehaviour
   /** If set, a server whose session has ended is wrongly dropped while its lease is still valid. */
   readonly endsSessionsEarly?: true
   readonly mutant?: SourceMutation
 }
 
 /** How a replica behaves without the rule. */
-export interface BrokenReplica {
+export interface BrokenReplicaBehaviour {
   /** The replica assumes that its lease is valid, for every event or only for version queries. */
   readonly ignoresLease?: 'always' | 'for-version-queries'
   /** Handles an event in place of the real replica code. It may call `step`, which runs the real code. */
@@ -31,19 +31,19 @@ export interface BrokenReplica {
     replica: Replica,
     event: ReplicaEvent,
     step: (event: ReplicaEvent) => void,
-    out: Outbox,
+    out: ReplicaOutbox,
   ) => void
   /** Returns the message to send instead of this one. */
   readonly sends?: (replica: Replica, message: ChainMessage) => ChainMessage
 }
 
 /** How a member of a Raft ensemble behaves without the rule. */
-export interface BrokenRaft {
+export interface BrokenRaftBehaviour {
   /**
    * Returns the message that the Raft member receives instead of `message`. It may also change the member's
    * state.
    */
-  readonly hears?: (raft: Raft, message: RaftMessage) => RaftMessage
+  readonly hears?: (raft: RaftNodeState, message: RaftMessage) => RaftMessage
   /** If set, the member wrongly sends messages before the disk writes that they depend on are durable. */
   readonly impatient?: true
   /** If set, the disk reports every write as durable immediately, before it really is. */
@@ -53,7 +53,7 @@ export interface BrokenRaft {
 }
 
 /** How the chain manager behaves without the rule. */
-export interface BrokenManager {
+export interface BrokenChainManagerBehaviour {
   /** Returns the chain configuration that the manager writes, instead of the correct one in `proposal`. */
   readonly writes?: (proposal: ConfigProposal) => ChainConfig
   /**

@@ -1,34 +1,34 @@
-import { ABD_RULES } from './abd-rules.ts'
-import { CHAIN_RULES } from './chain-rules.ts'
-import { DELEGATION_RULES } from './delegation-rules.ts'
-import { EXPIRY_RULES } from './expiry-rules.ts'
-import { HEALTH_RULES } from './health-rules.ts'
-import { HERMES_RULES } from './hermes-rules.ts'
-import { LEASE_RULES } from './lease-rules.ts'
-import { ORDER_RULES } from './order-rules.ts'
-import { PRIMARY_BACKUP_RULES } from './primary-backup-rules.ts'
-import { RAFT_RULES } from './raft-rules.ts'
-import { REDIS_RULES } from './redis-rules.ts'
-import { SLOT_RULES } from './slot-rules.ts'
-import { SUSPENSION_RULES } from './suspension-rules.ts'
-import { ZNODE_RULES } from './znode-rules.ts'
+import { BREAKABLE_ABD_RULES } from './abd-rules.ts'
+import { BREAKABLE_CHAIN_RULES } from './chain-rules.ts'
+import { BREAKABLE_CLIENT_CACHE_RULES } from './delegation-rules.ts'
+import { BREAKABLE_KEY_EXPIRY_RULES } from './expiry-rules.ts'
+import { BREAKABLE_HEALTH_RULES } from './health-rules.ts'
+import { BREAKABLE_HERMES_RULES } from './hermes-rules.ts'
+import { BREAKABLE_LEASE_RULES } from './lease-rules.ts'
+import { BREAKABLE_WRITE_ORDER_RULES } from './order-rules.ts'
+import { BREAKABLE_PRIMARY_BACKUP_RULES } from './primary-backup-rules.ts'
+import { BREAKABLE_RAFT_RULES } from './raft-rules.ts'
+import { BREAKABLE_REDIS_RULES } from './redis-rules.ts'
+import { BREAKABLE_SLOT_MOVE_RULES } from './slot-rules.ts'
+import { BREAKABLE_MACHINE_SUSPEND_RULES } from './suspension-rules.ts'
+import { BREAKABLE_ZNODE_RULES } from './znode-rules.ts'
 
 /** Every rule that can be disabled, by name. */
-export const BROKEN_RULES = {
-  ...CHAIN_RULES,
-  ...LEASE_RULES,
-  ...SLOT_RULES,
-  ...ORDER_RULES,
-  ...DELEGATION_RULES,
-  ...EXPIRY_RULES,
-  ...REDIS_RULES,
-  ...SUSPENSION_RULES,
-  ...HEALTH_RULES,
-  ...PRIMARY_BACKUP_RULES,
-  ...HERMES_RULES,
-  ...RAFT_RULES,
-  ...ABD_RULES,
-  ...ZNODE_RULES,
+export const ALL_BREAKABLE_RULES = {
+  ...BREAKABLE_CHAIN_RULES,
+  ...BREAKABLE_LEASE_RULES,
+  ...BREAKABLE_SLOT_MOVE_RULES,
+  ...BREAKABLE_WRITE_ORDER_RULES,
+  ...BREAKABLE_CLIENT_CACHE_RULES,
+  ...BREAKABLE_KEY_EXPIRY_RULES,
+  ...BREAKABLE_REDIS_RULES,
+  ...BREAKABLE_MACHINE_SUSPEND_RULES,
+  ...BREAKABLE_HEALTH_RULES,
+  ...BREAKABLE_PRIMARY_BACKUP_RULES,
+  ...BREAKABLE_HERMES_RULES,
+  ...BREAKABLE_RAFT_RULES,
+  ...BREAKABLE_ABD_RULES,
+  ...BREAKABLE_ZNODE_RULES,
 }
 
-export type BrokenRuleName = keyof typeof BROKEN_RULES
+export type BreakableRuleName = keyof typeof ALL_BREAKABLE_RULES

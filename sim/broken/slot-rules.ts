@@ -1,15 +1,15 @@
 /** The rules for moving slots between chains (docs/architecture/shards.md), and how to disable each. */
 
-import type { ClientRequest, ClientWrite, Outbox } from '../../chain/events.ts'
+import type { ClientRequest, ClientWrite, ReplicaOutbox } from '../../chain/events.ts'
 import { willOwnKeysSoon } from '../../chain/slots/slot-owner.ts'
-import { HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
-import { newestVersionShift } from '../../chain/slots/version-clock.ts'
+import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
+import { newestSeqToVersionOffset } from '../../chain/slots/version-clock.ts'
 import type { Replica } from '../../chain/state.ts'
 import { appendAtHead } from '../../chain/write-path.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import { stepIgnoringSlotMove } from './broken-replica.ts'
-import type { BrokenRule } from './rule.ts'
+import type { BreakableRule } from './rule.ts'
 
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
@@ -21,7 +21,7 @@ const FAULTS = 'slot-moves,crash,pause,partition,link-break,client-crash'
 const ALONE = '--members 1 --targets 1'
 const POWER_CUT = `${ALONE} --writes 0 --power-cuts 1`
 
-export const SLOT_RULES = {
+export const BREAKABLE_SLOT_MOVE_RULES = {
   'moved-before-whole': {
     rule: 'a chain gets slots only once all of its members hold them as they were given up',
     mutant: { change: () => true, noticed: { seed: 5, faults: FAULTS } },
@@ -45,7 +45,7 @@ export const SLOT_RULES = {
   'versions-go-back': {
     rule: 'versions in slots that a chain takes over are greater than all that the old chain gave',
     mutant: {
-      change: (_real: unknown, replica: Replica) => newestVersionShift(replica),
+      change: (_real: unknown, replica: Replica) => newestSeqToVersionOffset(replica),
       noticed: { seed: 5, faults: FAULTS },
     },
   },
@@ -126,14 +126,14 @@ export const SLOT_RULES = {
     rule: 'a chain says that it refuses a write in doubt only once that has committed',
     mutant: { change: settlingAtOnce, noticed: { exploring: '--targets 1 --crashes 0' } },
   },
-} as const satisfies Readonly<Record<string, BrokenRule>>
+} as const satisfies Readonly<Record<string, BreakableRule>>
 
 /**
  * Ignores an uncommitted log entry that gives the slots to another chain, so the replica acts as if it still
  * owned them.
  */
 function orGivingUp(isUntouched: () => boolean, { log }: Replica): boolean {
-  return isUntouched() || log.isDirty(HANDOVER_KEY)
+  return isUntouched() || log.isDirty(SLOT_HANDOVER_KEY)
 }
 
 function whenCaughtUp(isOrdered: () => boolean, { slots, config }: Replica): boolean {
@@ -160,7 +160,7 @@ function orOfTheOldChain(real: () => unknown, { slots: { kept } }: Replica): unk
   return kept !== null && kept.version === undefined ? { move: kept.move, epoch: kept.epoch } : real()
 }
 
-function takingAnyPage(isOld: () => boolean, replica: Replica, page: SlotsPage, out: Outbox): boolean {
+function takingAnyPage(isOld: () => boolean, replica: Replica, page: SlotsPage, out: ReplicaOutbox): boolean {
   if (isOld()) appendAtHead(replica, { origin: null, writes: page.items, sessions: null }, out)
   return isOld()
 }
@@ -169,7 +169,7 @@ function settlingAtOnce(
   answerOnCommit: () => void,
   { log, waiters }: Replica,
   write: ClientWrite,
-  out: Outbox,
+  out: ReplicaOutbox,
 ): void {
   answerOnCommit()
   if (write.command.type !== 'settle') return

@@ -1,7 +1,7 @@
 /** The rules for a machine that was suspended (docs/architecture/leases.md), and how to disable each. */
-import type { BrokenRule } from './rule.ts'
+import type { BreakableRule } from './rule.ts'
 
-export const SUSPENSION_RULES = {
+export const BREAKABLE_MACHINE_SUSPEND_RULES = {
   'lease-survives-suspension': {
     rule: 'a server gives up its lease when its machine was suspended',
     mutant: { change: 'remove', noticed: { seed: 16, faults: 'suspend' } },
@@ -14,4 +14,4 @@ export const SUSPENSION_RULES = {
     rule: 'a client empties its cache when its machine was suspended',
     mutant: { change: 'remove', noticed: { seed: 100, faults: 'client-suspend' } },
   },
-} as const satisfies Readonly<Record<string, BrokenRule>>
+} as const satisfies Readonly<Record<string, BreakableRule>>

@@ -1,7 +1,7 @@
 /** The rules of the coordinators' sessions, watches and znodes, and how to disable each. */
-import type { BrokenRule } from './rule.ts'
+import type { BreakableRule } from './rule.ts'
 
-export const ZNODE_RULES = {
+export const BREAKABLE_ZNODE_RULES = {
   'session-of-a-lost-history': {
     rule: 'a session that has seen more than was ever committed is over',
     mutant: { change: () => false, noticed: { seed: 7, faults: 'coordinators-restored' } },
@@ -34,4 +34,4 @@ export const ZNODE_RULES = {
     rule: 'a connection that has lost its session does not get it back',
     mutant: { change: 'remove', noticed: { story: 'a connection that lost the session' } },
   },
-} as const satisfies Readonly<Record<string, BrokenRule>>
+} as const satisfies Readonly<Record<string, BreakableRule>>

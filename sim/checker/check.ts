@@ -1,25 +1,30 @@
 import { type IndexedHistory, indexHistory } from './event-list.ts'
 import { explainViolation } from './explain/reason.ts'
 import { shrinkHistory } from './explain/shrink.ts'
-import { type CheckLimits, SearchBudget } from './limits.ts'
+import { type LinearizabilityCheckLimits, SearchBudget } from './limits.ts'
 import type { ModelStateMachine } from './machine.ts'
 import { keyValueModel, registerModel } from './models/key-value.ts'
 import type { HistoryPartition, SequentialModel } from './models/model.ts'
-import type { ModelName, Operation } from './operations.ts'
-import { LinearizationSearch, type SearchResult, searchLinearization } from './search.ts'
-import { NOT_CHECKED_REASON, type PartitionVerdict, type Verdict, worstConclusion } from './verdict.ts'
+import type { CheckerModelName, HistoryOperation } from './operations.ts'
+import { LinearizationSearch, type LinearizationSearchResult, searchLinearization } from './search.ts'
+import {
+  type HistoryPartitionVerdict,
+  type LinearizabilityVerdict,
+  SKIPPED_PARTITION_REASON,
+  worstConclusion,
+} from './verdict.ts'
 import { checkZnodeHistory } from './znodes/check-znodes.ts'
 
 interface CheckOptions {
-  readonly model: ModelName
+  readonly model: CheckerModelName
   /** Checks independent keys separately, which is faster and gives the same result. Default: true. */
   readonly partition?: boolean
   /** Value of a register, or of each key, before the first operation. Default: null, which means absent. */
   readonly initial?: string | null
-  readonly limits?: CheckLimits
+  readonly limits?: LinearizabilityCheckLimits
 }
 
-const MODELS: Readonly<Record<Exclude<ModelName, 'znodes'>, SequentialModel>> = {
+const MODELS: Readonly<Record<Exclude<CheckerModelName, 'znodes'>, SequentialModel>> = {
   register: registerModel,
   'key-value': keyValueModel,
   transactions: keyValueModel,
@@ -36,7 +41,10 @@ const MODELS: Readonly<Record<Exclude<ModelName, 'znodes'>, SequentialModel>> = 
  * @example
  * const { conclusion } = check(operations, { model: 'key-value', limits: { configurationsMax: 1_000_000 } })
  */
-export function checkLinearizability(operations: readonly Operation[], options: CheckOptions): Verdict {
+export function checkLinearizability(
+  operations: readonly HistoryOperation[],
+  options: CheckOptions,
+): LinearizabilityVerdict {
   const { model: name, partition = true, initial = null, limits = {} } = options
   const budget = new SearchBudget(limits)
   const verdicts =
@@ -53,9 +61,9 @@ export function checkLinearizability(operations: readonly Operation[], options: 
 
 function checkParts(
   model: SequentialModel,
-  operations: readonly Operation[],
+  operations: readonly HistoryOperation[],
   how: { readonly partition: boolean; readonly initial: string | null; readonly budget: SearchBudget },
-): readonly PartitionVerdict[] {
+): readonly HistoryPartitionVerdict[] {
   const parts = how.partition ? model.partition(operations) : [{ name: 'all', operations }]
   const trials = parts.map((part) => new Trial(model, part, how.initial, how.budget))
   const smallestFirst = [...trials].sort((a, b) => a.part.operations.length - b.part.operations.length)
@@ -85,7 +93,7 @@ const FIRST_BUDGET = 4096
 class Trial {
   readonly part: HistoryPartition
   /** The result, or null while the search is unfinished. */
-  found: SearchResult | null = null
+  found: LinearizationSearchResult | null = null
   readonly #model: SequentialModel
   readonly #initial: string | null
   readonly #budget: SearchBudget
@@ -103,14 +111,14 @@ class Trial {
     this.#search = new LinearizationSearch(this.#plan, this.#machine, budget, part.name)
   }
 
-  advance(configurationsMax: number): SearchResult | null {
+  advance(configurationsMax: number): LinearizationSearchResult | null {
     this.found ??= this.#search.advance(configurationsMax)
     return this.found
   }
 
-  verdict(): PartitionVerdict {
+  verdict(): HistoryPartitionVerdict {
     const { part } = this
-    const found = this.found ?? this.#search.giveUp(NOT_CHECKED_REASON)
+    const found = this.found ?? this.#search.giveUp(SKIPPED_PARTITION_REASON)
     const isWrong = found.outcome === 'not-linearizable'
     const explained = isWrong ? explain(this.#model, part, this.#initial, this.#budget) : null
     return {
@@ -140,9 +148,9 @@ function explain(
   part: HistoryPartition,
   initial: string | null,
   budget: SearchBudget,
-): { reason: string; smallest: readonly Operation[] } {
+): { reason: string; smallest: readonly HistoryOperation[] } {
   let spent = 0
-  const fails = (operations: readonly Operation[]): boolean => {
+  const fails = (operations: readonly HistoryOperation[]): boolean => {
     if (spent > SHRINK_CONFIGURATIONS_MAX || budget.isOver) return false
     const plan = indexHistory(operations)
     const configurationsMax = Math.max(TRY_CONFIGURATIONS_MAX, 4 * operations.length)

@@ -1,4 +1,4 @@
-import type { Operation } from './operations.ts'
+import type { HistoryOperation } from './operations.ts'
 
 /**
  * A history in the form that the linearizability search needs. Completed operations come first, in the order
@@ -6,7 +6,7 @@ import type { Operation } from './operations.ts'
  * events are numbered from 1 in the order of time.
  */
 export interface IndexedHistory {
-  readonly operations: readonly Operation[]
+  readonly operations: readonly HistoryOperation[]
   readonly completedCount: number
   /** The event numbers of each operation's call and return. 0 means that there is no such event. */
   readonly calls: Int32Array
@@ -36,10 +36,10 @@ interface TimedEvent {
  * Events with the same time count as concurrent, so calls are sorted before returns. The exception:
  * operations of one process keep their order.
  */
-export function indexHistory(history: readonly Operation[]): IndexedHistory {
+export function indexHistory(history: readonly HistoryOperation[]): IndexedHistory {
   const byCall = [...history].sort((a, b) => a.call - b.call || a.id - b.id)
-  const completed = byCall.filter(isCompleted)
-  const operations = [...completed, ...byCall.filter((operation) => !isCompleted(operation))]
+  const completed = byCall.filter(isOperationCompleted)
+  const operations = [...completed, ...byCall.filter((operation) => !isOperationCompleted(operation))]
   const timed: TimedEvent[] = operations.map(({ call }, i) => ({ time: call, isReturn: false, operation: i }))
   for (const [i, operation] of completed.entries())
     timed.push({ time: operation.return, isReturn: true, operation: i })
@@ -64,25 +64,26 @@ export function indexHistory(history: readonly Operation[]): IndexedHistory {
   }
 }
 
-export const isCompleted = (operation: Operation): boolean => operation.return !== Number.POSITIVE_INFINITY
+export const isOperationCompleted = (operation: HistoryOperation): boolean =>
+  operation.return !== Number.POSITIVE_INFINITY
 
-function predecessorsOf(operations: readonly Operation[]): Int32Array {
+function predecessorsOf(operations: readonly HistoryOperation[]): Int32Array {
   const ends = new Map<string, number>()
   for (const [i, operation] of operations.entries())
     if (operation.call < operation.return) ends.set(momentOf(operation, operation.return), i)
   return Int32Array.from(operations, (operation) => ends.get(momentOf(operation, operation.call)) ?? -1)
 }
 
-const momentOf = (operation: Operation, time: number): string => `${time} ${operation.process}`
+const momentOf = (operation: HistoryOperation, time: number): string => `${time} ${operation.process}`
 
 /**
  * Finds twins: operations with an unknown outcome that have the same effect. If one of two twins takes
  * effect, we may assume that it is the one that was called first.
  */
-function twinsOf(operations: readonly Operation[]): Int32Array {
+function twinsOf(operations: readonly HistoryOperation[]): Int32Array {
   const last = new Map<string, number>()
   return Int32Array.from(operations, (operation, i) => {
-    if (isCompleted(operation)) return -1
+    if (isOperationCompleted(operation)) return -1
     const print = JSON.stringify(operation.input)
     const twin = last.get(print) ?? -1
     last.set(print, i)
@@ -95,7 +96,7 @@ function twinsOf(operations: readonly Operation[]): Int32Array {
  * calls and returns of completed operations. The other holds the calls of open operations (those with an
  * unknown outcome).
  */
-export class PendingEventList {
+export class UnlinearizedEventList {
   /** Positions of the sentinel nodes of the two lists. */
   readonly completed = 0
   readonly open: number

@@ -1,5 +1,5 @@
 /** Limits on the cost of a search. Each has a default. */
-export interface CheckLimits {
+export interface LinearizabilityCheckLimits {
   /**
    * Greatest number of search states (configurations) to visit, over all parts of a history. Default: no
    * limit.
@@ -13,10 +13,10 @@ export interface CheckLimits {
   /** Returns true when the time is over. The checker itself has no clock. */
   readonly expired?: () => boolean
   /** Receives the progress of the search, at most a few times a second. */
-  readonly progress?: (now: CheckProgress) => void
+  readonly progress?: (now: LinearizabilityCheckProgress) => void
 }
 
-export interface CheckProgress {
+export interface LinearizabilityCheckProgress {
   readonly part: string
   /**
    * `explained`: the most completed operations that the search has put into a valid order so far. The next
@@ -41,9 +41,9 @@ export class SearchBudget {
   /** Memory that all active searches use. */
   heldBytes = 0
   readonly #cacheBytesMax: number
-  readonly #limits: CheckLimits
+  readonly #limits: LinearizabilityCheckLimits
 
-  constructor(limits: CheckLimits) {
+  constructor(limits: LinearizabilityCheckLimits) {
     this.#limits = limits
     this.#cacheBytesMax = limits.cacheBytesMax ?? CACHE_BYTES_MAX
   }
@@ -52,7 +52,7 @@ export class SearchBudget {
    * Counts one more visited search state. @returns a description of the limit that was reached, or null to
    * continue.
    */
-  spend(progress: () => CheckProgress): string | null {
+  spend(progress: () => LinearizabilityCheckProgress): string | null {
     this.configurations++
     const { configurationsMax = Number.POSITIVE_INFINITY, expired } = this.#limits
     if (this.configurations > configurationsMax)

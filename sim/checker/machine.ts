@@ -1,5 +1,5 @@
 /** The result of `step` if the recorded answer is impossible. */
-export const IMPOSSIBLE_STEP = -1
+export const ILLEGAL_MODEL_TRANSITION = -1
 
 /**
  * A sequential state machine, built for the operations of one history. Each distinct state is a small
@@ -10,7 +10,7 @@ export interface ModelStateMachine {
   /** Approximate memory of the states created so far, in bytes. */
   readonly bytes: number
   /**
-   * Returns the state after the operation with this index, or `IMPOSSIBLE_STEP` if its recorded answer cannot
+   * Returns the state after the operation with this index, or `ILLEGAL_MODEL_TRANSITION` if its recorded answer cannot
    * occur in `state`. An operation without a recorded answer is always possible.
    */
   step(state: number, operation: number): number
@@ -34,7 +34,7 @@ export interface ModelStateMachine {
  * A small cache of the results of `ModelStateMachine.step`. A new result overwrites the one that has the same
  * position in the cache.
  */
-export class StepCache {
+export class ModelTransitionCache {
   readonly #step: (state: number, operation: number) => number
   readonly #shift: number
   readonly #states: Int32Array
@@ -53,7 +53,7 @@ export class StepCache {
   step(state: number, operation: number): number {
     const at = (Math.imul(state, 0x9e3779b1) ^ Math.imul(operation, 0x85ebca6b)) >>> this.#shift
     if (this.#states[at] === state && this.#operations[at] === operation)
-      return this.#results[at] ?? IMPOSSIBLE_STEP
+      return this.#results[at] ?? ILLEGAL_MODEL_TRANSITION
     const result = this.#step(state, operation)
     this.#states[at] = state
     this.#operations[at] = operation

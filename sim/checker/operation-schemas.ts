@@ -2,7 +2,7 @@
  * Schemas for the operations and answers of each model. They define the types, and validate history files.
  */
 import * as v from 'valibot'
-import { count, type Parsed, type Schema } from '../../protocol/json.ts'
+import { countSchema, type Schema, type SchemaOutput } from '../../protocol/json.ts'
 import { booleanSchema, stringOrNumberSchema, stringSchema, wholeNumberSchema } from '../field-schemas.ts'
 
 // The operations on a single register.
@@ -12,7 +12,7 @@ export const registerInputSchema = v.variant('f', [
   v.object({ f: v.literal('write'), value: stringOrNumberSchema }),
   v.object({ f: v.literal('cas'), expect: stringOrNumberSchema, value: stringOrNumberSchema }),
 ])
-export type RegisterInput = Parsed<typeof registerInputSchema>
+export type RegisterInput = SchemaOutput<typeof registerInputSchema>
 
 export interface RegisterOutput {
   /** The answer to a read. */
@@ -33,13 +33,13 @@ export const REGISTER_OUTPUT_SCHEMAS: Readonly<Record<RegisterInput['f'], Schema
  * A value and its version (the position of its write in the chain's log). Some histories record no versions;
  * `version` is then absent everywhere.
  */
-const versioned = v.object({ value: stringSchema, version: v.exactOptional(count) })
-export type KvVersionedValue = Parsed<typeof versioned>
+const versioned = v.object({ value: stringSchema, version: v.exactOptional(countSchema) })
+export type KvVersionedValue = SchemaOutput<typeof versioned>
 const found = v.nullable(versioned)
 
 /** The condition of a conditional write. `value: null` means that the key must be absent. */
 export type KvWriteCondition = { readonly version: number } | { readonly value: string | null }
-const byVersion = v.object({ version: count })
+const byVersion = v.object({ version: countSchema })
 const byValue = v.object({ value: v.nullable(stringSchema) })
 const expect: Schema<KvWriteCondition> = v.lazy((data) =>
   v.is(v.object({ version: v.unknown() }), data) ? byVersion : byValue,
@@ -62,7 +62,7 @@ export const kvInputSchema = v.variant('f', [
     writes: v.array(v.object({ key: stringSchema, value: v.nullable(stringSchema) })),
   }),
 ])
-export type KvInput = Parsed<typeof kvInputSchema>
+export type KvInput = SchemaOutput<typeof kvInputSchema>
 
 /** An answer. Each kind of operation uses its own fields, and any write may report its version. */
 export interface KvOutput {
@@ -82,16 +82,20 @@ export interface KvOutput {
   readonly reads?: readonly (KvVersionedValue | null)[]
 }
 
-const written = v.object({ version: v.exactOptional(count) })
+const written = v.object({ version: v.exactOptional(countSchema) })
 export const KV_OUTPUT_SCHEMAS: Readonly<Record<KvInput['f'], Schema<KvOutput>>> = {
   get: v.object({ found }),
   put: written,
   append: written,
   delete: written,
-  increment: v.object({ version: v.exactOptional(count), number: v.exactOptional(wholeNumberSchema) }),
-  cas: v.object({ matched: booleanSchema, version: v.exactOptional(count), current: v.exactOptional(found) }),
+  increment: v.object({ version: v.exactOptional(countSchema), number: v.exactOptional(wholeNumberSchema) }),
+  cas: v.object({
+    matched: booleanSchema,
+    version: v.exactOptional(countSchema),
+    current: v.exactOptional(found),
+  }),
   'multi-get': v.object({ values: v.array(found) }),
-  txn: v.object({ applied: booleanSchema, version: v.exactOptional(count), reads: v.array(found) }),
+  txn: v.object({ applied: booleanSchema, version: v.exactOptional(countSchema), reads: v.array(found) }),
 }
 
 // Operations and answers of the znode model (ZooKeeper's tree). Here a version is a znode's `dataVersion`.
@@ -107,7 +111,7 @@ export const znodeInputSchema = v.variant('f', [
   v.object({ f: v.literal('children'), path }),
   v.object({ f: v.literal('sync') }),
 ])
-export type ZnodeInput = Parsed<typeof znodeInputSchema>
+export type ZnodeInput = SchemaOutput<typeof znodeInputSchema>
 
 export interface ZnodeOutput {
   /**
@@ -125,7 +129,7 @@ export interface ZnodeOutput {
   readonly children?: readonly string[]
 }
 
-const reply = v.object({ zxid: count, error: v.nullable(stringSchema) })
+const reply = v.object({ zxid: countSchema, error: v.nullable(stringSchema) })
 const succeeded = v.object({ error: v.null() })
 
 /** Builds the schema of an answer. It has the operation's own fields only if the operation succeeded. */
@@ -136,9 +140,9 @@ function answer(fields: v.ObjectEntries): Schema<ZnodeOutput> {
 
 export const ZNODE_OUTPUT_SCHEMAS: Readonly<Record<ZnodeInput['f'], Schema<ZnodeOutput>>> = {
   create: answer({ path }),
-  set: answer({ version: v.exactOptional(count) }),
+  set: answer({ version: v.exactOptional(countSchema) }),
   remove: answer({}),
-  read: answer({ data: stringSchema, version: v.exactOptional(count) }),
+  read: answer({ data: stringSchema, version: v.exactOptional(countSchema) }),
   children: answer({ children: v.array(stringSchema) }),
   sync: answer({}),
 }

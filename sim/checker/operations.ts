@@ -28,7 +28,7 @@ export type {
  * One operation. If its outcome is unknown, it is called open: it may take effect at any time after its call,
  * or never.
  */
-export interface Operation<Input = unknown, Output = unknown> {
+export interface HistoryOperation<Input = unknown, Output = unknown> {
   readonly id: number
   /** The calling client. It runs one operation at a time. */
   readonly process: string
@@ -68,7 +68,7 @@ export type HistoryEvent =
 export interface HistoryHeader {
   readonly format: 'catenary-history'
   readonly version: 1
-  readonly model: ModelName
+  readonly model: CheckerModelName
   /** Value of a register, or of each key, before the first operation. Default: none. */
   readonly initial?: string | null
   /** The origin of the history: seed, commit, command. It is only displayed. */
@@ -79,4 +79,4 @@ export interface HistoryHeader {
  * `register`: one value with read, write, cas. `key-value`: independent keys. `transactions`: the keys of one
  * chain together. `znodes`: a tree with linearizable writes, and with reads in order for each session.
  */
-export type ModelName = 'register' | 'key-value' | 'transactions' | 'znodes'
+export type CheckerModelName = 'register' | 'key-value' | 'transactions' | 'znodes'

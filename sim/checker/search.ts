@@ -11,13 +11,13 @@
  * - An open operation is taken only just before the operation that observes it.
  */
 
-import { type IndexedHistory, PendingEventList } from './event-list.ts'
+import { type IndexedHistory, UnlinearizedEventList } from './event-list.ts'
 import type { SearchBudget } from './limits.ts'
 import { LinearizedOperationSet } from './linearized-set.ts'
-import { IMPOSSIBLE_STEP, type ModelStateMachine } from './machine.ts'
+import { ILLEGAL_MODEL_TRANSITION, type ModelStateMachine } from './machine.ts'
 import { VisitedStateCache } from './visited-state-cache.ts'
 
-export interface SearchResult {
+export interface LinearizationSearchResult {
   readonly outcome: 'linearizable' | 'not-linearizable' | 'unknown'
   /** If the result is `unknown`, the limit that ended the search. */
   readonly limit: string | null
@@ -35,7 +35,7 @@ export function searchLinearization(
   machine: ModelStateMachine,
   budget: SearchBudget,
   name: string,
-): SearchResult {
+): LinearizationSearchResult {
   for (const search = new LinearizationSearch(plan, machine, budget, name); ; ) {
     const found = search.advance(Number.POSITIVE_INFINITY)
     if (found !== null) return found
@@ -48,7 +48,7 @@ export class LinearizationSearch {
   readonly #machine: ModelStateMachine
   readonly #budget: SearchBudget
   readonly #name: string
-  readonly #list: PendingEventList
+  readonly #list: UnlinearizedEventList
   readonly #cache = new VisitedStateCache()
   readonly #taken: LinearizedOperationSet
 
@@ -86,7 +86,7 @@ export class LinearizationSearch {
     this.#machine = machine
     this.#budget = budget
     this.#name = name
-    this.#list = new PendingEventList(plan)
+    this.#list = new UnlinearizedEventList(plan)
     this.#taken = new LinearizedOperationSet(plan)
     this.#path = new Int32Array(count)
     this.#states = new Int32Array(count + 1)
@@ -99,7 +99,7 @@ export class LinearizationSearch {
   }
 
   /** Continues the search for at most this many search states. Returns null if the search is not finished. */
-  advance(configurationsMax: number): SearchResult | null {
+  advance(configurationsMax: number): LinearizationSearchResult | null {
     const { events, completedCount } = this.#plan
     const pauseAt = this.#configurations + configurationsMax
     while (this.#completedTaken < completedCount) {
@@ -125,7 +125,7 @@ export class LinearizationSearch {
   }
 
   /** Ends the search without a result. */
-  giveUp(why: string): SearchResult {
+  giveUp(why: string): LinearizationSearchResult {
     return this.#result('unknown', why)
   }
 
@@ -155,7 +155,7 @@ export class LinearizationSearch {
     const state = this.#states[this.#depth] ?? 0
     const next = this.#machine.step(state, operation)
     const isOpen = operation >= completedCount
-    if (next === IMPOSSIBLE_STEP || (isOpen && next === state)) return false
+    if (next === ILLEGAL_MODEL_TRANSITION || (isOpen && next === state)) return false
     this.#list.lift(operation)
     this.#taken.add(operation)
     const isForced = next === state && this.#machine.isRead(operation)
@@ -220,7 +220,7 @@ export class LinearizationSearch {
     this.#bestState = this.#states[this.#depth] ?? 0
   }
 
-  #result(outcome: SearchResult['outcome'], limit: string | null): SearchResult {
+  #result(outcome: LinearizationSearchResult['outcome'], limit: string | null): LinearizationSearchResult {
     this.#keepBest()
     this.#hold(0)
     const path = [...this.#best.subarray(0, this.#bestDepth)]

@@ -1,28 +1,33 @@
-import type { ModelName, Operation } from './operations.ts'
+import type { CheckerModelName, HistoryOperation } from './operations.ts'
 
-export type Conclusion = 'linearizable' | 'not-linearizable' | 'unknown'
+export type LinearizabilityConclusion = 'linearizable' | 'not-linearizable' | 'unknown'
 
 /**
  * Combines the conclusions of several parts. `not-linearizable` outranks `unknown`, which outranks success.
  */
-export function worstConclusion(parts: readonly { readonly conclusion: Conclusion }[]): Conclusion {
-  const has = (wanted: Conclusion) => parts.some(({ conclusion }) => conclusion === wanted)
+export function worstConclusion(
+  parts: readonly { readonly conclusion: LinearizabilityConclusion }[],
+): LinearizabilityConclusion {
+  const has = (wanted: LinearizabilityConclusion) => parts.some(({ conclusion }) => conclusion === wanted)
   return has('not-linearizable') ? 'not-linearizable' : has('unknown') ? 'unknown' : 'linearizable'
 }
 
 /**
  * The result of a check. Its conclusion is `unknown` if a limit ended the search; `reason` names the limit.
  */
-export interface Verdict {
-  readonly conclusion: Conclusion
-  readonly model: ModelName
+export interface LinearizabilityVerdict {
+  readonly conclusion: LinearizabilityConclusion
+  readonly model: CheckerModelName
   readonly operations: number
   /** The parts that were checked separately (each a key, or the whole history), in order. */
-  readonly parts: readonly PartitionVerdict[]
+  readonly parts: readonly HistoryPartitionVerdict[]
 }
 
 /** Combines the verdicts of several independent histories. */
-export const combineVerdicts = (model: ModelName, verdicts: readonly Verdict[]): Verdict => ({
+export const combineVerdicts = (
+  model: CheckerModelName,
+  verdicts: readonly LinearizabilityVerdict[],
+): LinearizabilityVerdict => ({
   conclusion: worstConclusion(verdicts),
   model,
   operations: verdicts.reduce((sum, { operations }) => sum + operations, 0),
@@ -30,15 +35,15 @@ export const combineVerdicts = (model: ModelName, verdicts: readonly Verdict[]):
 })
 
 /** The `reason` of a part of the history whose check was stopped, because another part had already failed. */
-export const NOT_CHECKED_REASON = 'not checked, because another part is not linearizable'
+export const SKIPPED_PARTITION_REASON = 'not checked, because another part is not linearizable'
 
-export interface PartitionVerdict {
+export interface HistoryPartitionVerdict {
   /** The key whose operations form this part of the history, or `all` for the whole history. */
   readonly name: string
-  readonly conclusion: Conclusion
+  readonly conclusion: LinearizabilityConclusion
   /** For `unknown`, the limit that was reached. For `not-linearizable`, an explanation. Otherwise null. */
   readonly reason: string | null
-  readonly operations: readonly Operation[]
+  readonly operations: readonly HistoryOperation[]
   /**
    * Operation ids in the longest valid order that was found. It has all ids if the history is linearizable.
    */
@@ -46,6 +51,6 @@ export interface PartitionVerdict {
   /** A description of the state after `longestPrefix`. */
   readonly stateAfter: string
   /** The smallest failing sub-history that was found, or null if the history is linearizable. */
-  readonly smallest: readonly Operation[] | null
+  readonly smallest: readonly HistoryOperation[] | null
   readonly configurationsVisited: number
 }

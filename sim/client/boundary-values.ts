@@ -4,9 +4,9 @@
  */
 import type { Expiry, WriteCommand } from '../../protocol/commands.ts'
 import { asMillis } from '../../protocol/ids.ts'
-import { FIELD_BOUNDARIES } from '../boundary-values.ts'
+import { BOUNDARY_VALUES_BY_FIELD } from '../boundary-values.ts'
 import type { Rng } from '../kernel/rng.ts'
-import type { GeneratedOperation } from './kv-operations.ts'
+import type { GeneratedKvOperation } from './kv-operations.ts'
 
 /** Longest value in a simulated cluster. One value of 8 MiB would cost more than the rest of a run. */
 export const SIM_VALUE_BYTES_MAX = 2048
@@ -15,11 +15,11 @@ export const SIM_VALUE_BYTES_MAX = 2048
  * Replaces a time or a number in an operation with a boundary value. Expiry times are always in the far
  * future, because the linearizability checker does not model expiry.
  */
-export function withBoundaryValues(rng: Rng, drawn: GeneratedOperation): GeneratedOperation {
+export function withBoundaryValues(rng: Rng, drawn: GeneratedKvOperation): GeneratedKvOperation {
   if (drawn.type === 'read') return drawn
   const { input, command } = drawn
   if (input.f === 'increment' && command.type === 'increment') {
-    const by = rng.pick([FIELD_BOUNDARIES.amount.least, FIELD_BOUNDARIES.amount.greatest])
+    const by = rng.pick([BOUNDARY_VALUES_BY_FIELD.amount.least, BOUNDARY_VALUES_BY_FIELD.amount.greatest])
     return { type: 'write', input: { ...input, by }, command: { ...command, by } }
   }
   return { type: 'write', input, command: withFarExpiry(rng, command) }
@@ -37,8 +37,8 @@ function withFarExpiry(rng: Rng, command: WriteCommand): WriteCommand {
 
 const farExpiry = (rng: Rng): Expiry =>
   rng.chance(0.5)
-    ? { type: 'set', atWallMs: asMillis(FIELD_BOUNDARIES.expiresAtMs.greatest) }
-    : { type: 'span', ms: asMillis(FIELD_BOUNDARIES.durationMs.greatest) }
+    ? { type: 'set', atWallMs: asMillis(BOUNDARY_VALUES_BY_FIELD.expiresAtMs.greatest) }
+    : { type: 'span', ms: asMillis(BOUNDARY_VALUES_BY_FIELD.durationMs.greatest) }
 
 /** Pads a value to the maximum length, or to one byte less or more. */
 export const padToBoundaryLength = (rng: Rng, value: string): string =>

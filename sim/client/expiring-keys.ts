@@ -8,7 +8,7 @@ import { slotOfKey } from '../../protocol/slots.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { assertInvariant } from '../rules/violation.ts'
-import { buildGetOperation, type GeneratedOperation } from './kv-operations.ts'
+import { buildGetOperation, type GeneratedKvOperation } from './kv-operations.ts'
 import { fromProgramResult, operationToProgram } from './programs.ts'
 import type { SimClient } from './sim-client.ts'
 
@@ -75,7 +75,11 @@ export class ExpiryWorkload {
     const [key, inHash] = [asKey(`expiring ${++this.#keys}.`), rng.chance(0.3)]
     const expiry = { type: 'span', ms: asMillis(Math.round(rng.scale(...LIVES_MS))) } as const
     const plain: WriteCommand = { type: 'put', key, value: Uint8Array.of(49), expiry, condition: null }
-    const drawn: GeneratedOperation = { type: 'write', input: { f: 'put', key, value: '1' }, command: plain }
+    const drawn: GeneratedKvOperation = {
+      type: 'write',
+      input: { f: 'put', key, value: '1' },
+      command: plain,
+    }
     const { command } = inHash ? operationToProgram(drawn, true) : drawn
     const followed = {
       key,

@@ -1,5 +1,5 @@
 /** An additional client that is plugged into a cluster. Faults affect it like the built-in clients. */
-export interface ExtraClient {
+export interface PluggableSimClient {
   /** The name of its process. */
   readonly name: string
   /** Starts the client's process, or restarts it after a crash. */

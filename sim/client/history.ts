@@ -1,8 +1,8 @@
 import type {
   HistoryEvent,
+  HistoryOperation,
   KvInput,
   KvOutput,
-  Operation,
   ZnodeInput,
   ZnodeOutput,
 } from '../checker/operations.ts'
@@ -69,8 +69,8 @@ export class HistoryRecorder {
  * Pairs calls and answers for the checker. Operations that failed are left out; those without an answer stay
  * open.
  */
-export function eventsToOperations(events: readonly HistoryEvent[]): Operation[] {
-  const operations = new Map<number, Operation>()
+export function eventsToOperations(events: readonly HistoryEvent[]): HistoryOperation[] {
+  const operations = new Map<number, HistoryOperation>()
   for (const event of events) {
     if (event.type === 'invoke') {
       const { op: id, process, input, time: call } = event

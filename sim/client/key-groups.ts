@@ -1,12 +1,12 @@
 import { asKey, type ChainId, type Key } from '../../protocol/ids.ts'
 import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
-import { FIELD_BOUNDARIES } from '../boundary-values.ts'
+import { BOUNDARY_VALUES_BY_FIELD } from '../boundary-values.ts'
 
 /**
  * A few keys of one chain that an operation may use together. The linearizability checker examines their
  * operations as one history.
  */
-export interface KeyGroup {
+export interface WorkloadKeyGroup {
   readonly chain: ChainId
   readonly registers: readonly Key[]
   /** A key that is only incremented and read. */
@@ -45,10 +45,10 @@ const REGISTERS = 3
 const LONG_KEY_EVERY = 4
 
 /** The keys that a run uses. Each chain has one active group at a time. */
-export class KeyGroups {
+export class WorkloadKeyGroups {
   readonly chains: readonly ChainId[]
-  readonly #current = new Map<ChainId, KeyGroup>()
-  readonly #all: KeyGroup[] = []
+  readonly #current = new Map<ChainId, WorkloadKeyGroup>()
+  readonly #all: WorkloadKeyGroup[] = []
   readonly #hashes: boolean
   #tags = 0
 
@@ -61,16 +61,16 @@ export class KeyGroups {
     this.#hashes = hashes
   }
 
-  get all(): readonly KeyGroup[] {
+  get all(): readonly WorkloadKeyGroup[] {
     return this.#all
   }
 
-  get inUse(): readonly KeyGroup[] {
+  get inUse(): readonly WorkloadKeyGroup[] {
     return [...this.#current.values()]
   }
 
   /** The group of this chain that is in use now. */
-  of(chain: ChainId): KeyGroup {
+  of(chain: ChainId): WorkloadKeyGroup {
     const group = this.#current.get(chain)
     if (group !== undefined && this.#hasRoom(group)) return group
     const next = this.#make(chain)
@@ -79,11 +79,11 @@ export class KeyGroups {
     return next
   }
 
-  #hasRoom({ operations, open, unknown }: KeyGroup): boolean {
+  #hasRoom({ operations, open, unknown }: WorkloadKeyGroup): boolean {
     return operations < OPERATIONS_MAX && open < OPEN_MAX && unknown < UNKNOWN_MAX
   }
 
-  #make(chain: ChainId): KeyGroup {
+  #make(chain: ChainId): WorkloadKeyGroup {
     let tag = ''
     // Try hash tags (the part of a key that selects its slot) until one maps to this chain. That takes about
     // as many tries as there are chains. The limit prevents an endless loop if the chain owns no slots.
@@ -92,7 +92,9 @@ export class KeyGroups {
       if (chainOf(this.chains, asKey(`${tag}a`)) === chain) break
     }
     const longest =
-      this.#all.length % LONG_KEY_EVERY === LONG_KEY_EVERY - 1 ? FIELD_BOUNDARIES.keyBytes.greatest : 0
+      this.#all.length % LONG_KEY_EVERY === LONG_KEY_EVERY - 1
+        ? BOUNDARY_VALUES_BY_FIELD.keyBytes.greatest
+        : 0
     return {
       chain,
       registers: Array.from({ length: REGISTERS }, (_, i) =>

@@ -3,18 +3,18 @@
  */
 import type { OperationResult } from '../../client/core/events.ts'
 import type {
-  Condition,
   Consistency,
   Expiry,
   ReadCommand,
   VersionedValue,
   WriteCommand,
+  WriteCondition,
 } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
 import { type ProtocolTraits, supportsFeature } from '../../protocol/replication.ts'
 import type { KvInput, KvOutput, KvVersionedValue, KvWriteCondition } from '../checker/operations.ts'
 import type { Rng } from '../kernel/rng.ts'
-import type { KeyGroup } from './key-groups.ts'
+import type { WorkloadKeyGroup } from './key-groups.ts'
 
 interface DrawnWrite {
   readonly type: 'write'
@@ -28,7 +28,7 @@ interface DrawnRead {
   readonly command: ReadCommand
 }
 
-export type GeneratedOperation = DrawnWrite | DrawnRead
+export type GeneratedKvOperation = DrawnWrite | DrawnRead
 
 /** How often each kind of operation is drawn, relative to the others. */
 const WEIGHTS = {
@@ -67,14 +67,14 @@ const NEVER: Expiry = { type: 'set', atWallMs: asMillis(0) }
  */
 export function generateKvOperation(
   rng: Rng,
-  group: KeyGroup,
+  group: WorkloadKeyGroup,
   value: string,
   kinds: readonly KvOperationKind[] = KINDS,
-): GeneratedOperation {
+): GeneratedKvOperation {
   const key = rng.pick(group.registers)
   switch (rng.pick(kinds)) {
     case 'get':
-      return generateGet(rng, group)
+      return generateRandomGet(rng, group)
     case 'multi-get':
       return buildGetOperation(rng.shuffled(group.registers).slice(0, 2))
     case 'put':
@@ -114,7 +114,7 @@ export function generateKvOperation(
 }
 
 /** Draws a read of one key of the group, which may be its counter key. */
-export const generateGet = (rng: Rng, group: KeyGroup): DrawnRead =>
+export const generateRandomGet = (rng: Rng, group: WorkloadKeyGroup): DrawnRead =>
   buildGetOperation([rng.chance(0.2) ? group.counter : rng.pick(group.registers)])
 
 export function buildGetOperation(keys: readonly Key[]): DrawnRead {
@@ -129,18 +129,18 @@ const write = (input: KvInput, command: WriteCommand): DrawnWrite => ({ type: 'w
 /**
  * Draws a write's condition. It usually expects the last seen state, so some conditions hold and some fail.
  */
-function expectation(rng: Rng, group: KeyGroup, key: Key): KvWriteCondition {
+function expectation(rng: Rng, group: WorkloadKeyGroup, key: Key): KvWriteCondition {
   const shown = group.shown.get(key)
   if (shown === undefined || rng.chance(0.1)) return { value: null }
   return rng.chance(0.5) ? { version: shown.version } : { value: shown.value }
 }
 
-function conditionOf(expect: KvWriteCondition): Condition {
+function conditionOf(expect: KvWriteCondition): WriteCondition {
   if ('version' in expect) return { type: 'version', version: asSeq(expect.version) }
   return expect.value === null ? { type: 'absent' } : { type: 'value', value: encoder.encode(expect.value) }
 }
 
-function drawTransaction(rng: Rng, group: KeyGroup, value: string): DrawnWrite {
+function drawTransaction(rng: Rng, group: WorkloadKeyGroup, value: string): DrawnWrite {
   const [first = group.counter, second = group.counter] = rng.shuffled(group.registers)
   const compares = rng.chance(0.5) ? [{ key: first, expect: expectation(rng, group, first) }] : []
   const writes = [
@@ -191,7 +191,7 @@ export const toCheckerValue = (found: VersionedValue | null): KvVersionedValue |
   found === null ? null : { value: decoder.decode(found.value), version: found.version }
 
 /** Draws the consistency level of a weak read. The linearizability checker ignores such reads. */
-export function generateWeakConsistency(rng: Rng): Consistency {
+export function pickWeakConsistencyLevel(rng: Rng): Consistency {
   switch (rng.below(3)) {
     case 0:
       return { type: 'eventual' }

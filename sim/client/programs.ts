@@ -2,9 +2,13 @@
  * Programs (batches of commands that a replica runs atomically) for the simulated servers. Each only wraps an
  * ordinary read or write, so the checker knows its effect.
  */
-import { evaluate } from '../../chain/commands/evaluate.ts'
+import { evaluateWriteCommand } from '../../chain/commands/evaluate.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { noOpProgramRunner, type ProgramOutcome, type ProgramState } from '../../chain/programs/programs.ts'
+import {
+  noOpProgramRunner,
+  type ProgramOutcome,
+  type ProgramStoreView,
+} from '../../chain/programs/programs.ts'
 import type { OperationResult } from '../../client/core/events.ts'
 import {
   readWriteCommand,
@@ -16,11 +20,11 @@ import { beginPayload } from '../../protocol/codec/field-writer.ts'
 import { FieldReader } from '../../protocol/codec/fields.ts'
 import {
   type CollectionRoot,
-  changeNoteKey,
+  changefeedHintKey,
+  collectionPartKeyPrefix,
   decodeCollectionRoot,
   encodeCollectionRoot,
-  MEMBER_KEY_LETTERS,
-  partKeyPrefix,
+  MEMBER_KEY_TYPE_TAGS,
   trimRecordKey,
 } from '../../protocol/collections.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
@@ -31,15 +35,15 @@ import type {
   VersionedValue,
   WriteCommand,
 } from '../../protocol/commands.ts'
-import type { Write } from '../../protocol/entry.ts'
+import type { KeyWrite } from '../../protocol/entry.ts'
 import { asKey, asMillis, type Key, type Seq } from '../../protocol/ids.ts'
-import type { GeneratedOperation } from './kv-operations.ts'
+import type { GeneratedKvOperation } from './kv-operations.ts'
 
 /**
  * Converts a random operation into a program (a batch that a replica runs atomically) with the same effect
  * and answer. With `inHashes`, the program stores each value inside a hash.
  */
-export function operationToProgram<D extends GeneratedOperation>(drawn: D, inHashes: boolean): D {
+export function operationToProgram<D extends GeneratedKvOperation>(drawn: D, inHashes: boolean): D {
   const keys = keysOfCommand(drawn.command)
   const command: WriteCommand | ReadCommand =
     drawn.type === 'write' ? drawn.command : { type: 'transaction', compares: [], reads: keys, writes: [] }
@@ -53,7 +57,7 @@ export function operationToProgram<D extends GeneratedOperation>(drawn: D, inHas
 }
 
 /** Runs a program from `operationToProgram` on a replica. */
-export function runSimProgram({ keys, payload }: ProgramCall, state: ProgramState): ProgramOutcome {
+export function runSimProgram({ keys, payload }: ProgramCall, state: ProgramStoreView): ProgramOutcome {
   if (state.trimBudget !== undefined)
     return { writes: keys.flatMap((key) => new RegistersInHashes(state).cleanupOf(key)), reply: payload }
   const reader = new FieldReader(payload)
@@ -61,16 +65,16 @@ export function runSimProgram({ keys, payload }: ProgramCall, state: ProgramStat
   const command = readWriteCommand(reader)
   for (const key of keysOfCommand(command)) if (!keys.includes(key)) state.undeclared?.use(key)
   const { seq, wallMs } = state
-  const newest: ProgramState['newest'] = (key) => (hashes ?? state).newest(key)
+  const newest: ProgramStoreView['newest'] = (key) => (hashes ?? state).newest(key)
   const context = { newest, seq, wallMs, limits: CHAIN_LIMITS, keepsResult: true, call: noOpProgramRunner }
-  const { writes, result } = evaluate(command, context)
+  const { writes, result } = evaluateWriteCommand(command, context)
   const to = beginPayload()
   writeWriteResult(to, result)
   const changes = writes.flatMap((write) => hashes?.changesOf(write) ?? [mutationOf(write)])
   return { writes: changes, reply: to.end() }
 }
 
-const mutationOf = ({ key, value, expiresAtWallMs }: Write): Mutation =>
+const mutationOf = ({ key, value, expiresAtWallMs }: KeyWrite): Mutation =>
   value === null
     ? { type: 'delete', key }
     : { type: 'put', key, value, expiry: { type: 'set', atWallMs: expiresAtWallMs } }
@@ -80,9 +84,9 @@ const mutationOf = ({ key, value, expiresAtWallMs }: Write): Mutation =>
  * names, and the root says which. Some hashes begin packed, with the value in their root.
  */
 class RegistersInHashes {
-  readonly #state: ProgramState
+  readonly #state: ProgramStoreView
 
-  constructor(state: ProgramState) {
+  constructor(state: ProgramStoreView) {
     this.#state = state
   }
 
@@ -99,7 +103,7 @@ class RegistersInHashes {
    * must clean up many old hashes. The others switch to the field's other name and leave the old field
    * behind, like a large trim. So the next write uses a part again that the head is about to delete.
    */
-  changesOf({ key, value, expiresAtWallMs }: Write): readonly Mutation[] {
+  changesOf({ key, value, expiresAtWallMs }: KeyWrite): readonly Mutation[] {
     if (value === null) return this.#deletionOf(key)
     const { seq } = this.#state
     if (seq % 4 === 0) {
@@ -110,7 +114,7 @@ class RegistersInHashes {
         body: value,
         isPacked: true,
       })
-      const note = mutationOf({ key: changeNoteKey(fieldOf(key, seq, 0)), value, expiresAtWallMs: NEVER })
+      const note = mutationOf({ key: changefeedHintKey(fieldOf(key, seq, 0)), value, expiresAtWallMs: NEVER })
       return [note, mutationOf({ key, value: packed, expiresAtWallMs })]
     }
     const old = seq % 2 === 0 ? null : this.#rootOf(key)
@@ -154,10 +158,10 @@ const NEVER = asMillis(0)
 const sideOf = (root: CollectionRoot): number => root.counts[1] ?? 0
 
 const fieldOf = (key: Key, born: Seq, side: number): Key =>
-  asKey(`${partKeyPrefix(key, born)}${MEMBER_KEY_LETTERS.hash}1234value${side}`)
+  asKey(`${collectionPartKeyPrefix(key, born)}${MEMBER_KEY_TYPE_TAGS.hash}1234value${side}`)
 
 /** Converts a program's result into the result that the plain command would have returned. */
-export function fromProgramResult(drawn: GeneratedOperation, result: OperationResult): OperationResult {
+export function fromProgramResult(drawn: GeneratedKvOperation, result: OperationResult): OperationResult {
   if (drawn.command.type !== 'call') return result
   const values = result.type === 'values' ? result.values : result.type === 'read-back' ? result.reads : []
   const [reply] = values

@@ -1,20 +1,20 @@
-import type { ClientOutbox, Operation, OperationResult } from '../../client/core/events.ts'
+import type { ClientOutbox, OperationResult, SubmittedOperation } from '../../client/core/events.ts'
 import { CLIENT_LIMITS, type ClientLimits } from '../../client/core/limits.ts'
 import { type ClientState, createClientState } from '../../client/core/state.ts'
-import { readClock, step } from '../../client/core/step.ts'
-import type { ClientMessage } from '../../protocol/client-messages.ts'
-import { decodeBatch, type MessageBatch } from '../../protocol/codec/batch.ts'
+import { readClockAndDetectSuspend, step } from '../../client/core/step.ts'
+import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
+import { decodeMessageBatch, type MessageBatch } from '../../protocol/codec/batch.ts'
 import { encodeClientPayloads } from '../../protocol/codec/client-codec.ts'
 import type { StoreError } from '../../protocol/errors.ts'
 import { asMillis, asRequestId, type ChainId, type Key, type RequestId } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 import type { SuspendDetector } from '../../protocol/suspend-detector.ts'
-import type { Timer } from '../../protocol/timers.ts'
+import type { TimerHandle } from '../../protocol/timers.ts'
 import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { SimTransport } from '../kernel/transport.ts'
-import { STORE_LISTENER } from '../server/sim-data-server.ts'
+import { DATA_SERVER_LISTENER_NAME } from '../server/sim-data-server.ts'
 
 interface SimClientOptions {
   readonly network: Network
@@ -67,7 +67,7 @@ export class SimClient implements ClientOutbox {
   #clock: SuspendDetector | null = null
   #transport: SimTransport | null = null
   #waiters = new Map<RequestId, OperationCallbacks>()
-  #batches = new Map<string, ClientMessage[]>()
+  #batches = new Map<string, ClientToServerMessage[]>()
   /**
    * Answers that the client's state machine has produced while handling the current event. They are delivered
    * after the event, because a callback may start another operation immediately, and the state machine is not
@@ -75,7 +75,7 @@ export class SimClient implements ClientOutbox {
    */
   #answers: (() => void)[] = []
   #nextId = 1
-  #ticker: Timer | null = null
+  #ticker: TimerHandle | null = null
 
   constructor(options: SimClientOptions) {
     this.process = options.process
@@ -100,7 +100,7 @@ export class SimClient implements ClientOutbox {
       this.#transport = new SimTransport({
         network,
         process,
-        listener: STORE_LISTENER,
+        listener: DATA_SERVER_LISTENER_NAME,
         listens: false,
         events: {
           onPayload: (from, payload) => this.#onPayload(from, payload),
@@ -133,7 +133,7 @@ export class SimClient implements ClientOutbox {
    * Starts an operation. @returns false if the client's process is down, so that the operation was not
    * started.
    */
-  submit(operation: DistributiveOmit<Operation, 'id'>, waiter: OperationCallbacks): boolean {
+  submit(operation: DistributiveOmit<SubmittedOperation, 'id'>, waiter: OperationCallbacks): boolean {
     if (this.#state === null) return false
     const id = asRequestId(this.#nextId++)
     this.#waiters.set(id, waiter)
@@ -142,7 +142,7 @@ export class SimClient implements ClientOutbox {
     return true
   }
 
-  send(to: string, message: ClientMessage): void {
+  send(to: string, message: ClientToServerMessage): void {
     const batch = this.#batches.get(to)
     if (batch !== undefined) batch.push(message)
     else this.#batches.set(to, [message])
@@ -173,11 +173,11 @@ export class SimClient implements ClientOutbox {
 
   #now() {
     if (this.#state === null || this.#clock === null) return asMillis(this.process.nowMs())
-    return readClock(this.#state, this.#clock, this)
+    return readClockAndDetectSuspend(this.#state, this.#clock, this)
   }
 
   #onPayload(from: string, payload: unknown): void {
-    const batch = payload instanceof Uint8Array ? decodeBatch(payload) : (payload as MessageBatch)
+    const batch = payload instanceof Uint8Array ? decodeMessageBatch(payload) : (payload as MessageBatch)
     if (batch.type !== 'server') throw new Error(`${from} sends a ${batch.type} batch to a client`)
     this.process.note('server', () => `${from}: ${batch.messages.map(({ type }) => type).join(', ')}`)
     const nowMs = this.#now()

@@ -17,12 +17,12 @@ type CommittedEntries = (chain: ChainId, seq: number) => Entry | null
  */
 export class WeakReadChecker {
   readonly #client: string
-  readonly #committed: CommittedHistory
+  readonly #committed: CommittedWritesByKey
   /** For each chain, the highest position that a reply to this client has reported as committed. */
   readonly #floors = new Map<ChainId, number>()
   reads = 0
 
-  constructor(client: string, committed: CommittedHistory) {
+  constructor(client: string, committed: CommittedWritesByKey) {
     this.#client = client
     this.#committed = committed
   }
@@ -100,7 +100,7 @@ export class WeakReadChecker {
  * The committed writes of all chains, by key. All clients of a run share it, so that the history is read
  * once.
  */
-export class CommittedHistory {
+export class CommittedWritesByKey {
   readonly #committed: CommittedEntries
   readonly #writes = new Map<ChainId, CommittedWrites>()
 

@@ -3,9 +3,9 @@ import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Consistency } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
 import {
-  missingFeature,
-  PROTOCOLS,
+  findUnsupportedFeature,
   type ProtocolTraits,
+  REPLICATION_PROTOCOLS,
   supportsFeature,
 } from '../../protocol/replication.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
@@ -13,20 +13,20 @@ import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { padToBoundaryLength, withBoundaryValues } from './boundary-values.ts'
 import type { HistoryRecorder } from './history.ts'
-import type { KeyGroup, KeyGroups } from './key-groups.ts'
+import type { WorkloadKeyGroup, WorkloadKeyGroups } from './key-groups.ts'
 import {
   buildGetOperation,
-  type GeneratedOperation,
-  generateGet,
+  type GeneratedKvOperation,
   generateKvOperation,
-  generateWeakConsistency,
+  generateRandomGet,
   type KvOperationKind,
+  pickWeakConsistencyLevel,
   toCheckerOutput,
   weightedOperationKinds,
 } from './kv-operations.ts'
 import { fromProgramResult, operationToProgram } from './programs.ts'
 import type { SimClient } from './sim-client.ts'
-import { type CommittedHistory, WeakReadChecker } from './weak-reads.ts'
+import { type CommittedWritesByKey, WeakReadChecker } from './weak-reads.ts'
 
 /** A client, and the process in which it runs. */
 export interface WorkloadClient extends Pick<SimClient, 'boot' | 'submit'> {
@@ -38,7 +38,7 @@ interface WorkloadOptions {
   readonly rng: Rng
   /** The history and the groups of keys are shared by all clients of a run. */
   readonly history: HistoryRecorder
-  readonly groups: KeyGroups
+  readonly groups: WorkloadKeyGroups
   /** Range of the pause between an answer and the next operation. */
   readonly thinkMs: readonly [number, number]
   /**
@@ -51,7 +51,7 @@ interface WorkloadOptions {
   /** Only operations that this protocol supports are drawn. Default: craq. */
   readonly protocol?: ProtocolTraits
   /** The committed history that weak reads are checked against, or null if it is not available. */
-  readonly committed: CommittedHistory | null
+  readonly committed: CommittedWritesByKey | null
   /**
    * Whether the servers can run the simulator's programs (`runSimProgram`), so that operations may be sent as
    * programs.
@@ -89,7 +89,7 @@ interface LogicalProcess {
   readonly number: number
   name: string
   names: number
-  open: { readonly op: number; readonly isRead: boolean; readonly group: KeyGroup } | null
+  open: { readonly op: number; readonly isRead: boolean; readonly group: WorkloadKeyGroup } | null
   /**
    * The client's incarnation (number of its run) when the operation began. Results and timers from before a
    * restart are ignored.
@@ -101,7 +101,7 @@ interface LogicalProcess {
  * The workload of one client. It draws random operations, runs them with the real client, and records the
  * answers.
  */
-export class Workload {
+export class KvClientWorkload {
   readonly #options: WorkloadOptions
   readonly #client: WorkloadClient
   readonly #rng: Rng
@@ -125,7 +125,7 @@ export class Workload {
     this.#options = options
     this.#client = options.client
     this.#rng = options.rng
-    this.#protocol = options.protocol ?? PROTOCOLS.craq
+    this.#protocol = options.protocol ?? REPLICATION_PROTOCOLS.craq
     this.#kinds = weightedOperationKinds(this.#protocol)
     this.#echoRng = options.rng.fork('echoes')
     this.#edgeRng = options.rng.fork('edges')
@@ -186,7 +186,7 @@ export class Workload {
    * Reads every key of these groups once more with strong reads, one group after the other, and repeats a
    * read until it is answered.
    */
-  readAll(groups: readonly KeyGroup[], done: () => void): void {
+  readAll(groups: readonly WorkloadKeyGroup[], done: () => void): void {
     const [one] = this.#processes
     if (one === undefined) return
     const reads = groups.flatMap((group) => {
@@ -233,7 +233,7 @@ export class Workload {
     this.#run(one, group, drawn, () => this.#think(one))
   }
 
-  #draw(group: KeyGroup, value: string): GeneratedOperation {
+  #draw(group: WorkloadKeyGroup, value: string): GeneratedKvOperation {
     const [edges, share] = [this.#edgeRng, this.#options.edgeShare]
     const drawn = generateKvOperation(
       this.#rng,
@@ -242,14 +242,14 @@ export class Workload {
       this.#kinds,
     )
     const extreme = edges.chance(share) ? withBoundaryValues(edges, drawn) : drawn
-    const shown = missingFeature(this.#protocol, extreme.command) === null ? extreme : drawn
+    const shown = findUnsupportedFeature(this.#protocol, extreme.command) === null ? extreme : drawn
     const hasPrograms = this.#options.programs && supportsFeature(this.#protocol, 'call')
     const isProgram = hasPrograms && this.#programRng.chance(PROGRAM_SHARE)
     return isProgram && !group.inHashes ? operationToProgram(shown, false) : shown
   }
 
   /** Schedules an operation, by another process, on the key that is about to be written. */
-  #echo(group: KeyGroup, key: Key): void {
+  #echo(group: WorkloadKeyGroup, key: Key): void {
     const { share, afterMs } = this.#options.echoes
     if (!this.#echoRng.chance(share)) return
     const [from, to] = afterMs
@@ -269,7 +269,7 @@ export class Workload {
    * Reads a key repeatedly, for longer than the client may cache it, so that the reads also test the cache's
    * expiry.
    */
-  #readAgain(group: KeyGroup, key: Key, times: number): void {
+  #readAgain(group: WorkloadKeyGroup, key: Key, times: number): void {
     this.#client.process.timers.after(this.#againRng.fraction() * AGAIN.withinMs, () => {
       if (this.#finishing || times === 0) return
       this.#run(this.#idleEcho(), group, buildGetOperation([key]), () =>
@@ -299,8 +299,8 @@ export class Workload {
 
   #run(
     one: LogicalProcess,
-    group: KeyGroup,
-    wanted: GeneratedOperation,
+    group: WorkloadKeyGroup,
+    wanted: GeneratedKvOperation,
     then: (answered: boolean) => void,
   ): void {
     const drawn = group.inHashes ? operationToProgram(wanted, true) : wanted
@@ -368,10 +368,10 @@ export class Workload {
     one.name = `${one.name.replace(/\.\d+$/, '')}.${++one.names}`
   }
 
-  #readWeakly(one: LogicalProcess, group: KeyGroup): void {
+  #readWeakly(one: LogicalProcess, group: WorkloadKeyGroup): void {
     const { chain } = group
     const checker = this.#checker
-    const read = generateGet(this.#rng, group)
+    const read = generateRandomGet(this.#rng, group)
     const floor = checker?.floor(chain) ?? 0
     this.#client.submit(
       {
@@ -380,7 +380,7 @@ export class Workload {
         timeoutMs: this.#timeoutMs(),
         bytes: 64,
         command: read.command,
-        consistency: generateWeakConsistency(this.#rng),
+        consistency: pickWeakConsistencyLevel(this.#rng),
         policy: this.#rng.pick(READ_POLICIES),
       },
       {
@@ -401,15 +401,15 @@ function close(one: LogicalProcess): void {
   one.open = null
 }
 
-function keyOf({ command }: GeneratedOperation): Key {
+function keyOf({ command }: GeneratedKvOperation): Key {
   if (command.type === 'transaction') return (command.writes[0]?.key ?? command.reads[0]) as Key
   return keysOfCommand(command)[0] as Key
 }
 
 /** Remembers the returned values and versions, for the conditions of later writes. */
 function remember(
-  group: KeyGroup,
-  drawn: GeneratedOperation,
+  group: WorkloadKeyGroup,
+  drawn: GeneratedKvOperation,
   output: ReturnType<typeof toCheckerOutput>,
 ): void {
   const { input } = drawn

@@ -1,18 +1,22 @@
 import { openCoordinatorClient } from '../../client/coordinator/session-client.ts'
-import type { ControlEnvironment } from '../../runtime/control-environment.ts'
+import type { ControlPlaneEnvironment } from '../../runtime/control-environment.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { SimProcess } from '../kernel/process.ts'
-import { SimIncarnation, type SimProcessContext, simSessionPlatform } from './session-platform.ts'
+import {
+  createSimSessionEnvironment,
+  SimIncarnationTimersAndLinks,
+  type SimProcessContext,
+} from './session-platform.ts'
 
 /**
  * Creates the simulated interfaces to the outside ("ports") that the chain manager and a server's membership
  * code use. They work until the process crashes.
  */
-export function simControlPorts(
+export function createSimControlPlaneIo(
   site: SimProcessContext,
-  incarnation = new SimIncarnation(site),
-): ControlEnvironment {
-  const platform = simSessionPlatform(site, incarnation)
+  incarnation = new SimIncarnationTimersAndLinks(site),
+): ControlPlaneEnvironment {
+  const platform = createSimSessionEnvironment(site, incarnation)
   return {
     openSession: (options) => openCoordinatorClient(options, platform),
     timers: incarnation.timers,

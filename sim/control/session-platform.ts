@@ -1,10 +1,10 @@
 import type {
   CoordinatorSocket,
   CoordinatorSocketEvents,
-  SessionPlatform,
+  SessionSocketsAndClock,
 } from '../../client/coordinator/platform.ts'
-import type { Timer, Timers } from '../../protocol/timers.ts'
-import type { Link as SimLink } from '../kernel/connection.ts'
+import type { TimerHandle, Timers } from '../../protocol/timers.ts'
+import type { SimConnectionEndpoint } from '../kernel/connection.ts'
 import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
 
@@ -12,7 +12,7 @@ import type { SimProcess } from '../kernel/process.ts'
  * Name of the listener at which a coordinator accepts its clients. The links carry bytes (Uint8Array) both
  * ways. Addresses are `<process>` or `<process>:<port>`.
  */
-export const CLIENT_LISTENER = 'client'
+export const COORDINATOR_CLIENT_LISTENER_NAME = 'client'
 
 /** The environment of simulated code: its process and the network. */
 export interface SimProcessContext {
@@ -20,7 +20,7 @@ export interface SimProcessContext {
   readonly network: Network
 }
 
-const NO_TIMER: Timer = { cancel: () => {} }
+const NO_TIMER: TimerHandle = { cancel: () => {} }
 const NO_LINK: CoordinatorSocket = { write: () => {}, destroy: () => {} }
 
 /**
@@ -28,7 +28,7 @@ const NO_LINK: CoordinatorSocket = { write: () => {}, destroy: () => {} }
  * crash). A promise callback may still run just after the crash, and must not affect the next incarnation. So
  * this class ignores all calls once its incarnation has ended.
  */
-export class SimIncarnation {
+export class SimIncarnationTimersAndLinks {
   readonly #site: SimProcessContext
   readonly #incarnation: number
 
@@ -63,17 +63,22 @@ export class SimIncarnation {
   dial(host: string, events: CoordinatorSocketEvents): CoordinatorSocket {
     if (this.isOver) return NO_LINK
     const { network, process } = this.#site
-    const link: SimLink = network.dial(process, network.standIn(process.name, host), CLIENT_LISTENER, {
-      onOpen: () => events.onConnect(),
-      onReceive: (payload) => {
-        this.promised()
-        events.onData(payload as Uint8Array)
+    const link: SimConnectionEndpoint = network.dial(
+      process,
+      network.standIn(process.name, host),
+      COORDINATOR_CLIENT_LISTENER_NAME,
+      {
+        onOpen: () => events.onConnect(),
+        onReceive: (payload) => {
+          this.promised()
+          events.onData(payload as Uint8Array)
+        },
+        onDown: (reason) => {
+          this.promised()
+          events.onClose(reason)
+        },
       },
-      onDown: (reason) => {
-        this.promised()
-        events.onClose(reason)
-      },
-    })
+    )
     return {
       write: (bytes) => link.send(bytes),
       destroy: () => {
@@ -90,10 +95,10 @@ export class SimIncarnation {
  * Builds the simulated timers, random numbers and links that the coordinators' client library needs for a
  * session.
  */
-export function simSessionPlatform(
+export function createSimSessionEnvironment(
   site: SimProcessContext,
-  incarnation = new SimIncarnation(site),
-): SessionPlatform {
+  incarnation = new SimIncarnationTimersAndLinks(site),
+): SessionSocketsAndClock {
   return {
     timers: {
       ...incarnation.timers,

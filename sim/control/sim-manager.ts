@@ -5,8 +5,8 @@ import {
 } from '../../coordinator/manager-process/manager-loop.ts'
 import type { ManagerStatus } from '../../coordinator/manager-process/status.ts'
 import { CLUSTER_ID } from '../server/sim-data-server.ts'
-import { simControlPorts } from './control-ports.ts'
-import { SimIncarnation, type SimProcessContext } from './session-platform.ts'
+import { createSimControlPlaneIo } from './control-ports.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessContext } from './session-platform.ts'
 
 type SimManagerOptions = Omit<ManagerOptions, 'coordinator'> & {
   /** Names of the coordinators' processes. */
@@ -19,19 +19,19 @@ type SimManagerOptions = Omit<ManagerOptions, 'coordinator'> & {
  * Runs the real chain manager in a simulated process, until that process ends. The process may be a
  * coordinator, as in production, or a separate one.
  */
-export class SimManager {
-  readonly #incarnation: SimIncarnation
+export class SimChainManager {
+  readonly #incarnation: SimIncarnationTimersAndLinks
   readonly #manager: Manager
 
   constructor(
     site: SimProcessContext,
     { coordinators, clusterId = CLUSTER_ID, ...options }: SimManagerOptions,
   ) {
-    this.#incarnation = new SimIncarnation(site)
+    this.#incarnation = new SimIncarnationTimersAndLinks(site)
     this.#manager = new ManagerLoop(
       { ...options, coordinator: coordinators },
       {
-        ...simControlPorts(site, this.#incarnation),
+        ...createSimControlPlaneIo(site, this.#incarnation),
         newClusterId: () => clusterId,
         treeAcl: null,
       },

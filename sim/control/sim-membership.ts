@@ -1,23 +1,26 @@
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, Incarnation, ServerId } from '../../protocol/ids.ts'
-import { Membership } from '../../server/membership/membership.ts'
+import { ClusterMembershipAgent } from '../../server/membership/membership.ts'
 import type { MembershipOptions } from '../../server/membership/membership-ports.ts'
-import { simControlPorts } from './control-ports.ts'
-import { SimIncarnation, type SimProcessContext } from './session-platform.ts'
+import { createSimControlPlaneIo } from './control-ports.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessContext } from './session-platform.ts'
 
 /**
  * Runs the real membership code of a data server (its session with the coordinators, and its lease) in a
  * simulated process, until that process ends.
  */
-export class SimMembership {
-  readonly #incarnation: SimIncarnation
-  readonly #membership: Membership
+export class SimServerMembership {
+  readonly #incarnation: SimIncarnationTimersAndLinks
+  readonly #membership: ClusterMembershipAgent
 
   /** @param options.coordinators - names of the coordinators' processes. */
   constructor(site: SimProcessContext, options: Omit<MembershipOptions, 'ports'>) {
-    this.#incarnation = new SimIncarnation(site)
-    this.#membership = new Membership({ ...options, ports: simControlPorts(site, this.#incarnation) })
+    this.#incarnation = new SimIncarnationTimersAndLinks(site)
+    this.#membership = new ClusterMembershipAgent({
+      ...options,
+      ports: createSimControlPlaneIo(site, this.#incarnation),
+    })
   }
 
   start(incarnation: Incarnation): void {

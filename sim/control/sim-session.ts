@@ -1,6 +1,6 @@
 import type { CoordinatorClient, CoordinatorOptions } from '../../client/coordinator/api.ts'
 import { openCoordinatorClient } from '../../client/coordinator/session-client.ts'
-import { type SimProcessContext, simSessionPlatform } from './session-platform.ts'
+import { createSimSessionEnvironment, type SimProcessContext } from './session-platform.ts'
 
 /**
  * Opens a session of the real coordinator client in the current incarnation of a simulated process. `servers`
@@ -9,5 +9,7 @@ import { type SimProcessContext, simSessionPlatform } from './session-platform.t
  * Before you use the client from outside its own callbacks, call `scheduler.promised()`, so that the
  * scheduler runs the resulting promise callbacks.
  */
-export const simSession = (site: SimProcessContext, options: CoordinatorOptions): CoordinatorClient =>
-  openCoordinatorClient(options, simSessionPlatform(site))
+export const openSimCoordinatorSession = (
+  site: SimProcessContext,
+  options: CoordinatorOptions,
+): CoordinatorClient => openCoordinatorClient(options, createSimSessionEnvironment(site))

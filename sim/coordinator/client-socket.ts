@@ -1,6 +1,6 @@
 import type { ClientConnection, ClientSocket } from '../../coordinator/zookeeper/client-connection.ts'
 import type { ZookeeperListener } from '../../coordinator/zookeeper/service.ts'
-import type { Link, LinkEvents } from '../kernel/connection.ts'
+import type { ConnectionEndpointHandlers, SimConnectionEndpoint } from '../kernel/connection.ts'
 import type { SimProcess } from '../kernel/process.ts'
 
 /**
@@ -8,12 +8,12 @@ import type { SimProcess } from '../kernel/process.ts'
  *
  * @returns the handlers for the link's events, or null if the listener rejects the client.
  */
-export function acceptClient(
+export function acceptCoordinatorClient(
   process: SimProcess,
   listener: ZookeeperListener,
-  link: Link,
+  link: SimConnectionEndpoint,
   from: string,
-): LinkEvents | null {
+): ConnectionEndpointHandlers | null {
   const socket = new SimSocket(process, link, from)
   const connection = listener.accept(socket)
   if (connection === null) return null
@@ -33,13 +33,13 @@ class SimSocket implements ClientSocket {
   readonly remotePort = 0
   connection: ClientConnection | null = null
   readonly #process: SimProcess
-  readonly #link: Link
+  readonly #link: SimConnectionEndpoint
   #paused = false
   /** Bytes that arrived while the socket was paused. */
   #chunks: Uint8Array[] = []
   #gone = false
 
-  constructor(process: SimProcess, link: Link, from: string) {
+  constructor(process: SimProcess, link: SimConnectionEndpoint, from: string) {
     this.#process = process
     this.#link = link
     this.remoteAddress = from

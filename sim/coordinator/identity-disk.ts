@@ -5,7 +5,7 @@ import type { SimDisk } from '../kernel/disk.ts'
  * Simulates the file `identity.json` of a data directory. Every write is durable immediately, and survives
  * restarts of the process.
  */
-export class IdentityDisk {
+export class SimCoordinatorIdentityFile {
   readonly #disk: SimDisk
   #clusterId: string | null = null
   #incarnation = 0

@@ -4,7 +4,7 @@
  */
 
 import type { PeerSender } from '../../coordinator/process/member-environment.ts'
-import type { CoordinatorMessage, CoordinatorPayload } from '../../coordinator/process/peer-messages.ts'
+import type { CoordinatorMessage, CoordinatorMessageBatch } from '../../coordinator/process/peer-messages.ts'
 import type { MemberId } from '../../coordinator/raft/ids.ts'
 import type { SimTransport } from '../kernel/transport.ts'
 
@@ -12,19 +12,19 @@ import type { SimTransport } from '../kernel/transport.ts'
  * The real encoding of payloads (coordinator/process/peer-messages.ts), for tests that want bytes on the
  * links.
  */
-export interface PeerCodec {
-  encode(payload: CoordinatorPayload): Uint8Array
-  decode(bytes: Uint8Array): CoordinatorPayload
+export interface RaftPeerMessageCodec {
+  encode(payload: CoordinatorMessageBatch): Uint8Array
+  decode(bytes: Uint8Array): CoordinatorMessageBatch
 }
 
 /** Sends messages by reference, which is cheap, or as bytes. */
-export class SimPeers implements PeerSender {
+export class SimRaftPeerTransport implements PeerSender {
   readonly #transport: SimTransport
   readonly #ensembleId: () => string
-  readonly #codec: PeerCodec | null
+  readonly #codec: RaftPeerMessageCodec | null
   readonly #batches = new Map<MemberId, CoordinatorMessage[]>()
 
-  constructor(transport: SimTransport, ensembleId: () => string, codec: PeerCodec | null) {
+  constructor(transport: SimTransport, ensembleId: () => string, codec: RaftPeerMessageCodec | null) {
     this.#transport = transport
     this.#ensembleId = ensembleId
     this.#codec = codec
@@ -38,7 +38,7 @@ export class SimPeers implements PeerSender {
 
   flush(): readonly MemberId[] {
     for (const [to, messages] of this.#batches) {
-      const payload: CoordinatorPayload = { ensembleId: this.#ensembleId(), messages }
+      const payload: CoordinatorMessageBatch = { ensembleId: this.#ensembleId(), messages }
       this.#transport.send(to, this.#codec === null ? payload : this.#codec.encode(payload))
     }
     this.#batches.clear()
@@ -52,9 +52,12 @@ const NOBODY: readonly MemberId[] = []
  * Returns the messages in a received payload. The receiver gets its own copy of the commands, because a Raft
  * leader writes a timestamp into them, which must not change the sender's objects.
  */
-export function unpackPeerPayload(payload: unknown, codec: PeerCodec | null): CoordinatorPayload {
+export function unpackRaftPeerMessages(
+  payload: unknown,
+  codec: RaftPeerMessageCodec | null,
+): CoordinatorMessageBatch {
   if (codec !== null) return codec.decode(payload as Uint8Array)
-  const { ensembleId, messages } = payload as CoordinatorPayload
+  const { ensembleId, messages } = payload as CoordinatorMessageBatch
   return {
     ensembleId,
     messages: messages.map((message) =>

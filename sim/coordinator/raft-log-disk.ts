@@ -1,13 +1,17 @@
 /** A coordinator's write-ahead log on a simulated disk. The real `RaftStorage` runs on top of it. */
 
-import { RaftStorage, type RecordLog, type StoredRaftState } from '../../coordinator/process/raft-storage.ts'
+import {
+  type RaftRecordLog,
+  RaftStorage,
+  type StoredRaftState,
+} from '../../coordinator/process/raft-storage.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
-import type { WriteId } from '../../coordinator/raft/ids.ts'
+import type { DiskWriteId } from '../../coordinator/raft/ids.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
 import { type SimDisk, SimLog } from '../kernel/disk.ts'
 
 interface RaftLogEvents {
-  onDurable(write: WriteId): void
+  onDurable(write: DiskWriteId): void
   /** Called once, when the disk fails. No later write is reported as durable. */
   onFailure(error: Error): void
 }
@@ -16,7 +20,7 @@ interface RaftLogEvents {
  * A coordinator's simulated log, which survives restarts of its process. All records that are appended in one
  * event-loop iteration are synced together.
  */
-export class RaftLogDisk {
+export class SimRaftLogStorage {
   readonly #disk: SimDisk
   readonly #log: SimLog<Omit<WalRecord, 'position'>>
 
@@ -63,7 +67,7 @@ export class RaftLogDisk {
     return recovered
   }
 
-  #recordLog(hasFailed: () => boolean): RecordLog {
+  #recordLog(hasFailed: () => boolean): RaftRecordLog {
     const log = this.#log
     const { process } = this.#disk
     const sync = () => {

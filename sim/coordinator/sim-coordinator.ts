@@ -1,25 +1,25 @@
 import { CoordinatorMember } from '../../coordinator/process/member.ts'
 import type { MemberEnvironment } from '../../coordinator/process/member-environment.ts'
-import { findOwnMember, type MemberSettings } from '../../coordinator/process/options.ts'
-import type { CoordinatorMessage, CoordinatorPayload } from '../../coordinator/process/peer-messages.ts'
+import { type CoordinatorMemberSettings, findOwnMember } from '../../coordinator/process/options.ts'
+import type { CoordinatorMessage, CoordinatorMessageBatch } from '../../coordinator/process/peer-messages.ts'
 import { asMemberId } from '../../coordinator/raft/ids.ts'
-import type { Raft } from '../../coordinator/raft/state.ts'
+import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import { traceLogger } from '../control/control-ports.ts'
-import { CLIENT_LISTENER, type SimProcessContext } from '../control/session-platform.ts'
-import { CorruptSimLogError, type DiskModel, SimDisk } from '../kernel/disk.ts'
+import { COORDINATOR_CLIENT_LISTENER_NAME, type SimProcessContext } from '../control/session-platform.ts'
+import { CorruptSimLogError, type DiskLatencyModel, SimDisk } from '../kernel/disk.ts'
 import { type MessageFaultRates, SimTransport } from '../kernel/transport.ts'
-import type { CoordinatorView } from '../observer/view.ts'
-import { acceptClient } from './client-socket.ts'
-import { IdentityDisk } from './identity-disk.ts'
-import { type PeerCodec, SimPeers, unpackPeerPayload } from './peers.ts'
-import { RaftLogDisk } from './raft-log-disk.ts'
-import { simSecrets } from './sim-secrets.ts'
-import { CorruptSimSnapshotError, SnapshotDisk } from './snapshot-disk.ts'
+import type { ObservedCoordinator } from '../observer/view.ts'
+import { acceptCoordinatorClient } from './client-socket.ts'
+import { SimCoordinatorIdentityFile } from './identity-disk.ts'
+import { type RaftPeerMessageCodec, SimRaftPeerTransport, unpackRaftPeerMessages } from './peers.ts'
+import { SimRaftLogStorage } from './raft-log-disk.ts'
+import { createFakeCrypto } from './sim-secrets.ts'
+import { CorruptSimSnapshotError, SimSnapshotStorage } from './snapshot-disk.ts'
 
 /** Name of the listener at which a coordinator accepts connections from the other coordinators. */
-export const PEER_LISTENER = 'peer'
+export const RAFT_PEER_LISTENER_NAME = 'peer'
 const STOP_LOOK_MS = 1
 
 export interface SimCoordinatorOptions extends SimProcessContext {
@@ -28,12 +28,12 @@ export interface SimCoordinatorOptions extends SimProcessContext {
    * `coordinator-1`.
    */
   readonly members: readonly string[]
-  readonly settings?: Omit<Partial<MemberSettings>, 'id' | 'members'>
-  readonly diskModel?: DiskModel
+  readonly settings?: Omit<Partial<CoordinatorMemberSettings>, 'id' | 'members'>
+  readonly diskModel?: DiskLatencyModel
   /** Makes messages between members get lost, duplicated or delayed. Default: links as reliable as TCP. */
   readonly harsh?: MessageFaultRates | null
   /** If set, members exchange encoded bytes. Default: null, which passes messages by reference. */
-  readonly codec?: PeerCodec | null
+  readonly codec?: RaftPeerMessageCodec | null
   /**
    * Called when this coordinator has failed and no longer takes part in Raft. Its process keeps running, as
    * in production.
@@ -45,7 +45,7 @@ export interface SimCoordinatorOptions extends SimProcessContext {
 
 /**
  * One coordinator of the simulated cluster. It runs the real `CoordinatorMember` in a simulated process,
- * whose disk survives restarts. Clients connect to `CLIENT_LISTENER` and use ZooKeeper's protocol.
+ * whose disk survives restarts. Clients connect to `COORDINATOR_CLIENT_LISTENER_NAME` and use ZooKeeper's protocol.
  *
  * @example
  * const coordinator = new SimCoordinator({ process, network, members: ['coordinator-1'] })
@@ -53,13 +53,13 @@ export interface SimCoordinatorOptions extends SimProcessContext {
  * process.crash()
  * coordinator.start() // with what the disk still holds
  */
-export class SimCoordinator implements CoordinatorView {
+export class SimCoordinator implements ObservedCoordinator {
   readonly disk: SimDisk
   readonly #options: SimCoordinatorOptions
-  readonly #settings: MemberSettings
-  readonly #log: RaftLogDisk
-  readonly #snapshots: SnapshotDisk
-  readonly #identity: IdentityDisk
+  readonly #settings: CoordinatorMemberSettings
+  readonly #log: SimRaftLogStorage
+  readonly #snapshots: SimSnapshotStorage
+  readonly #identity: SimCoordinatorIdentityFile
   #member: CoordinatorMember | null = null
   #failure: Error | null = null
   #refusal: Error | null = null
@@ -70,9 +70,9 @@ export class SimCoordinator implements CoordinatorView {
     this.#settings = { ...settings, id: process.name, members: members.map((id) => ({ id })) }
     findOwnMember(this.#settings)
     this.disk = new SimDisk(process, diskModel)
-    this.#log = new RaftLogDisk(this.disk)
-    this.#snapshots = new SnapshotDisk(this.disk)
-    this.#identity = new IdentityDisk(this.disk)
+    this.#log = new SimRaftLogStorage(this.disk)
+    this.#snapshots = new SimSnapshotStorage(this.disk)
+    this.#identity = new SimCoordinatorIdentityFile(this.disk)
   }
 
   get name(): string {
@@ -87,7 +87,7 @@ export class SimCoordinator implements CoordinatorView {
     return this.#member
   }
 
-  get raft(): Raft | null {
+  get raft(): RaftNodeState | null {
     return this.#member?.raft ?? null
   }
 
@@ -148,7 +148,7 @@ export class SimCoordinator implements CoordinatorView {
     const transport = new SimTransport({
       network,
       process,
-      listener: PEER_LISTENER,
+      listener: RAFT_PEER_LISTENER_NAME,
       listens: true,
       harsh,
       events: {
@@ -156,20 +156,20 @@ export class SimCoordinator implements CoordinatorView {
         onDown: (peer, _reason, isRefused) => present()?.onLinkLost(asMemberId(peer), isRefused),
       },
     })
-    network.listen(process, CLIENT_LISTENER, (link, from) => {
+    network.listen(process, COORDINATOR_CLIENT_LISTENER_NAME, (link, from) => {
       const member = present()
-      return member === null ? null : acceptClient(process, member.listener, link, from)
+      return member === null ? null : acceptCoordinatorClient(process, member.listener, link, from)
     })
     const snapshot = this.#snapshots.load()
     const { storage, stored } = this.#log.open(this.#snapshots.newest, {
       onDurable: (write) => this.#member?.onDurable(write),
       onFailure: (error) => this.#member?.fail(error),
     })
-    const peers = new SimPeers(transport, () => this.#identity.clusterId ?? '', codec)
+    const peers = new SimRaftPeerTransport(transport, () => this.#identity.clusterId ?? '', codec)
     return new CoordinatorMember(this.#settings, this.#ports(peers), { storage, stored, snapshot })
   }
 
-  #ports(peers: SimPeers): MemberEnvironment {
+  #ports(peers: SimRaftPeerTransport): MemberEnvironment {
     const { process } = this.#options
     const rng = process.rng.fork(`member ${process.incarnation}`)
     return {
@@ -177,7 +177,7 @@ export class SimCoordinator implements CoordinatorView {
       wallMs: () => process.wallMs(),
       atIterationEnd: (run) => process.atIterationEnd(run),
       rng,
-      secrets: simSecrets(rng),
+      secrets: createFakeCrypto(rng),
       identity: this.#identity,
       peers: {
         send: (to, message) => peers.send(to, message),
@@ -199,7 +199,7 @@ export class SimCoordinator implements CoordinatorView {
     if (this.#failure !== null) return
     process.note('hears', () => `${from}: ${wordsOf(payload)}`)
     try {
-      this.#member?.onPayload(asMemberId(from), unpackPeerPayload(payload, codec))
+      this.#member?.onPayload(asMemberId(from), unpackRaftPeerMessages(payload, codec))
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
       process.note('not our protocol', () => `${from}: ${error.message}`)
@@ -268,7 +268,7 @@ export class SimCoordinator implements CoordinatorView {
 const wordsOf = (payload: unknown): string =>
   payload instanceof Uint8Array
     ? `${payload.length} bytes`
-    : (payload as CoordinatorPayload).messages.map(describeMessage).join(', ')
+    : (payload as CoordinatorMessageBatch).messages.map(describeMessage).join(', ')
 
 function describeMessage(message: CoordinatorMessage): string {
   if (message.type !== 'raft') return message.type

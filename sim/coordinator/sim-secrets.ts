@@ -7,7 +7,7 @@ const PASSWORD_BYTES = 16
  * Insecure replacements for the cryptography: seeded random numbers and a trivial hash. They are good enough
  * for a simulation.
  */
-export function simSecrets(rng: Rng): EnsembleCrypto {
+export function createFakeCrypto(rng: Rng): EnsembleCrypto {
   return {
     newEnsemble: () => ({
       id: `ensemble-${rng.below(2 ** 32).toString(16)}`,

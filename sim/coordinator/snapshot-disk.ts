@@ -6,7 +6,7 @@
 import type { RecoveredRaftState } from '../../coordinator/process/member-environment.ts'
 import type { SnapshotStore } from '../../coordinator/process/raft-host.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
-import type { SnapshotPart } from '../../coordinator/raft/events.ts'
+import type { SnapshotChunkFromDisk } from '../../coordinator/raft/events.ts'
 import { EMPTY_SNAPSHOT } from '../../coordinator/raft/state.ts'
 import { concatBytes } from '../../protocol/concat-bytes.ts'
 import type { SimDisk } from '../kernel/disk.ts'
@@ -33,7 +33,7 @@ interface StoredSnapshot {
  * A coordinator's snapshots, which survive restarts of its process. A crash loses only a snapshot that is
  * still being written or received.
  */
-export class SnapshotDisk implements SnapshotStore {
+export class SimSnapshotStorage implements SnapshotStore {
   readonly #disk: SimDisk
   /** Sorted, newest first. */
   #stored: StoredSnapshot[] = []
@@ -82,7 +82,7 @@ export class SnapshotDisk implements SnapshotStore {
     meta: wanted,
     offset: wantedOffset,
     bytesMax,
-  }: Parameters<SnapshotStore['read']>[0]): SnapshotPart | null {
+  }: Parameters<SnapshotStore['read']>[0]): SnapshotChunkFromDisk | null {
     const same = wanted === null ? undefined : this.#stored.find(({ meta }) => isSame(meta, wanted))
     const found = same ?? this.#stored[0]
     if (found === undefined) return null
@@ -91,7 +91,7 @@ export class SnapshotDisk implements SnapshotStore {
     return { meta: found.meta, offset, bytes, done: offset + bytes.length >= found.bytes.length }
   }
 
-  stage({ offset, bytes }: SnapshotPart): void {
+  stage({ offset, bytes }: SnapshotChunkFromDisk): void {
     this.#needRoom()
     if (offset === 0) this.#staged = []
     const staged = this.#staged?.reduce((sum, part) => sum + part.length, 0)

@@ -1,5 +1,5 @@
 import type { Rng } from '../kernel/rng.ts'
-import { type FaultGeneratorOptions, generateOldLeaderFault } from './generate-plan.ts'
+import { type FaultGeneratorOptions, generateOldTermLeaderFault } from './generate-plan.ts'
 import type { FaultKind } from './kinds.ts'
 import type { Fault, FaultPlan, FaultTargetSelector, ScheduledFault, SimEnvironment } from './plan.ts'
 
@@ -8,7 +8,7 @@ import type { Fault, FaultPlan, FaultTargetSelector, ScheduledFault, SimEnvironm
  * Leaders then fail and return while their logs end in different uncommitted entries. Normal runs hardly test
  * this, because they have few elections.
  */
-export function generateElectionStorm(rng: Rng, options: FaultGeneratorOptions): FaultPlan {
+export function generateElectionStormPlan(rng: Rng, options: FaultGeneratorOptions): FaultPlan {
   const context: DrawContext = {
     rng: rng.fork('storm'),
     names: options.coordinators,
@@ -46,7 +46,7 @@ function drawScenes(rng: Rng, durationMs: number): ScheduledFault[] {
 }
 
 function drawScene(rng: Rng, atMs: number): ScheduledFault[] {
-  if (rng.chance(0.7)) return [{ kind: 'elections', atMs, fault: generateOldLeaderFault(rng) }]
+  if (rng.chance(0.7)) return [{ kind: 'elections', atMs, fault: generateOldTermLeaderFault(rng) }]
   // Pause the Raft leader, so that a new leader is elected and commits entries. When the old leader resumes,
   // its clients' requests reach it before it learns of the new leader (Raft §8).
   const target: FaultTargetSelector = { role: 'leader' }

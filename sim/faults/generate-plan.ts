@@ -2,7 +2,7 @@ import type { Rng } from '../kernel/rng.ts'
 import type { MessageFaultRates } from '../kernel/transport.ts'
 import {
   CLIENT_CACHE_FAULT_KINDS,
-  COORDINATOR_DATA_LOSS_KINDS,
+  COORDINATOR_DATA_LOSS_FAULT_KINDS,
   DEFAULT_FAULT_KINDS,
   type FaultKind,
   PERMANENT_FAULT_KINDS,
@@ -11,7 +11,7 @@ import type {
   Fault,
   FaultPlan,
   FaultTargetSelector,
-  PartitionShape,
+  NetworkPartitionShape,
   ScheduledFault,
   SimEnvironment,
 } from './plan.ts'
@@ -95,7 +95,7 @@ const LOSS_SHARE = 1 / 6
  * data.
  */
 function together(drawn: readonly FaultKind[], rng: Rng, lossShare: number): readonly FaultKind[] {
-  const losses = drawn.filter((kind) => COORDINATOR_DATA_LOSS_KINDS.includes(kind))
+  const losses = drawn.filter((kind) => COORDINATOR_DATA_LOSS_FAULT_KINDS.includes(kind))
   const loss = losses.length > 0 && rng.chance(lossShare) ? rng.pick(losses) : null
   return drawn.filter((kind) => kind === loss || !losses.includes(kind))
 }
@@ -390,7 +390,7 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     model: drawHarsh(context.rng),
     forMs: forMs(context, 500, 20_000),
   }),
-  elections: ({ rng }) => generateOldLeaderFault(rng),
+  elections: ({ rng }) => generateOldTermLeaderFault(rng),
   operator: (context) =>
     context.rng.chance(0.2)
       ? { type: 'add-server' }
@@ -478,7 +478,7 @@ function moveHead({ rng, chains, servers }: DrawContext): Fault {
 const whomToDrain = (context: DrawContext): FaultTargetSelector =>
   context.rng.chance(0.6) ? inChain(context, 'tail') : anyServer(context)
 
-function drawShape(context: DrawContext): PartitionShape {
+function drawShape(context: DrawContext): NetworkPartitionShape {
   const { rng } = context
   const order = rng.below(1_000_000)
   const share = roughly(0.2 + 0.6 * rng.fraction())
@@ -536,8 +536,8 @@ function drawRate(rng: Rng): number {
 /** Rounds to few digits, so that a plan is easy to read. */
 const roughly = (value: number) => Math.round(value * 10_000) / 10_000
 
-/** Draws the parameters of the `OldLeaderScenario` scenario. */
-export function generateOldLeaderFault(rng: Rng): Fault {
+/** Draws the parameters of the `OldTermLeaderScenario` scenario. */
+export function generateOldTermLeaderFault(rng: Rng): Fault {
   return {
     type: 'old-leader',
     meanwhile: rng.pick(['commits', 'nothing'] as const),

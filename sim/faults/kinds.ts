@@ -1,5 +1,5 @@
 /** Every kind of fault that a run may draw, with the description that `--faults` lists. */
-export const FAULT_KINDS = {
+export const FAULT_KIND_DESCRIPTIONS = {
   crash: 'a process dies and starts again a while later',
   'crash-pair': 'two processes die at nearly the same time',
   'crash-with-leader': "a member of a chain dies together with the coordinators' leader",
@@ -53,7 +53,7 @@ export const FAULT_KINDS = {
     'an operator seeds a chain from a server that may lack committed writes: linearizability is promised no more',
 } as const
 
-export type FaultKind = keyof typeof FAULT_KINDS
+export type FaultKind = keyof typeof FAULT_KIND_DESCRIPTIONS
 
 /**
  * Faults that the store does not promise to survive. They are used only if named, in runs that expect a
@@ -106,7 +106,7 @@ export const SLOT_MOVE_FAULT_KINDS: readonly FaultKind[] = ['slot-moves', 'scale
  * Kinds of faults that destroy data of the coordinators. In a run with one of them, only the key-value
  * store's guarantees can be checked, not the coordinators'.
  */
-export const COORDINATOR_DATA_LOSS_KINDS: readonly FaultKind[] = [
+export const COORDINATOR_DATA_LOSS_FAULT_KINDS: readonly FaultKind[] = [
   'coordinators-emptied',
   'coordinators-restored',
 ]
@@ -115,7 +115,7 @@ export const COORDINATOR_DATA_LOSS_KINDS: readonly FaultKind[] = [
  * Kinds of faults that may still be injected after the coordinators were restored from an old backup (see
  * `mayRestoreStaleBackup`).
  */
-export const KINDS_ALLOWED_AFTER_STALE_RESTORE: readonly FaultKind[] = [
+export const FAULTS_ALLOWED_AFTER_OLD_RESTORE: readonly FaultKind[] = [
   'pause',
   'link-break',
   'clock-rate',
@@ -124,12 +124,12 @@ export const KINDS_ALLOWED_AFTER_STALE_RESTORE: readonly FaultKind[] = [
   'client-burst',
 ]
 
-export const ALL_FAULT_KINDS = Object.keys(FAULT_KINDS) as readonly FaultKind[]
+export const ALL_FAULT_KINDS = Object.keys(FAULT_KIND_DESCRIPTIONS) as readonly FaultKind[]
 export const DEFAULT_FAULT_KINDS: readonly FaultKind[] = ALL_FAULT_KINDS.filter(
   (kind) => !UNTOLERATED_FAULT_KINDS.includes(kind),
 )
 
-const isKind = (name: string): name is FaultKind => Object.hasOwn(FAULT_KINDS, name)
+const isKind = (name: string): name is FaultKind => Object.hasOwn(FAULT_KIND_DESCRIPTIONS, name)
 
 /**
  * Parses `--faults`: a comma-separated list of names, `none`, or `all` (the faults that the store promises to
@@ -138,10 +138,10 @@ const isKind = (name: string): name is FaultKind => Object.hasOwn(FAULT_KINDS, n
  * @throws {RangeError} a name is unknown. The message lists the kinds.
  *
  * @example
- * parseFaults('crash,pause') // ['crash', 'pause']
- * parseFaults('-bit-rot') // all but one
+ * parseFaultKinds('crash,pause') // ['crash', 'pause']
+ * parseFaultKinds('-bit-rot') // all but one
  */
-export function parseFaults(list: string): readonly FaultKind[] {
+export function parseFaultKinds(list: string): readonly FaultKind[] {
   const words = list
     .split(',')
     .map((word) => word.trim())

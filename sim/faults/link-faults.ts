@@ -4,7 +4,7 @@ import type { Network } from '../kernel/network.ts'
  * Tracks network cuts and delays, which may overlap. A link between two processes recovers only when all its
  * faults have ended.
  */
-export class LinkFaults {
+export class LinkFaultTracker {
   readonly #network: Network
   readonly #cuts = new Map<string, number>()
   readonly #slow = new Map<string, number>()

@@ -1,22 +1,22 @@
 import { LEASE_MS_MAX } from '../../protocol/leases.ts'
-import type { Timer } from '../../protocol/timers.ts'
+import type { TimerHandle } from '../../protocol/timers.ts'
 import type { ClusterFaultControls } from '../cluster-faults.ts'
 import { Rng } from '../kernel/rng.ts'
-import { KINDS_ALLOWED_AFTER_STALE_RESTORE } from './kinds.ts'
-import { LinkFaults } from './link-faults.ts'
-import { type OldLeaderFault, OldLeaderScenario } from './old-leader.ts'
+import { FAULTS_ALLOWED_AFTER_OLD_RESTORE } from './kinds.ts'
+import { LinkFaultTracker } from './link-faults.ts'
+import { type OldTermLeaderFault, OldTermLeaderScenario } from './old-leader.ts'
 import {
   describeScheduledFault,
   type Fault,
   type FaultPlan,
   type FaultTargetSelector,
-  type PartitionShape,
+  type NetworkPartitionShape,
   type ScheduledFault,
 } from './plan.ts'
 import {
+  findChainHeadsOfSlotMove,
   findRaftLeader,
-  findSlotMoveHeads,
-  mayLoseDisk,
+  isDiskLossTolerable,
   mayRestoreStaleBackup,
   resolveFaultTarget,
 } from './targets.ts'
@@ -47,11 +47,11 @@ const AMBUSH_MS = 10
  * await scheduler.runUntil(plan.durationMs * 1000)
  * nemesis.heal()
  */
-export class Nemesis {
+export class NemesisFaultInjector {
   readonly #cluster: ClusterFaultControls
   readonly #plan: FaultPlan
-  readonly #links: LinkFaults
-  readonly #timers = new Set<Timer>()
+  readonly #links: LinkFaultTracker
+  readonly #timers = new Set<TimerHandle>()
   /** Processes that a fault has stopped, with the time at which they may start again. */
   readonly #downUntilUs = new Map<string, number>()
   readonly #paused = new Map<string, number>()
@@ -66,7 +66,7 @@ export class Nemesis {
   readonly #scaled = new Map<string, number>()
   readonly #away = new Map<string, number>()
   readonly #rotten = new Set<string>()
-  #play: OldLeaderScenario | null = null
+  #play: OldTermLeaderScenario | null = null
   #hasLostCoordinators = false
   #hasOldCopy = false
   /** The time until which coordinators stay down after they have got an old copy of their disks. */
@@ -77,7 +77,7 @@ export class Nemesis {
   constructor(cluster: ClusterFaultControls, plan: FaultPlan) {
     this.#cluster = cluster
     this.#plan = plan
-    this.#links = new LinkFaults(cluster.network)
+    this.#links = new LinkFaultTracker(cluster.network)
   }
 
   /** Sets the clock rates from the plan, and schedules all its actions relative to now. */
@@ -93,8 +93,7 @@ export class Nemesis {
    * page.
    */
   do(action: ScheduledFault): void {
-    if (this.#healing || (this.#hasOldCopy && !KINDS_ALLOWED_AFTER_STALE_RESTORE.includes(action.kind)))
-      return
+    if (this.#healing || (this.#hasOldCopy && !FAULTS_ALLOWED_AFTER_OLD_RESTORE.includes(action.kind))) return
     this.#cluster.note(describeScheduledFault(action))
     const { fault } = action
     if (fault.type === 'ambush' || ('target' in fault && fault.target.role === 'asker'))
@@ -250,10 +249,10 @@ export class Nemesis {
 
   #inMove(fault: Extract<Fault, { type: 'in-move' }>, leftMs: number): void {
     const { what, stage, forMs } = fault
-    const heads = findSlotMoveHeads(this.#cluster, stage)
+    const heads = findChainHeadsOfSlotMove(this.#cluster, stage)
     if (heads === null) {
       // A handover may last only a few milliseconds, so look for it more often while slots move.
-      const everyMs = findSlotMoveHeads(this.#cluster, 'copy') === null ? AMBUSH_MS : 2 * ASKER_MS
+      const everyMs = findChainHeadsOfSlotMove(this.#cluster, 'copy') === null ? AMBUSH_MS : 2 * ASKER_MS
       if (leftMs > 0) this.#after(everyMs, () => this.#inMove(fault, leftMs - everyMs))
     } else if (what === 'outage') this.#coordinatorOutage(forMs)
     else if (heads[0] !== heads[1]) {
@@ -263,10 +262,10 @@ export class Nemesis {
     }
   }
 
-  /** Runs the `OldLeaderScenario` scenario. Only one runs at a time, because it has several steps. */
-  #oldLeader(fault: OldLeaderFault): void {
+  /** Runs the `OldTermLeaderScenario` scenario. Only one runs at a time, because it has several steps. */
+  #oldLeader(fault: OldTermLeaderFault): void {
     if (this.#play?.over === false) return
-    this.#play = new OldLeaderScenario(
+    this.#play = new OldTermLeaderScenario(
       {
         cluster: this.#cluster,
         after: (ms, run) => this.#after(ms, run),
@@ -438,7 +437,7 @@ export class Nemesis {
 
   // Links.
 
-  #partition(shape: PartitionShape, forMs: number): void {
+  #partition(shape: NetworkPartitionShape, forMs: number): void {
     const names = this.#everybody()
     const pairs = this.#pairsOf(shape, names)
     this.#links.cut(pairs)
@@ -446,7 +445,7 @@ export class Nemesis {
   }
 
   /** Returns the pairs (sender, receiver) of processes between which the partition blocks messages. */
-  #pairsOf(shape: PartitionShape, names: readonly string[]): [string, string][] {
+  #pairsOf(shape: NetworkPartitionShape, names: readonly string[]): [string, string][] {
     if (shape.type === 'control') {
       const alone = this.#who(shape.target)
       const { coordinators } = this.#cluster.view
@@ -559,14 +558,14 @@ export class Nemesis {
   #bitRot(name: string, downMs: number): void {
     if (this.#cluster.disk(name) === null) return
     if (!this.#isServer(name)) {
-      if (!mayLoseDisk(this.#cluster, name, this.#rotten)) return this.#spare(name)
+      if (!isDiskLossTolerable(this.#cluster, name, this.#rotten)) return this.#spare(name)
       this.#crash(name, downMs)
       this.#rotten.add(name)
       return this.#cluster.rot(name)
     }
     this.#crash(name, downMs + 1)
     this.#after(downMs, () => {
-      if (!mayLoseDisk(this.#cluster, name, this.#rotten)) return this.#spare(name)
+      if (!isDiskLossTolerable(this.#cluster, name, this.#rotten)) return this.#spare(name)
       this.#rotten.add(name)
       this.#cluster.rot(name)
       this.#after(downMs, () => this.#empty(name))
@@ -588,7 +587,7 @@ export class Nemesis {
 
   /**
    * Wipes corrupt disks after the faults have ended. A data server's disk is wiped immediately. A
-   * coordinator's disk is wiped when all other coordinators are up and have a leader (see `mayLoseDisk`).
+   * coordinator's disk is wiped when all other coordinators are up and have a leader (see `isDiskLossTolerable`).
    */
   #emptyRottenDisks(): void {
     for (const name of [...this.#rotten]) {

@@ -1,12 +1,12 @@
-import type { Raft } from '../../coordinator/raft/state.ts'
+import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ClusterFaultControls } from '../cluster-faults.ts'
 import type { Fault } from './plan.ts'
 import { findRaftLeader } from './targets.ts'
 
-export type OldLeaderFault = Extract<Fault, { readonly type: 'old-leader' }>
+export type OldTermLeaderFault = Extract<Fault, { readonly type: 'old-leader' }>
 
 /**
- * Functions with which this scenario injects faults. The fault injector (`Nemesis`) provides them, and ends
+ * Functions with which this scenario injects faults. The fault injector (`NemesisFaultInjector`) provides them, and ends
  * these faults when it heals the cluster.
  */
 interface OldLeaderTools {
@@ -38,14 +38,14 @@ const STALLED = 10_000
  * 4. In Figure 8, A's disk stalls: a majority holds A's old entries before A's own disk holds what A appended
  *    in its new term. At that moment A crashes, and restarts on C's side of the partition.
  */
-export class OldLeaderScenario {
+export class OldTermLeaderScenario {
   readonly #tools: OldLeaderTools
-  readonly #fault: OldLeaderFault
+  readonly #fault: OldTermLeaderFault
   readonly #names: readonly string[]
   over = false
   #pairs: readonly [string, string][] = []
 
-  constructor(tools: OldLeaderTools, fault: OldLeaderFault) {
+  constructor(tools: OldLeaderTools, fault: OldTermLeaderFault) {
     this.#tools = tools
     this.#fault = fault
     this.#names = tools.cluster.view.coordinators.map(({ name }) => name)
@@ -173,7 +173,7 @@ export class OldLeaderScenario {
     if (disk !== null) disk.slowness = factor
   }
 
-  #raft(name: string): Raft | null {
+  #raft(name: string): RaftNodeState | null {
     return this.#tools.cluster.view.coordinators.find((one) => one.name === name)?.raft ?? null
   }
 

@@ -3,10 +3,10 @@
  * define the types, and validate hand-written plans.
  */
 import * as v from 'valibot'
-import { count, type Parsed, recordSchema } from '../../protocol/json.ts'
+import { countSchema, recordSchema, type SchemaOutput } from '../../protocol/json.ts'
 import {
   booleanSchema,
-  FieldError,
+  FieldValidationError,
   finiteNumberSchema,
   fractionSchema,
   nonNegativeSchema,
@@ -15,7 +15,7 @@ import {
   stringSchema,
   validateFields,
 } from '../field-schemas.ts'
-import { ALL_FAULT_KINDS, COORDINATOR_DATA_LOSS_KINDS } from './kinds.ts'
+import { ALL_FAULT_KINDS, COORDINATOR_DATA_LOSS_FAULT_KINDS } from './kinds.ts'
 
 /** A process, named directly or by its role at the moment when the fault strikes. */
 const target = v.variant('role', [
@@ -38,24 +38,24 @@ const target = v.variant('role', [
   // During a slot move: the manager, or the head of the source or the destination chain.
   v.object({ role: v.literal('mover'), part: v.picklist(['manager', 'from', 'to']) }),
   // The client with this number, modulo the number of clients.
-  v.object({ role: v.literal('client'), index: count }),
+  v.object({ role: v.literal('client'), index: countSchema }),
 ])
-export type FaultTargetSelector = Parsed<typeof target>
+export type FaultTargetSelector = SchemaOutput<typeof target>
 
 /**
  * How a network partition splits the processes. `order` is a seed for shuffling them, and `share` is the
  * fraction that goes to one side. So the same shape fits a cluster of any size.
  */
 const shape = v.variant('type', [
-  v.object({ type: v.literal('halves'), share: fractionSchema, order: count }),
+  v.object({ type: v.literal('halves'), share: fractionSchema, order: countSchema }),
   v.object({ type: v.literal('alone'), target, clientsToo: booleanSchema }),
   // One process is cut off from all coordinators, but still reaches everything else. It may then be removed
   // from its chain without knowing it, which is why leases exist.
   v.object({ type: v.literal('control'), target }),
   // The processes are split into two sides, and only the process `over` can reach both.
-  v.object({ type: v.literal('bridge'), over: target, share: fractionSchema, order: count }),
+  v.object({ type: v.literal('bridge'), over: target, share: fractionSchema, order: countSchema }),
 ])
-export type PartitionShape = Parsed<typeof shape>
+export type NetworkPartitionShape = SchemaOutput<typeof shape>
 
 /**
  * The shares of messages between coordinators that are duplicated, delayed or lost. See `MessageFaultRates`.
@@ -131,7 +131,7 @@ const fault = v.variant('type', [
     downMs: nonNegativeSchema,
   }),
   v.object({ type: v.literal('harsh-raft'), model: harsh, forMs: nonNegativeSchema }),
-  // A scripted scenario in which a Raft leader is cut off and later returns (see `OldLeaderScenario`).
+  // A scripted scenario in which a Raft leader is cut off and later returns (see `OldTermLeaderScenario`).
   // `tail`: the number of requests that fill its log meanwhile. `meanwhile`: what the next leader does before
   // it is cut off too.
   v.object({
@@ -176,14 +176,14 @@ const fault = v.variant('type', [
   }),
   v.object({ type: v.literal('balance') }),
   v.object({ type: v.literal('override'), chain: stringSchema }),
-  v.object({ type: v.literal('client-crash'), client: count, downMs: nonNegativeSchema }),
-  v.object({ type: v.literal('client-burst'), client: count, requests: count }),
+  v.object({ type: v.literal('client-crash'), client: countSchema, downMs: nonNegativeSchema }),
+  v.object({ type: v.literal('client-burst'), client: countSchema, requests: countSchema }),
 ])
-export type Fault = Parsed<typeof fault>
+export type Fault = SchemaOutput<typeof fault>
 
 const kind = v.picklist(ALL_FAULT_KINDS)
 const action = v.object({ kind, atMs: nonNegativeSchema, fault })
-export type ScheduledFault = Parsed<typeof action>
+export type ScheduledFault = SchemaOutput<typeof action>
 
 /** Conditions that stay the same for a whole run. */
 const environment = v.object({
@@ -195,22 +195,22 @@ const environment = v.object({
   // Rate of each process's clock, by name. Default: 1.
   clockRates: recordSchema(positiveNumberSchema),
 })
-export type SimEnvironment = Parsed<typeof environment>
+export type SimEnvironment = SchemaOutput<typeof environment>
 
 const plan = v.object({
-  seed: count,
-  durationMs: count,
-  clients: count,
+  seed: countSchema,
+  durationMs: countSchema,
+  clients: countSchema,
   // Kinds of faults that are on in this run.
   kinds: v.array(kind),
   environment,
   // Actions in order of time.
   actions: v.array(action),
 })
-export type FaultPlan = Parsed<typeof plan> & {
+export type FaultPlan = SchemaOutput<typeof plan> & {
   /**
    * True for an election storm: a run with only coordinators and frequent Raft elections (see
-   * `generateElectionStorm`).
+   * `generateElectionStormPlan`).
    */
   readonly storm?: true
 }
@@ -220,7 +220,7 @@ export function validateFaultPlan(data: unknown, where: string): FaultPlan {
   const read = validateFields(plan, data, where)
   for (const [i, { fault: done }] of read.actions.entries())
     if (done.type === 'crash' && done.targets.length !== done.downMs.length)
-      throw new FieldError(`${where}.actions.${i}.fault.downMs`, 'has not one time for each target')
+      throw new FieldValidationError(`${where}.actions.${i}.fault.downMs`, 'has not one time for each target')
   return read
 }
 
@@ -247,7 +247,7 @@ function describeTarget(target: FaultTargetSelector): string {
 }
 
 /** Returns which guarantees hold in a run with this plan. */
-export const guaranteesUnderPlan = ({ kinds }: Pick<FaultPlan, 'kinds'>) => ({
+export const guaranteesUnderFaultPlan = ({ kinds }: Pick<FaultPlan, 'kinds'>) => ({
   /** Strong reads are linearizable, and the observer may check leases. */
   leasesHold: !kinds.includes('drift-beyond'),
   /** No acknowledged write is ever lost. */
@@ -256,5 +256,5 @@ export const guaranteesUnderPlan = ({ kinds }: Pick<FaultPlan, 'kinds'>) => ({
    * The coordinators never lose committed data. If false, their data may be lost, and only the part that data
    * servers know is restored.
    */
-  treeStays: !kinds.some((kind) => COORDINATOR_DATA_LOSS_KINDS.includes(kind)),
+  treeStays: !kinds.some((kind) => COORDINATOR_DATA_LOSS_FAULT_KINDS.includes(kind)),
 })

@@ -1,8 +1,8 @@
 import type { Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { PATHS } from '../../runtime/cluster-znodes.ts'
-import { type ClusterFaultControls, resolveChainForFault } from '../cluster-faults.ts'
-import type { ClusterView } from '../observer/view.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import { type ClusterFaultControls, resolveFaultTargetChain } from '../cluster-faults.ts'
+import type { ObservedCluster } from '../observer/view.ts'
 import { findMemberByIncarnation } from '../rules/configurations.ts'
 import type { FaultTargetSelector } from './plan.ts'
 
@@ -33,7 +33,7 @@ export function resolveFaultTarget(
       if (cluster.config(target.chain)?.yielding) return null
       return replicaThat(cluster.view, target.chain, ({ reportState }) => reportState === 'yielded')
     default: {
-      const config = cluster.config(resolveChainForFault(cluster, target.chain))
+      const config = cluster.config(resolveFaultTargetChain(cluster, target.chain))
       return config === null ? null : memberAt(config, target.role)
     }
   }
@@ -48,7 +48,7 @@ function moverOf(cluster: ClusterFaultControls, part: 'manager' | 'from' | 'to')
 }
 
 /** Returns the heads of the old and the new chain, if a slot move is in this stage. */
-export function findSlotMoveHeads(
+export function findChainHeadsOfSlotMove(
   cluster: ClusterFaultControls,
   stage: 'copy' | 'handover',
 ): [string, string] | null {
@@ -59,7 +59,7 @@ export function findSlotMoveHeads(
 }
 
 /** The leader of the highest term. An older leader that was cut off may still believe that it leads. */
-export function findRaftLeader({ coordinators }: ClusterView): string | null {
+export function findRaftLeader({ coordinators }: ObservedCluster): string | null {
   let best: { readonly name: string; readonly term: number } | null = null
   for (const { name, raft } of coordinators) {
     if (raft?.role.type === 'leader' && raft.term > (best?.term ?? -1)) best = { name, term: raft.term }
@@ -68,7 +68,7 @@ export function findRaftLeader({ coordinators }: ClusterView): string | null {
 }
 
 function replicaThat(
-  { servers }: ClusterView,
+  { servers }: ObservedCluster,
   chain: string,
   fits: (replica: Replica) => boolean,
 ): string | null {
@@ -104,7 +104,7 @@ export function mayRestoreStaleBackup(cluster: ClusterFaultControls): boolean {
   return view.servers.every(
     (server) =>
       cluster.process(server.name)?.alive === true &&
-      newest?.nodes.has(`${PATHS.servers}/${server.name}`) === true &&
+      newest?.nodes.has(`${CLUSTER_ZNODE_PATHS.servers}/${server.name}`) === true &&
       server.hearsCoordinators === true &&
       ![...(server.replicas?.values() ?? [])].some((replica) => hasMissedItsDrop(cluster, replica)),
   )
@@ -130,7 +130,7 @@ function hasMissedItsDrop(
  *   reason: with an empty disk it has forgotten the entries that it acknowledged, and might elect a leader
  *   that lacks them (docs/OPERATIONS.md, Losing coordinators).
  */
-export function mayLoseDisk(
+export function isDiskLossTolerable(
   cluster: ClusterFaultControls,
   name: string,
   rotten: ReadonlySet<string>,

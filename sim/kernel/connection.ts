@@ -1,18 +1,18 @@
 import type {
   InFlightMessage,
+  InFlightMessageAction,
   InFlightMessageView,
-  MessageFault,
-  NetworkWatcher,
+  NetworkEventListener,
 } from './in-flight-message.ts'
-import type { NetworkModel, TransmissionCostModel } from './network-model.ts'
+import type { NetworkTimingModel, TransmissionCostModel } from './network-model.ts'
 import type { SimProcess } from './process.ts'
-import type { Scheduler } from './scheduler.ts'
+import type { VirtualTimeScheduler } from './scheduler.ts'
 
 /**
  * Receives the events of one end of a link. `onDown` is called at most once, as the last event, and never at
  * an end that has closed the link itself.
  */
-export interface LinkEvents {
+export interface ConnectionEndpointHandlers {
   onOpen?(): void
   onReceive(payload: unknown): void
   onDown(reason: string): void
@@ -22,7 +22,7 @@ export interface LinkEvents {
  * One end of a connection between two processes. Messages arrive in order. If the link breaks, the messages
  * in flight are lost.
  */
-export interface Link {
+export interface SimConnectionEndpoint {
   readonly peer: string
   readonly open: boolean
   send(payload: unknown): void
@@ -30,12 +30,15 @@ export interface Link {
 }
 
 /** Decides on an incoming connection. It returns the receiver of the link's events, or null to refuse. */
-export type ConnectionAcceptor = (link: Link, from: string) => LinkEvents | null
+export type ConnectionAcceptor = (
+  link: SimConnectionEndpoint,
+  from: string,
+) => ConnectionEndpointHandlers | null
 
 /** The part of the network that a connection uses. */
 interface Medium {
-  readonly model: NetworkModel
-  readonly watcher: NetworkWatcher | null
+  readonly model: NetworkTimingModel
+  readonly watcher: NetworkEventListener | null
   readonly transit: TransmissionCostModel | null
   delivered: number
   isCut(a: string, b: string): boolean
@@ -49,7 +52,7 @@ interface Medium {
 interface End {
   readonly process: SimProcess
   readonly incarnation: number
-  events: LinkEvents | null
+  events: ConnectionEndpointHandlers | null
   /** Arrival time of the newest message. A message that is sent later never arrives earlier. */
   lastArrivalUs: number
   /** Messages that wait because the network between the two ends is cut, in the order of sending. */
@@ -75,9 +78,9 @@ interface End {
 
 /** Both ends of a connection, and the messages between them. */
 export class SimConnection {
-  readonly dialler: Link
+  readonly dialler: SimConnectionEndpoint
   readonly #network: Medium
-  readonly #scheduler: Scheduler
+  readonly #scheduler: VirtualTimeScheduler
   readonly #near: End
   readonly #to: string
   readonly #listener: string
@@ -96,8 +99,13 @@ export class SimConnection {
 
   constructor(
     network: Medium,
-    scheduler: Scheduler,
-    { from, to, listener, events }: { from: SimProcess; to: string; listener: string; events: LinkEvents },
+    scheduler: VirtualTimeScheduler,
+    {
+      from,
+      to,
+      listener,
+      events,
+    }: { from: SimProcess; to: string; listener: string; events: ConnectionEndpointHandlers },
   ) {
     this.#network = network
     this.#scheduler = scheduler
@@ -108,7 +116,7 @@ export class SimConnection {
     from.onCrash(() => this.#endCrashed(this.#near))
   }
 
-  #linkOf(end: End, peer: string): Link {
+  #linkOf(end: End, peer: string): SimConnectionEndpoint {
     const isOpen = () => this.#opened && !this.#broken && !end.closed
     return {
       peer,
@@ -318,7 +326,7 @@ export class SimConnection {
   }
 
   /** @returns undefined if the message does not belong to this connection. */
-  byHand(id: number, fault: MessageFault): string | null | undefined {
+  byHand(id: number, fault: InFlightMessageAction): string | null | undefined {
     if (this.#broken) return undefined
     for (const end of [this.#near, this.#far]) {
       if (end === null) continue
@@ -380,7 +388,7 @@ export class SimConnection {
     return end === this.#near ? this.#far : this.#near
   }
 
-  #tell(end: End, tell: (events: LinkEvents) => void): void {
+  #tell(end: End, tell: (events: ConnectionEndpointHandlers) => void): void {
     const { process, incarnation } = end
     if (!process.alive || process.incarnation !== incarnation) return
     process.run(() => {
@@ -439,7 +447,7 @@ export class SimConnection {
   }
 }
 
-const newEnd = (process: SimProcess, events: LinkEvents | null): End => ({
+const newEnd = (process: SimProcess, events: ConnectionEndpointHandlers | null): End => ({
   process,
   incarnation: process.incarnation,
   events,

@@ -2,7 +2,7 @@ import { CrashableLog } from './crashable-log.ts'
 import type { SimProcess } from './process.ts'
 
 /** How long a disk takes, in microseconds. */
-export interface DiskModel {
+export interface DiskLatencyModel {
   readonly fsyncUs: readonly [number, number]
   /** This share of syncs takes up to fifty times as long. */
   readonly slowShare: number
@@ -15,7 +15,7 @@ export interface DiskModel {
  */
 const SYNC_US_MAX = 20_000_000
 
-export const SSD_DISK_MODEL: DiskModel = { fsyncUs: [100, 2_000], slowShare: 0.01 }
+export const SSD_LATENCY_MODEL: DiskLatencyModel = { fsyncUs: [100, 2_000], slowShare: 0.01 }
 
 /** A log is corrupt. The process must not start with it. */
 export class CorruptSimLogError extends Error {}
@@ -26,7 +26,7 @@ export class CorruptSimLogError extends Error {}
  */
 export class SimDisk {
   readonly process: SimProcess
-  readonly model: DiskModel
+  readonly model: DiskLatencyModel
   full = false
   /**
    * Which unsynced writes survive a crash. `all`: only the process dies. `some` and `none`: a power cut,
@@ -40,7 +40,7 @@ export class SimDisk {
   /** What waits for the disk while it hangs, or null if it does not hang. */
   #waiting: (() => void)[] | null = null
 
-  constructor(process: SimProcess, model: DiskModel = SSD_DISK_MODEL) {
+  constructor(process: SimProcess, model: DiskLatencyModel = SSD_LATENCY_MODEL) {
     this.process = process
     this.model = model
   }

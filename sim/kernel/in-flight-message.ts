@@ -47,11 +47,11 @@ export interface InFlightMessageView {
  * `deliver`: the message arrives now, with all before it on its link. `hold`: it waits until it is delivered
  * or dropped. `break`: the link breaks, and all messages on it are lost.
  */
-export type MessageFault =
+export type InFlightMessageAction =
   | { readonly type: 'drop' | 'deliver' | 'hold' | 'break' }
   | { readonly type: 'delay'; readonly byUs: number }
 
-export interface NetworkWatcher {
+export interface NetworkEventListener {
   sent(parcel: InFlightMessageView): void
   /**
    * Called when the receiver handles the message. @returns the payload to deliver: the original or a

@@ -1,7 +1,7 @@
 import type { InFlightMessageView } from './in-flight-message.ts'
 
 /** The latencies and timeouts of a network, in microseconds. They are drawn anew for every run. */
-export interface NetworkModel {
+export interface NetworkTimingModel {
   /** Range of the one-way latency of most messages. */
   readonly latencyUs: readonly [number, number]
   /**
@@ -37,7 +37,7 @@ export interface TransmissionCostModel {
   passedBytes(from: string, to: string): number
 }
 
-export const LAN_NETWORK_MODEL: NetworkModel = {
+export const LAN_TIMING_MODEL: NetworkTimingModel = {
   latencyUs: [50, 500],
   slowShare: 0.01,
   breakAfterUs: [300_000, 5_000_000],

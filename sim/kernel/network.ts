@@ -1,9 +1,14 @@
-import { type ConnectionAcceptor, type Link, type LinkEvents, SimConnection } from './connection.ts'
-import type { InFlightMessageView, MessageFault, NetworkWatcher } from './in-flight-message.ts'
-import { LAN_NETWORK_MODEL, type NetworkModel, type TransmissionCostModel } from './network-model.ts'
+import {
+  type ConnectionAcceptor,
+  type ConnectionEndpointHandlers,
+  SimConnection,
+  type SimConnectionEndpoint,
+} from './connection.ts'
+import type { InFlightMessageAction, InFlightMessageView, NetworkEventListener } from './in-flight-message.ts'
+import { LAN_TIMING_MODEL, type NetworkTimingModel, type TransmissionCostModel } from './network-model.ts'
 import type { SimProcess } from './process.ts'
 import type { Rng } from './rng.ts'
-import type { Scheduler } from './scheduler.ts'
+import type { VirtualTimeScheduler } from './scheduler.ts'
 
 /** Greatest latency, however much a link is slowed down. */
 const SLOWEST_US = 5_000_000
@@ -13,8 +18,8 @@ const SLOWEST_US = 5_000_000
  * cut off while those from `b` to `a` arrive.
  */
 export class Network {
-  readonly model: NetworkModel
-  readonly #scheduler: Scheduler
+  readonly model: NetworkTimingModel
+  readonly #scheduler: VirtualTimeScheduler
   readonly #rng: Rng
   readonly #acceptors = new Map<string, { process: SimProcess; accept: ConnectionAcceptor }>()
   readonly #cuts = new Set<string>()
@@ -24,12 +29,12 @@ export class Network {
   /** Number of messages that have arrived. */
   delivered = 0
   /** Observes every message, for runs that are displayed to a user. */
-  watcher: NetworkWatcher | null = null
+  watcher: NetworkEventListener | null = null
   /** If null, messages cost nothing but their latency. */
   transit: TransmissionCostModel | null = null
   #parcels = 0
 
-  constructor(scheduler: Scheduler, rng: Rng, model: NetworkModel = LAN_NETWORK_MODEL) {
+  constructor(scheduler: VirtualTimeScheduler, rng: Rng, model: NetworkTimingModel = LAN_TIMING_MODEL) {
     this.#scheduler = scheduler
     this.#rng = rng
     this.model = model
@@ -58,7 +63,13 @@ export class Network {
    * Connects to a listener of another process. That process sees the caller under the name `as`. Messages
    * that are sent before the link is open wait until it is.
    */
-  dial(from: SimProcess, to: string, listener: string, events: LinkEvents, as = from.name): Link {
+  dial(
+    from: SimProcess,
+    to: string,
+    listener: string,
+    events: ConnectionEndpointHandlers,
+    as = from.name,
+  ): SimConnectionEndpoint {
     const connection = new SimConnection(this, this.#scheduler, { from, to, listener, events })
     this.#connections.add(connection)
     connection.dial(as, () => {
@@ -129,7 +140,7 @@ export class Network {
   }
 
   /** Applies a manual fault to a message in flight. @returns why that is impossible, or null on success. */
-  byHand(id: number, fault: MessageFault): string | null {
+  byHand(id: number, fault: InFlightMessageAction): string | null {
     for (const connection of this.#connections) {
       const answer = connection.byHand(id, fault)
       if (answer !== undefined) return answer

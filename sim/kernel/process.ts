@@ -1,8 +1,8 @@
 import { SuspendDetector } from '../../protocol/suspend-detector.ts'
-import type { Timer, Timers } from '../../protocol/timers.ts'
+import type { TimerHandle, Timers } from '../../protocol/timers.ts'
 import type { Rng } from './rng.ts'
-import type { Scheduler } from './scheduler.ts'
-import type { Trace } from './trace.ts'
+import type { VirtualTimeScheduler } from './scheduler.ts'
+import type { HashedEventTrace } from './trace.ts'
 
 /** Wall clock at the beginning of every run. */
 const WALL_START_MS = 1_700_000_000_000
@@ -15,9 +15,9 @@ const ITERATIONS_MAX = 1000
 type StopReason = 'pause' | 'suspend'
 
 /** The parts that all processes of one simulation share. */
-export interface SimKernel {
-  readonly scheduler: Scheduler
-  readonly trace: Trace
+export interface SharedSimServices {
+  readonly scheduler: VirtualTimeScheduler
+  readonly trace: HashedEventTrace
   /**
    * Events that arrive within this time are handled by the same iteration. With 0, each event is a separate
    * iteration, which saves one scheduler event. Default: 20.
@@ -36,7 +36,7 @@ export interface SimKernel {
  */
 export class SimProcess {
   readonly name: string
-  readonly kernel: SimKernel
+  readonly kernel: SharedSimServices
   readonly rng: Rng
   /** Number of this incarnation. Callbacks of earlier incarnations do nothing. */
   incarnation = 0
@@ -73,7 +73,7 @@ export class SimProcess {
    */
   #acting = false
 
-  constructor(kernel: SimKernel, name: string, rng: Rng) {
+  constructor(kernel: SharedSimServices, name: string, rng: Rng) {
     this.kernel = kernel
     this.#iterationUs = kernel.iterationUs ?? ITERATION_US
     this.name = name
@@ -369,12 +369,12 @@ interface TimerOptions {
  * A timer of one incarnation, which runs by the process's own clock. A repeating timer reuses this object,
  * because timers are the most frequent events of a run.
  */
-class ProcessTimer implements Timer {
+class ProcessTimer implements TimerHandle {
   readonly #process: SimProcess
   readonly #incarnation: number
   readonly #options: TimerOptions
   #cancelled = false
-  #pending: Timer
+  #pending: TimerHandle
   /** When the timer is due, by the process's `awakeUs`. */
   #dueUs = 0
 
@@ -390,7 +390,7 @@ class ProcessTimer implements Timer {
     this.#pending.cancel()
   }
 
-  #plan(): Timer {
+  #plan(): TimerHandle {
     const { kernel, clockRate, awakeUs } = this.#process
     const us = Math.max(1, (this.#options.ms * 1000) / clockRate)
     this.#dueUs = awakeUs + us

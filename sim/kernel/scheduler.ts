@@ -1,7 +1,7 @@
-import type { Timer } from '../../protocol/timers.ts'
+import type { TimerHandle } from '../../protocol/timers.ts'
 
 /** Something that happens at one moment of virtual time. */
-class Occurrence implements Timer {
+class Occurrence implements TimerHandle {
   readonly atUs: number
   readonly order: number
   run: (() => void) | null
@@ -30,7 +30,7 @@ const HOPS = 64
  * events. Waiting for them costs more than most events, so the scheduler waits only after a call of
  * `promised`.
  */
-export class Scheduler {
+export class VirtualTimeScheduler {
   #nowUs = 0
   #order = 0
   #promised = false
@@ -51,13 +51,13 @@ export class Scheduler {
     return this.#heap.length
   }
 
-  at(atUs: number, run: () => void): Timer {
+  at(atUs: number, run: () => void): TimerHandle {
     const occurrence = new Occurrence(Math.max(this.#nowUs, Math.round(atUs)), this.#order++, run)
     this.#push(occurrence)
     return occurrence
   }
 
-  after(us: number, run: () => void): Timer {
+  after(us: number, run: () => void): TimerHandle {
     return this.at(this.#nowUs + us, run)
   }
 

@@ -1,22 +1,22 @@
 /** Receives the trace of a run, line by line. */
-export type TraceReader = (atUs: number, who: string, what: string) => void
+export type TraceLineCallback = (atUs: number, who: string, what: string) => void
 
 /**
  * A hash of all events of a run, in order. Two runs are the same if and only if their hashes are. If a
- * `TraceReader` is attached, it also receives a description of every event. Descriptions are not hashed, so
+ * `TraceLineCallback` is attached, it also receives a description of every event. Descriptions are not hashed, so
  * attaching a reader does not change the hash.
  */
-export class Trace {
+export class HashedEventTrace {
   #a = 0x811c9dc5
   #b = 0x1b873593
   readonly #names = new Map<string, number>()
-  #reader: TraceReader | null
+  #reader: TraceLineCallback | null
 
-  constructor(reader: TraceReader | null = null) {
+  constructor(reader: TraceLineCallback | null = null) {
     this.#reader = reader
   }
 
-  /** Adds an event to the trace. `details` is called only if a `TraceReader` is attached. */
+  /** Adds an event to the trace. `details` is called only if a `TraceLineCallback` is attached. */
   add(atUs: number, who: string, what: string, details?: () => string): void {
     this.#mix(atUs % 4294967296)
     this.#mix(this.#nameOf(who))

@@ -1,4 +1,4 @@
-import type { Link, LinkEvents } from './connection.ts'
+import type { ConnectionEndpointHandlers, SimConnectionEndpoint } from './connection.ts'
 import type { Network } from './network.ts'
 import type { SimProcess } from './process.ts'
 
@@ -35,7 +35,7 @@ export interface MessageFaultRates {
  * Rates of message loss, duplication and delay that can be changed while transports use them. With all rates
  * at 0, messages are not affected.
  */
-export class AdjustableMessageFaults implements MessageFaultRates {
+export class AdjustableMessageFaultRates implements MessageFaultRates {
   duplicate = 0
   late = 0
   lateUs = 0
@@ -73,8 +73,8 @@ export class SimTransport {
    */
   readonly #self: string
   readonly #events: MessageEvents
-  readonly #dialled = new Map<string, Link>()
-  readonly #accepted = new Map<string, Link>()
+  readonly #dialled = new Map<string, SimConnectionEndpoint>()
+  readonly #accepted = new Map<string, SimConnectionEndpoint>()
   readonly #harsh: MessageFaultRates | null
 
   constructor(options: {
@@ -149,7 +149,7 @@ export class SimTransport {
     })
   }
 
-  #linkTo(to: string): Link {
+  #linkTo(to: string): SimConnectionEndpoint {
     let link = this.#dialled.get(to)
     if (link === undefined) {
       link = this.#newLinkTo(to)
@@ -158,8 +158,8 @@ export class SimTransport {
     return link
   }
 
-  #newLinkTo(to: string): Link {
-    const events: LinkEvents = {
+  #newLinkTo(to: string): SimConnectionEndpoint {
+    const events: ConnectionEndpointHandlers = {
       onReceive: (payload) => this.#events.onPayload(to, payload),
       onDown: (reason) => {
         if (this.#dialled.get(to) !== link) return
@@ -167,7 +167,13 @@ export class SimTransport {
         this.#events.onDown(to, reason, reason === 'refused')
       },
     }
-    const link: Link = this.#network.dial(this.#process, to, this.#listener, events, this.#self)
+    const link: SimConnectionEndpoint = this.#network.dial(
+      this.#process,
+      to,
+      this.#listener,
+      events,
+      this.#self,
+    )
     return link
   }
 }

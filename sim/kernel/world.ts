@@ -1,16 +1,16 @@
 import { Network } from './network.ts'
-import { LAN_NETWORK_MODEL, type NetworkModel } from './network-model.ts'
-import { type SimKernel, SimProcess } from './process.ts'
+import { LAN_TIMING_MODEL, type NetworkTimingModel } from './network-model.ts'
+import { type SharedSimServices, SimProcess } from './process.ts'
 import type { Rng } from './rng.ts'
-import { Scheduler } from './scheduler.ts'
-import { Trace } from './trace.ts'
+import { VirtualTimeScheduler } from './scheduler.ts'
+import { HashedEventTrace } from './trace.ts'
 
 export interface SimWorldOptions {
   readonly rng: Rng
-  readonly trace?: Trace
-  /** Default: `LAN_NETWORK_MODEL`. */
-  readonly network?: NetworkModel
-  /** See `SimKernel.iterationUs`. */
+  readonly trace?: HashedEventTrace
+  /** Default: `LAN_TIMING_MODEL`. */
+  readonly network?: NetworkTimingModel
+  /** See `SharedSimServices.iterationUs`. */
   readonly iterationUs?: number
 }
 
@@ -24,16 +24,21 @@ export interface SimWorldOptions {
  * await world.seconds(5)
  */
 export class SimWorld {
-  readonly scheduler = new Scheduler()
+  readonly scheduler = new VirtualTimeScheduler()
   readonly rng: Rng
-  readonly trace: Trace
+  readonly trace: HashedEventTrace
   readonly network: Network
   /** Unexpected exceptions. Each has crashed its process. */
   readonly bugs: { readonly process: string; readonly error: unknown }[] = []
   readonly processes = new Map<string, SimProcess>()
-  readonly #kernel: SimKernel
+  readonly #kernel: SharedSimServices
 
-  constructor({ rng, trace = new Trace(), network = LAN_NETWORK_MODEL, iterationUs }: SimWorldOptions) {
+  constructor({
+    rng,
+    trace = new HashedEventTrace(),
+    network = LAN_TIMING_MODEL,
+    iterationUs,
+  }: SimWorldOptions) {
     this.rng = rng
     this.trace = trace
     this.network = new Network(this.scheduler, rng.fork('network'), network)

@@ -5,15 +5,18 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { createSlotOrderStep, orderChainCount } from '../../coordinator/manager-process/chain-orders.ts'
-import { readChain } from '../../coordinator/manager-process/chain-znode.ts'
+import {
+  slotMoveOrderCreateOp,
+  submitChainCountOrder,
+} from '../../coordinator/manager-process/chain-orders.ts'
+import { readChainZnode } from '../../coordinator/manager-process/chain-znode.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import type { SlotMoveOrder } from '../../protocol/orders.ts'
-import { BALANCE_ORDER_PATH, PATHS } from '../../runtime/cluster-znodes.ts'
-import { deriveZnodeAccess } from '../../runtime/security/znode-access.ts'
+import { BALANCE_ORDER_PATH, CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 
 const AGAIN_MS = 500
 /**
@@ -22,11 +25,11 @@ const AGAIN_MS = 500
 const LOOK_EVERY_MS = 200
 const PATIENCE_MS = 120_000
 
-export class LocalOperator {
+export class LocalClusterAdmin {
   readonly #client: CoordinatorClient
 
   constructor({ coordinatorAddresses: servers, secret }: LocalCluster) {
-    this.#client = coordinator({ servers, renewExpired: true, ...deriveZnodeAccess(secret) })
+    this.#client = coordinator({ servers, renewExpired: true, ...deriveZnodeAuthAndAcl(secret) })
   }
 
   async scaleReplicas(replicationFactor: number): Promise<void> {
@@ -40,11 +43,11 @@ export class LocalOperator {
 
   /** Orders a new number of chains, and returns the chains that the cluster will have. */
   scaleChains(count: number): Promise<ChainId[]> {
-    return this.#insist(() => orderChainCount(this.#client, count))
+    return this.#insist(() => submitChainCountOrder(this.#client, count))
   }
 
   async moveSlots(order: Omit<SlotMoveOrder, 'name'>): Promise<void> {
-    await this.#insist(() => this.#client.multi([createSlotOrderStep(order)]))
+    await this.#insist(() => this.#client.multi([slotMoveOrderCreateOp(order)]))
   }
 
   async rebalance(): Promise<void> {
@@ -55,22 +58,22 @@ export class LocalOperator {
   untilSlotsRest(): Promise<void> {
     return this.#until(
       'slots are still moving',
-      async () => (await this.#client.getChildren(PATHS.slotOrders)).length === 0,
+      async () => (await this.#client.getChildren(CLUSTER_ZNODE_PATHS.slotOrders)).length === 0,
     )
   }
 
   /** Waits until the manager has removed the surplus chains. */
   untilChains(count: number): Promise<void> {
     return this.#until(`the cluster does not have ${count} chains`, async () => {
-      const names = await this.#client.getChildren(PATHS.chains)
-      const znodes = await Promise.all(names.map((chain) => readChain(this.#client, chain)))
+      const names = await this.#client.getChildren(CLUSTER_ZNODE_PATHS.chains)
+      const znodes = await Promise.all(names.map((chain) => readChainZnode(this.#client, chain)))
       return znodes.filter((znode) => znode?.config?.removed !== true).length === count
     })
   }
 
   untilMembers(chain: string, count: number): Promise<void> {
     return this.#until(`${chain} does not have ${count} members`, async () => {
-      const config = (await readChain(this.#client, chain))?.config
+      const config = (await readChainZnode(this.#client, chain))?.config
       return config != null && servingMembers(config).length === count
     })
   }

@@ -1,9 +1,19 @@
-import type { LogRecord } from '../../chain/events.ts'
-import { decodeSlotState, HANDOVER_KEY, SLOT_STATE_KEY } from '../../chain/slots/slot-records.ts'
-import { isTail, localDurableSeq, type QueryInFlight, type Replica, selfMember } from '../../chain/state.ts'
+import type { WriteAheadLogRecord } from '../../chain/events.ts'
+import {
+  decodeStoredSlotMoveState,
+  SLOT_HANDOVER_KEY,
+  SLOT_MOVE_STATE_KEY,
+} from '../../chain/slots/slot-records.ts'
+import {
+  isTail,
+  localDurableSeq,
+  ownMemberRecord,
+  type ReadQueryInFlight,
+  type Replica,
+} from '../../chain/state.ts'
 import { type ChainConfig, findMember, type Member } from '../../protocol/chain-config.ts'
 import type { Entry } from '../../protocol/entry.ts'
-import { asSeq, type Position, samePosition } from '../../protocol/ids.ts'
+import { asSeq, isSameLogPosition, type LogPosition } from '../../protocol/ids.ts'
 import { subtractRanges } from '../../protocol/slots.ts'
 import { checkEntrySurvivesPowerCut } from '../rules/committed-entries.ts'
 import {
@@ -11,17 +21,17 @@ import {
   describeChainConfig,
   findMemberByIncarnation,
 } from '../rules/configurations.ts'
-import { checkNeighbourInvariants } from '../rules/neighbours.ts'
+import { checkAdjacentReplicaInvariants } from '../rules/neighbours.ts'
 import { assertInvariant } from '../rules/violation.ts'
 import { CommittedLog } from './committed-log.ts'
 import {
   createObservedState,
-  findNewWaitingRead,
+  findNewReadWaitingForTail,
   matchesObservedState,
   type ObservedReplicaState,
   updateObservedState,
 } from './observed-replica-state.ts'
-import type { ClusterView, ObserverOptions, ServerView } from './view.ts'
+import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from './view.ts'
 
 /** One chain: its history, its configurations, and its replicas as they were seen last. */
 interface Chain {
@@ -44,17 +54,17 @@ interface Chain {
  * Checks the invariants of a chain over all its replicas and all time. It is called after each step or
  * iteration of a server, and checks only what can have changed.
  */
-export class ChainObserver {
+export class ChainInvariantObserver {
   /** Called for each entry when the first replica commits it. */
   onCommitted: (chain: string, entry: Entry) => void = () => {}
-  readonly #view: ClusterView
+  readonly #view: ObservedCluster
   readonly #sync: boolean
   readonly #leasesHold: boolean
   readonly #chains = new Map<string, Chain>()
   /** Servers whose disk was wiped, and that have not served since. */
   readonly #wiped = new Set<string>()
 
-  constructor(view: ClusterView, options: ObserverOptions = {}) {
+  constructor(view: ObservedCluster, options: InvariantObserverOptions = {}) {
     this.#view = view
     this.#sync = (options.durability ?? 'sync') === 'sync'
     this.#leasesHold = options.leasesHold ?? true
@@ -95,7 +105,7 @@ export class ChainObserver {
   }
 
   /** A server has written this record to its log. */
-  wrote(server: string, name: string, record: LogRecord): void {
+  wrote(server: string, name: string, record: WriteAheadLogRecord): void {
     const got = this.#chain(name).seen.get(server)?.got
     if (record.type === 'entry') this.#checkHandover(name, record.entry)
     if (record.type === 'entry') got?.set(record.entry.seq, record.entry)
@@ -110,8 +120,9 @@ export class ChainObserver {
    */
   #checkHandover(name: string, { epoch, writes }: Entry): void {
     const { key, value = null } = writes.at(-1) ?? {}
-    if (key === HANDOVER_KEY) this.#checkOrdered(name, epoch)
-    const copy = key === SLOT_STATE_KEY && value !== null ? decodeSlotState({ value }).copy : null
+    if (key === SLOT_HANDOVER_KEY) this.#checkOrdered(name, epoch)
+    const copy =
+      key === SLOT_MOVE_STATE_KEY && value !== null ? decodeStoredSlotMoveState({ value }).copy : null
     if (copy?.wholeIn != null) this.#checkOrdered(copy.from, copy.wholeIn)
   }
 
@@ -159,11 +170,11 @@ export class ChainObserver {
   // Checks.
 
   /** Called after a step or an iteration of this server. */
-  look(server: ServerView): void {
+  look(server: ObservedServer): void {
     for (const replica of server.replicas?.values() ?? []) this.#lookAt(server, replica)
   }
 
-  #lookAt(server: ServerView, replica: Replica): void {
+  #lookAt(server: ObservedServer, replica: Replica): void {
     const chain = this.#chain(replica.chain)
     let seen = chain.seen.get(server.name)
     if (seen?.replica === replica && matchesObservedState(seen, replica)) return
@@ -177,7 +188,7 @@ export class ChainObserver {
     if (replica.log.commit.seq !== seen.commit) this.#checkCommit(chain, seen, replica)
     if (chain.newest !== null && replica.config?.epoch === chain.newest.epoch) checkTail(chain.log, replica)
     this.#checkReads(chain, seen, replica)
-    checkNeighbourInvariants(replica, (name) => chain.seen.get(name)?.replica ?? null)
+    checkAdjacentReplicaInvariants(replica, (name) => chain.seen.get(name)?.replica ?? null)
     updateObservedState(seen, replica)
   }
 
@@ -277,12 +288,12 @@ export class ChainObserver {
    * Checks that the epoch and seq of a committed entry match the chain's history. Used when the entries
    * themselves are not available, because they were trimmed or came in a snapshot.
    */
-  #checkPosition(chain: Chain, position: Position, self: string): void {
+  #checkPosition(chain: Chain, position: LogPosition, self: string): void {
     if (position.seq === 0) return
     const known = chain.log.at(position.seq)
     assertInvariant(
       'CleanMeansCommitted',
-      known !== null && samePosition(known, position),
+      known !== null && isSameLogPosition(known, position),
       self,
       () => `commit is ${position.epoch}/${position.seq}; nobody committed that (${known?.epoch ?? 'none'})`,
     )
@@ -372,7 +383,7 @@ export class ChainObserver {
     const asked = seen.query
     const answered =
       asked !== null && asked !== query && asked.kind === 'version' && tookAnswer(replica, asked)
-    const waitsForAcks = findNewWaitingRead(seen, replica)?.met !== undefined
+    const waitsForAcks = findNewReadWaitingForTail(seen, replica)?.met !== undefined
     if (counters.localReads === seen.localReads && !answered && !waitsForAcks) return
     if (!this.#leasesHold || chain.newest === null) return
     assertInvariant(
@@ -455,16 +466,16 @@ const wasTail = ({ config, incarnation }: ObservedReplicaState, self: string): b
 }
 
 /** Whether a log has this very entry, or has trimmed it. */
-const holds = ({ log }: Replica, entry: Position): boolean => entry.seq < log.base.seq || log.has(entry)
+const holds = ({ log }: Replica, entry: LogPosition): boolean => entry.seq < log.base.seq || log.has(entry)
 
 /**
  * Whether the replica has answered the reads that were waiting for this version query. It has if those reads
  * are no longer waiting and the replica still serves. If it has stopped serving, it has refused the reads
  * instead.
  */
-function tookAnswer(replica: Replica, query: QueryInFlight): boolean {
+function tookAnswer(replica: Replica, query: ReadQueryInFlight): boolean {
   // Acks may have answered the other reads, for which no lease is needed any more.
   const read = query.reads.find(({ met }) => met === undefined || met > replica.log.commit.seq)
-  if (read === undefined || !replica.serving || selfMember(replica)?.leaving !== false) return false
+  if (read === undefined || !replica.serving || ownMemberRecord(replica)?.leaving !== false) return false
   return !replica.waitingReads.includes(read) && replica.query?.reads.includes(read) !== true
 }

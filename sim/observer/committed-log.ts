@@ -3,7 +3,7 @@ import type { CleanStore } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asSeq, type Key, type Seq } from '../../protocol/ids.ts'
-import { rangesContain, type SlotRange } from '../../protocol/slots.ts'
+import { rangesContainSlot, type SlotRange } from '../../protocol/slots.ts'
 import { assertInvariant } from '../rules/violation.ts'
 
 /**
@@ -81,7 +81,7 @@ export class CommittedLog {
     const all = this.#store.scan({ prefix: '' as Key, after: null, limit: Number.MAX_SAFE_INTEGER })
     const own = all.filter(({ key }) => {
       const slot = slotOfStoredKey(key)
-      return slot !== null && rangesContain(slots, slot)
+      return slot !== null && rangesContainSlot(slots, slot)
     })
     const quoted = (bytes: Uint8Array) =>
       JSON.stringify(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''))

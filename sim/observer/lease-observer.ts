@@ -1,8 +1,8 @@
-import { type Replica, selfMember } from '../../chain/state.ts'
+import { ownMemberRecord, type Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { describeChainConfig, findMemberByIncarnation } from '../rules/configurations.ts'
 import { assertInvariant } from '../rules/violation.ts'
-import type { ClusterView, ObserverOptions, ServerView } from './view.ts'
+import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from './view.ts'
 
 /** Leases allow the rates of two clocks to differ by this share. */
 const DRIFT_BOUND = 0.1
@@ -20,15 +20,15 @@ interface Known {
  * step of the argument for that (docs/architecture/leases.md), because a stale read needs several faults at
  * the right moments, and so is rare.
  */
-export class LeaseObserver {
-  readonly #view: ClusterView
+export class LeaseInvariantObserver {
+  readonly #view: ObservedCluster
   readonly #known: Known
   readonly #leasesHold: boolean
   /** For each server, the time on its own clock by which its last committed statement lets its lease end. */
   readonly #statedUntilMs = new Map<string, number>()
   readonly #leaseUntil = new WeakMap<Replica, number>()
 
-  constructor(view: ClusterView, known: Known, options: ObserverOptions = {}) {
+  constructor(view: ObservedCluster, known: Known, options: InvariantObserverOptions = {}) {
     this.#view = view
     this.#known = known
     this.#leasesHold = options.leasesHold ?? true
@@ -77,7 +77,7 @@ export class LeaseObserver {
     }
   }
 
-  look(server: ServerView): void {
+  look(server: ObservedServer): void {
     if (!this.#leasesHold) return
     for (const replica of server.replicas?.values() ?? []) {
       if (replica.leaseUntil === (this.#leaseUntil.get(replica) ?? 0)) continue
@@ -100,7 +100,7 @@ export class LeaseObserver {
         `by its own clock, its lease ends at ${replica.leaseUntil} ms, but must end by ${endMs.toFixed(3)} ms: ` +
         `it may use ${1 - DRIFT_BOUND} of the length that it has stated`,
     )
-    const [newest, member] = [this.#known.config(replica.chain), selfMember(replica)]
+    const [newest, member] = [this.#known.config(replica.chain), ownMemberRecord(replica)]
     if (
       newest === null ||
       member === null ||

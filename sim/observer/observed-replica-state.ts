@@ -1,5 +1,5 @@
 import type { WaitingRead } from '../../chain/events.ts'
-import type { QueryInFlight, Replica } from '../../chain/state.ts'
+import type { ReadQueryInFlight, Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asSeq } from '../../protocol/ids.ts'
@@ -12,7 +12,7 @@ export interface ObservedReplicaState {
   serving: boolean
   commit: number
   localReads: number
-  query: QueryInFlight | null
+  query: ReadQueryInFlight | null
   /** When the newest read arrived that has waited for the tail, by the replica's clock. */
   waitingSince: number
   /**
@@ -52,7 +52,7 @@ export const matchesObservedState = (seen: ObservedReplicaState, replica: Replic
   seen.commit === replica.log.commit.seq &&
   seen.localReads === replica.counters.localReads &&
   seen.query === replica.query &&
-  findNewWaitingRead(seen, replica) === null &&
+  findNewReadWaitingForTail(seen, replica) === null &&
   seen.config === replica.config &&
   seen.serving === replica.serving &&
   seen.incarnation === replica.incarnation &&
@@ -67,7 +67,7 @@ export function updateObservedState(seen: ObservedReplicaState, replica: Replica
   seen.commit = replica.log.commit.seq
   seen.localReads = replica.counters.localReads
   seen.query = replica.query
-  seen.waitingSince = findNewWaitingRead(seen, replica)?.since ?? seen.waitingSince
+  seen.waitingSince = findNewReadWaitingForTail(seen, replica)?.since ?? seen.waitingSince
   for (const seq of seen.got.keys()) if (seq <= seen.commit) seen.got.delete(seq)
   seen.last = replica.log.last
   seen.sent = replica.downstream?.sent ?? 0
@@ -76,7 +76,7 @@ export function updateObservedState(seen: ObservedReplicaState, replica: Replica
 }
 
 /** Returns the newest read that waits for the tail, if it has arrived since the observer looked last. */
-export function findNewWaitingRead(
+export function findNewReadWaitingForTail(
   seen: ObservedReplicaState,
   { waitingReads, query }: Replica,
 ): WaitingRead | null {

@@ -1,12 +1,12 @@
 import type { Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { ChainObserver } from './chain-observer.ts'
-import { LeaseObserver } from './lease-observer.ts'
-import { RaftObserver } from './raft-observer.ts'
-import { ReplicaObserver } from './replica-observer.ts'
-import { SessionObserver } from './session-observer.ts'
-import { type CommittedTreeCallbacks, TreeObserver } from './tree-observer.ts'
-import type { ClusterView, ObserverOptions, ServerView } from './view.ts'
+import { ChainInvariantObserver } from './chain-observer.ts'
+import { LeaseInvariantObserver } from './lease-observer.ts'
+import { RaftInvariantObserver } from './raft-observer.ts'
+import { ReplicaRuleObserver } from './replica-observer.ts'
+import { SessionGuaranteeObserver } from './session-observer.ts'
+import { CommittedZnodeTreeObserver, type ZnodeCommitCallbacks } from './tree-observer.ts'
+import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from './view.ts'
 
 /**
  * Sees all processes at once and checks every invariant of protocol/invariants.ts, over all members and all
@@ -18,31 +18,31 @@ import type { ClusterView, ObserverOptions, ServerView } from './view.ts'
  * while (scheduler.step()) observer.lookAll()
  * observer.check()
  */
-export class InvariantObserver {
-  readonly #view: ClusterView
-  raft: RaftObserver
-  tree: TreeObserver
-  readonly chains: ChainObserver
-  readonly replicas: ReplicaObserver
-  readonly leases: LeaseObserver
+export class ClusterInvariantObserver {
+  readonly #view: ObservedCluster
+  raft: RaftInvariantObserver
+  tree: CommittedZnodeTreeObserver
+  readonly chains: ChainInvariantObserver
+  readonly replicas: ReplicaRuleObserver
+  readonly leases: LeaseInvariantObserver
   /** The check function of each process, by process name. */
   readonly #looks = new Map<string, () => void>()
 
-  constructor(view: ClusterView, options: ObserverOptions = {}) {
+  constructor(view: ObservedCluster, options: InvariantObserverOptions = {}) {
     this.#view = view
-    this.chains = new ChainObserver(view, options)
+    this.chains = new ChainInvariantObserver(view, options)
     const known = {
       committed: (chain: string) => this.chains.committed(chain).last,
       config: (chain: string) => this.tree.config(chain),
       isFenced: (server: string) => this.tree.isFenced(server),
     }
-    this.replicas = new ReplicaObserver(view, known, options)
-    this.leases = new LeaseObserver(view, known, options)
-    this.tree = new TreeObserver(view, this.#treeListener)
-    this.raft = new RaftObserver(view, (entry, who) => this.tree.commit(entry, who))
+    this.replicas = new ReplicaRuleObserver(view, known, options)
+    this.leases = new LeaseInvariantObserver(view, known, options)
+    this.tree = new CommittedZnodeTreeObserver(view, this.#treeListener)
+    this.raft = new RaftInvariantObserver(view, (entry, who) => this.tree.commit(entry, who))
   }
 
-  readonly #treeListener: CommittedTreeCallbacks = {
+  readonly #treeListener: ZnodeCommitCallbacks = {
     onConfig: (before, config) => {
       this.chains.onConfig(before, config)
       this.leases.onConfig(before, config)
@@ -96,7 +96,7 @@ export class InvariantObserver {
    * Checks one server. This is also called between two messages that the server handles in one event-loop
    * iteration.
    */
-  lookAtServer(server: ServerView): void {
+  lookAtServer(server: ObservedServer): void {
     this.chains.look(server)
     this.replicas.look(server)
     this.leases.look(server)
@@ -114,8 +114,8 @@ export class InvariantObserver {
    * Creates the observer for one incarnation of a ZooKeeper client. Wrap the client's platform with the
    * observer's `watching` method.
    */
-  session(name: string): SessionObserver {
-    return new SessionObserver(name, this.tree)
+  session(name: string): SessionGuaranteeObserver {
+    return new SessionGuaranteeObserver(name, this.tree)
   }
 
   /** Called when a tail answers a version query with its commit point. `epoch` is the epoch of the reply. */
@@ -140,7 +140,7 @@ export class InvariantObserver {
     const { onStated, onConfig } = this.#treeListener
     const newest = new Map<string, ChainConfig>()
     let replays = true
-    this.tree = new TreeObserver(this.#view, {
+    this.tree = new CommittedZnodeTreeObserver(this.#view, {
       onStated: (server, ms, isRenewal) => {
         if (!replays) onStated?.(server, ms, isRenewal)
       },
@@ -157,7 +157,7 @@ export class InvariantObserver {
     })
     for (const entry of entries) this.tree.commit(entry, 'an old copy')
     replays = false
-    this.raft = new RaftObserver(this.#view, (entry, who) => this.tree.commit(entry, who), entries)
+    this.raft = new RaftInvariantObserver(this.#view, (entry, who) => this.tree.commit(entry, who), entries)
   }
 
   /**

@@ -1,7 +1,7 @@
 import type { LogEntry } from '../../coordinator/raft/entry.ts'
 import type { Term } from '../../coordinator/raft/ids.ts'
 import { asLogIndex } from '../../coordinator/raft/ids.ts'
-import type { Raft } from '../../coordinator/raft/state.ts'
+import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import {
   type CommittedEntry,
   checkDurableOnMajority,
@@ -12,11 +12,11 @@ import {
   isSameEntry,
 } from '../rules/raft.ts'
 import { assertInvariant } from '../rules/violation.ts'
-import type { ClusterView, CoordinatorView } from './view.ts'
+import type { ObservedCluster, ObservedCoordinator } from './view.ts'
 
 /** The state of one member when the observer looked at it last. */
 interface Seen {
-  raft: Raft
+  raft: RaftNodeState
   term: Term
   votedFor: string | null
   commit: number
@@ -36,8 +36,8 @@ interface Seen {
  * each term, every entry by index and term, and the committed entries. After each step of a member, it checks
  * only what is new at that member.
  */
-export class RaftObserver {
-  readonly #view: ClusterView
+export class RaftInvariantObserver {
+  readonly #view: ObservedCluster
   readonly #seen = new Map<string, Seen>()
   readonly #leaders = new Map<number, string>()
   /** For each index and term, the first entry with them that the observer saw in any member's log. */
@@ -50,7 +50,7 @@ export class RaftObserver {
 
   /** `onCommitted` is called once for each entry, in order, when the first member commits it. */
   constructor(
-    view: ClusterView,
+    view: ObservedCluster,
     onCommitted: (entry: LogEntry, who: string) => void = () => {},
     /** Entries that were committed before this observer began. */
     committed: readonly LogEntry[] = [],
@@ -71,7 +71,7 @@ export class RaftObserver {
   }
 
   /** Called after a step of this member. */
-  look(member: CoordinatorView): void {
+  look(member: ObservedCoordinator): void {
     const { raft, name } = member
     if (raft === null) return
     const seen = this.#seenOf(name, raft)
@@ -87,7 +87,7 @@ export class RaftObserver {
     seen.lastTerm = raft.log.lastTerm
   }
 
-  #seenOf(name: string, raft: Raft): Seen {
+  #seenOf(name: string, raft: RaftNodeState): Seen {
     let seen = this.#seen.get(name)
     if (seen === undefined) {
       seen = {
@@ -113,7 +113,7 @@ export class RaftObserver {
    * Checks that a member's term never decreases and that its vote in a term never changes. This holds only
    * between two restarts, because a crash may lose a vote that was never sent.
    */
-  #checkPromises(name: string, seen: Seen, raft: Raft): void {
+  #checkPromises(name: string, seen: Seen, raft: RaftNodeState): void {
     assertInvariant(
       'ElectionSafety',
       raft.term >= seen.term,
@@ -129,7 +129,7 @@ export class RaftObserver {
     )
   }
 
-  #checkRole(name: string, seen: Seen, raft: Raft): void {
+  #checkRole(name: string, seen: Seen, raft: RaftNodeState): void {
     if (raft.role.type !== 'leader') {
       seen.led = null
       return
@@ -157,7 +157,7 @@ export class RaftObserver {
   }
 
   /** Checks each entry that is new in this log. */
-  #checkLog(name: string, seen: Seen, raft: Raft): void {
+  #checkLog(name: string, seen: Seen, raft: RaftNodeState): void {
     const { log } = raft
     const { terms } = seen
     for (let index: number = log.last; index > log.base.lastIndex; index--) {
@@ -172,7 +172,7 @@ export class RaftObserver {
     seen.last = log.last
   }
 
-  #checkEntry(name: string, raft: Raft, index: number, term: Term): void {
+  #checkEntry(name: string, raft: RaftNodeState, index: number, term: Term): void {
     const entry = raft.log.slice(asLogIndex(index), asLogIndex(index))[0]
     if (entry === undefined) return
     const held = { entry, previousTerm: raft.log.termAt(asLogIndex(index - 1)) }
@@ -186,7 +186,7 @@ export class RaftObserver {
     else checkLogMatching(name, held, known)
   }
 
-  #checkCommit(name: string, seen: Seen, raft: Raft): void {
+  #checkCommit(name: string, seen: Seen, raft: RaftNodeState): void {
     for (let index = seen.commit + 1; index <= raft.commit; index++) {
       const term = raft.log.termAt(asLogIndex(index))
       const known = this.#committed[index - 1]?.entry
@@ -201,7 +201,7 @@ export class RaftObserver {
     }
   }
 
-  #firstCommit(name: string, raft: Raft, index: number): void {
+  #firstCommit(name: string, raft: RaftNodeState, index: number): void {
     const entry = raft.log.slice(asLogIndex(index), asLogIndex(index))[0]
     assertInvariant(
       'StateMachineSafety',
@@ -251,7 +251,7 @@ export class RaftObserver {
  * True if nothing that the observer checks has changed, which is the case after most events. The last entry's
  * term is compared too, because one step may truncate a log and refill it to the same length.
  */
-const isUnchanged = (seen: Seen, raft: Raft): boolean =>
+const isUnchanged = (seen: Seen, raft: RaftNodeState): boolean =>
   seen.raft === raft &&
   seen.commit === raft.commit &&
   seen.last === raft.log.last &&
@@ -261,6 +261,6 @@ const isUnchanged = (seen: Seen, raft: Raft): boolean =>
   (seen.led !== null) === (raft.role.type === 'leader')
 
 /** Whether a log has this very entry, or a snapshot of it. */
-function holds({ log }: Raft, { index, term }: LogEntry): boolean {
+function holds({ log }: RaftNodeState, { index, term }: LogEntry): boolean {
   return index < log.base.lastIndex || log.termAt(index) === term
 }

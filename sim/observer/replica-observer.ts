@@ -1,9 +1,15 @@
-import { chainDurableSeq, isJoiner, localDurableSeq, type Replica, selfMember } from '../../chain/state.ts'
+import {
+  chainDurableSeq,
+  isJoiner,
+  localDurableSeq,
+  ownMemberRecord,
+  type Replica,
+} from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { describeChainConfig, findMemberByIncarnation } from '../rules/configurations.ts'
 import { assertInvariant, RuleViolation } from '../rules/violation.ts'
-import type { ClusterView, ObserverOptions, ServerView } from './view.ts'
+import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from './view.ts'
 
 /** The state of one incarnation of a replica when the observer looked at it last. */
 interface Seen {
@@ -36,8 +42,8 @@ interface Known {
  * would miss many violations, because a wrong result also needs a write, a read and a second fault at the
  * right moment.
  */
-export class ReplicaObserver {
-  readonly #view: ClusterView
+export class ReplicaRuleObserver {
+  readonly #view: ObservedCluster
   readonly #known: Known
   readonly #sync: boolean
   readonly #leasesHold: boolean
@@ -45,7 +51,7 @@ export class ReplicaObserver {
   /** Chains that an operator has ordered to be reset. Their committed entries no longer count. */
   readonly #overridden = new Set<string>()
 
-  constructor(view: ClusterView, known: Known, options: ObserverOptions = {}) {
+  constructor(view: ObservedCluster, known: Known, options: InvariantObserverOptions = {}) {
     this.#view = view
     this.#known = known
     this.#sync = (options.durability ?? 'sync') === 'sync'
@@ -56,11 +62,11 @@ export class ReplicaObserver {
     this.#overridden.add(chain)
   }
 
-  look(server: ServerView): void {
+  look(server: ObservedServer): void {
     for (const replica of server.replicas?.values() ?? []) this.#lookAt(server, replica)
   }
 
-  #lookAt(server: ServerView, replica: Replica): void {
+  #lookAt(server: ObservedServer, replica: Replica): void {
     let seen = this.#seen.get(replica)
     if (seen === undefined) {
       seen = newSeen(replica)
@@ -91,7 +97,7 @@ export class ReplicaObserver {
    * Checks the invariant ReadUnderLease after a suspension: a replica that was dropped meanwhile has no
    * lease, although its clock has stood still.
    */
-  #checkWoken(server: ServerView, replica: Replica): void {
+  #checkWoken(server: ObservedServer, replica: Replica): void {
     const { chain, self, incarnation, leaseUntil } = replica
     const newest = this.#known.config(chain)
     if (newest === null || newest.removed || newest.epoch <= (replica.config?.epoch ?? 0)) return
@@ -99,7 +105,7 @@ export class ReplicaObserver {
     if (findMemberByIncarnation(newest, { server: self, incarnation }) !== null) return
     assertInvariant(
       'ReadUnderLease',
-      leaseUntil <= server.nowMs() || selfMember(replica)?.leaving !== false,
+      leaseUntil <= server.nowMs() || ownMemberRecord(replica)?.leaving !== false,
       self,
       () =>
         `has a lease on ${chain} after its machine was suspended, and is dropped: ${describeChainConfig(newest)}`,
@@ -107,7 +113,7 @@ export class ReplicaObserver {
   }
 
   /** AckAfterDurable: everything that a replica reports as durable would survive a power cut. */
-  #checkDurable(server: ServerView, seen: Seen, replica: Replica): void {
+  #checkDurable(server: ObservedServer, seen: Seen, replica: Replica): void {
     const grows = replica.walDurable > seen.walDurable || seen.incoming !== null
     seen.walDurable = replica.walDurable
     seen.incoming = replica.incoming
@@ -184,7 +190,7 @@ export class ReplicaObserver {
     )
     assertInvariant(
       'ReadUnderLease',
-      selfMember(replica)?.leaving === false,
+      ownMemberRecord(replica)?.leaving === false,
       replica.self,
       () => `answers a version query of ${describeChainConfig(replica.config)}, which it leaves`,
     )
@@ -225,7 +231,7 @@ const newSeen = (replica: Replica): Seen => ({
   heldAtLink: 0,
 })
 
-function replicaOf(view: ServerView | undefined, chain: string): Replica | null {
+function replicaOf(view: ObservedServer | undefined, chain: string): Replica | null {
   for (const replica of view?.replicas?.values() ?? []) if (replica.chain === chain) return replica
   return null
 }

@@ -1,24 +1,24 @@
 import type {
   CoordinatorSocket,
   CoordinatorSocketEvents,
-  SessionPlatform,
+  SessionSocketsAndClock,
 } from '../../client/coordinator/platform.ts'
 import { PacketSplitter } from '../../protocol/zookeeper/frames.ts'
-import { EVENT_TYPES, XIDS, type ZkRequest } from '../../protocol/zookeeper/ops.ts'
+import { RESERVED_XIDS, WATCH_EVENT_TYPES, type ZkRequest } from '../../protocol/zookeeper/ops.ts'
 import {
   decodeConnectRequest,
   decodeConnectResponse,
-  decodeNotification,
   decodeRequest,
-  decodeResponse,
-  readReply,
+  decodeResponseBody,
+  decodeWatchNotification,
+  splitReplyHeaderAndBody,
 } from '../../protocol/zookeeper/packets.ts'
 import type { ReplyHeader, WatcherEvent } from '../../protocol/zookeeper/records.ts'
 import { assertInvariant } from '../rules/violation.ts'
 import type { WatchKind } from './tree-observer.ts'
 
 /** What a session's observer needs to know about the committed tree. */
-export interface TreeHistory {
+export interface CommittedZnodeTreeHistory {
   /** The zxid of the newest committed change. */
   readonly zxid: number
   /**
@@ -42,9 +42,9 @@ interface Sent {
  * - ZxidMonotone: zxids never decrease, across all connections of a session.
  * - WatchBeforeRead: the event for a change of a watched znode comes before any reply that shows the change.
  */
-export class SessionObserver {
+export class SessionGuaranteeObserver {
   readonly name: string
-  readonly #tree: TreeHistory
+  readonly #tree: CommittedZnodeTreeHistory
   #session = 0n
   /** Newest zxid that this session has seen. */
   #zxid = 0
@@ -62,7 +62,7 @@ export class SessionObserver {
   /** For each path, the `mzxid` (zxid of the znode's last change) that this client has read last. */
   readonly #read = new Map<string, number>()
 
-  constructor(name: string, tree: TreeHistory) {
+  constructor(name: string, tree: CommittedZnodeTreeHistory) {
     this.name = name
     this.#tree = tree
   }
@@ -79,7 +79,7 @@ export class SessionObserver {
    * Wraps the client's network interface, so that this observer reads every packet before it is passed on. A
    * violation is thrown from the code that receives the packet.
    */
-  watching(platform: SessionPlatform): SessionPlatform {
+  watching(platform: SessionSocketsAndClock): SessionSocketsAndClock {
     return {
       ...platform,
       dial: (address, events) => {
@@ -160,8 +160,9 @@ export class SessionObserver {
   }
 
   event({ type, path }: WatcherEvent): void {
-    if (type !== EVENT_TYPES.childrenChanged) this.#watches.data.delete(path)
-    if (type === EVENT_TYPES.childrenChanged || type === EVENT_TYPES.deleted) this.#watches.child.delete(path)
+    if (type !== WATCH_EVENT_TYPES.childrenChanged) this.#watches.data.delete(path)
+    if (type === WATCH_EVENT_TYPES.childrenChanged || type === WATCH_EVENT_TYPES.deleted)
+      this.#watches.child.delete(path)
   }
 
   reply(
@@ -257,7 +258,7 @@ interface StatSeen {
 
 /** Reads both directions of one connection, packet by packet. */
 class ObservedConnection {
-  readonly #observer: SessionObserver
+  readonly #observer: SessionGuaranteeObserver
   readonly #sent: Sent[] = []
   /**
    * For each unanswered `setWatches` request, the paths of absent znodes whose creation the client is
@@ -269,7 +270,7 @@ class ObservedConnection {
   #asked = false
   #answered = false
 
-  constructor(observer: SessionObserver) {
+  constructor(observer: SessionGuaranteeObserver) {
     this.#observer = observer
   }
 
@@ -320,12 +321,13 @@ class ObservedConnection {
       if (timeoutMs > 0) this.#observer.opened(sessionId)
       return
     }
-    const { header, body: payload } = readReply(packet)
+    const { header, body: payload } = splitReplyHeaderAndBody(packet)
     if (header.xid === -1) {
-      this.#observer.event(decodeNotification(payload))
+      this.#observer.event(decodeWatchNotification(payload))
       return
     }
-    if (header.xid === XIDS.setWatches) this.#observer.stillAbsent(this.#absent.shift() ?? [], header.zxid)
+    if (header.xid === RESERVED_XIDS.setWatches)
+      this.#observer.stillAbsent(this.#absent.shift() ?? [], header.zxid)
     if (header.xid < 0) return
     this.#observer.replied(header)
     const next = this.#sent.shift()
@@ -336,7 +338,7 @@ class ObservedConnection {
       header.err === 0 &&
       (request.type === 'getData' || request.type === 'exists' || request.type === 'setData')
     ) {
-      const { mzxid } = decodeResponse(request.type, payload).stat
+      const { mzxid } = decodeResponseBody(request.type, payload).stat
       stat = { path: request.path ?? '', mzxid }
     }
     this.#observer.reply(next, { zxid: header.zxid, err: header.err, stat })

@@ -1,29 +1,29 @@
-import { StateMachine } from '../../coordinator/process/state-machine.ts'
+import { CoordinatorStateMachine } from '../../coordinator/process/state-machine.ts'
 import type { LogEntry } from '../../coordinator/raft/entry.ts'
-import type { ApplyResult } from '../../coordinator/znodes/apply.ts'
+import type { ZnodeCommandResult } from '../../coordinator/znodes/apply.ts'
 import type { ZnodeCommand } from '../../coordinator/znodes/command.ts'
-import { snapshotTree } from '../../coordinator/znodes/snapshot.ts'
-import type { SessionOwner, ZnodeChange, ZnodeTree } from '../../coordinator/znodes/tree.ts'
-import { type ChainConfig, configFromJson } from '../../protocol/chain-config.ts'
+import { encodeTreeSnapshot } from '../../coordinator/znodes/snapshot.ts'
+import type { SessionOwnerConnection, ZnodeChange, ZnodeTree } from '../../coordinator/znodes/tree.ts'
+import { type ChainConfig, parseChainConfigJson } from '../../protocol/chain-config.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import { ZK_ERRORS } from '../../protocol/zookeeper/errors.ts'
 import {
+  CLUSTER_ZNODE_PATHS,
   clusterOptionsFromJson,
-  fenceFromJson,
-  fencePath,
+  leaseFenceFromJson,
+  leaseFencePath,
   leaseMsFromJson,
-  PATHS,
 } from '../../runtime/cluster-znodes.ts'
 import { assertInvariant } from '../rules/violation.ts'
-import type { ClusterView, CoordinatorView } from './view.ts'
+import type { ObservedCluster, ObservedCoordinator } from './view.ts'
 
-const CHAINS = `${PATHS.chains}/`
-const LEASES = `${PATHS.leases}/`
+const CHAINS = `${CLUSTER_ZNODE_PATHS.chains}/`
+const LEASES = `${CLUSTER_ZNODE_PATHS.leases}/`
 const TEXT = new TextDecoder()
 
 /** Receives the changes that the coordinators have committed. */
-export interface CommittedTreeCallbacks {
+export interface ZnodeCommitCallbacks {
   /** A configuration was written. `before` is the one that it replaces. */
   onConfig(before: ChainConfig | null, config: ChainConfig): void
   /** A server has stated the length of its lease. `isRenewal` is false if that has created the znode. */
@@ -37,10 +37,10 @@ export type WatchKind = 'data' | 'child'
  * The observer's own copy of the znode tree, to which each entry is applied when it commits. It tells what
  * was true at each zxid, even while coordinators are down. The tree of each coordinator must equal it.
  */
-export class TreeObserver {
-  readonly #view: ClusterView
-  readonly #listener: CommittedTreeCallbacks
-  readonly #machine = new StateMachine()
+export class CommittedZnodeTreeObserver {
+  readonly #view: ObservedCluster
+  readonly #listener: ZnodeCommitCallbacks
+  readonly #machine = new CoordinatorStateMachine()
   readonly #configs = new Map<string, ChainConfig>()
   /** The zxids of all changes, ascending, by kind and path. */
   readonly #changes: Record<WatchKind, Map<string, number[]>> = { data: new Map(), child: new Map() }
@@ -52,10 +52,10 @@ export class TreeObserver {
    */
   readonly #owners = new Map<
     bigint,
-    { owner: SessionOwner; order: number; readonly newest: Map<number, number> }
+    { owner: SessionOwnerConnection; order: number; readonly newest: Map<number, number> }
   >()
 
-  constructor(view: ClusterView, listener: CommittedTreeCallbacks) {
+  constructor(view: ObservedCluster, listener: ZnodeCommitCallbacks) {
     this.#view = view
     this.#listener = listener
   }
@@ -73,11 +73,11 @@ export class TreeObserver {
   }
 
   get options(): ClusterOptions | null {
-    return clusterOptionsFromJson(this.#textOf(PATHS.cluster))
+    return clusterOptionsFromJson(this.#textOf(CLUSTER_ZNODE_PATHS.cluster))
   }
 
   isFenced(server: string): boolean {
-    return fenceFromJson(this.#textOf(fencePath(server))).isRaised
+    return leaseFenceFromJson(this.#textOf(leaseFencePath(server))).isRaised
   }
 
   /** Newest committed configuration of a chain. */
@@ -115,7 +115,7 @@ export class TreeObserver {
    * connection must take effect in the order of sending. Once the session has moved to another connection, no
    * write from the old one may take effect, because a session never returns to an earlier connection.
    */
-  #checkOrder(command: ZnodeCommand, result: ApplyResult, who: string): void {
+  #checkOrder(command: ZnodeCommand, result: ZnodeCommandResult, who: string): void {
     const { owner, order } = command
     for (const session of result.closed) this.#owners.delete(session)
     if (owner === null || result.status !== 'applied' || result.err === ZK_ERRORS.SessionMoved) return
@@ -132,7 +132,7 @@ export class TreeObserver {
     now.order = order
   }
 
-  #checkOwner(session: bigint, owner: SessionOwner, who: string): void {
+  #checkOwner(session: bigint, owner: SessionOwnerConnection, who: string): void {
     const now = this.#owners.get(session)
     if (now !== undefined && isSame(now.owner, owner)) return // this connection already owns the session
     const newest = now?.newest ?? new Map<number, number>()
@@ -165,7 +165,7 @@ export class TreeObserver {
       )
     if (!path.startsWith(CHAINS)) return
     const name = path.slice(CHAINS.length)
-    const config = name.includes('/') ? null : configFromJson(this.#textOf(path))
+    const config = name.includes('/') ? null : parseChainConfigJson(this.#textOf(path))
     if (config === null || config.chain !== name) return
     const before = this.config(name)
     this.#configs.set(name, config)
@@ -179,7 +179,7 @@ export class TreeObserver {
   }
 
   /** Called after a step of this member. Checks that it has applied only committed entries. */
-  look({ name, tree }: CoordinatorView): void {
+  look({ name, tree }: ObservedCoordinator): void {
     if (tree === null) return
     assertInvariant(
       'StateMachineSafety',
@@ -197,10 +197,10 @@ export class TreeObserver {
       if (tree === null) continue
       checkEphemeralOwners(tree, name)
       if (tree.zxid !== this.tree.zxid) continue
-      mine ??= String(snapshotTree(this.tree))
+      mine ??= String(encodeTreeSnapshot(this.tree))
       assertInvariant(
         'StateMachineSafety',
-        String(snapshotTree(tree)) === mine,
+        String(encodeTreeSnapshot(tree)) === mine,
         name,
         () => `its tree differs at ${tree.zxid}`,
       )
@@ -208,8 +208,10 @@ export class TreeObserver {
   }
 }
 
-const isSame = (a: SessionOwner, b: SessionOwner) => a.member === b.member && a.connection === b.connection
-const nameOf = ({ member, connection }: SessionOwner) => `connection ${connection} of member ${member}`
+const isSame = (a: SessionOwnerConnection, b: SessionOwnerConnection) =>
+  a.member === b.member && a.connection === b.connection
+const nameOf = ({ member, connection }: SessionOwnerConnection) =>
+  `connection ${connection} of member ${member}`
 
 /** EphemeralOwner: in every committed state, the session that owns an ephemeral exists. */
 export function checkEphemeralOwners(tree: ZnodeTree, who: string): void {

@@ -1,19 +1,19 @@
 import type { Replica } from '../../chain/state.ts'
-import type { Raft } from '../../coordinator/raft/state.ts'
+import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ZnodeTree } from '../../coordinator/znodes/tree.ts'
-import type { ChainId, Position } from '../../protocol/ids.ts'
+import type { ChainId, LogPosition } from '../../protocol/ids.ts'
 
 /** One coordinator, as the observer sees it. */
-export interface CoordinatorView {
+export interface ObservedCoordinator {
   readonly name: string
   /** The member's Raft core, or null while the process is down. Each incarnation has a new object. */
-  readonly raft: Raft | null
+  readonly raft: RaftNodeState | null
   /** The tree of its state machine; null while the process is down. */
   readonly tree: ZnodeTree | null
 }
 
 /** One data server, as the observer sees it. */
-export interface ServerView {
+export interface ObservedServer {
   readonly name: string
   /** The server's replicas, or null while the process is down. Each incarnation has new objects. */
   readonly replicas: ReadonlyMap<ChainId, Replica> | null
@@ -32,17 +32,17 @@ export interface ServerView {
    * power cut now. It also works while the process is down. If this method is absent, the observer trusts
    * what the replica believes to be durable (`walDurable`).
    */
-  durablyHolds?(chain: ChainId, position: Position): 'entry' | 'state' | null
+  durablyHolds?(chain: ChainId, position: LogPosition): 'entry' | 'state' | null
 }
 
 /** All processes, also those that are down. The lists may grow when an operator adds a server. */
-export interface ClusterView {
-  readonly coordinators: readonly CoordinatorView[]
-  readonly servers: readonly ServerView[]
+export interface ObservedCluster {
+  readonly coordinators: readonly ObservedCoordinator[]
+  readonly servers: readonly ObservedServer[]
 }
 
 /** Options that determine which guarantees apply in a run. */
-export interface ObserverOptions {
+export interface InvariantObserverOptions {
   /**
    * When servers sync their logs. With `interval` or `memory`, a power cut may lose committed entries, and
    * the observer then accepts the surviving entries as the history. Default: `sync`.

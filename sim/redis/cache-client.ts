@@ -4,14 +4,18 @@ import type { Key } from '../../protocol/ids.ts'
 import { databaseKeyPrefix, splitDatabaseKey } from '../../redis/keys/databases.ts'
 import type { SimRedisConnection } from './connection.ts'
 import type { RedisWorkloadContext } from './context.ts'
-import { type ModelInput, normalizeReplies } from './model.ts'
+import { normalizeReplies, type RedisModelInput } from './model.ts'
 import { type ExpectedNotification, NotificationClient } from './notification-client.ts'
 import { type GeneratedRedisCommand, redisOperationKeys } from './operation.ts'
-import { isErrorReply, RESP_NULL, type RespReply, replyStrings } from './resp.ts'
-import { ANY_KEY_TYPE_TEMPLATES, FREQUENT_TEMPLATES, TEMPLATES_BY_KEY_TYPE } from './templates.ts'
+import { isErrorReply, RESP_NULL, type RespReply, stringsInArrayReply } from './resp.ts'
+import {
+  ANY_KEY_TYPE_COMMAND_TEMPLATES,
+  COMMAND_TEMPLATES_BY_KEY_TYPE,
+  FREQUENT_COMMAND_TEMPLATES,
+} from './templates.ts'
 
 interface Cached {
-  readonly input: ModelInput
+  readonly input: RedisModelInput
   readonly keys: readonly Key[]
   readonly replies: string
   readonly askedUs: number
@@ -63,7 +67,7 @@ export class CachingClient extends NotificationClient {
   }
 
   #invalidate(names: RespReply | undefined): void {
-    const keys = new Set(replyStrings(names).map((name) => databaseKeyPrefix(this.#database) + name))
+    const keys = new Set(stringsInArrayReply(names).map((name) => databaseKeyPrefix(this.#database) + name))
     this.#cache =
       names === RESP_NULL ? [] : this.#cache.filter((cached) => !cached.keys.some((key) => keys.has(key)))
   }
@@ -120,7 +124,13 @@ export class CachingClient extends NotificationClient {
     while (reads.length < count) {
       const command = context.groups.draw(
         rng,
-        rng.pick(rng.pick([FREQUENT_TEMPLATES, TEMPLATES_BY_KEY_TYPE[type], ANY_KEY_TYPE_TEMPLATES])),
+        rng.pick(
+          rng.pick([
+            FREQUENT_COMMAND_TEMPLATES,
+            COMMAND_TEMPLATES_BY_KEY_TYPE[type],
+            ANY_KEY_TYPE_COMMAND_TEMPLATES,
+          ]),
+        ),
         target,
       )
       if (!command.writes) reads.push(command)

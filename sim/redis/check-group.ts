@@ -2,8 +2,8 @@ import { indexHistory } from '../checker/event-list.ts'
 import { SearchBudget } from '../checker/limits.ts'
 import { searchLinearization } from '../checker/search.ts'
 import { KeyGroupStateMachine } from './group-machine.ts'
-import type { RedisModel } from './model.ts'
-import { describeOperation, type RedisOperation } from './operation.ts'
+import type { RedisReferenceModel } from './model.ts'
+import { describeRedisOperation, type RedisOperation } from './operation.ts'
 
 export type KeyGroupVerdict =
   | { readonly outcome: 'linearizable' | 'unknown' }
@@ -20,7 +20,7 @@ const CONFIGURATIONS_MAX = 30_000
  * and with the model.
  */
 export function checkKeyGroupHistory(
-  model: RedisModel,
+  model: RedisReferenceModel,
   history: readonly RedisOperation[],
   clockErrorUs: number,
 ): KeyGroupVerdict {
@@ -50,9 +50,9 @@ export function checkKeyGroupHistory(
   const rest = counted.filter((operation) => !explained.includes(operation))
   const details = [
     'the longest order that explains the replies:',
-    ...explained.map(describeOperation),
+    ...explained.map(describeRedisOperation),
     `then the keys hold ${machine.describe(found.stateAfter)}, and none of these can come next:`,
-    ...rest.slice(0, 12).map(describeOperation),
+    ...rest.slice(0, 12).map(describeRedisOperation),
   ]
   return { outcome: 'not-linearizable', details: details.join('\n') }
 }

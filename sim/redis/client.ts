@@ -1,14 +1,14 @@
-import type { ExtraClient } from '../client/extra-client.ts'
-import { SimIncarnation, type SimProcessContext } from '../control/session-platform.ts'
+import type { PluggableSimClient } from '../client/extra-client.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessContext } from '../control/session-platform.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { SimRedisConnection } from './connection.ts'
 import type { RedisWorkloadContext } from './context.ts'
 import { SIM_REDIS_PORT, SIM_REDIS_REPLICA_PORT } from './listener.ts'
 import {
-  type CommandWords,
   isOutcomeUnknown,
   isRetryableError,
   parseMovedAddress,
+  type RedisCommandWithArguments,
   type RespReply,
 } from './resp.ts'
 
@@ -19,7 +19,7 @@ const SLOWER_WHEN_HEALED = 4
 export const REDIS_RETRY_MS = 200
 
 /** A simulated process that speaks to Redis listeners. It works in rounds until the run ends. */
-export abstract class SimRedisClient implements ExtraClient {
+export abstract class SimRedisClient implements PluggableSimClient {
   readonly name: string
   /** Describes what the client still waits for, or null once it has done its final checks. */
   waitsFor: string | null = 'a reply'
@@ -27,7 +27,7 @@ export abstract class SimRedisClient implements ExtraClient {
   protected readonly rng: Rng
   readonly #site: SimProcessContext
   readonly #patienceMs: number
-  #incarnation: SimIncarnation
+  #incarnation: SimIncarnationTimersAndLinks
   #connections = new Map<string, SimRedisConnection>()
   #wake: (() => void) | null = null
 
@@ -39,7 +39,7 @@ export abstract class SimRedisClient implements ExtraClient {
     this.context = context
     this.rng = process.rng.fork('work')
     this.#site = { process, network: cluster.network }
-    this.#incarnation = new SimIncarnation(this.#site)
+    this.#incarnation = new SimIncarnationTimersAndLinks(this.#site)
     this.#patienceMs = this.rng.scale(...PATIENCE_MS)
     context.reconfigurationListeners.push(() => this.#hurry())
   }
@@ -55,7 +55,7 @@ export abstract class SimRedisClient implements ExtraClient {
 
   start(): void {
     this.#site.process.start(() => {
-      this.#incarnation = new SimIncarnation(this.#site)
+      this.#incarnation = new SimIncarnationTimersAndLinks(this.#site)
       this.#connections = new Map()
       this.#wake = null
       this.#work().catch(this.#incarnation.onBug)
@@ -122,7 +122,7 @@ export abstract class SimRedisClient implements ExtraClient {
    */
   protected async insist(
     first: string,
-    words: CommandWords,
+    words: RedisCommandWithArguments,
     givesUp?: (reply: RespReply) => boolean,
   ): Promise<RespReply> {
     for (let address = first; ; await this.sleep(REDIS_RETRY_MS)) {

@@ -1,11 +1,11 @@
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { isReservedKey } from '../../protocol/collections.ts'
-import { type Entry, emptyEntry, type Write } from '../../protocol/entry.ts'
+import { type Entry, emptyEntry, type KeyWrite } from '../../protocol/entry.ts'
 import { asSeq, type Key } from '../../protocol/ids.ts'
-import type { ModelKeyspace } from './model.ts'
+import type { RedisModelKeyspace } from './model.ts'
 
 /** A committed write of a key that clients can see, as opposed to one of the store's internal keys. */
-export interface KeyChange extends Write {
+export interface CommittedKeyWrite extends KeyWrite {
   readonly atUs: number
   readonly chain: string
 }
@@ -14,13 +14,13 @@ export interface KeyChange extends Write {
  * The true state of the cluster's keys over time, built from the committed entries that the observer has
  * seen.
  */
-export class CommittedKeys {
-  readonly #changes = new Map<Key, KeyChange[]>()
+export class CommittedKeyHistory {
+  readonly #changes = new Map<Key, CommittedKeyWrite[]>()
   readonly #store = new MemoryStore()
   #entries = 0
 
   /** The keys as they are now. */
-  readonly now: ModelKeyspace = {
+  readonly now: RedisModelKeyspace = {
     newest: (key) => this.#store.get(key),
     newestFrom: (options) => this.#store.scan(options),
   }
@@ -29,7 +29,7 @@ export class CommittedKeys {
    * Applies the next committed entry of a chain, and returns the changes of keys. An entry that only copies
    * keys from another chain changes nothing.
    */
-  add(chain: string, { epoch, writes, copied }: Entry, atUs: number): KeyChange[] {
+  add(chain: string, { epoch, writes, copied }: Entry, atUs: number): CommittedKeyWrite[] {
     if (copied !== undefined || writes.length === 0) return []
     this.#store.apply({ ...emptyEntry(epoch, asSeq(++this.#entries)), writes })
     const changes = writes
@@ -64,7 +64,7 @@ export class CommittedKeys {
   }
 
   /** Returns the last change before `sinceUs` (undefined if there was none), and all later changes. */
-  #statesSince(key: Key, sinceUs: number): (KeyChange | undefined)[] {
+  #statesSince(key: Key, sinceUs: number): (CommittedKeyWrite | undefined)[] {
     const changes = this.#changes.get(key) ?? []
     const last = changes.findLastIndex(({ atUs }) => atUs < sinceUs)
     return [changes[last], ...changes.slice(last + 1)]

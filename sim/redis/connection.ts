@@ -1,14 +1,14 @@
-import type { Timer } from '../../protocol/timers.ts'
-import { SimIncarnation, type SimProcessContext } from '../control/session-platform.ts'
-import type { Link } from '../kernel/connection.ts'
-import { type CommandWords, encodeRequest, type RespReply, readReply } from './resp.ts'
+import type { TimerHandle } from '../../protocol/timers.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessContext } from '../control/session-platform.ts'
+import type { SimConnectionEndpoint } from '../kernel/connection.ts'
+import { encodeRequest, type RedisCommandWithArguments, type RespReply, readReply } from './resp.ts'
 
 interface ConnectionOptions {
   /** The server's address, as `server:port`. */
   readonly address: string
   /** Returns how long the client waits for a reply before it closes the connection, or null for no limit. */
   patienceMs(): number | null
-  onSent(words: CommandWords): void
+  onSent(words: RedisCommandWithArguments): void
 }
 
 const PUSHES = ['$message', '$pmessage', '$smessage', '$invalidate']
@@ -23,20 +23,20 @@ export class SimRedisConnection {
   /** Receives the server's push messages. */
   onPush: (message: readonly RespReply[]) => void = () => {}
   readonly #site: SimProcessContext
-  readonly #incarnation: SimIncarnation
+  readonly #incarnation: SimIncarnationTimersAndLinks
   readonly #options: ConnectionOptions
-  readonly #link: Link
+  readonly #link: SimConnectionEndpoint
   readonly #waiting: ((reply: RespReply | null) => void)[] = []
   #input = ''
   #output = ''
-  #timeout: Timer | null = null
+  #timeout: TimerHandle | null = null
 
   constructor(site: SimProcessContext, options: ConnectionOptions) {
     const [server = '', port = ''] = options.address.split(':')
     this.address = options.address
     this.server = server
     this.#site = site
-    this.#incarnation = new SimIncarnation(site)
+    this.#incarnation = new SimIncarnationTimersAndLinks(site)
     this.#options = options
     this.#link = site.network.dial(site.process, server, port, {
       onReceive: (payload) => this.#onText(String(payload)),
@@ -49,7 +49,7 @@ export class SimRedisConnection {
    * reply is read, before any push message that follows it is handled. It receives null if the connection
    * closes first.
    */
-  send(words: CommandWords, onReply: (reply: RespReply | null) => void = () => {}): void {
+  send(words: RedisCommandWithArguments, onReply: (reply: RespReply | null) => void = () => {}): void {
     if (!this.isOpen) return onReply(null)
     this.#site.process.note('asks', () => `${this.address}: ${words.join(' ')}`)
     this.#options.onSent(words)
@@ -58,7 +58,7 @@ export class SimRedisConnection {
     if (this.#waiting.push(onReply) === 1) this.#restartTimeout()
   }
 
-  ask(words: CommandWords): Promise<RespReply | null> {
+  ask(words: RedisCommandWithArguments): Promise<RespReply | null> {
     return new Promise((resolve) => this.send(words, resolve))
   }
 

@@ -1,10 +1,10 @@
 import type { Entry } from '../../protocol/entry.ts'
 import type { SimCluster } from '../cluster.ts'
 import type { Rng } from '../kernel/rng.ts'
-import { CommittedKeys, type KeyChange } from './committed-keys.ts'
+import { CommittedKeyHistory, type CommittedKeyWrite } from './committed-keys.ts'
 import { RedisKeyGroups } from './key-groups.ts'
-import { RedisModel } from './model.ts'
-import { simRedisPorts } from './ports.ts'
+import { RedisReferenceModel } from './model.ts'
+import { createSimRedisListenerIo } from './ports.ts'
 
 /** The commit of an entry. */
 export interface ObservedCommit {
@@ -19,9 +19,9 @@ export interface ObservedCommit {
  */
 export class RedisWorkloadContext {
   readonly cluster: SimCluster
-  readonly model: RedisModel
+  readonly model: RedisReferenceModel
   readonly groups: RedisKeyGroups
-  readonly committed = new CommittedKeys()
+  readonly committed = new CommittedKeyHistory()
   readonly isProxy: (server: string) => boolean
   /**
    * The phase of the run. In `healed`, the faults are over and clients no longer time out. In `ending`,
@@ -35,7 +35,7 @@ export class RedisWorkloadContext {
    * to null while it is not committed.
    */
   readonly commits = new Map<string, ObservedCommit | null>()
-  readonly changeListeners: ((change: KeyChange) => void)[] = []
+  readonly changeListeners: ((change: CommittedKeyWrite) => void)[] = []
   /** Functions that are called when a chain has a new epoch or moves slots. */
   readonly reconfigurationListeners: (() => void)[] = []
   readonly #epochs = new Map<string, number>()
@@ -43,8 +43,8 @@ export class RedisWorkloadContext {
   constructor(cluster: SimCluster, rng: Rng, isProxy: (server: string) => boolean) {
     this.cluster = cluster
     this.isProxy = isProxy
-    this.model = new RedisModel(
-      simRedisPorts({ network: cluster.network, process: cluster.addProcess('model') }),
+    this.model = new RedisReferenceModel(
+      createSimRedisListenerIo({ network: cluster.network, process: cluster.addProcess('model') }),
     )
     this.groups = new RedisKeyGroups(rng, this.model.dumpOf('restored'))
     cluster.observer.chains.onCommitted = (chain, entry) => this.#onCommitted(chain, entry)

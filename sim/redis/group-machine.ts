@@ -4,16 +4,21 @@
  * have.
  */
 import {
+  collectionPartKeyPrefix,
+  decodeCollectionPartKey,
   decodeCollectionRoot,
-  decodePartKey,
-  isChangeNoteKey,
-  partKeyPrefix,
+  isChangefeedHintKey,
 } from '../../protocol/collections.ts'
 import type { Mutation, VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
 import { absoluteExpiryTime } from '../../redis/programs/program-keyspace.ts'
-import { IMPOSSIBLE_STEP, type ModelStateMachine, StepCache } from '../checker/machine.ts'
-import { MODEL_WALL_MS, type ModelKeyspace, normalizeReplies, type RedisModel } from './model.ts'
+import { ILLEGAL_MODEL_TRANSITION, type ModelStateMachine, ModelTransitionCache } from '../checker/machine.ts'
+import {
+  normalizeReplies,
+  REDIS_MODEL_FIXED_CLOCK_MS,
+  type RedisModelKeyspace,
+  type RedisReferenceModel,
+} from './model.ts'
 import { type RedisOperation, redisOperationKeys } from './operation.ts'
 
 type Content = ReadonlyMap<Key, VersionedValue>
@@ -30,7 +35,7 @@ interface ExpiryWindow {
 export class KeyGroupStateMachine implements ModelStateMachine {
   readonly start: number
   readonly bytes = 0
-  readonly #model: RedisModel
+  readonly #model: RedisReferenceModel
   readonly #operations: readonly RedisOperation[]
   readonly #keys: readonly (readonly Key[])[]
   readonly #after: readonly number[]
@@ -41,13 +46,13 @@ export class KeyGroupStateMachine implements ModelStateMachine {
   readonly #windows = new Map<number, ExpiryWindow>()
   readonly #states: (readonly Content[])[] = []
   readonly #numbers = new Map<string, number>()
-  readonly #steps: StepCache
+  readonly #steps: ModelTransitionCache
 
   /**
    * @param operations - in the order of the search's plan.
    * @param clockErrorUs - an upper bound on the error of any server's wall clock.
    */
-  constructor(model: RedisModel, operations: readonly RedisOperation[], clockErrorUs: number) {
+  constructor(model: RedisReferenceModel, operations: readonly RedisOperation[], clockErrorUs: number) {
     this.#model = model
     this.#operations = operations
     this.#keys = operations.map(redisOperationKeys)
@@ -60,11 +65,11 @@ export class KeyGroupStateMachine implements ModelStateMachine {
     )
     for (const { commands, callUs, returnUs } of operations)
       for (const { ms, codeMs } of commands.flatMap(({ timesToLive }) => timesToLive))
-        this.#windows.set(MODEL_WALL_MS + codeMs, {
+        this.#windows.set(REDIS_MODEL_FIXED_CLOCK_MS + codeMs, {
           earliestUs: callUs + ms * 1000 - 2 * clockErrorUs,
           latestUs: returnUs + ms * 1000 + 2 * clockErrorUs,
         })
-    this.#steps = new StepCache(operations.length, (state, index) => this.#step(state, index))
+    this.#steps = new ModelTransitionCache(operations.length, (state, index) => this.#step(state, index))
     this.start = this.#numberOf([new Map()])
   }
 
@@ -74,7 +79,7 @@ export class KeyGroupStateMachine implements ModelStateMachine {
 
   #step(state: number, index: number): number {
     const operation = this.#operations[index]
-    if (operation === undefined) return IMPOSSIBLE_STEP
+    if (operation === undefined) return ILLEGAL_MODEL_TRANSITION
     const { commands, outcome } = operation
     const seen = outcome === 'open' ? null : normalizeReplies(commands, operation.replies)
     const next: Content[] = []
@@ -85,7 +90,7 @@ export class KeyGroupStateMachine implements ModelStateMachine {
           if (seen === null || seen === normalizeReplies(commands, replies))
             next.push(changed(content, writes))
         }
-    return next.length === 0 ? IMPOSSIBLE_STEP : this.#numberOf(next)
+    return next.length === 0 ? ILLEGAL_MODEL_TRANSITION : this.#numberOf(next)
   }
 
   /**
@@ -151,7 +156,7 @@ function variantsOf(operation: RedisOperation): RedisOperation[] {
 
 const sorted = (content: Content) => [...content].sort(([a], [b]) => (a < b ? -1 : 1))
 
-const keysOf = (content: Content): ModelKeyspace => ({
+const keysOf = (content: Content): RedisModelKeyspace => ({
   newest: (key) => content.get(key) ?? null,
   newestFrom: ({ prefix, after, limit }) =>
     sorted(content)
@@ -177,21 +182,22 @@ function changed(before: Content, writes: readonly Mutation[]): Content {
   if (writes.length === 0) return before
   const content = new Map(before)
   for (const write of writes) {
-    if (isChangeNoteKey(write.key)) continue
+    if (isChangefeedHintKey(write.key)) continue
     if (write.type === 'delete') {
       content.delete(write.key)
       continue
     }
     const { key, value, expiry } = write
     const kept = content.get(key)?.expiresAtWallMs ?? asMillis(0)
-    const expiresAtWallMs = expiry.type === 'keep' ? kept : absoluteExpiryTime(expiry, MODEL_WALL_MS)
+    const expiresAtWallMs =
+      expiry.type === 'keep' ? kept : absoluteExpiryTime(expiry, REDIS_MODEL_FIXED_CLOCK_MS)
     content.set(key, { value: Uint8Array.from(value), version: asSeq(1), expiresAtWallMs })
   }
   for (const key of content.keys()) {
-    const part = decodePartKey(key)
+    const part = decodeCollectionPartKey(key)
     if (part === null) continue
     const root = decodeCollectionRoot(content.get(part.key)?.value ?? new Uint8Array())
-    if (root === null || partKeyPrefix(part.key, root.born) !== part.siblings) content.delete(key)
+    if (root === null || collectionPartKeyPrefix(part.key, root.born) !== part.siblings) content.delete(key)
   }
   return content
 }

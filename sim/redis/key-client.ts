@@ -3,7 +3,7 @@ import { databaseKeyPrefix } from '../../redis/keys/databases.ts'
 import { REDIS_RETRY_MS, SimRedisClient } from './client.ts'
 import type { SimRedisConnection } from './connection.ts'
 import type { RedisWorkloadContext } from './context.ts'
-import type { CommandKeyScope, RedisKeyGroup } from './key-groups.ts'
+import type { CommandDatabaseAndHashTags, RedisKeyGroup } from './key-groups.ts'
 import { SIM_REDIS_PORT } from './listener.ts'
 import type { GeneratedRedisCommand, RedisOperation } from './operation.ts'
 import {
@@ -15,16 +15,16 @@ import {
   type RespReply,
 } from './resp.ts'
 import {
-  ANY_KEY_TYPE_TEMPLATES,
-  CLUSTER_ONLY_TEMPLATES,
-  FREQUENT_TEMPLATES,
-  KEYLESS_TEMPLATES,
-  READ_WHOLE_VALUE_TEMPLATES,
-  TEMPLATES_BY_KEY_TYPE,
-  UNSUPPORTED_TEMPLATES,
+  ANY_KEY_TYPE_COMMAND_TEMPLATES,
+  CLUSTER_ONLY_COMMAND_TEMPLATES,
+  COMMAND_TEMPLATES_BY_KEY_TYPE,
+  FREQUENT_COMMAND_TEMPLATES,
+  FULL_READ_COMMAND_BY_KEY_TYPE,
+  KEYLESS_COMMAND_TEMPLATES,
+  UNSUPPORTED_COMMAND_TEMPLATES,
 } from './templates.ts'
 
-export interface KeyCommandClientOptions {
+export interface RandomKeyCommandClientOptions {
   /**
    * A `plain` client talks to a proxy, which serves all keys. A `cluster` client follows Redis Cluster's
    * `MOVED` redirects, and also reads at replicas.
@@ -37,8 +37,8 @@ export interface KeyCommandClientOptions {
 const PIPELINE_MAX = 8
 const BURST_MAX = 40
 
-export class KeyCommandClient extends SimRedisClient {
-  readonly #options: KeyCommandClientOptions
+export class RandomKeyCommandClient extends SimRedisClient {
+  readonly #options: RandomKeyCommandClientOptions
   readonly #protocol = this.rng.pick([2, 3] as const)
   /**
    * For each hash tag (the `{...}` part of a key), the server address that the last `MOVED` redirect has
@@ -48,7 +48,7 @@ export class KeyCommandClient extends SimRedisClient {
   #home: string | null = null
   #burst = 0
 
-  constructor(context: RedisWorkloadContext, name: string, options: KeyCommandClientOptions) {
+  constructor(context: RedisWorkloadContext, name: string, options: RandomKeyCommandClientOptions) {
     super(context, name)
     this.#options = options
   }
@@ -97,7 +97,7 @@ export class KeyCommandClient extends SimRedisClient {
     const templates = [
       'get $s',
       'get $n',
-      ...['$a', '$b'].map((key) => READ_WHOLE_VALUE_TEMPLATES[group.type].replace('$', key)),
+      ...['$a', '$b'].map((key) => FULL_READ_COMMAND_BY_KEY_TYPE[group.type].replace('$', key)),
     ]
     const commands = templates.map((template) => this.#draw(template, { ...group, tags: [tag] }))
     for (; ; await this.sleep(REDIS_RETRY_MS)) {
@@ -137,22 +137,26 @@ export class KeyCommandClient extends SimRedisClient {
     { database, tags }: RedisKeyGroup,
     connection: SimRedisConnection,
     side: number,
-  ): CommandKeyScope {
+  ): CommandDatabaseAndHashTags {
     if (!this.context.isProxy(connection.server)) return { database, tags: [tags[side] ?? ''] }
     return { database, tags: this.rng.chance(0.1) ? tags : [this.rng.pick(tags)] }
   }
 
-  #draw(template: string, target: CommandKeyScope): GeneratedRedisCommand {
+  #draw(template: string, target: CommandDatabaseAndHashTags): GeneratedRedisCommand {
     return this.context.groups.draw(this.rng, template, target)
   }
 
-  #drawCommands(group: RedisKeyGroup, target: CommandKeyScope, count: number): GeneratedRedisCommand[] {
+  #drawCommands(
+    group: RedisKeyGroup,
+    target: CommandDatabaseAndHashTags,
+    count: number,
+  ): GeneratedRedisCommand[] {
     const tables = [
-      FREQUENT_TEMPLATES,
-      FREQUENT_TEMPLATES,
-      TEMPLATES_BY_KEY_TYPE[group.type],
-      TEMPLATES_BY_KEY_TYPE[group.type],
-      ANY_KEY_TYPE_TEMPLATES,
+      FREQUENT_COMMAND_TEMPLATES,
+      FREQUENT_COMMAND_TEMPLATES,
+      COMMAND_TEMPLATES_BY_KEY_TYPE[group.type],
+      COMMAND_TEMPLATES_BY_KEY_TYPE[group.type],
+      ANY_KEY_TYPE_COMMAND_TEMPLATES,
     ]
     return Array.from({ length: count }, () => this.#draw(this.rng.pick(this.rng.pick(tables)), target))
   }
@@ -172,16 +176,16 @@ export class KeyCommandClient extends SimRedisClient {
   async #sendKeyless(connection: SimRedisConnection): Promise<void> {
     const isOfCluster = !this.context.isProxy(connection.server) && this.rng.chance(0.2)
     const table = this.rng.chance(0.1)
-      ? UNSUPPORTED_TEMPLATES
+      ? UNSUPPORTED_COMMAND_TEMPLATES
       : isOfCluster
-        ? CLUSTER_ONLY_TEMPLATES
-        : KEYLESS_TEMPLATES
+        ? CLUSTER_ONLY_COMMAND_TEMPLATES
+        : KEYLESS_COMMAND_TEMPLATES
     const { words } = this.#draw(this.rng.pick(table), { database: 0, tags: [] })
     const reply = await connection.ask(words)
     if (
       isOutcomeUnknown(reply) ||
       isRetryableError(reply) ||
-      isErrorReply(reply) === (table === UNSUPPORTED_TEMPLATES)
+      isErrorReply(reply) === (table === UNSUPPORTED_COMMAND_TEMPLATES)
     )
       return
     this.fail('a command without keys has its usual reply', `${words.join(' ')}: ${JSON.stringify(reply)}`)
@@ -197,7 +201,7 @@ export class KeyCommandClient extends SimRedisClient {
     const template = this.rng.pick([
       'get $s',
       'get $n',
-      READ_WHOLE_VALUE_TEMPLATES[group.type].replace('$', '$a'),
+      FULL_READ_COMMAND_BY_KEY_TYPE[group.type].replace('$', '$a'),
     ])
     const read = this.#draw(template, target)
     const watching = connection.ask(['watch', read.words[1] ?? ''])

@@ -1,16 +1,16 @@
-import { PACKED_MEMBERS_MAX } from '../../protocol/collections.ts'
+import { PACKED_COLLECTION_MEMBERS_MAX } from '../../protocol/collections.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
 import { databaseKeyPrefix } from '../../redis/keys/databases.ts'
 import { sha1 } from '../../redis/programs/sha1.ts'
-import { COMMANDS } from '../../redis/registry.ts'
+import { REDIS_COMMANDS_BY_NAME } from '../../redis/registry.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { GeneratedRedisCommand, RedisOperation, TimeToLive } from './operation.ts'
-import { LUA_SCRIPT_TEMPLATES, TEMPLATES_BY_KEY_TYPE } from './templates.ts'
+import { COMMAND_TEMPLATES_BY_KEY_TYPE, LUA_SCRIPT_TEMPLATES } from './templates.ts'
 
 /** Keys whose history is checked together. They have two hash tags, so they may be in two chains. */
 export interface RedisKeyGroup {
   readonly database: number
-  readonly type: keyof typeof TEMPLATES_BY_KEY_TYPE
+  readonly type: keyof typeof COMMAND_TEMPLATES_BY_KEY_TYPE
   readonly tags: readonly [string, string]
   readonly operations: RedisOperation[]
 }
@@ -19,7 +19,7 @@ export interface RedisKeyGroup {
  * Selects the keys for a random command: their database and their hash tags. If there are several hash tags,
  * each key gets a random one.
  */
-export interface CommandKeyScope {
+export interface CommandDatabaseAndHashTags {
   readonly database: number
   readonly tags: readonly string[]
 }
@@ -35,7 +35,7 @@ const OPERATIONS_MAX = 80
  */
 const OPEN_MAX = 7
 const NAMES = ['a', 'b', 's', 'n']
-const TYPES = Object.keys(TEMPLATES_BY_KEY_TYPE) as (keyof typeof TEMPLATES_BY_KEY_TYPE)[]
+const TYPES = Object.keys(COMMAND_TEMPLATES_BY_KEY_TYPE) as (keyof typeof COMMAND_TEMPLATES_BY_KEY_TYPE)[]
 /**
  * The clock of the reference model stands still, so the model replaces each short time to live with a unique
  * number of seconds, its code (see `TimeToLive`). This is the first code. It is far above the run's real
@@ -78,7 +78,7 @@ export class RedisKeyGroups {
   }
 
   /** Fills in a template from templates.ts. */
-  draw(rng: Rng, template: string, { database, tags }: CommandKeyScope): GeneratedRedisCommand {
+  draw(rng: Rng, template: string, { database, tags }: CommandDatabaseAndHashTags): GeneratedRedisCommand {
     const keys: Key[] = []
     const timesToLive: TimeToLive[] = []
     const fill = (token: string): readonly [word: string, modelWord?: string] => {
@@ -105,7 +105,7 @@ export class RedisKeyGroups {
       .flatMap((token) => (token.startsWith('$many') ? manyWords(rng, token) : token))
     const filled = tokens.filter((token) => token !== '').map(fill)
     const modelWords = filled.map(([word, modelWord = word]) => modelWord)
-    const writes = COMMANDS.get(tokens[0] ?? '')?.flags.includes('write') === true
+    const writes = REDIS_COMMANDS_BY_NAME.get(tokens[0] ?? '')?.flags.includes('write') === true
     return { writes, words: filled.map(([word]) => word), modelWords, keys, timesToLive }
   }
 
@@ -128,7 +128,7 @@ const hasRoom = ({ operations }: RedisKeyGroup): boolean =>
  * unpacked by this command, or by a later one.
  */
 function manyWords(rng: Rng, token: string): string[] {
-  const count = PACKED_MEMBERS_MAX + rng.between(-3, 1)
+  const count = PACKED_COLLECTION_MEMBERS_MAX + rng.between(-3, 1)
   const names = Array.from({ length: count }, (_, i) => `f${i}`)
   if (token === '$manyScores') return names.flatMap((name) => ['0', name])
   return token === '$many' ? names : names.flatMap((name) => [name, '1'])

@@ -1,21 +1,21 @@
 /** The real Redis listener of a simulated data server, with or without the proxy. */
 
 import { CLUSTER_PRINCIPAL } from '../../protocol/access.ts'
-import type { ServerMessage } from '../../protocol/client-messages.ts'
+import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { encodeServerBatch } from '../../protocol/codec/client-codec.ts'
 import type { Transport, TransportEvents } from '../../protocol/transport.ts'
-import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { RedisListenerCore } from '../../redis/listener/listener.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
 import { ProgramHost } from '../../redis/programs/program-host.ts'
-import { LocalStore } from '../../redis/routing/local-store.ts'
-import { ProxyStore } from '../../redis/routing/proxy-store.ts'
+import { LocalReplicaRedisStore } from '../../redis/routing/local-store.ts'
+import { ProxyingRedisStore } from '../../redis/routing/proxy-store.ts'
 import type { DataServer } from '../../server/data-server.ts'
-import { SimIncarnation, type SimProcessContext } from '../control/session-platform.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessContext } from '../control/session-platform.ts'
 import { SimTransport } from '../kernel/transport.ts'
-import type { ServerExtension } from '../server/extension.ts'
-import { STORE_LISTENER } from '../server/sim-data-server.ts'
-import { simRedisPorts } from './ports.ts'
+import type { SimServerExtension } from '../server/extension.ts'
+import { DATA_SERVER_LISTENER_NAME } from '../server/sim-data-server.ts'
+import { createSimRedisListenerIo } from './ports.ts'
 import { SimSocket } from './socket.ts'
 
 export const SIM_REDIS_PORT = 6379
@@ -23,9 +23,9 @@ export const SIM_REDIS_REPLICA_PORT = 16_379
 const PROXY = 'proxy-'
 
 /** Makes the Redis parts of one incarnation of a server. */
-export function redisExtension(site: SimProcessContext, proxies: boolean): ServerExtension {
+export function createSimRedisServerExtension(site: SimProcessContext, proxies: boolean): SimServerExtension {
   site.process.usesPromises = true
-  const programs = new ProgramHost(simRedisPorts(site))
+  const programs = new ProgramHost(createSimRedisListenerIo(site))
   // Simulated work takes no time, so the server would never seem busy. To make requests queue, this stopwatch
   // jumps ahead by `msPerLook` each time that it is read.
   const msPerLook = site.process.rng.fork('stopwatch').pick([0, 0, 0.5, 3])
@@ -42,16 +42,16 @@ export function redisExtension(site: SimProcessContext, proxies: boolean): Serve
 function listen(site: SimProcessContext, server: DataServer, programs: ProgramHost, proxies: boolean): void {
   const { network, process } = site
   const { ports } = programs
-  const local = new LocalStore(server)
+  const local = new LocalReplicaRedisStore(server)
   const dial = (self: string, events: TransportEvents) => proxyTransport(site, PROXY + self, events)
   const listener = new RedisListenerCore({
-    store: proxies ? new ProxyStore({ local, ports, address: null, dial }) : local,
+    store: proxies ? new ProxyingRedisStore({ local, ports, address: null, dial }) : local,
     programs,
     host: process.name,
     proxies,
     version: 'simulated',
     onProtocolError: (remote, reason) => process.note('redis closes', () => `${remote}: ${reason}`),
-    onBug: new SimIncarnation(site).onBug,
+    onBug: new SimIncarnationTimersAndLinks(site).onBug,
   })
   listener.port = SIM_REDIS_PORT
   for (const port of [SIM_REDIS_PORT, SIM_REDIS_REPLICA_PORT])
@@ -73,11 +73,11 @@ function proxyTransport(site: SimProcessContext, self: string, events: Transport
   const bytesOf = (payload: unknown) =>
     payload instanceof Uint8Array
       ? payload
-      : encodeServerBatch((payload as { messages: ServerMessage[] }).messages)
+      : encodeServerBatch((payload as { messages: ServerToClientMessage[] }).messages)
   const transport = new SimTransport({
     ...site,
     self,
-    listener: STORE_LISTENER,
+    listener: DATA_SERVER_LISTENER_NAME,
     listens: false,
     events: {
       onPayload: (from, payload) => events.onPayload(from, bytesOf(payload), CLUSTER_PRINCIPAL),
@@ -91,7 +91,7 @@ function proxyTransport(site: SimProcessContext, self: string, events: Transport
       return true
     },
     waitingBytes: () => 0,
-    versionOf: () => PROTOCOL_VERSIONS.newest,
+    versionOf: () => SUPPORTED_PROTOCOL_VERSIONS.newest,
     flush: () => {},
     setAddress: (peer, address) => {
       if (address === null) transport.hangUp(peer)

@@ -2,30 +2,30 @@
  * The sequential object that Redis histories are checked against: the real commands, run one after the other
  * on one copy of the keys. Other tests compare these commands with redis-server.
  */
-import type { ProgramRunner, ProgramState } from '../../chain/programs/programs.ts'
+import type { ProgramRunner, ProgramStoreView } from '../../chain/programs/programs.ts'
 import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import type { Mutation } from '../../protocol/commands.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { decodeProgramAnswer, encodeProgram } from '../../protocol/programs.ts'
-import type { RedisPorts } from '../../redis/listener/ports.ts'
+import type { RedisListenerRuntime } from '../../redis/listener/ports.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
 import { ProgramHost } from '../../redis/programs/program-host.ts'
-import { Args } from '../../redis/resp/request-reader.ts'
+import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
 import { type GeneratedRedisCommand, type RedisOperation, redisOperationKeys } from './operation.ts'
 import { type RespReply, readReply } from './resp.ts'
 
-export type ModelInput = Pick<RedisOperation, 'commands' | 'area' | 'protocol'>
-export type ModelKeyspace = Pick<ProgramState, 'newest' | 'newestFrom'>
+export type RedisModelInput = Pick<RedisOperation, 'commands' | 'area' | 'protocol'>
+export type RedisModelKeyspace = Pick<ProgramStoreView, 'newest' | 'newestFrom'>
 
 /** The fixed time of the model's clock. It is earlier than the start of every run. */
-export const MODEL_WALL_MS = asMillis(1_000_000_000_000)
+export const REDIS_MODEL_FIXED_CLOCK_MS = asMillis(1_000_000_000_000)
 
 const ANY_KEY = { isOnlyChain: true, use: () => {} }
 
-export class RedisModel {
+export class RedisReferenceModel {
   readonly #programRunner: ProgramRunner
 
-  constructor(ports: RedisPorts) {
+  constructor(ports: RedisListenerRuntime) {
     this.#programRunner = createProgramRunner(new ProgramHost(ports))
   }
 
@@ -34,12 +34,14 @@ export class RedisModel {
    * hash or a set) that the commands create.
    */
   run(
-    input: ModelInput,
-    keys: ModelKeyspace,
+    input: RedisModelInput,
+    keys: RedisModelKeyspace,
     seq = 1,
   ): { replies: RespReply[]; writes: readonly Mutation[] } {
     const { commands, area, protocol } = input
-    const requests = commands.map(({ modelWords }) => Object.assign(Args.of(modelWords), { area }))
+    const requests = commands.map(({ modelWords }) =>
+      Object.assign(RespRequestArguments.of(modelWords), { area }),
+    )
     const options = {
       keys: redisOperationKeys(input),
       protocol,
@@ -47,7 +49,7 @@ export class RedisModel {
       grants: UNRESTRICTED_PRINCIPAL.grants,
       isOfProxy: true,
     }
-    const state = { seq: asSeq(seq), wallMs: MODEL_WALL_MS, undeclared: ANY_KEY, ...keys }
+    const state = { seq: asSeq(seq), wallMs: REDIS_MODEL_FIXED_CLOCK_MS, undeclared: ANY_KEY, ...keys }
     const { writes, reply } = this.#programRunner(
       { senderGrants: UNRESTRICTED_PRINCIPAL.grants, ...encodeProgram(requests, options) },
       state,

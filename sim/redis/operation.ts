@@ -1,14 +1,14 @@
 import type { Key } from '../../protocol/ids.ts'
-import type { CommandWords, RespReply } from './resp.ts'
+import type { RedisCommandWithArguments, RespReply } from './resp.ts'
 
 /** A command with its keys and values filled in. */
 export interface GeneratedRedisCommand {
-  readonly words: CommandWords
+  readonly words: RedisCommandWithArguments
   /**
    * The command as the reference model runs it. A script's hash is replaced by the script's text, and each
    * time to live by its code (see `TimeToLive`).
    */
-  readonly modelWords: CommandWords
+  readonly modelWords: RedisCommandWithArguments
   /** Whether it may change keys. */
   readonly writes: boolean
   /** The keys that it may use, by their names in the store. */
@@ -50,7 +50,7 @@ export const redisOperationKeys = ({ commands }: Pick<RedisOperation, 'commands'
   ...new Set(commands.flatMap(({ keys }) => keys)),
 ]
 
-export function describeOperation(operation: RedisOperation): string {
+export function describeRedisOperation(operation: RedisOperation): string {
   const { client, commands, callUs, returnUs, outcome, replies } = operation
   const asked = commands.map(({ words }) => words.join(' ')).join('; ')
   const seconds = (us: number) => (us / 1e6).toFixed(6)

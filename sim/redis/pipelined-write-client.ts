@@ -3,7 +3,7 @@
  * writes must commit in the order of its calls.
  */
 import { asKey } from '../../protocol/ids.ts'
-import { rangesContain, slotOfKey } from '../../protocol/slots.ts'
+import { rangesContainSlot, slotOfKey } from '../../protocol/slots.ts'
 import { SimRedisClient } from './client.ts'
 import type { SimRedisConnection } from './connection.ts'
 import type { ObservedCommit } from './context.ts'
@@ -35,7 +35,7 @@ export class PipelinedWriteClient extends SimRedisClient {
     const { cluster } = this.context
     const moving = cluster.chains.flatMap((chain) => cluster.config(chain)?.moving?.slots ?? [])
     const keys = Array.from({ length: 10 }, () => asKey(`stream:${this.rng.below(KEYS)}`))
-    return keys.find((key) => rangesContain(moving, slotOfKey(key))) ?? keys[0] ?? ''
+    return keys.find((key) => rangesContainSlot(moving, slotOfKey(key))) ?? keys[0] ?? ''
   }
 
   async #stream(connection: SimRedisConnection, keys: readonly string[]): Promise<void> {

@@ -1,6 +1,6 @@
-import type { RedisPorts } from '../../redis/listener/ports.ts'
+import type { RedisListenerRuntime } from '../../redis/listener/ports.ts'
 import { deterministicScriptTimer } from '../../redis/lua/script-timer.ts'
-import { SimIncarnation, type SimProcessContext } from '../control/session-platform.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessContext } from '../control/session-platform.ts'
 
 const FACTS = {
   pid: 1,
@@ -18,9 +18,9 @@ const FACTS = {
  * Creates the simulated interfaces to the outside ("ports") that the Redis listener uses. They work until the
  * process crashes.
  */
-export function simRedisPorts(site: SimProcessContext): RedisPorts {
+export function createSimRedisListenerIo(site: SimProcessContext): RedisListenerRuntime {
   const { process } = site
-  const incarnation = new SimIncarnation(site)
+  const incarnation = new SimIncarnationTimersAndLinks(site)
   const rng = process.rng.fork(`redis ${process.incarnation}`)
   return {
     timers: incarnation.timers,

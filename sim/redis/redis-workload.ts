@@ -1,11 +1,11 @@
 /** The Redis part of a run: listeners and proxies on the data servers, their clients, and the last checks. */
 
 import { SLOT_COUNT } from '../../protocol/slots.ts'
-import { DRIFT_BOUND } from '../../protocol/timers.ts'
+import { CLOCK_DRIFT_FRACTION_MAX } from '../../protocol/timers.ts'
 import type { SimCluster } from '../cluster.ts'
 import type { SimProcessContext } from '../control/session-platform.ts'
 import type { FaultPlan } from '../faults/plan.ts'
-import { advanceUntilOrFail } from '../finish.ts'
+import { advanceTimeUntilOrFail } from '../finish.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { RedisWorkloadResult } from '../result.ts'
 import { CachingClient } from './cache-client.ts'
@@ -13,11 +13,11 @@ import { checkKeyGroupHistory } from './check-group.ts'
 import type { SimRedisClient } from './client.ts'
 import { RedisWorkloadContext } from './context.ts'
 import { drainMicrotasks } from './drain-microtasks.ts'
-import { KeyCommandClient } from './key-client.ts'
-import { redisExtension } from './listener.ts'
+import { RandomKeyCommandClient } from './key-client.ts'
+import { createSimRedisServerExtension } from './listener.ts'
 import { PipelinedWriteClient } from './pipelined-write-client.ts'
 import { ScanClient } from './scan-client.ts'
-import { Subscriber } from './subscriber.ts'
+import { SimRedisSubscriber } from './subscriber.ts'
 
 /** Number of the clients that a `RedisWorkload` adds. */
 export const REDIS_CLIENT_COUNT = 11
@@ -29,13 +29,14 @@ const DONE_WITHIN_S = 120
 const CLOCK_STEP_US = 2_000
 
 /** Draws which servers are proxies: all, none or some of them. */
-export function chooseRandomProxies(rng: Rng): (server: string) => boolean {
+export function chooseServersInProxyMode(rng: Rng): (server: string) => boolean {
   const share = rng.pick([0, 0.5, 0.5, 1, 1])
   return (server) => rng.fork(server).chance(share)
 }
 
-export const redisExtensionFactory = (isProxy: (server: string) => boolean) => (site: SimProcessContext) =>
-  redisExtension(site, isProxy(site.process.name))
+export const createRedisExtensionFactory =
+  (isProxy: (server: string) => boolean) => (site: SimProcessContext) =>
+    createSimRedisServerExtension(site, isProxy(site.process.name))
 
 export class RedisWorkload {
   readonly #context: RedisWorkloadContext
@@ -43,7 +44,7 @@ export class RedisWorkload {
   readonly #clients: readonly SimRedisClient[]
   readonly #scanner: ScanClient
 
-  /** Adds the Redis clients to a cluster whose servers were created with `redisExtensionFactory`. */
+  /** Adds the Redis clients to a cluster whose servers were created with `createRedisExtensionFactory`. */
   constructor(cluster: SimCluster, rng: Rng, isProxy: (server: string) => boolean) {
     const context = new RedisWorkloadContext(cluster, rng.fork('groups'), isProxy)
     const hasProxy = context.servers.some(isProxy)
@@ -54,7 +55,7 @@ export class RedisWorkload {
     const database = rng.pick([0, 0, 2])
     const keyClients = [1, 2, 3, 4].map((number) => {
       const mode = hasProxy && number <= 3 ? 'plain' : 'cluster'
-      return new KeyCommandClient(context, `redis-${number}`, {
+      return new RandomKeyCommandClient(context, `redis-${number}`, {
         mode,
         thinkMs,
         database: mode === 'plain' ? database : 0,
@@ -69,7 +70,7 @@ export class RedisWorkload {
       this.#scanner,
       new ScanClient(context, 'scanner-2'),
       ...[1, 2].map((number) => new CachingClient(context, `cache-${number}`)),
-      ...[1, 2].map((number) => new Subscriber(context, `subscriber-${number}`)),
+      ...[1, 2].map((number) => new SimRedisSubscriber(context, `subscriber-${number}`)),
     ]
     cluster.furtherClients.push(...this.#clients)
     cluster.scheduler.settle = drainMicrotasks
@@ -103,7 +104,7 @@ export class RedisWorkload {
   async #untilDone(): Promise<void> {
     const waiting = () => this.#clients.find(({ waitsFor }) => waitsFor !== null)
     const what = () => `${waiting()?.name} waits for ${waiting()?.waitsFor}`
-    await advanceUntilOrFail(this.#context.cluster, what, DONE_WITHIN_S, () => waiting() === undefined)
+    await advanceTimeUntilOrFail(this.#context.cluster, what, DONE_WITHIN_S, () => waiting() === undefined)
   }
 
   /** Checks the history of each group of keys, unless the run has failed before. */
@@ -131,7 +132,7 @@ export class RedisWorkload {
       (sum, { fault }) => sum + (fault.type === 'wall-jump' ? Math.abs(fault.ms) : 0),
       0,
     )
-    const driftUs = kinds.includes('clock-rate') ? (this.#context.nowUs * DRIFT_BOUND) / 2 : 0
+    const driftUs = kinds.includes('clock-rate') ? (this.#context.nowUs * CLOCK_DRIFT_FRACTION_MAX) / 2 : 0
     return CLOCK_STEP_US + jumpsMs * 1000 + driftUs
   }
 }

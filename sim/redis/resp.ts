@@ -1,7 +1,7 @@
 /** Redis's protocol as a client speaks it. Each character of a text is one byte. */
 
 /** A command with its arguments. */
-export type CommandWords = readonly string[]
+export type RedisCommandWithArguments = readonly string[]
 
 /**
  * A reply of RESP2 or RESP3. A single value begins with the character of its type: `+OK`, `:1`, `$text`,
@@ -12,7 +12,7 @@ export type RespReply = string | readonly RespReply[]
 export const RESP_NULL = '_'
 const REFUSAL = /^-(MOVED|TRYAGAIN|CLUSTERDOWN|CROSSSLOT|EXECABORT|NOSCRIPT|OOM|READONLY|ERR WAIT cannot) /
 
-export const encodeRequest = (words: CommandWords): string =>
+export const encodeRequest = (words: RedisCommandWithArguments): string =>
   `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`
 
 /** Reads the reply that begins at `from`. @returns null if it is not complete yet. */
@@ -57,5 +57,5 @@ export const parseMovedAddress = (reply: RespReply | null): string | null =>
   (isErrorReply(reply) ? /^-MOVED \d+ (\S+)$/.exec(reply)?.[1] : null) ?? null
 
 /** Returns the strings in a list reply, without their type prefixes. */
-export const replyStrings = (reply: RespReply | null | undefined): string[] =>
+export const stringsInArrayReply = (reply: RespReply | null | undefined): string[] =>
   Array.isArray(reply) ? reply.flatMap((item) => (typeof item === 'string' ? [item.slice(1)] : [])) : []

@@ -1,18 +1,18 @@
 /** A client that scans, counts and flushes, and compares the replies with the committed keys. */
 import { asKey, type Key } from '../../protocol/ids.ts'
-import { rangesContain, slotOfKey } from '../../protocol/slots.ts'
+import { rangesContainSlot, slotOfKey } from '../../protocol/slots.ts'
 import { databaseKeyPrefix, splitDatabaseKey } from '../../redis/keys/databases.ts'
 import { REDIS_RETRY_MS, SimRedisClient } from './client.ts'
 import type { SimRedisConnection } from './connection.ts'
 import { SIM_REDIS_PORT } from './listener.ts'
 import {
-  type CommandWords,
   isErrorReply,
   isOutcomeUnknown,
   isRetryableError,
   parseMovedAddress,
+  type RedisCommandWithArguments,
   type RespReply,
-  replyStrings,
+  stringsInArrayReply,
 } from './resp.ts'
 
 /**
@@ -94,7 +94,7 @@ export class ScanClient extends SimRedisClient {
 
   /** Sets or deletes keys that are spread over many hash slots. */
   async #change(address: string, count: number): Promise<void> {
-    const change = async (words: CommandWords) => {
+    const change = async (words: RedisCommandWithArguments) => {
       const master = parseMovedAddress(await this.#inDatabase(address, 0).ask(words))
       if (master !== null) await this.#inDatabase(master, 0).ask(words)
     }
@@ -131,14 +131,14 @@ export class ScanClient extends SimRedisClient {
     const reply = await this.#ask(connection, work === 'keys' ? ['keys', '*'] : [work])
     if (reply === null) return false
     const what = `${work.toUpperCase()} at ${address}`
-    if (work === 'keys') this.#checkShown(what, scope, replyStrings(reply))
+    if (work === 'keys') this.#checkShown(what, scope, stringsInArrayReply(reply))
     else if (work === 'flushdb') this.#checkFlushed(what, scope)
     else if (isProxy) this.#checkCount(what, scope, Number(reply.slice(1)))
     return true
   }
 
   /** @returns null if the request did not succeed. */
-  async #ask(connection: SimRedisConnection, words: CommandWords): Promise<RespReply | null> {
+  async #ask(connection: SimRedisConnection, words: RedisCommandWithArguments): Promise<RespReply | null> {
     const reply = await connection.ask(words)
     if (reply !== null && !isErrorReply(reply)) return reply
     this.waitsFor = `${words.join(' ')} at ${connection.address}, which answers ${reply}`
@@ -160,7 +160,7 @@ export class ScanClient extends SimRedisClient {
       if (page === null) refusals++
       else {
         cursor = String(page[0]).slice(1)
-        shown.push(...replyStrings(page[1]))
+        shown.push(...stringsInArrayReply(page[1]))
         if (cursor === '0') {
           this.#checkShown(`SCAN at ${connection.address}`, scope, shown)
           return true
@@ -191,7 +191,7 @@ export class ScanClient extends SimRedisClient {
     return {
       sinceUs: this.context.nowUs,
       keyOf: asKey,
-      has: (key) => mapNow() === map && led.some(({ slots }) => rangesContain(slots, slotOfKey(key))),
+      has: (key) => mapNow() === map && led.some(({ slots }) => rangesContainSlot(slots, slotOfKey(key))),
     }
   }
 

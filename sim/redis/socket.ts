@@ -1,21 +1,21 @@
 import type { ClientSocket } from '../../redis/listener/ports.ts'
-import type { Link, LinkEvents } from '../kernel/connection.ts'
+import type { ConnectionEndpointHandlers, SimConnectionEndpoint } from '../kernel/connection.ts'
 
 /** The server's end of a Redis connection. The link carries texts with one character for each byte. */
-export class SimSocket implements ClientSocket, LinkEvents {
+export class SimSocket implements ClientSocket, ConnectionEndpointHandlers {
   readonly remoteAddress: string
   readonly remotePort = 1
   /** Always 0: simulated clients always read, so nothing is buffered. */
   readonly writableLength = 0
   destroyed = false
-  readonly #link: Link
+  readonly #link: SimConnectionEndpoint
   readonly #later: (run: () => void) => void
   readonly #listeners = new Map<string, (chunk: Buffer) => void>()
   readonly #unread: string[] = []
   #isPaused = false
 
   /** @param later - runs a function in the next iteration of the event loop. */
-  constructor(link: Link, later: (run: () => void) => void) {
+  constructor(link: SimConnectionEndpoint, later: (run: () => void) => void) {
     this.remoteAddress = link.peer
     this.#link = link
     this.#later = later

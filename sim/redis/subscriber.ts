@@ -4,23 +4,23 @@ import { isCollectionRoot } from '../../protocol/collections.ts'
 import {
   intersectRanges,
   mergeRanges,
-  rangesContain,
+  rangesContainSlot,
   SLOT_COUNT,
   type SlotRange,
   slotOfKey,
 } from '../../protocol/slots.ts'
 import { splitDatabaseKey } from '../../redis/keys/databases.ts'
-import type { KeyChange } from './committed-keys.ts'
+import type { CommittedKeyWrite } from './committed-keys.ts'
 import type { SimRedisConnection } from './connection.ts'
 import type { RedisWorkloadContext } from './context.ts'
 import { type ExpectedNotification, NotificationClient } from './notification-client.ts'
-import { isErrorReply, type RespReply, replyStrings } from './resp.ts'
+import { isErrorReply, type RespReply, stringsInArrayReply } from './resp.ts'
 
 interface OwedEvent extends ExpectedNotification {
   readonly event: string
 }
 
-export class Subscriber extends NotificationClient {
+export class SimRedisSubscriber extends NotificationClient {
   protected readonly rule = 'a subscriber that stays connected hears every event'
   /**
    * An expected event must arrive before the server has answered this many pings. That takes longer than 6 s.
@@ -86,12 +86,12 @@ export class Subscriber extends NotificationClient {
    * Expects a keyspace event for each change of a string and for each deletion. Changes of collections
    * (hashes, sets and so on) are skipped, because their events depend on which elements changed.
    */
-  #onChange({ key, value, expiresAtWallMs, chain, atUs }: KeyChange): void {
+  #onChange({ key, value, expiresAtWallMs, chain, atUs }: CommittedKeyWrite): void {
     const connection = this.#subscribed
     if (
       !connection?.isOpen ||
       (value !== null && isCollectionRoot(value)) ||
-      !rangesContain(this.#slots, slotOfKey(key))
+      !rangesContainSlot(this.#slots, slotOfKey(key))
     )
       return
     const { database, name } = this.context.isProxy(connection.server)
@@ -104,7 +104,7 @@ export class Subscriber extends NotificationClient {
   }
 
   #onMessage(message: readonly RespReply[]): void {
-    const [channel = '', text = ''] = replyStrings(message).slice(-2)
+    const [channel = '', text = ''] = stringsInArrayReply(message).slice(-2)
     if (message[0] === '$pmessage') {
       const owed = this.#owed.get(channel)
       if (owed?.[0]?.event === text) owed.shift()

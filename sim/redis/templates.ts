@@ -14,7 +14,7 @@
 const lines = (text: string): readonly string[] => text.split(/[;\n]/).flatMap((line) => line.trim() || [])
 
 /** Commands on the keys of one type. Each group of keys has one of these types. */
-export const TEMPLATES_BY_KEY_TYPE = {
+export const COMMAND_TEMPLATES_BY_KEY_TYPE = {
   string: lines(`
     get $a; strlen $a; mget $a $b $s; getrange $a $i $i; substr $a 0 $i; set $a $v NX|XX| GET|; setnx $a $v
     setex $a $seconds $v; psetex $a $ms $v; getset $a $v; getdel $a; getex $a PX_$ms|PERSIST|
@@ -47,12 +47,12 @@ export const TEMPLATES_BY_KEY_TYPE = {
 }
 
 /** Commands that every group runs often, because they expose ordering bugs fastest. */
-export const FREQUENT_TEMPLATES = lines(`
+export const FREQUENT_COMMAND_TEMPLATES = lines(`
   get $s; get $s; get $n; set $s $v; set $s $v; set $s $v; set $s $v PX_$ms|KEEPTTL; incr $n; decr $n
   incrby $n $i; decrby $n $c`)
 
 /** Commands on keys of any type, and scripts. */
-export const ANY_KEY_TYPE_TEMPLATES = lines(`
+export const ANY_KEY_TYPE_COMMAND_TEMPLATES = lines(`
   del $k; unlink $a $b; exists $k $k; touch $k; type $k; ttl $k; pttl $k; expiretime $k; pexpiretime $k
   expire $k $seconds NX|XX|; pexpire $k $ms; expireat $k 1|4102444800; pexpireat $k 4102444800000; persist $k
   rename $a $b; renamenx $b $a; copy $a $b REPLACE|; object encoding $k; memory usage $k; dump $s
@@ -74,7 +74,7 @@ export const LUA_SCRIPT_TEMPLATES: Readonly<Record<string, string>> = {
 }
 
 /** Commands without keys. The only check is that their replies are not errors. */
-export const KEYLESS_TEMPLATES = lines(`
+export const KEYLESS_COMMAND_TEMPLATES = lines(`
   ping; echo $v; wait 0 0; time; lastsave; role; lolwut; info server|keyspace|replication|; unwatch
   auth default any; client id|info|list|trackinginfo; config get maxmemory; latency latest; slowlog len
   module list; debug sleep 0.01; acl whoami|genpass; command count; script load @swap|@limit|@peek
@@ -82,17 +82,19 @@ export const KEYLESS_TEMPLATES = lines(`
   publish news $v; publish news $v; spublish shard-news $v; pubsub channels|numpat|numsub_news`)
 
 /** Commands without keys that only a Redis Cluster node answers, and a proxy does not. */
-export const CLUSTER_ONLY_TEMPLATES = lines(
+export const CLUSTER_ONLY_COMMAND_TEMPLATES = lines(
   'asking; readonly; readwrite; cluster slots|shards|nodes|info|myid|countkeysinslot_1',
 )
 
 /** Commands that the listener knows and always refuses. */
-export const UNSUPPORTED_TEMPLATES = lines(`
+export const UNSUPPORTED_COMMAND_TEMPLATES = lines(`
   blpop q 0; brpop q 0; blmove q q LEFT LEFT 0; brpoplpush q q 0; blmpop 0 1 q LEFT; bzpopmin q 0
   bzpopmax q 0; bzmpop 0 1 q MIN; function list; fcall f 0; fcall_ro f 0`)
 
 /** For each Redis type, the command that reads the whole value of a key. */
-export const READ_WHOLE_VALUE_TEMPLATES: Readonly<Record<keyof typeof TEMPLATES_BY_KEY_TYPE, string>> = {
+export const FULL_READ_COMMAND_BY_KEY_TYPE: Readonly<
+  Record<keyof typeof COMMAND_TEMPLATES_BY_KEY_TYPE, string>
+> = {
   string: 'get $',
   bits: 'get $',
   hash: 'hgetall $',

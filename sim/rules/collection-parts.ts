@@ -1,17 +1,17 @@
 import type { CleanStore } from '../../chain/store/clean-store.ts'
 import {
   type CollectionRoot,
+  collectionPartKeyPrefix,
+  decodeCollectionPartKey,
   decodeCollectionRoot,
-  decodePartKey,
-  isChangeNoteKey,
-  partKeyPrefix,
-  partPrefixOfRecord,
+  isChangefeedHintKey,
+  partPrefixOfTombstoneOrTrim,
   RESERVED_KEYS_START,
   TOMBSTONE_KEYS_START,
   trimRecordKey,
 } from '../../protocol/collections.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
-import { listItems } from '../../protocol/list-layout.ts'
+import { iterateListItems } from '../../protocol/list-layout.ts'
 import { RuleViolation } from './violation.ts'
 
 const RULE = {
@@ -27,16 +27,17 @@ export function checkNoLeakedCollectionParts(store: CleanStore, who: string): vo
   if (!store.hasParts) return
   const all = { after: null, limit: Number.MAX_SAFE_INTEGER }
   const dead = new Set(
-    store.scan({ ...all, prefix: TOMBSTONE_KEYS_START }).map(({ key }) => partPrefixOfRecord(key)),
+    store.scan({ ...all, prefix: TOMBSTONE_KEYS_START }).map(({ key }) => partPrefixOfTombstoneOrTrim(key)),
   )
   const checked = new Set<Key>()
   for (const { key } of store.scan({ ...all, prefix: RESERVED_KEYS_START })) {
-    if (isChangeNoteKey(key)) throw new RuleViolation(RULE, `${who}: a note was stored`)
-    const part = decodePartKey(key)
+    if (isChangefeedHintKey(key)) throw new RuleViolation(RULE, `${who}: a note was stored`)
+    const part = decodeCollectionPartKey(key)
     if (part === null || dead.has(part.siblings) || checked.has(part.siblings)) continue
     checked.add(part.siblings)
     const root = decodeCollectionRoot(store.get(part.key)?.value ?? new Uint8Array())
-    const isAlive = root !== null && !root.isPacked && partKeyPrefix(part.key, root.born) === part.siblings
+    const isAlive =
+      root !== null && !root.isPacked && collectionPartKeyPrefix(part.key, root.born) === part.siblings
     if (
       !isAlive ||
       (hasUnusedParts(store, root, part.siblings) && !store.get(trimRecordKey(part.key, root.born)))
@@ -49,12 +50,14 @@ export function checkNoLeakedCollectionParts(store: CleanStore, who: string): vo
 function hasUnusedParts(store: CleanStore, root: CollectionRoot, prefix: Key): boolean {
   const parts = store.scan({ prefix, after: null, limit: Number.MAX_SAFE_INTEGER })
   if (root.type !== 'list')
-    return parts.filter(({ key }) => decodePartKey(key)?.type != null).length > (root.counts[0] ?? 0)
+    return (
+      parts.filter(({ key }) => decodeCollectionPartKey(key)?.type != null).length > (root.counts[0] ?? 0)
+    )
   let used = 0
   const partAt = (suffix: string) => {
     used++
     return store.get(asKey(prefix + suffix))?.value ?? null
   }
-  for (const _ of listItems(root, partAt));
+  for (const _ of iterateListItems(root, partAt));
   return parts.length > used
 }

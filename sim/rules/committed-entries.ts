@@ -1,5 +1,5 @@
 import type { ChainConfig, Member } from '../../protocol/chain-config.ts'
-import type { Position } from '../../protocol/ids.ts'
+import type { LogPosition } from '../../protocol/ids.ts'
 import { assertInvariant } from './violation.ts'
 
 /**
@@ -10,7 +10,7 @@ import { assertInvariant } from './violation.ts'
  * ended, because the members of a newer configuration are then responsible for the entry.
  */
 export function checkEntrySurvivesPowerCut(
-  entry: Position,
+  entry: LogPosition,
   who: string,
   config: Pick<ChainConfig, 'members'> | null,
   survivesAt: (member: Member) => boolean,

@@ -6,7 +6,7 @@ import { assertInvariant } from './violation.ts'
 type Find = (server: string) => Replica | null
 
 /** Checks the invariants between neighbouring replicas, after either has changed (Chain Replication §3). */
-export function checkNeighbourInvariants(replica: Replica, find: Find): void {
+export function checkAdjacentReplicaInvariants(replica: Replica, find: Find): void {
   const { config, self } = replica
   if (config === null || !replica.alive) return
   const above = incarnationOf(predecessorOf(config, self), find)

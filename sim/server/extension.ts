@@ -6,7 +6,7 @@ import type { DataServer } from '../../server/data-server.ts'
  * An extension of one incarnation of a simulated data server: the Redis listener and its scripts. It is
  * plugged in from outside, so that the teaching page need not bundle it.
  */
-export interface ServerExtension {
+export interface SimServerExtension {
   readonly programRunner: ProgramRunner
   readonly registration: Pick<ServerRegistration, 'redisPort' | 'redisReplicaPort'>
   /** The clock with which the server measures how long its clients' requests take. */

@@ -1,9 +1,9 @@
-import type { LogRecord, ReplicaEvent } from '../../chain/events.ts'
-import type { Epoch, Position, Seq } from '../../protocol/ids.ts'
+import type { ReplicaEvent, WriteAheadLogRecord } from '../../chain/events.ts'
+import type { Epoch, LogPosition, Seq } from '../../protocol/ids.ts'
 import { CrashableLog } from '../kernel/crashable-log.ts'
 
 /** Replays the log records of one chain, to find the entries that a replica would recover from them. */
-export class RecoverableEntries {
+export class WalRecoveryReplayer {
   /** Epoch of each entry, by seq. */
   readonly epochs = new Map<Seq, Epoch>()
   /** The newest seq, or 0 if there is none. */
@@ -14,7 +14,7 @@ export class RecoverableEntries {
    */
   base = 0
 
-  add(record: LogRecord): void {
+  add(record: WriteAheadLogRecord): void {
     if (record.type === 'entry') {
       this.epochs.set(record.entry.seq, record.entry.epoch)
       this.last = record.entry.seq
@@ -28,14 +28,14 @@ export class RecoverableEntries {
   }
 
   /** Returns `entry` if this exact entry is held, or `state` if the store's state includes its seq. */
-  holds({ epoch, seq }: Position): 'entry' | 'state' | null {
+  holds({ epoch, seq }: LogPosition): 'entry' | 'state' | null {
     if (this.epochs.get(seq) === epoch) return 'entry'
     return this.base >= seq ? 'state' : null
   }
 }
 
 /** The write-ahead log of one replica, for tests that control when each disk sync completes. */
-export class ManualSyncWal extends CrashableLog<LogRecord> {
+export class ManualSyncWal extends CrashableLog<WriteAheadLogRecord> {
   /** Position of the last record that was there when this incarnation began. */
   #incarnationStart = 0
   /** Positions of the `truncate` and `reset` records of this incarnation. */
@@ -49,14 +49,14 @@ export class ManualSyncWal extends CrashableLog<LogRecord> {
     return this.#incarnationStart
   }
 
-  override append(record: LogRecord): number {
+  override append(record: WriteAheadLogRecord): number {
     if (record.type === 'truncate' || record.type === 'reset') this.#rewrites.push(this.lastPosition + 1)
     return super.append(record)
   }
 
   /** The entries that would survive a power cut now. */
-  get surviving(): RecoverableEntries {
-    const held = new RecoverableEntries()
+  get surviving(): WalRecoveryReplayer {
+    const held = new WalRecoveryReplayer()
     held.base = this.droppedUpTo
     for (const record of this.durableFrom(1)) held.add(record)
     return held
@@ -72,7 +72,8 @@ export class ManualSyncWal extends CrashableLog<LogRecord> {
    * commit point, never cause a sync of their own.
    */
   syncNext(): void {
-    const next = (): LogRecord | undefined => this.records[this.durablePosition - this.firstPosition + 1]
+    const next = (): WriteAheadLogRecord | undefined =>
+      this.records[this.durablePosition - this.firstPosition + 1]
     const syncHints = () => {
       for (let record = next(); record !== undefined && positionOf(record) === null; record = next())
         this.onSynced(this.durablePosition + 1)
@@ -105,7 +106,7 @@ export class ManualSyncWal extends CrashableLog<LogRecord> {
   }
 }
 
-function positionOf(record: LogRecord): Position | null {
+function positionOf(record: WriteAheadLogRecord): LogPosition | null {
   switch (record.type) {
     case 'entry':
       return record.entry

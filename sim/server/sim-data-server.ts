@@ -1,12 +1,12 @@
-import type { LogRecord } from '../../chain/events.ts'
+import type { WriteAheadLogRecord } from '../../chain/events.ts'
 import type { Replica } from '../../chain/state.ts'
 import { CLUSTER_PRINCIPAL } from '../../protocol/access.ts'
 import { findMember } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import type { ClientMessage } from '../../protocol/client-messages.ts'
+import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import type { Durability } from '../../protocol/cluster.ts'
-import { decodeBatch, type MessageBatch } from '../../protocol/codec/batch.ts'
-import { encodeChainPayloads, type MessageWithChain } from '../../protocol/codec/chain-codec.ts'
+import { decodeMessageBatch, type MessageBatch } from '../../protocol/codec/batch.ts'
+import { encodeChainPayloads, type MessageWithChainId } from '../../protocol/codec/chain-codec.ts'
 import { encodeServerBatch } from '../../protocol/codec/client-codec.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { FrameError } from '../../protocol/frame.ts'
@@ -15,37 +15,37 @@ import {
   asServerId,
   type ChainId,
   type Incarnation,
-  type Position,
+  type LogPosition,
   type ServerId,
 } from '../../protocol/ids.ts'
 import { invariant } from '../../protocol/invariants.ts'
 import { isChainMessage } from '../../protocol/peer-messages.ts'
-import type { ReplicationName } from '../../protocol/replication.ts'
+import type { ReplicationProtocolName } from '../../protocol/replication.ts'
 import { getChainReplica } from '../../replication/chain/host.ts'
-import { protocolByName } from '../../replication/hosts.ts'
+import { replicationProtocolByName } from '../../replication/hosts.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import type { DataServerOptions } from '../../server/context.ts'
 import { DataServer } from '../../server/data-server.ts'
-import type { DataServerEnvironment, MessageSender, StoredRecord } from '../../server/environment.ts'
-import type { HostFactory, ReplicaHost } from '../../server/hosting/replica-host.ts'
+import type { ChainWalRecord, DataServerEnvironment, MessageSender } from '../../server/environment.ts'
+import type { ReplicaHost, ReplicaHostFactory } from '../../server/hosting/replica-host.ts'
 import { runSimProgram } from '../client/programs.ts'
 import { traceLogger } from '../control/control-ports.ts'
-import { SimIncarnation, type SimProcessContext } from '../control/session-platform.ts'
-import { SimMembership } from '../control/sim-membership.ts'
-import { CorruptSimLogError, type DiskModel, SimDisk, SimLog } from '../kernel/disk.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessContext } from '../control/session-platform.ts'
+import { SimServerMembership } from '../control/sim-membership.ts'
+import { CorruptSimLogError, type DiskLatencyModel, SimDisk, SimLog } from '../kernel/disk.ts'
 import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { SimTransport } from '../kernel/transport.ts'
-import type { ServerExtension } from './extension.ts'
+import type { SimServerExtension } from './extension.ts'
 import { SimConfigStorage } from './sim-config-storage.ts'
 import { SimStore } from './sim-store.ts'
 import { DurableEntryIndex, SimWal } from './sim-wal.ts'
-import { describeBatch, traceLeases } from './trace-lines.ts'
-import { INTRUDER_USER_NAME, maybeForgeWrite, simPrincipal } from './users.ts'
+import { addLeasesToTrace, describeMessageBatch } from './trace-lines.ts'
+import { createSimUserPrincipal, INTRUDER_USER_NAME, maybeForgeWriteInOthersSession } from './users.ts'
 
 /** Name of the listener at which data servers accept each other and native clients. */
-export const STORE_LISTENER = 'store'
+export const DATA_SERVER_LISTENER_NAME = 'store'
 
 /** The cluster that simulated servers belong to, unless another one is named. */
 export const CLUSTER_ID = 'simulated'
@@ -54,7 +54,7 @@ interface SimDataServerOptions {
   readonly network: Network
   /** The name of the process is the server's id. */
   readonly process: SimProcess
-  readonly diskModel: DiskModel
+  readonly diskModel: DiskLatencyModel
   /** Names of the coordinators' processes. */
   readonly coordinators: readonly string[]
   /** The cluster whose data it holds. Default: `CLUSTER_ID`. */
@@ -73,13 +73,13 @@ interface SimDataServerOptions {
    */
   readonly durability?: Durability
   readonly settings?: Pick<DataServerOptions, 'limits' | 'tickMs' | 'rests' | 'logLagBytes'> & {
-    readonly replication?: ReplicationName
+    readonly replication?: ReplicationProtocolName
   }
   /**
    * Replaces the implementation of the replication protocol, for example by a broken one. Called at each
    * start.
    */
-  readonly makeHost?: (process: SimProcess) => HostFactory
+  readonly makeHost?: (process: SimProcess) => ReplicaHostFactory
   /** A store's batch goes to the disk after this time. Default: as in production. */
   readonly batchDelayMs?: number
   /**
@@ -96,7 +96,7 @@ interface SimDataServerOptions {
   readonly hasIntruder?: boolean
   readonly hooks?: ServerHooks
   /** Creates the server's extension, such as the Redis listener, at each start of its process. */
-  readonly extend?: ((site: SimProcessContext) => ServerExtension) | undefined
+  readonly extend?: ((site: SimProcessContext) => SimServerExtension) | undefined
 }
 
 /**
@@ -105,7 +105,7 @@ interface SimDataServerOptions {
  */
 interface ServerHooks {
   /** A record was written to the log. It is not synced yet. */
-  onAppended?(server: SimDataServer, chain: ChainId, record: LogRecord): void
+  onAppended?(server: SimDataServer, chain: ChainId, record: WriteAheadLogRecord): void
   /** An entry was applied to the clean store, perhaps not for the first time. */
   onCommitted?(server: SimDataServer, chain: ChainId, entry: Entry): void
   /** A tail has answered a version query with its commit point in this epoch. */
@@ -139,15 +139,15 @@ export class SimDataServer {
   readonly #options: SimDataServerOptions
   readonly #hooks: ServerHooks
   readonly #fsync: FsyncPolicy
-  readonly #log: SimLog<StoredRecord>
+  readonly #log: SimLog<ChainWalRecord>
   readonly #index: DurableEntryIndex
   readonly #guesses: Rng
   #memory: SimConfigStorage
   #lastIncarnation = 0
   #directories = 1
   #server: DataServer | null = null
-  #membership: SimMembership | null = null
-  #extension: ServerExtension | undefined
+  #membership: SimServerMembership | null = null
+  #extension: SimServerExtension | undefined
   #replicas: Map<ChainId, Replica> = new Map()
   /**
    * Violations that the observer has found in version replies that are computed but not sent yet, by query
@@ -230,7 +230,7 @@ export class SimDataServer {
   }
 
   /** The records that the write-ahead log holds, oldest first. */
-  get logRecords(): readonly StoredRecord[] {
+  get logRecords(): readonly ChainWalRecord[] {
     return this.#log.records
   }
 
@@ -280,7 +280,7 @@ export class SimDataServer {
   }
 
   /** Whether this exact entry, or a state of the store that includes it, would survive a power cut now. */
-  durablyHolds(chain: ChainId, position: Position): 'entry' | 'state' | null {
+  durablyHolds(chain: ChainId, position: LogPosition): 'entry' | 'state' | null {
     const held = this.#index.holds(chain, position)
     if (held !== null) return held
     const { applied, receivingSnapshot } = this.stores.get(chain)?.flushed.meta ?? NOTHING
@@ -292,10 +292,10 @@ export class SimDataServer {
   #begin(): void {
     const { network, process, coordinators, sessionTimeoutMs, settings, makeHost } = this.#options
     const site = { network, process }
-    const running = new SimIncarnation(site)
+    const running = new SimIncarnationTimersAndLinks(site)
     const incarnation = this.#nextIncarnation()
     this.#extension = this.#options.extend?.(site)
-    const protocol = protocolByName(settings?.replication ?? 'craq', (label) =>
+    const protocol = replicationProtocolByName(settings?.replication ?? 'craq', (label) =>
       process.rng.fork(`${label} ${process.incarnation}`),
     )
     const server = new DataServer(
@@ -318,7 +318,7 @@ export class SimDataServer {
     const transport = new SimTransport({
       network,
       process,
-      listener: STORE_LISTENER,
+      listener: DATA_SERVER_LISTENER_NAME,
       listens: true,
       events: {
         onPayload: (from, payload) => this.#onPayload(server, from, payload),
@@ -326,10 +326,10 @@ export class SimDataServer {
       },
     })
     this.#server = server
-    traceLeases(server, process)
+    addLeasesToTrace(server, process)
     server.listen(this.#carrier(transport), null)
     this.#extension?.open(server)
-    this.#membership = new SimMembership(site, {
+    this.#membership = new SimServerMembership(site, {
       server,
       coordinators,
       clusterId: this.clusterId,
@@ -364,7 +364,7 @@ export class SimDataServer {
     return asIncarnation(this.#lastIncarnation)
   }
 
-  #ports(running: SimIncarnation): DataServerEnvironment {
+  #ports(running: SimIncarnationTimersAndLinks): DataServerEnvironment {
     const { process, disk } = this
     return {
       clock: process.newClock(),
@@ -416,7 +416,7 @@ export class SimDataServer {
       this.#onBatch(
         server,
         from,
-        payload instanceof Uint8Array ? decodeBatch(payload) : (payload as MessageBatch),
+        payload instanceof Uint8Array ? decodeMessageBatch(payload) : (payload as MessageBatch),
       )
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
@@ -426,7 +426,7 @@ export class SimDataServer {
   }
 
   #onBatch(server: DataServer, from: string, batch: MessageBatch): void {
-    this.process.note(batch.type, () => `${from}: ${describeBatch(batch)}`)
+    this.process.note(batch.type, () => `${from}: ${describeMessageBatch(batch)}`)
     if (batch.type === 'client')
       for (const message of batch.messages) this.#onRequest(server, from, message, batch.cluster)
     else if (batch.type !== 'chain' || this.#hooks.onMessage === undefined)
@@ -439,7 +439,7 @@ export class SimDataServer {
   }
 
   /** Handles each message of a batch separately, so that observers see the effect of each. */
-  #onItem(server: DataServer, from: string, item: MessageWithChain, cluster?: string): void {
+  #onItem(server: DataServer, from: string, item: MessageWithChainId, cluster?: string): void {
     const replica = getChainReplica(server.hosted(item.chain))
     const handled =
       replica === null || !isChainMessage(item.message)
@@ -471,16 +471,17 @@ export class SimDataServer {
    * Passes a client's request to the server. Occasionally another user first tries to write with this
    * client's session, to test that the server refuses that.
    */
-  #onRequest(server: DataServer, client: string, message: ClientMessage, cluster?: string): void {
-    const guessed = this.#options.hasIntruder === false ? null : maybeForgeWrite(this.#guesses, message)
+  #onRequest(server: DataServer, client: string, message: ClientToServerMessage, cluster?: string): void {
+    const guessed =
+      this.#options.hasIntruder === false ? null : maybeForgeWriteInOthersSession(this.#guesses, message)
     if (guessed !== null)
       server.incoming.onBatch(
         INTRUDER_USER_NAME,
         { type: 'client', messages: [guessed] },
-        simPrincipal(INTRUDER_USER_NAME),
+        createSimUserPrincipal(INTRUDER_USER_NAME),
       )
     const isMember = this.#options.trustsClients === true || this.#extension?.isMember(client) === true
-    const principal = isMember ? CLUSTER_PRINCIPAL : simPrincipal(client)
+    const principal = isMember ? CLUSTER_PRINCIPAL : createSimUserPrincipal(client)
     server.incoming.onBatch(client, { type: 'client', cluster, messages: [message] }, principal)
   }
 
@@ -488,7 +489,7 @@ export class SimDataServer {
     const codec = this.#options.codec ?? false
     const cluster = this.clusterId
     const { network } = this.#options
-    const tell = (to: ServerId, items: readonly MessageWithChain[]) => {
+    const tell = (to: ServerId, items: readonly MessageWithChainId[]) => {
       const payloads = codec ? encodeChainPayloads(items, cluster) : [{ type: 'chain', cluster, items }]
       for (const payload of payloads) transport.send(to, payload)
     }
@@ -520,7 +521,7 @@ export class SimDataServer {
     }
   }
 
-  #watchVersions(to: string, items: readonly MessageWithChain[]): void {
+  #watchVersions(to: string, items: readonly MessageWithChainId[]): void {
     for (const { chain, message } of items) {
       if (message.type !== 'version-reply' || message.commit === null) continue
       const wrong = this.#wrongVersions.get(askedOf(chain, to, message))

@@ -1,7 +1,7 @@
 import type { Entry } from '../../protocol/entry.ts'
-import type { Position } from '../../protocol/ids.ts'
-import type { Timer } from '../../protocol/timers.ts'
-import type { StoreEvents } from '../../server/environment.ts'
+import type { LogPosition } from '../../protocol/ids.ts'
+import type { TimerHandle } from '../../protocol/timers.ts'
+import type { DurableStoreCallbacks } from '../../server/environment.ts'
 import type { DurableStore } from '../../server/storage/durable-store.ts'
 import type { SimDisk } from '../kernel/disk.ts'
 import { CrashableStore, type StoreBatch, type StoreWrite } from './crashable-store.ts'
@@ -20,10 +20,10 @@ export class SimStore extends CrashableStore implements DurableStore {
   readonly #disk: SimDisk
   readonly #batchDelayMs: number
   #writing = false
-  #timer: Timer | null = null
+  #timer: TimerHandle | null = null
   #failed = false
   #waiters: { readonly number: number; readonly resolve: () => void }[] = []
-  #events: StoreEvents | null = null
+  #events: DurableStoreCallbacks | null = null
 
   constructor(disk: SimDisk, batchDelayMs = BATCH_DELAY_MS) {
     super()
@@ -32,7 +32,7 @@ export class SimStore extends CrashableStore implements DurableStore {
   }
 
   /** Opens the store for a new incarnation of its process. */
-  begin(events: StoreEvents & { onApply(entry: Entry): void }): this {
+  begin(events: DurableStoreCallbacks & { onApply(entry: Entry): void }): this {
     this.#events = events
     this.onApply = events.onApply
     this.#writing = false
@@ -93,7 +93,7 @@ export class SimStore extends CrashableStore implements DurableStore {
    * Writes all pending batches to the disk. If the disk fails, the promise never settles. That is harmless,
    * because a server with a failed disk leaves its chains.
    */
-  async flush(): Promise<Position> {
+  async flush(): Promise<LogPosition> {
     this.#disk.process.kernel.scheduler.promised()
     this.#endBatch()
     const number = this.sealCount

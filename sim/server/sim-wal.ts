@@ -1,22 +1,22 @@
-import type { LogRecord } from '../../chain/events.ts'
-import type { ChainId, Position } from '../../protocol/ids.ts'
-import type { Timer } from '../../protocol/timers.ts'
+import type { WriteAheadLogRecord } from '../../chain/events.ts'
+import type { ChainId, LogPosition } from '../../protocol/ids.ts'
+import type { TimerHandle } from '../../protocol/timers.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import type {
-  LogCopyMarker,
-  RecordWriter,
+  ChainRecordWriter,
+  ChainWalRecord,
   ServerWal,
-  StoredRecord,
-  WalEvents,
+  WalCallbacks,
+  WalCopyForwardMarker,
 } from '../../server/environment.ts'
 import {
   decodeWalRecord,
+  encodeChainNamePrefix,
   encodeChainRecord,
-  RECORD_TYPE,
-  recordHeader,
+  WAL_RECORD_TYPE,
 } from '../../server/storage/chain-records.ts'
 import type { SimDisk, SimLog } from '../kernel/disk.ts'
-import { RecoverableEntries } from './manual-sync-wal.ts'
+import { WalRecoveryReplayer } from './manual-sync-wal.ts'
 
 /** The real log's sync interval when the durability is `interval`. */
 const INTERVAL_MS = 100
@@ -25,32 +25,32 @@ const INTERVAL_MS = 100
  * A data server's write-ahead log on a simulated disk, from one start of its process until the process ends.
  * The records and their positions belong to a `SimLog`, which survives restarts.
  */
-export class SimWal implements ServerWal, RecordWriter {
+export class SimWal implements ServerWal, ChainRecordWriter {
   readonly #disk: SimDisk
-  readonly #log: SimLog<StoredRecord>
+  readonly #log: SimLog<ChainWalRecord>
   readonly #policy: FsyncPolicy
   readonly #codec: boolean
-  readonly #events: WalEvents
-  readonly #onAppend: (chain: ChainId, record: LogRecord) => void
-  readonly records: readonly StoredRecord[]
+  readonly #events: WalCallbacks
+  readonly #onAppend: (chain: ChainId, record: WriteAheadLogRecord) => void
+  readonly records: readonly ChainWalRecord[]
   /**
    * `#wanted` is the position of the newest record that needs a disk write, and `#written` that of the newest
    * record that has been written. Hint records, such as the commit point, need no write of their own.
    */
   #wanted: number
   #written: number
-  #timer: Timer | null = null
+  #timer: TimerHandle | null = null
   #failed = false
 
   /** @throws {CorruptSimLogError} where the real log would find a corrupt segment. */
   constructor(options: {
     disk: SimDisk
-    log: SimLog<StoredRecord>
+    log: SimLog<ChainWalRecord>
     fsync: FsyncPolicy
     /** Whether records are encoded to bytes and decoded again, instead of being kept as objects. */
     codec: boolean
-    events: WalEvents
-    onAppend: (chain: ChainId, record: LogRecord) => void
+    events: WalCallbacks
+    onAppend: (chain: ChainId, record: WriteAheadLogRecord) => void
   }) {
     this.#disk = options.disk
     this.#log = options.log
@@ -81,7 +81,7 @@ export class SimWal implements ServerWal, RecordWriter {
     return this.#log.lastPosition
   }
 
-  append(chain: ChainId, records: readonly LogRecord[]): number {
+  append(chain: ChainId, records: readonly WriteAheadLogRecord[]): number {
     for (const record of records) {
       this.#onAppend(chain, record)
       this.#wanted = this.#store(chain, record)
@@ -89,11 +89,11 @@ export class SimWal implements ServerWal, RecordWriter {
     return this.#wanted
   }
 
-  appendHint(chain: ChainId, record: LogRecord | LogCopyMarker): void {
+  appendHint(chain: ChainId, record: WriteAheadLogRecord | WalCopyForwardMarker): void {
     this.#store(chain, record)
   }
 
-  #store(chain: ChainId, record: LogRecord | LogCopyMarker): number {
+  #store(chain: ChainId, record: WriteAheadLogRecord | WalCopyForwardMarker): number {
     const walPosition = this.#log.lastPosition + 1
     this.#log.append(this.#codec ? throughBytes(chain, record, walPosition) : { chain, record, walPosition })
     return walPosition
@@ -131,14 +131,18 @@ export class SimWal implements ServerWal, RecordWriter {
   }
 }
 
-function throughBytes(chain: ChainId, record: LogRecord | LogCopyMarker, walPosition: number): StoredRecord {
-  const header = recordHeader(chain)
+function throughBytes(
+  chain: ChainId,
+  record: WriteAheadLogRecord | WalCopyForwardMarker,
+  walPosition: number,
+): ChainWalRecord {
+  const header = encodeChainNamePrefix(chain)
   const payload = encodeChainRecord(record)
   const bytes = new Uint8Array(header.length + payload.length)
   bytes.set(header)
   bytes.set(payload, header.length)
   for (const stored of decodeWalRecord({
-    type: RECORD_TYPE[record.type],
+    type: WAL_RECORD_TYPE[record.type],
     payload: bytes,
     position: walPosition,
   }))
@@ -151,11 +155,11 @@ function throughBytes(chain: ChainId, record: LogRecord | LogCopyMarker, walPosi
  * it is cheap to query for each entry.
  */
 export class DurableEntryIndex {
-  readonly #log: SimLog<StoredRecord>
-  readonly #chains = new Map<ChainId, RecoverableEntries>()
+  readonly #log: SimLog<ChainWalRecord>
+  readonly #chains = new Map<ChainId, WalRecoveryReplayer>()
   #read = 0
 
-  constructor(log: SimLog<StoredRecord>) {
+  constructor(log: SimLog<ChainWalRecord>) {
     this.#log = log
   }
 
@@ -169,12 +173,12 @@ export class DurableEntryIndex {
    * Returns `entry` if the log has this exact entry, or `state` if the store holds a snapshot at the entry's
    * seq or a later one.
    */
-  holds(chain: ChainId, position: Position): 'entry' | 'state' | null {
+  holds(chain: ChainId, position: LogPosition): 'entry' | 'state' | null {
     for (const next of this.#log.durableFrom(this.#read + 1)) {
       this.#read = next.walPosition
       let held = this.#chains.get(next.chain)
       if (held === undefined) {
-        held = new RecoverableEntries()
+        held = new WalRecoveryReplayer()
         this.#chains.set(next.chain, held)
       }
       if (next.record.type !== 'copy') held.add(next.record)

@@ -6,7 +6,7 @@ import type { DataServer } from '../../server/data-server.ts'
 import type { SimProcess } from '../kernel/process.ts'
 
 /** Adds a line to the trace for each new or renewed lease of this incarnation. */
-export function traceLeases(server: DataServer, process: SimProcess): void {
+export function addLeasesToTrace(server: DataServer, process: SimProcess): void {
   const { trace, scheduler } = process.kernel
   const renew = server.renewLease.bind(server)
   server.renewLease = (untilMs, sentAtMs) => {
@@ -17,7 +17,7 @@ export function traceLeases(server: DataServer, process: SimProcess): void {
   }
 }
 
-export function describeBatch(batch: MessageBatch): string {
+export function describeMessageBatch(batch: MessageBatch): string {
   if (batch.type === 'chain')
     return batch.items
       .map(

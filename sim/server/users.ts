@@ -3,7 +3,7 @@
  * sessions.
  */
 import type { Principal } from '../../protocol/access.ts'
-import type { ClientMessage } from '../../protocol/client-messages.ts'
+import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import { asKey } from '../../protocol/ids.ts'
 import type { Rng } from '../kernel/rng.ts'
 
@@ -15,7 +15,11 @@ const EVERYTHING = [{ role: 'write', prefix: asKey('') }] as const
  */
 export const INTRUDER_USER_NAME = 'mallory'
 
-export const simPrincipal = (name: string): Principal => ({ name, member: false, grants: EVERYTHING })
+export const createSimUserPrincipal = (name: string): Principal => ({
+  name,
+  member: false,
+  grants: EVERYTHING,
+})
 
 /**
  * Share of the writes that are attacked: another user first sends a write with the same session and request
@@ -27,7 +31,10 @@ const GUESSED = 0.02
  * Sometimes forges a write that uses the session of `message`, for another user to send. @returns the forged
  * write, or null.
  */
-export function maybeForgeWrite(rng: Rng, message: ClientMessage): ClientMessage | null {
+export function maybeForgeWriteInOthersSession(
+  rng: Rng,
+  message: ClientToServerMessage,
+): ClientToServerMessage | null {
   if (message.type !== 'write' || message.identity === null || !('key' in message.command)) return null
   if (!rng.chance(GUESSED)) return null
   return { ...message, command: { type: 'delete', key: message.command.key, condition: null } }

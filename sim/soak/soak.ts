@@ -1,5 +1,5 @@
 import { Worker } from 'node:worker_threads'
-import type { SeedReport, SeedTask } from './task.ts'
+import type { SoakRunReport, SoakWorkerTask } from './task.ts'
 
 /**
  * Memory settings of a worker thread. Almost all objects of a run are short-lived, so with a larger young
@@ -9,7 +9,7 @@ const LIMITS = { maxYoungGenerationSizeMb: 64 }
 
 interface SoakOptions {
   /** Options of every run. */
-  readonly options: SeedTask['options']
+  readonly options: SoakWorkerTask['options']
   readonly fromSeed: number
   /** Number of seeds, or `Infinity` to run until the time is up. */
   readonly seeds: number
@@ -17,7 +17,7 @@ interface SoakOptions {
   readonly workers: number
   /** Whether to continue after the first failure. */
   readonly goOn: boolean
-  readonly onReport: (report: SeedReport) => void
+  readonly onReport: (report: SoakRunReport) => void
 }
 
 /**
@@ -47,7 +47,7 @@ export class SoakRunner {
     for (const worker of this.#workers) void worker.terminate()
   }
 
-  #task(): SeedTask | null {
+  #task(): SoakWorkerTask | null {
     const { fromSeed, seeds, untilMs, options } = this.#options
     if (this.#stopped || this.#next >= fromSeed + seeds || performance.now() >= untilMs) return null
     return { seed: this.#next++, options }
@@ -62,7 +62,7 @@ export class SoakRunner {
         if (task === null) void worker.terminate()
         else worker.postMessage(task)
       }
-      worker.on('message', (report: SeedReport) => {
+      worker.on('message', (report: SoakRunReport) => {
         if (this.#stopped) return
         this.#options.onReport(report)
         if (report.failure !== null && !this.#options.goOn) this.stop()

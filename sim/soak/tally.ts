@@ -1,11 +1,11 @@
-import type { SeedReport } from './task.ts'
+import type { SoakRunReport } from './task.ts'
 
 const SECONDS_PER_HOUR = 3600
 
 /** Totals over many runs. */
 export class SoakTotals {
   seeds = 0
-  failures: SeedReport[] = []
+  failures: SoakRunReport[] = []
   virtualSeconds = 0
   events = 0
   ok = 0
@@ -16,7 +16,7 @@ export class SoakTotals {
   /** Time that the threads spent on runs, not counting their startup. */
   workMs = 0
 
-  add(report: SeedReport): void {
+  add(report: SoakRunReport): void {
     this.seeds++
     if (report.failure !== null) this.failures.push(report)
     this.virtualSeconds += report.virtualSeconds

@@ -3,13 +3,13 @@ import type { SimulationFailure, SimulationResult } from '../result.ts'
 import type { SimulationOptions } from '../simulate.ts'
 
 /** The task that a worker receives. */
-export interface SeedTask {
+export interface SoakWorkerTask {
   readonly seed: number
   readonly options: Omit<SimulationOptions, 'seed' | 'trace'>
 }
 
 /** The answer of a worker: the result without its history. */
-export interface SeedReport {
+export interface SoakRunReport {
   readonly seed: number
   readonly failure: Omit<SimulationFailure, 'verdict'> | null
   readonly traceHash: string
@@ -25,11 +25,11 @@ export interface SeedReport {
   readonly wallMs: number
 }
 
-function withoutVerdict({ verdict: _, ...told }: SimulationFailure): NonNullable<SeedReport['failure']> {
+function withoutVerdict({ verdict: _, ...told }: SimulationFailure): NonNullable<SoakRunReport['failure']> {
   return told
 }
 
-export function toSeedReport(result: SimulationResult, wallMs: number): SeedReport {
+export function toSoakRunReport(result: SimulationResult, wallMs: number): SoakRunReport {
   const { failure, plan, history: _, ...numbers } = result
   const told = failure === null ? null : withoutVerdict(failure)
   return { ...numbers, failure: told, plan: failure === null ? null : plan, wallMs }

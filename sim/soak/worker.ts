@@ -1,10 +1,10 @@
 /** A thread that runs simulations, one after another. */
 import { parentPort } from 'node:worker_threads'
 import { simulate } from '../simulate.ts'
-import { type SeedTask, toSeedReport } from './task.ts'
+import { type SoakWorkerTask, toSoakRunReport } from './task.ts'
 
-parentPort?.on('message', async ({ seed, options }: SeedTask) => {
+parentPort?.on('message', async ({ seed, options }: SoakWorkerTask) => {
   const began = performance.now()
   const result = await simulate({ ...options, seed })
-  parentPort?.postMessage(toSeedReport(result, performance.now() - began))
+  parentPort?.postMessage(toSoakRunReport(result, performance.now() - began))
 })

@@ -14,7 +14,9 @@ const GAP = 12
  * last cause. If no operation is marked as a cause, it selects the last operations of the order that the
  * checker found.
  */
-export function selectStepsNearFailure(steps: readonly ExplainedOperation[]): readonly ExplainedOperation[] {
+export function selectOperationsNearFailure(
+  steps: readonly ExplainedOperation[],
+): readonly ExplainedOperation[] {
   const focus =
     steps.findLast(({ isCulprit }) => isCulprit) ?? steps.findLast(({ position }) => position !== null)
   const at = focus?.operation.call ?? 0

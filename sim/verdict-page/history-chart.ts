@@ -34,7 +34,7 @@ export const CHARACTER_WIDTH_PX = 7
 const ROW = 46
 
 /** Draws operations as bars from call to answer, with a row for each client. */
-export function historyChart<Node>(h: MakeElement<Node>, chart: Chart): Node {
+export function renderHistoryChart<Node>(h: MakeElement<Node>, chart: Chart): Node {
   const { operations, culprits, until = -Infinity, width = 666 } = chart
   const clients = [...new Set(operations.map(({ client }) => client))]
   clients.sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))

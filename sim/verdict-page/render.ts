@@ -1,11 +1,15 @@
 /** Renders a verdict as one self-contained HTML page without scripts. */
 import { operationLabel } from '../checker/explain/labels.ts'
-import { escapeUnprintable, plural, truncateText } from '../checker/explain/text.ts'
-import type { ModelName } from '../checker/operations.ts'
-import type { Conclusion, PartitionVerdict, Verdict } from '../checker/verdict.ts'
-import { layOutOperations, selectStepsNearFailure } from './excerpt.ts'
-import { historyChart } from './history-chart.ts'
-import { type Html, h } from './html.ts'
+import { escapeUnprintable, formatCountWithNoun, truncateText } from '../checker/explain/text.ts'
+import type { CheckerModelName } from '../checker/operations.ts'
+import type {
+  HistoryPartitionVerdict,
+  LinearizabilityConclusion,
+  LinearizabilityVerdict,
+} from '../checker/verdict.ts'
+import { layOutOperations, selectOperationsNearFailure } from './excerpt.ts'
+import { renderHistoryChart } from './history-chart.ts'
+import { type EscapedHtml, htmlElement } from './html.ts'
 import { type ExplainedOperation, explainFullHistory, explainShrunkHistory } from './steps.ts'
 
 interface PageOptions {
@@ -15,7 +19,7 @@ interface PageOptions {
 }
 
 const PARTS_MAX = 10
-const WORDS: Record<Conclusion, string> = {
+const WORDS: Record<LinearizabilityConclusion, string> = {
   linearizable: 'Linearizable',
   'not-linearizable': 'Not linearizable',
   unknown: 'Not decided',
@@ -47,58 +51,68 @@ th, td { padding: 0 1.5em 0 0; text-align: left; vertical-align: top }
  * @returns the whole text of an HTML file.
  *
  * @example
- * writeFileSync('verdict.html', renderPage(check(history), { title: 'Run 42' }))
+ * writeFileSync('verdict.html', renderVerdictPage(check(history), { title: 'Run 42' }))
  */
-export function renderPage(verdict: Verdict, { title, source }: PageOptions): string {
+export function renderVerdictPage(verdict: LinearizabilityVerdict, { title, source }: PageOptions): string {
   const { conclusion, model } = verdict
   const parts = verdict.parts.filter((part) => part.conclusion === conclusion && part.operations.length > 0)
-  const facts = [title, source, plural(verdict.operations, 'operation'), `model: ${model}`]
-  const body = h(
+  const facts = [title, source, formatCountWithNoun(verdict.operations, 'operation'), `model: ${model}`]
+  const body = htmlElement(
     'body',
     {},
-    h('h1', { class: conclusion }, WORDS[conclusion]),
-    h('p', {}, facts.flatMap((fact) => (fact === undefined ? [] : escapeUnprintable(fact))).join(' · ')),
-    h('p', {}, LEGEND),
-    parts.length > PARTS_MAX ? h('p', {}, `${PARTS_MAX} of ${parts.length} such parts are shown.`) : '',
+    htmlElement('h1', { class: conclusion }, WORDS[conclusion]),
+    htmlElement(
+      'p',
+      {},
+      facts.flatMap((fact) => (fact === undefined ? [] : escapeUnprintable(fact))).join(' · '),
+    ),
+    htmlElement('p', {}, LEGEND),
+    parts.length > PARTS_MAX
+      ? htmlElement('p', {}, `${PARTS_MAX} of ${parts.length} such parts are shown.`)
+      : '',
     ...parts.slice(0, PARTS_MAX).map((part) => partSection(model, part)),
   )
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
-<link rel="icon" href="data:,">${h('title', {}, `${escapeUnprintable(title)}: ${WORDS[conclusion]}`).markup}
+<link rel="icon" href="data:,">${htmlElement('title', {}, `${escapeUnprintable(title)}: ${WORDS[conclusion]}`).markup}
 <style>${STYLE}</style></head>
 ${body.markup}</html>
 `
 }
 
-function partSection(model: ModelName, part: PartitionVerdict): Html {
+function partSection(model: CheckerModelName, part: HistoryPartitionVerdict): EscapedHtml {
   const { name, reason, smallest } = part
-  return h(
+  return htmlElement(
     'section',
     {},
-    h('h2', {}, truncateText(escapeUnprintable(name), 80)),
-    reason === null ? '' : h('p', {}, escapeUnprintable(reason)),
+    htmlElement('h2', {}, truncateText(escapeUnprintable(name), 80)),
+    reason === null ? '' : htmlElement('p', {}, escapeUnprintable(reason)),
     smallest === null ? '' : history('The smallest failing history', explainShrunkHistory(model, smallest)),
     history('The whole history', explainFullHistory(model, part)),
   )
 }
 
 /** Draws an excerpt of a history, and lists its operations in the order that was found. */
-function history(title: string, steps: readonly ExplainedOperation[]): Html {
-  const shown = selectStepsNearFailure(steps)
+function history(title: string, steps: readonly ExplainedOperation[]): EscapedHtml {
+  const shown = selectOperationsNearFailure(steps)
   const { operations, width } = layOutOperations(shown)
   const culprits = new Set(shown.flatMap(({ operation, isCulprit }) => (isCulprit ? operation.id : [])))
   const share = shown.length < steps.length ? `${shown.length} of ` : ''
-  const head = ['', 'client', 'operation', 'call', 'answer', ''].map((text) => h('th', {}, text))
-  return h(
+  const head = ['', 'client', 'operation', 'call', 'answer', ''].map((text) => htmlElement('th', {}, text))
+  return htmlElement(
     'div',
     {},
-    h('h3', {}, `${title}: ${share}${plural(steps.length, 'operation')}`),
-    h('figure', { tabindex: 0 }, historyChart(h, { operations, culprits, width, until: width })),
-    h('table', {}, h('tr', {}, ...head), ...shown.map(stepRow)),
+    htmlElement('h3', {}, `${title}: ${share}${formatCountWithNoun(steps.length, 'operation')}`),
+    htmlElement(
+      'figure',
+      { tabindex: 0 },
+      renderHistoryChart(htmlElement, { operations, culprits, width, until: width }),
+    ),
+    htmlElement('table', {}, htmlElement('tr', {}, ...head), ...shown.map(stepRow)),
   )
 }
 
-function stepRow({ operation, position, isCulprit, remark }: ExplainedOperation): Html {
+function stepRow({ operation, position, isCulprit, remark }: ExplainedOperation): EscapedHtml {
   const cells = [
     position ?? (isCulprit ? '✗' : ''),
     escapeUnprintable(operation.process),
@@ -107,5 +121,9 @@ function stepRow({ operation, position, isCulprit, remark }: ExplainedOperation)
     operation.return === Infinity ? 'none' : operation.return,
     remark,
   ]
-  return h('tr', isCulprit ? { class: 'bad' } : {}, ...cells.map((cell) => h('td', {}, String(cell))))
+  return htmlElement(
+    'tr',
+    isCulprit ? { class: 'bad' } : {},
+    ...cells.map((cell) => htmlElement('td', {}, String(cell))),
+  )
 }

@@ -1,27 +1,27 @@
 /** Replays an order of operations, to describe the state after each of them. */
-import { extractOperationFacts, toKeyValueOperation } from '../checker/explain/facts.ts'
+import { extractKeyFactsFromOperation, toKeyValueOperation } from '../checker/explain/facts.ts'
 import { formatLabelValue, truncateText } from '../checker/explain/text.ts'
 import type { ModelKeyState } from '../checker/models/key-state.ts'
-import { operationKeys, stepKeyValue } from '../checker/models/key-value-step.ts'
-import type { ModelName, Operation } from '../checker/operations.ts'
+import { applyToKeyValueModel, operationKeys } from '../checker/models/key-value-step.ts'
+import type { CheckerModelName, HistoryOperation } from '../checker/operations.ts'
 
 /**
  * The value and version of each key that has been used so far. A history of a single register uses the key
  * ''.
  */
-export type ReplayedState = Map<string, ModelKeyState>
+export type ReplayedKeyValueState = Map<string, ModelKeyState>
 
 /** Whether the states of this model can be replayed. */
-export const canReplayModel = (model: ModelName): boolean => model !== 'znodes'
+export const canReplayModel = (model: CheckerModelName): boolean => model !== 'znodes'
 
 /**
  * Applies one operation.
  *
  * @returns why its answer does not fit the state before it; null where it fits.
  */
-export function replayOperation(state: ReplayedState, operation: Operation): string | null {
+export function replayOperation(state: ReplayedKeyValueState, operation: HistoryOperation): string | null {
   const { input, output } = toKeyValueOperation(operation)
-  const { shows } = extractOperationFacts(operation)
+  const { shows } = extractKeyFactsFromOperation(operation)
   // In some history formats a key starts with the value '', and in others it starts absent. Accept both here,
   // because the checker has already verified the initial value.
   const isEmpty = (key: string) => shows.some((shown) => shown.key === key && shown.value === '')
@@ -31,7 +31,7 @@ export function replayOperation(state: ReplayedState, operation: Operation): str
     isExact: false,
   })
   const before = new Map(operationKeys(input).map((key) => [key, state.get(key) ?? untouched(key)]))
-  const after = stepKeyValue(before, input, output, true)
+  const after = applyToKeyValueModel(before, input, output, true)
   for (const [key, cell] of after ?? []) state.set(key, cell)
   if (after !== null) return null
   const wrong = shows.find(({ key, value }) => before.get(key)?.value !== value)

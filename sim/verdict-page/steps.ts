@@ -3,12 +3,12 @@
  * can follow it.
  */
 import { checkLinearizability } from '../checker/check.ts'
-import type { ModelName, Operation } from '../checker/operations.ts'
-import type { PartitionVerdict } from '../checker/verdict.ts'
-import { canReplayModel, formatReplayedState, type ReplayedState, replayOperation } from './states.ts'
+import type { CheckerModelName, HistoryOperation } from '../checker/operations.ts'
+import type { HistoryPartitionVerdict } from '../checker/verdict.ts'
+import { canReplayModel, formatReplayedState, type ReplayedKeyValueState, replayOperation } from './states.ts'
 
 export interface ExplainedOperation {
-  readonly operation: Operation
+  readonly operation: HistoryOperation
   /** The position in the order that was found, from 1. Null: the operation is not in that order. */
   readonly position: number | null
   readonly isCulprit: boolean
@@ -24,7 +24,10 @@ const SEARCHED_CONFIGURATIONS_MAX = 20_000
  * one. The order in the verdict would mislead here: the search stops as soon as a failure is certain, so that
  * order can end long before the operation with the wrong answer.
  */
-export function explainFullHistory(model: ModelName, part: PartitionVerdict): ExplainedOperation[] {
+export function explainFullHistory(
+  model: CheckerModelName,
+  part: HistoryPartitionVerdict,
+): ExplainedOperation[] {
   if (part.smallest !== null) return unorderedSteps(part.operations, part.smallest)
   return orderedSteps(model, part, part.longestPrefix)
 }
@@ -33,7 +36,10 @@ export function explainFullHistory(model: ModelName, part: PartitionVerdict): Ex
  * Explains a history that was shrunk to the fewest operations that still fail. If it is cheap, a valid order
  * is searched for again, because the verdict's order depends on operations that shrinking has removed.
  */
-export function explainShrunkHistory(model: ModelName, smallest: readonly Operation[]): ExplainedOperation[] {
+export function explainShrunkHistory(
+  model: CheckerModelName,
+  smallest: readonly HistoryOperation[],
+): ExplainedOperation[] {
   if (!canReplayModel(model) || smallest.length > SEARCHED_OPERATIONS_MAX)
     return unorderedSteps(smallest, smallest)
   const limits = { configurationsMax: SEARCHED_CONFIGURATIONS_MAX }
@@ -46,8 +52,8 @@ export function explainShrunkHistory(model: ModelName, smallest: readonly Operat
  * Appends operations to a valid order as long as one fits, so that the order ends just before the wrong
  * answer.
  */
-function extended(operations: readonly Operation[], order: readonly number[]): readonly number[] {
-  const state: ReplayedState = new Map()
+function extended(operations: readonly HistoryOperation[], order: readonly number[]): readonly number[] {
+  const state: ReplayedKeyValueState = new Map()
   for (const id of order) for (const one of operations) if (one.id === id) replayOperation(state, one)
   const rest = operations.filter(({ id }) => !order.includes(id))
   const fitting = candidates(rest).find((operation) => replayOperation(new Map(state), operation) === null)
@@ -56,8 +62,8 @@ function extended(operations: readonly Operation[], order: readonly number[]): r
 
 /** Lists operations in the order of their calls, and marks those that contradict each other. */
 function unorderedSteps(
-  operations: readonly Operation[],
-  culprits: readonly Operation[],
+  operations: readonly HistoryOperation[],
+  culprits: readonly HistoryOperation[],
 ): ExplainedOperation[] {
   const ids = new Set(culprits.map(({ id }) => id))
   return operations.toSorted(byCall).map((operation) => {
@@ -67,12 +73,12 @@ function unorderedSteps(
 }
 
 function orderedSteps(
-  model: ModelName,
-  { conclusion, operations }: Pick<PartitionVerdict, 'conclusion' | 'operations'>,
+  model: CheckerModelName,
+  { conclusion, operations }: Pick<HistoryPartitionVerdict, 'conclusion' | 'operations'>,
   order: readonly number[],
 ): ExplainedOperation[] {
   const rest = new Map(operations.toSorted(byCall).map((operation) => [operation.id, operation]))
-  const state: ReplayedState | null = canReplayModel(model) ? new Map() : null
+  const state: ReplayedKeyValueState | null = canReplayModel(model) ? new Map() : null
   const steps: ExplainedOperation[] = []
   for (const id of order) {
     const operation = rest.get(id)
@@ -97,7 +103,7 @@ function orderedSteps(
  * Finds the operations that real time allows to come next: those that were called before any remaining
  * operation had returned (Wing & Gong 1993, §3).
  */
-function candidates(rest: readonly Operation[]): Operation[] {
+function candidates(rest: readonly HistoryOperation[]): HistoryOperation[] {
   const firstEnd = rest.reduce((first, operation) => Math.min(first, operation.return), Infinity)
   return rest.filter((operation) => operation.return !== Infinity && operation.call <= firstEnd)
 }
@@ -106,7 +112,10 @@ function candidates(rest: readonly Operation[]): Operation[] {
  * Finds the operations that prevent the order from continuing, each with the reason. It prefers operations
  * whose answer contradicts the current state.
  */
-function obstacles(rest: readonly Operation[], state: ReplayedState | null): Map<Operation, string> {
+function obstacles(
+  rest: readonly HistoryOperation[],
+  state: ReplayedKeyValueState | null,
+): Map<HistoryOperation, string> {
   const next = candidates(rest)
   const contradicting = next.flatMap((operation) => {
     const why = state === null ? null : replayOperation(new Map(state), operation)
@@ -117,4 +126,4 @@ function obstacles(rest: readonly Operation[], state: ReplayedState | null): Map
   )
 }
 
-const byCall = (a: Operation, b: Operation): number => a.call - b.call
+const byCall = (a: HistoryOperation, b: HistoryOperation): number => a.call - b.call

@@ -1,7 +1,7 @@
 import type {
   CoordinatorSocket,
   CoordinatorSocketEvents,
-  SessionPlatform,
+  SessionSocketsAndClock,
 } from '../../client/coordinator/platform.ts'
 
 /**
@@ -12,7 +12,7 @@ export class SimNetworkCable {
   #present: { readonly link: CoordinatorSocket; readonly events: CoordinatorSocketEvents } | null = null
   #silent = false
 
-  over(platform: SessionPlatform): SessionPlatform {
+  over(platform: SessionSocketsAndClock): SessionSocketsAndClock {
     return {
       ...platform,
       dial: (address, events) => {

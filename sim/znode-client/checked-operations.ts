@@ -4,7 +4,7 @@ import type { ZnodeInput, ZnodeOutput } from '../checker/operations.ts'
 import type { HistoryRecorder } from '../client/history.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { WorkloadSubtree } from './subtrees.ts'
-import type { ZnodeSession } from './znode-session.ts'
+import type { AutoRenewingZnodeSession } from './znode-session.ts'
 
 /**
  * Errors that the checker's tree predicts (sim/checker/znodes/tree.ts). Other refusals tell nothing about the
@@ -16,7 +16,7 @@ const FORETOLD = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION', 'NOT_EMPTY'] as const
 type Told = Omit<ZnodeOutput, 'zxid'>
 
 /** One operation of a history, and the client call that performs it. */
-export interface CheckedOperation {
+export interface RecordableZnodeOperation {
   readonly input: ZnodeInput
   readonly call: (client: CoordinatorClient) => Promise<Told>
 }
@@ -33,7 +33,7 @@ export function generateZnodeOperation(
   rng: Rng,
   subtree: WorkloadSubtree,
   { value, watch }: { readonly value: string; readonly watch: WatchCallback },
-): CheckedOperation {
+): RecordableZnodeOperation {
   const path = subtree.pick(rng)
   const version = rng.chance(0.5) ? -1 : subtree.versionOf(path) + (rng.chance(0.1) ? 1 : 0)
   const watching = rng.chance(0.5) ? { watch } : {}
@@ -46,31 +46,31 @@ export function generateZnodeOperation(
   if (draw < 0.8) return read(path, watching)
   if (draw < 0.87) return exists(path, watching)
   if (draw < 0.94) return children(path, watching)
-  return syncOperation()
+  return znodeSyncOperation()
 }
 
 /** ZooKeeper's `sync`, which makes the client's coordinator catch up with the leader before the next read. */
-export const syncOperation = (): CheckedOperation => ({
+export const znodeSyncOperation = (): RecordableZnodeOperation => ({
   input: { f: 'sync' },
   call: (client) => client.sync('/').then(() => DONE),
 })
 
-export function generateZnodeRead(rng: Rng, subtree: WorkloadSubtree): CheckedOperation {
+export function generateZnodeRead(rng: Rng, subtree: WorkloadSubtree): RecordableZnodeOperation {
   const path = subtree.pick(rng)
   return rng.pick([read, exists, children])(path, {})
 }
 
-const create = (path: string, data: string): CheckedOperation => ({
+const create = (path: string, data: string): RecordableZnodeOperation => ({
   input: { f: 'create', path, data },
   call: (client) => client.create(path, data).then((made) => ({ ...DONE, path: made })),
 })
 
-const createSequential = (path: string, data: string): CheckedOperation => ({
+const createSequential = (path: string, data: string): RecordableZnodeOperation => ({
   input: { f: 'create', path, data, sequential: true },
   call: (client) => client.create(path, data, { sequential: true }).then((made) => ({ ...DONE, path: made })),
 })
 
-const set = (path: string, data: string, version: number): CheckedOperation => ({
+const set = (path: string, data: string, version: number): RecordableZnodeOperation => ({
   input: { f: 'set', path, data, version },
   call: (client) => client.setData(path, data, version).then((stat) => ({ ...DONE, version: stat.version })),
 })
@@ -79,7 +79,7 @@ const set = (path: string, data: string, version: number): CheckedOperation => (
  * A ZooKeeper transaction (`multi`) that checks a znode's version and then sets its data. The checker sees it
  * as one conditional set.
  */
-const checkedSet = (path: string, data: string, version: number): CheckedOperation => ({
+const checkedSet = (path: string, data: string, version: number): RecordableZnodeOperation => ({
   input: { f: 'set', path, data, version },
   call: (client) =>
     client
@@ -94,14 +94,14 @@ const checkedSet = (path: string, data: string, version: number): CheckedOperati
       ),
 })
 
-const remove = (path: string, version: number): CheckedOperation => ({
+const remove = (path: string, version: number): RecordableZnodeOperation => ({
   input: { f: 'remove', path, version },
   call: (client) => client.delete(path, version).then(() => DONE),
 })
 
 type Watching = { readonly watch?: WatchCallback }
 
-const read = (path: string, watching: Watching): CheckedOperation => ({
+const read = (path: string, watching: Watching): RecordableZnodeOperation => ({
   input: { f: 'read', path },
   call: (client) =>
     client
@@ -109,7 +109,7 @@ const read = (path: string, watching: Watching): CheckedOperation => ({
       .then(({ data, stat }) => ({ ...DONE, data: TEXT.decode(data), version: stat.version })),
 })
 
-const exists = (path: string, watching: Watching): CheckedOperation => ({
+const exists = (path: string, watching: Watching): RecordableZnodeOperation => ({
   input: { f: 'read', path },
   call: (client) =>
     client
@@ -117,7 +117,7 @@ const exists = (path: string, watching: Watching): CheckedOperation => ({
       .then((stat) => (stat === null ? { error: 'NO_NODE' } : { ...DONE, version: stat.version })),
 })
 
-const children = (path: string, watching: Watching): CheckedOperation => ({
+const children = (path: string, watching: Watching): RecordableZnodeOperation => ({
   input: { f: 'children', path },
   call: (client) => client.getChildren(path, watching).then((names) => ({ ...DONE, children: names })),
 })
@@ -135,10 +135,10 @@ export interface PendingZnodeOperation {
  * @param stillOpen - removes the operation from the pending ones, and returns whether its client is still
  * alive.
  */
-export async function performAndRecord(
-  { input, call }: CheckedOperation,
+export async function runAndRecordZnodeOperation(
+  { input, call }: RecordableZnodeOperation,
   at: {
-    readonly session: ZnodeSession
+    readonly session: AutoRenewingZnodeSession
     readonly subtree: WorkloadSubtree
     readonly history: HistoryRecorder
     readonly begins: (open: PendingZnodeOperation) => void

@@ -1,6 +1,6 @@
 import type { ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import { Violation } from '../rules/violation.ts'
-import type { ZnodeSession } from './znode-session.ts'
+import type { AutoRenewingZnodeSession } from './znode-session.ts'
 
 const ROOT = '/ephemerals'
 
@@ -19,7 +19,7 @@ export class EphemeralOwnerChecker {
   }
 
   /** Creates an ephemeral, and checks whether its session sees it. */
-  async create(session: ZnodeSession): Promise<void> {
+  async create(session: AutoRenewingZnodeSession): Promise<void> {
     const path = `${ROOT}/${session.name.replaceAll('/', '-')}-${++this.#count}`
     const { process } = session
     await session.attempt((client) => client.create(ROOT, null))
@@ -41,7 +41,7 @@ export class EphemeralOwnerChecker {
    * Checks that no ephemeral znode belongs to a session that is known to have ended. It syncs first, so that
    * it does not read a stale tree.
    */
-  async look(session: ZnodeSession): Promise<void> {
+  async look(session: AutoRenewingZnodeSession): Promise<void> {
     const over = new Set(this.#ended)
     const [synced, listed] = await Promise.all([
       session.attempt((client) => client.sync('/')),

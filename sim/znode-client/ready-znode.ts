@@ -2,7 +2,7 @@ import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { Violation } from '../rules/violation.ts'
-import type { ZnodeSession } from './znode-session.ts'
+import type { AutoRenewingZnodeSession } from './znode-session.ts'
 
 /**
  * The znodes of ZooKeeper's "ready znode" recipe: the parent of all configuration values, and the znode that
@@ -16,7 +16,7 @@ const BETWEEN_MS = 30
 const TEXT = new TextDecoder()
 
 /** Counts the outcomes of all reads of the configuration in a run. */
-export interface ConfigReadCounts {
+export interface ConfigReadOutcomeCounts {
   /**
    * Reads of the configuration whose values were used, because the watch on `ready` had not fired when the
    * last value arrived.
@@ -32,7 +32,12 @@ export interface ConfigReadCounts {
   nothing: number
 }
 
-export const emptyConfigReadCounts = (): ConfigReadCounts => ({ used: 0, warned: 0, torn: 0, nothing: 0 })
+export const emptyConfigReadOutcomeCounts = (): ConfigReadOutcomeCounts => ({
+  used: 0,
+  warned: 0,
+  torn: 0,
+  nothing: 0,
+})
 
 /**
  * The only writer of a configuration that spans several znodes (ZooKeeper §2.3). It deletes the znode
@@ -41,12 +46,12 @@ export const emptyConfigReadCounts = (): ConfigReadCounts => ({ used: 0, warned:
  * be executed, even after newer ones.
  */
 export class ReadyZnodeConfigWriter {
-  readonly #session: ZnodeSession
+  readonly #session: AutoRenewingZnodeSession
   readonly #directory: string
   #laidOut = false
   #generation = 0
 
-  constructor(session: ZnodeSession) {
+  constructor(session: AutoRenewingZnodeSession) {
     this.#session = session
     this.#directory = `${ROOT}/${session.name}`
   }
@@ -93,10 +98,10 @@ const znodesOf = (directory: string) => Array.from({ length: ZNODES }, (_, i) =>
  *
  * @throws {Violation} `WatchBeforeRead`
  */
-export async function readConfiguration(
-  session: ZnodeSession,
+export async function readConfigGuardedByReadyZnode(
+  session: AutoRenewingZnodeSession,
   rng: Rng,
-  counts: ConfigReadCounts,
+  counts: ConfigReadOutcomeCounts,
 ): Promise<void> {
   const { process } = session
   let fired = false
@@ -140,7 +145,7 @@ export async function readConfiguration(
 }
 
 async function textOf(
-  session: ZnodeSession,
+  session: AutoRenewingZnodeSession,
   call: (client: CoordinatorClient) => Promise<{ readonly data: Uint8Array }>,
 ): Promise<string | null> {
   const told = await session.attempt(call)

@@ -1,8 +1,12 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { type CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { openCoordinatorClient } from '../../client/coordinator/session-client.ts'
-import { SimIncarnation, type SimProcessContext, simSessionPlatform } from '../control/session-platform.ts'
-import type { SessionObserver } from '../observer/session-observer.ts'
+import {
+  createSimSessionEnvironment,
+  SimIncarnationTimersAndLinks,
+  type SimProcessContext,
+} from '../control/session-platform.ts'
+import type { SessionGuaranteeObserver } from '../observer/session-observer.ts'
 import { SimNetworkCable } from './cable.ts'
 
 interface ZnodeSessionOptions {
@@ -12,7 +16,7 @@ interface ZnodeSessionOptions {
   readonly sessionTimeoutMs: number
   readonly renewExpired: boolean
   /** Checks the session guarantees of this client. A client that restarts gets a new observer. */
-  readonly observer: SessionObserver
+  readonly observer: SessionGuaranteeObserver
   /**
    * Called when the client learns that this session has ended, which means that its ephemerals are deleted.
    */
@@ -28,12 +32,12 @@ export interface ZnodeRequestResult<Result> {
 const RENEW_AFTER_MS = 100
 
 /** The real coordinator client. It goes on with a new session when one expires, until it is closed. */
-export class ZnodeSession {
+export class AutoRenewingZnodeSession {
   readonly cable = new SimNetworkCable()
-  readonly incarnation: SimIncarnation
+  readonly incarnation: SimIncarnationTimersAndLinks
   /** The name of the client and of its observer. */
   readonly name: string
-  readonly observer: SessionObserver
+  readonly observer: SessionGuaranteeObserver
   readonly #client: CoordinatorClient
   readonly #options: ZnodeSessionOptions
   #xid = 0
@@ -46,8 +50,8 @@ export class ZnodeSession {
     const { site, servers, sessionTimeoutMs, renewExpired, observer } = options
     this.observer = observer
     this.name = observer.name
-    this.incarnation = new SimIncarnation(site)
-    const platform = observer.watching(this.cable.over(simSessionPlatform(site, this.incarnation)))
+    this.incarnation = new SimIncarnationTimersAndLinks(site)
+    const platform = observer.watching(this.cable.over(createSimSessionEnvironment(site, this.incarnation)))
     this.#client = openCoordinatorClient({ servers, sessionTimeoutMs, renewExpired }, platform)
     this.#client.onState((state) => {
       if (state === 'connected') this.#id = this.#client.session.sessionId

@@ -1,27 +1,31 @@
 import type { HistoryRecorder } from '../client/history.ts'
 import type { SimProcessContext } from '../control/session-platform.ts'
 import type { Rng } from '../kernel/rng.ts'
-import type { SessionObserver } from '../observer/session-observer.ts'
+import type { SessionGuaranteeObserver } from '../observer/session-observer.ts'
 import {
-  type CheckedOperation,
   generateZnodeOperation,
   generateZnodeRead,
   type PendingZnodeOperation,
-  performAndRecord,
+  type RecordableZnodeOperation,
   recordUnknownOutcome,
-  syncOperation,
+  runAndRecordZnodeOperation,
+  znodeSyncOperation,
 } from './checked-operations.ts'
 import { EphemeralOwnerChecker } from './ephemerals.ts'
-import { emptyConfigReadCounts, ReadyZnodeConfigWriter, readConfiguration } from './ready-znode.ts'
+import {
+  emptyConfigReadOutcomeCounts,
+  ReadyZnodeConfigWriter,
+  readConfigGuardedByReadyZnode,
+} from './ready-znode.ts'
 import { WorkloadSubtrees } from './subtrees.ts'
-import { ZnodeSession } from './znode-session.ts'
+import { AutoRenewingZnodeSession } from './znode-session.ts'
 
 /** The state that all clients of the tree share in a run. */
 export class SharedZnodeWorkloadState {
   readonly history: HistoryRecorder
   readonly subtrees: WorkloadSubtrees
   readonly ephemerals = new EphemeralOwnerChecker()
-  readonly readings = emptyConfigReadCounts()
+  readonly readings = emptyConfigReadOutcomeCounts()
 
   constructor(history: HistoryRecorder, rng: Rng) {
     this.history = history
@@ -41,7 +45,7 @@ interface ZnodeWorkloadOptions extends SimProcessContext {
    * clients read what it writes.
    */
   readonly writesConfiguration: boolean
-  readonly observe: (name: string) => SessionObserver
+  readonly observe: (name: string) => SessionGuaranteeObserver
 }
 
 const BURST_MAX = 6
@@ -60,7 +64,7 @@ export class ZnodeWorkload {
   readonly #options: ZnodeWorkloadOptions
   readonly #rng: Rng
   readonly #open = new Set<PendingZnodeOperation>()
-  #session: ZnodeSession | null = null
+  #session: AutoRenewingZnodeSession | null = null
   #writer: ReadyZnodeConfigWriter | null = null
   /**
    * If true, the client rarely writes. This lets it test for stale reads at an isolated leader: a write would
@@ -133,7 +137,7 @@ export class ZnodeWorkload {
   #openSession(): void {
     const { process, network, coordinators, sessionTimeoutMs, observe, run } = this.#options
     this.#isReader = this.#rng.chance(READER_SHARE)
-    this.#session = new ZnodeSession({
+    this.#session = new AutoRenewingZnodeSession({
       site: { process, network },
       servers: coordinators,
       sessionTimeoutMs,
@@ -162,7 +166,7 @@ export class ZnodeWorkload {
   }
 
   /** Runs one action, from its first request to its last answer. An exception is a violation or a bug. */
-  async #begin(thing: (session: ZnodeSession) => Promise<unknown>): Promise<void> {
+  async #begin(thing: (session: AutoRenewingZnodeSession) => Promise<unknown>): Promise<void> {
     const session = this.#session
     if (session === null) return
     this.#busy++
@@ -174,7 +178,7 @@ export class ZnodeWorkload {
     if (!session.incarnation.isOver) this.#busy--
   }
 
-  #doSomething(session: ZnodeSession): Promise<unknown> {
+  #doSomething(session: AutoRenewingZnodeSession): Promise<unknown> {
     const { run } = this.#options
     if (this.#isReader && this.#rng.chance(0.98))
       return this.#writer === null && this.#rng.chance(0.3)
@@ -191,15 +195,15 @@ export class ZnodeWorkload {
     return rng < 988 ? this.#beSilent(session) : this.#close(session)
   }
 
-  #draw(): CheckedOperation {
+  #draw(): RecordableZnodeOperation {
     const value = `${this.#options.process.name.replace(/\D+/g, '')}.${++this.#values}`
     return generateZnodeOperation(this.#rng, this.#options.run.subtrees.present, { value, watch: () => {} })
   }
 
-  #perform(session: ZnodeSession, operation: CheckedOperation): Promise<void> {
+  #perform(session: AutoRenewingZnodeSession, operation: RecordableZnodeOperation): Promise<void> {
     const { run, process } = this.#options
     process.note('asks', () => `${session.process} ${JSON.stringify(operation.input)}`)
-    return performAndRecord(operation, {
+    return runAndRecordZnodeOperation(operation, {
       session,
       subtree: run.subtrees.present,
       history: run.history,
@@ -209,41 +213,41 @@ export class ZnodeWorkload {
   }
 
   /** Sends many requests without waiting. They must take effect in the order in which they were sent. */
-  #manyAtOnce(session: ZnodeSession, count: number): Promise<unknown> {
+  #manyAtOnce(session: AutoRenewingZnodeSession, count: number): Promise<unknown> {
     return Promise.all(Array.from({ length: count }, () => this.#perform(session, this.#draw())))
   }
 
-  async #syncAndRead(session: ZnodeSession): Promise<void> {
+  async #syncAndRead(session: AutoRenewingZnodeSession): Promise<void> {
     const read = () =>
       this.#perform(session, generateZnodeRead(this.#rng, this.#options.run.subtrees.present))
-    const synced = this.#perform(session, syncOperation())
+    const synced = this.#perform(session, znodeSyncOperation())
     if (this.#rng.chance(0.5)) await synced
     await Promise.all([synced, read()])
   }
 
-  #configuration(session: ZnodeSession): Promise<unknown> {
+  #configuration(session: AutoRenewingZnodeSession): Promise<unknown> {
     if (this.#writer !== null) return this.#writer.write(this.#rng)
-    return readConfiguration(session, this.#rng, this.#options.run.readings)
+    return readConfigGuardedByReadyZnode(session, this.#rng, this.#options.run.readings)
   }
 
   /** Reconnects to another coordinator, perhaps with requests in flight. */
-  async #move(session: ZnodeSession): Promise<void> {
+  async #move(session: AutoRenewingZnodeSession): Promise<void> {
     const underWay = this.#rng.chance(0.5) ? this.#manyAtOnce(session, this.#rng.between(1, 3)) : null
     await session.pass(underWay === null ? 0 : this.#rng.scale(1, 20))
     session.cable.move()
     await Promise.all([underWay, this.#syncOrRead(session)])
   }
 
-  #syncOrRead(session: ZnodeSession): Promise<void> {
+  #syncOrRead(session: AutoRenewingZnodeSession): Promise<void> {
     const { present } = this.#options.run.subtrees
     return this.#perform(
       session,
-      this.#rng.chance(0.2) ? syncOperation() : generateZnodeRead(this.#rng, present),
+      this.#rng.chance(0.2) ? znodeSyncOperation() : generateZnodeRead(this.#rng, present),
     )
   }
 
   /** Cuts the client off from all coordinators until its session has expired, or nearly so. */
-  async #beSilent(session: ZnodeSession): Promise<void> {
+  async #beSilent(session: AutoRenewingZnodeSession): Promise<void> {
     session.cable.silence()
     const [least, most] = SILENCE
     const share = least + this.#rng.fraction() * (most - least)
@@ -253,7 +257,7 @@ export class ZnodeWorkload {
   }
 
   /** Closes the session gracefully, perhaps with requests in flight, and opens a new one. */
-  async #close(session: ZnodeSession): Promise<void> {
+  async #close(session: AutoRenewingZnodeSession): Promise<void> {
     const underWay = this.#rng.chance(0.5) ? this.#manyAtOnce(session, this.#rng.between(1, 3)) : null
     await Promise.all([session.close(), underWay])
     if (!session.incarnation.isOver) this.#openSession()

@@ -7,18 +7,18 @@
  *       dist/test/bench/allocations.js
  */
 
-import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
+import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import type { Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
 import {
   decodeChainBatch,
   encodeChainBatch,
-  type MessageWithChain,
+  type MessageWithChainId,
 } from '../../protocol/codec/chain-codec.ts'
 import {
   decodeClientBatch,
@@ -34,9 +34,9 @@ import {
   asKey,
   asMillis,
   asRequestId,
-  asRequestNumber,
   asServerId,
   asSessionId,
+  asSessionRequestNumber,
   NO_SEQ,
   type ServerId,
 } from '../../protocol/ids.ts'
@@ -62,10 +62,10 @@ export interface Allocations {
  * A replica without a disk or sockets. Its log is durable immediately, and its messages pass through the real
  * codec.
  */
-class Node implements Outbox {
+class Node implements ReplicaOutbox {
   readonly replica: Replica
-  readonly #outgoing = new Map<ServerId, MessageWithChain[]>()
-  readonly #replies: ServerMessage[] = []
+  readonly #outgoing = new Map<ServerId, MessageWithChainId[]>()
+  readonly #replies: ServerToClientMessage[] = []
 
   constructor(id: ServerId) {
     const incarnation = asIncarnation(1)
@@ -76,13 +76,13 @@ class Node implements Outbox {
     step(this.replica, event, this)
   }
 
-  send: Outbox['send'] = (to, message) => {
+  send: ReplicaOutbox['send'] = (to, message) => {
     const items = this.#outgoing.get(to)
     if (items === undefined) this.#outgoing.set(to, [{ chain: CHAIN, message }])
     else items.push({ chain: CHAIN, message })
   }
 
-  reply: Outbox['reply'] = (call, result) => {
+  reply: ReplicaOutbox['reply'] = (call, result) => {
     invariant('ExactlyOnce', result.type !== 'failure', () => `${call}: ${JSON.stringify(result)}`)
     if (result.type === 'values' || result.type === 'page')
       this.#replies.push({ type: 'read-reply', call, result })
@@ -94,7 +94,7 @@ class Node implements Outbox {
   flushStore(): void {}
   note(): void {}
 
-  takeReplies(): readonly ServerMessage[] {
+  takeReplies(): readonly ServerToClientMessage[] {
     return this.#replies.splice(0)
   }
 
@@ -141,7 +141,11 @@ function settle(nodes: ReadonlyMap<ServerId, Node>): void {
 }
 
 /** Sends a client's batch to one node, and runs until every request is answered. */
-function serve(nodes: ReadonlyMap<ServerId, Node>, id: string, messages: readonly ClientMessage[]): void {
+function serve(
+  nodes: ReadonlyMap<ServerId, Node>,
+  id: string,
+  messages: readonly ClientToServerMessage[],
+): void {
   const node = nodes.get(asServerId(id)) as Node
   for (const message of decodeClientBatch(encodeClientBatch(messages))) {
     const request = asRequestId(message.call)
@@ -167,17 +171,21 @@ function measureAllocations(): Allocations {
   const expiry = { type: 'set', atWallMs: asMillis(0) } as const
   const options = { consistency: { type: 'strong' }, atLeast: NO_SEQ } as const
   let call = 0
-  const write = (): ClientMessage => {
-    const requestNumber = asRequestNumber(++call)
-    const identity = { session, requestNumber, answeredBelow: asRequestNumber(call - (call % OUTSTANDING)) }
+  const write = (): ClientToServerMessage => {
+    const requestNumber = asSessionRequestNumber(++call)
+    const identity = {
+      session,
+      requestNumber,
+      answeredBelow: asSessionRequestNumber(call - (call % OUTSTANDING)),
+    }
     const command = { type: 'put', key: keyOf(call), value, condition: null, expiry } as const
     return { type: 'write', call, chain: CHAIN, identity, command }
   }
-  const read = (): ClientMessage => {
+  const read = (): ClientToServerMessage => {
     const command = { type: 'get', keys: [keyOf(++call)] } as const
     return { type: 'read', call, chain: CHAIN, command, options }
   }
-  const batch = (make: () => ClientMessage) => Array.from({ length: OUTSTANDING }, make)
+  const batch = (make: () => ClientToServerMessage) => Array.from({ length: OUTSTANDING }, make)
   const writeBytes = bytesOf(() => serve(nodes, 'n1', batch(write)))
   const readBytes = bytesOf(() => serve(nodes, 'n2', batch(read)))
   return { readBytes, writeBytes }

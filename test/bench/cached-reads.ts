@@ -9,9 +9,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Client, connect } from '../../client/index.ts'
 import { medianOrZero } from '../../compare/statistics.ts'
-import { builtFilePath } from '../../compare/systems/built-files.ts'
+import { buildOutputPath } from '../../compare/systems/built-files.ts'
 import { startLocalCluster } from '../../launcher/local-cluster.ts'
-import { factorText, microsText, rateText } from '../../runtime/number-text.ts'
+import { formatFactor, formatMicroseconds, formatRatePerSecond } from '../../runtime/number-text.ts'
 
 const HOT_KEYS = 1000
 const COLD_KEYS = 100_000
@@ -63,7 +63,11 @@ async function compare(clients: readonly [Client, Client], other: Other, outstan
 
 const rounds = Number(process.argv[2] ?? 5)
 const directory = mkdtempSync(join(tmpdir(), 'catenary-cached-reads-'))
-const cluster = await startLocalCluster({ directory, entry: builtFilePath('cli/main.js'), logLevel: 'warn' })
+const cluster = await startLocalCluster({
+  directory,
+  entry: buildOutputPath('cli/main.js'),
+  logLevel: 'warn',
+})
 try {
   const servers = cluster.clientServers
   const [plain, caching] = [await connect({ servers }), await connect({ servers, cache: true })]
@@ -71,9 +75,9 @@ try {
   for (const [name, other] of Object.entries(MIXES)) {
     for (const outstanding of [1, 64]) {
       const [without, cached] = await compare([plain, caching], other, outstanding)
-      const each = microsText(1e6 / cached)
+      const each = formatMicroseconds(1e6 / cached)
       console.log(
-        `${name}, ${outstanding} outstanding: ${rateText(without)} without, ${rateText(cached)} with the cache (${each} each): ${factorText(cached / without)}`,
+        `${name}, ${outstanding} outstanding: ${formatRatePerSecond(without)} without, ${formatRatePerSecond(cached)} with the cache (${each} each): ${formatFactor(cached / without)}`,
       )
     }
   }

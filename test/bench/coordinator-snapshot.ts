@@ -15,10 +15,10 @@ import { coordinator } from '../../client/coordinator/client.ts'
 import { retryUntilResult } from '../../compare/retry.ts'
 import { startCoordinator } from '../../coordinator/process/coordinator.ts'
 import { OPEN_ACL } from '../../coordinator/znodes/acl.ts'
-import { applyToTree } from '../../coordinator/znodes/apply.ts'
+import { applyCommandToTree } from '../../coordinator/znodes/apply.ts'
 import { IncrementalSnapshot } from '../../coordinator/znodes/incremental-snapshot.ts'
-import { snapshotTree } from '../../coordinator/znodes/snapshot.ts'
-import { newTree, type ZnodeTree } from '../../coordinator/znodes/tree.ts'
+import { encodeTreeSnapshot } from '../../coordinator/znodes/snapshot.ts'
+import { newTreeWithBuiltInZnodes, type ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 
 const DATA = 'x'.repeat(100)
@@ -36,18 +36,18 @@ function timed(work: () => unknown): number {
 }
 
 function treeOf(count: number): ZnodeTree {
-  const tree = newTree()
+  const tree = newTreeWithBuiltInZnodes()
   const owner = { member: 1, connection: 1 }
   const entry = { timeWallMs: 1, owner, identities: null }
   const create = { type: 'create-session', timeoutMs: 1000 } as const
-  const { opened } = applyToTree(tree, 1, { ...entry, session: 0n, order: 0, op: create })
+  const { opened } = applyCommandToTree(tree, 1, { ...entry, session: 0n, order: 0, op: create })
   const data = new TextEncoder().encode(DATA)
   for (let n = 0, order = 0; n < count; n++) {
     const paths = n % PER_PARENT === 0 ? [`/p${n / PER_PARENT}`, pathOf(n)] : [pathOf(n)]
     for (const path of paths) {
       order += 1
       const op = { type: 'create', path, data, acl: OPEN_ACL, flags: 0 } as const
-      applyToTree(tree, tree.zxid + 1, { ...entry, session: opened, order, op })
+      applyCommandToTree(tree, tree.zxid + 1, { ...entry, session: opened, order, op })
     }
   }
   return tree
@@ -56,8 +56,8 @@ function treeOf(count: number): ZnodeTree {
 /** Measures the core alone: a snapshot taken in one piece, and a snapshot taken in slices. */
 function measureCore(count: number): void {
   const tree = treeOf(count)
-  snapshotTree(tree) // warm-up
-  const wholeMs = timed(() => createHash('sha256').update(snapshotTree(tree)).digest())
+  encodeTreeSnapshot(tree) // warm-up
+  const wholeMs = timed(() => createHash('sha256').update(encodeTreeSnapshot(tree)).digest())
   const warm = new IncrementalSnapshot(tree)
   while (warm.next() !== null);
   let walk = warm

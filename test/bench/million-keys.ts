@@ -12,12 +12,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { type Client, connect } from '../../client/index.ts'
-import { builtFilePath } from '../../compare/systems/built-files.ts'
+import { buildOutputPath } from '../../compare/systems/built-files.ts'
 import { ycsbKeyName } from '../../compare/workload/fnv-hash.ts'
 import { type LocalCluster, startLocalCluster } from '../../launcher/local-cluster.ts'
-import { rateText } from '../../runtime/number-text.ts'
+import { formatRatePerSecond } from '../../runtime/number-text.ts'
 
-const [count = '1000000', order = 'ordered', entry = builtFilePath('cli/main.js')] = process.argv.slice(2)
+const [count = '1000000', order = 'ordered', entry = buildOutputPath('cli/main.js')] = process.argv.slice(2)
 const KEYS = Number(count)
 const VALUE = 'v'.repeat(100)
 const SAMPLE_MS = 500
@@ -52,7 +52,7 @@ async function importKeys(cluster: LocalCluster): Promise<void> {
     clearInterval(sampler),
   )
   if (status !== 0) throw new Error('the import has failed')
-  console.log(`import of ${KEYS} ${order} keys: ${rateText(KEYS / secondsSince(began))}`)
+  console.log(`import of ${KEYS} ${order} keys: ${formatRatePerSecond(KEYS / secondsSince(began))}`)
   console.log(
     `most resident memory of a server: ${peaks.VmRSS} MiB, without mapped files: ${peaks.RssAnon} MiB`,
   )
@@ -88,7 +88,7 @@ async function readRate(client: Client): Promise<string> {
     for (; secondsSince(began) < 3; reads++) await client.get(keyOf(Math.floor(Math.random() * KEYS)))
   }
   await Promise.all(Array.from({ length: 64 }, reader))
-  return rateText(reads / secondsSince(began))
+  return formatRatePerSecond(reads / secondsSince(began))
 }
 
 const secondsSince = (began: number) => Math.round((performance.now() - began) / 100) / 10

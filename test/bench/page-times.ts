@@ -9,8 +9,8 @@ import { loadavg } from 'node:os'
 import { gzipSync } from 'node:zlib'
 import type { Browser, Page } from 'playwright-core'
 import { CHAPTERS } from '../../learn/page/chapters/chapters.ts'
-import { chapterSlides, formatGuideAddress } from '../../learn/page/chapters/position.ts'
-import { RACE_SCENARIOS } from '../../learn/page/race/races.ts'
+import { chapterSlides, formatGuideUrlFragment } from '../../learn/page/chapters/position.ts'
+import { PROTOCOL_RACE_SCENARIOS } from '../../learn/page/race/races.ts'
 import { openAt, PAGE, withBrowser } from './built-page.ts'
 
 const DRAWN = 'new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))'
@@ -124,7 +124,7 @@ async function start(browser: Browser): Promise<void> {
  */
 async function races(browser: Browser): Promise<void> {
   const timesMs: number[] = []
-  for (const { id, stops } of RACE_SCENARIOS) {
+  for (const { id, stops } of PROTOCOL_RACE_SCENARIOS) {
     const page = await lecture(browser)
     await open(page, `15/${id}`)
     for (const _ of stops.slice(1)) timesMs.push(await timeOf(page, 'ArrowRight'))
@@ -158,14 +158,14 @@ async function walk(browser: Browser, key: 'ArrowRight' | 'ArrowLeft'): Promise<
   for (const [i, position] of positions.entries()) {
     if (typeof position.slide === 'object' && position.slide.kind === 'board')
       await page.waitForTimeout(READING_MS)
-    if (i === 0) await open(page, formatGuideAddress(position))
+    if (i === 0) await open(page, formatGuideUrlFragment(position))
     else betweenMs.push(await timeOf(page, key))
     const { id, stops } = await page.evaluate<{ id: string; stops: number }>(`({
       id: window.catenary.state.quiz ?? window.catenary.state.scenario.id,
       stops: Number(document.querySelector('.stops .hint')?.textContent.split(' of ')[1] ?? 1),
     })`)
     if (id !== (typeof position.slide === 'string' ? position.slide : position.slide.id))
-      throw new Error(`the key has led to ${id} instead of ${formatGuideAddress(position)}`)
+      throw new Error(`the key has led to ${id} instead of ${formatGuideUrlFragment(position)}`)
     for (let stop = 1; stop < stops; stop++) withinMs.push(await timeOf(page, key))
   }
   await page.close()

@@ -5,12 +5,12 @@
  *     npm run bench script
  */
 
-import type { ProgramState } from '../../chain/programs/programs.ts'
+import type { ProgramStoreView } from '../../chain/programs/programs.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
 import { RedisProgram } from '../../redis/programs/program.ts'
 import { lookUpCommand } from '../../redis/registry.ts'
-import { Args } from '../../redis/resp/request-reader.ts'
+import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
 import { host, runProgram } from '../support/program-host.ts'
 
 const PROGRAMS = 200_000
@@ -21,14 +21,14 @@ const SCRIPT = `local count = redis.call('INCR', KEYS[1])
 const stored = new Map<Key, VersionedValue>()
 
 function run(requests: readonly (readonly string[])[], seq: number): void {
-  const state: ProgramState = {
+  const state: ProgramStoreView = {
     newest: (key) => stored.get(key) ?? null,
     newestFrom: () => [],
     seq: asSeq(seq),
     wallMs: asMillis(Date.now()),
   }
   const given = requests.map((words) => {
-    const args = Args.of(words)
+    const args = RespRequestArguments.of(words)
     return { command: lookUpCommand(args), args }
   })
   for (const write of runProgram(

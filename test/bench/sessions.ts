@@ -11,8 +11,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { readCpuSeconds } from '../../compare/process-cpu.ts'
-import { builtFilePath } from '../../compare/systems/built-files.ts'
-import { untilServing } from '../../compare/systems/zookeeper.ts'
+import { buildOutputPath } from '../../compare/systems/built-files.ts'
+import { waitUntilZooKeeperServes } from '../../compare/systems/zookeeper.ts'
 import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
 import { SilentSession } from './silent-session.ts'
 
@@ -60,12 +60,12 @@ async function openAll(ports: readonly number[], count: number, paths: (n: numbe
 async function main(directory: string): Promise<void> {
   const [count, watches, minutes] = [Number(values.sessions), Number(values.watches), Number(values.minutes)]
   const shape = { coordinators: 3, servers: 0, logLevel: 'error', env: MEMBER_OPTIONS }
-  const cluster = await prepareLocalCluster({ directory, entry: builtFilePath('cli/main.js'), ...shape })
+  const cluster = await prepareLocalCluster({ directory, entry: buildOutputPath('cli/main.js'), ...shape })
   const members = cluster.coordinators
   for (const member of members) member.start()
   try {
     const zk = coordinator({ servers: cluster.coordinatorAddresses, sessionTimeoutMs: TIMEOUT_MS })
-    await Promise.all(members.map(({ name }) => untilServing(cluster.port(name))))
+    await Promise.all(members.map(({ name }) => waitUntilZooKeeperServes(cluster.port(name))))
     await zk.ensurePath('/watched')
     for (let n = 0; n < NODES; n += 1) await zk.create(`/watched/n${n}`, 'x')
     report(cluster, 'before')

@@ -1,9 +1,13 @@
 import { connect, type Socket } from 'node:net'
-import { newSessionRequest } from '../../compare/load/drivers/zookeeper-driver.ts'
+import { encodeNewSessionRequest } from '../../compare/load/drivers/zookeeper-driver.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { PacketSplitter } from '../../protocol/zookeeper/frames.ts'
-import { XIDS } from '../../protocol/zookeeper/ops.ts'
-import { decodeConnectResponse, encodeRequest, readReply } from '../../protocol/zookeeper/packets.ts'
+import { RESERVED_XIDS } from '../../protocol/zookeeper/ops.ts'
+import {
+  decodeConnectResponse,
+  encodeRequest,
+  splitReplyHeaderAndBody,
+} from '../../protocol/zookeeper/packets.ts'
 
 /**
  * A minimal ZooKeeper session that only sets watches and sends pings. It needs little memory, so one process
@@ -17,7 +21,7 @@ export class SilentSession {
 
   private constructor(socket: Socket, timeoutMs: number) {
     this.#socket = socket
-    const ping = encodeRequest(XIDS.ping, { type: 'ping' })
+    const ping = encodeRequest(RESERVED_XIDS.ping, { type: 'ping' })
     const pings = setInterval(() => socket.write(ping), timeoutMs / 3)
     socket.once('close', () => {
       this.isOpen = false
@@ -44,8 +48,8 @@ export class SilentSession {
             socket.write(encodeRequest(n + 1, { type: 'exists', path, watch: true }))
           return
         }
-        const { xid } = readReply(packet).header
-        if (xid === XIDS.notification && session !== null) session.events += 1
+        const { xid } = splitReplyHeaderAndBody(packet).header
+        if (xid === RESERVED_XIDS.notification && session !== null) session.events += 1
         if (xid > 0) awaited -= 1
         if (awaited > 0 || session !== null) return
         session = new SilentSession(socket, timeoutMs)
@@ -54,7 +58,7 @@ export class SilentSession {
       socket.on('error', () => {})
       socket.once('close', () => reject(new Error(`${host}:${port} has closed a connection`)))
       socket.on('data', (chunk) => splitter.push(chunk).forEach(onPacket))
-      socket.write(newSessionRequest(timeoutMs))
+      socket.write(encodeNewSessionRequest(timeoutMs))
     })
   }
 

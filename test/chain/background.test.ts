@@ -1,6 +1,6 @@
 /** Each step of background work has a budget in items and in bytes. The tests count what the store reads. */
 import { describe, expect, test } from 'vitest'
-import { partKeyPrefix, tombstoneKey } from '../../protocol/collections.ts'
+import { collectionPartKeyPrefix, tombstoneKey } from '../../protocol/collections.ts'
 import { entryBytes } from '../../protocol/entry.ts'
 import { asChainId, asKey, asSeq, asSessionId, NO_SEQ } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
@@ -13,7 +13,8 @@ const MOVED = { number: 1, with: asChainId('c1') }
 const OTHER_SLOTS = [[SLOT + 1, 16_383]] as const
 
 function seedDeadSet(head: LoneHead, key: string, members: number, value?: Uint8Array): void {
-  for (let i = 0; i < members; i++) head.seed(`${partKeyPrefix(asKey(key), asSeq(1))}s1234${i}`, 0, value)
+  for (let i = 0; i < members; i++)
+    head.seed(`${collectionPartKeyPrefix(asKey(key), asSeq(1))}s1234${i}`, 0, value)
   head.seed(tombstoneKey(asKey(key), asSeq(1)))
 }
 

@@ -4,12 +4,12 @@
  */
 
 import { describe, expect, test, vi } from 'vitest'
-import type { Outbox } from '../../chain/events.ts'
+import type { ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
-import type { ChangesResult } from '../../protocol/commands.ts'
+import type { ChangefeedPage } from '../../protocol/commands.ts'
 import {
   asChainId,
   asEpoch,
@@ -38,7 +38,7 @@ function soleMember(
   const replies = new Map<number, unknown>()
   const unwanted = new Set<number>()
   let rewrites = 0
-  const out: Outbox = {
+  const out: ReplicaOutbox = {
     persist: (record) => {
       if (record.type === 'truncate' || record.type === 'reset') rewrites++
     },
@@ -109,7 +109,7 @@ function soleMember(
       return request
     },
     shown(request: number): string | null {
-      const result = replies.get(request) as ChangesResult | { type: 'failure'; code: string } | undefined
+      const result = replies.get(request) as ChangefeedPage | { type: 'failure'; code: string } | undefined
       if (result === undefined) return null
       if (result.type === 'failure') return result.code
       const items = result.changes.map(
@@ -251,7 +251,7 @@ test('a replica without a lease does not say that nothing has changed', () => {
   expect([answerAt(1000), answerAt(2000)]).toEqual(['next 0', 'NOT_SERVING'])
 })
 
-const silent: Outbox = {
+const silent: ReplicaOutbox = {
   persist: () => {},
   send: () => {},
   reply: () => {},

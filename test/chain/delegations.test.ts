@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { DelegationTable } from '../../chain/client-caches/delegation-table.ts'
+import { CacheDelegationTable } from '../../chain/client-caches/delegation-table.ts'
 import { recallDelegationsForEntry } from '../../chain/client-caches/delegations.ts'
-import type { Outbox } from '../../chain/events.ts'
+import type { ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
-import { HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
+import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asMillis, asSeq, asServerId } from '../../protocol/ids.ts'
 
@@ -12,7 +12,7 @@ const ann = (call: number) => ({ client: 'ann', call })
 const [a, b] = [asKey('a'), asKey('b')]
 
 test('what takes the place of a vanished entry waits for the same clients', () => {
-  const delegations = new DelegationTable()
+  const delegations = new CacheDelegationTable()
   delegations.add(a, ann(1), at(0), at(1000))
   delegations.add(b, ann(2), at(0), at(1000))
   delegations.waitFor(a, asSeq(8), at(0))
@@ -34,8 +34,8 @@ test('an entry that gives up slots waits for all delegations: another chain writ
   })
   replica.delegations.add(a, ann(1), at(0), at(1000))
   const asked: string[] = []
-  const out = { recall: (_, key) => asked.push(key) } as Partial<Outbox> as Outbox
-  const write = { key: HANDOVER_KEY, value: new Uint8Array(), expiresAtWallMs: at(0) }
+  const out = { recall: (_, key) => asked.push(key) } as Partial<ReplicaOutbox> as ReplicaOutbox
+  const write = { key: SLOT_HANDOVER_KEY, value: new Uint8Array(), expiresAtWallMs: at(0) }
   recallDelegationsForEntry(
     replica,
     { epoch: asEpoch(1), seq: asSeq(1), origin: null, writes: [write], sessions: null },

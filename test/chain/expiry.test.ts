@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from 'vitest'
 import type { ProgramRunner } from '../../chain/programs/programs.ts'
-import { HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
+import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
 import type { SlotMove } from '../../protocol/chain-config.ts'
 import { asChainId, asKey, asMillis } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
@@ -40,7 +40,7 @@ function givenUp(seed: (source: LoneHead) => void): readonly [LoneHead, LoneHead
     source.hear(target)
     target.hear(source)
   }
-  expect([source.has(HANDOVER_KEY), target.replica.slots.kept !== null]).toEqual([true, true])
+  expect([source.has(SLOT_HANDOVER_KEY), target.replica.slots.kept !== null]).toEqual([true, true])
   return [source, target]
 }
 

@@ -1,12 +1,12 @@
 /** When the head collects writes, and that the wait ends. */
 import { expect, test } from 'vitest'
-import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
+import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import { CHAIN_LIMITS, type ChainLimits } from '../../chain/limits.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
-import { STRONG_READ } from '../../protocol/commands.ts'
+import { STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
 import {
   asChainId,
   asEpoch,
@@ -52,7 +52,7 @@ class Chain {
   #member(self: ServerId, limits: Partial<ChainLimits>) {
     const replica = createReplica({ chain, self, incarnation, limits, store: new MemoryStore() })
     const asked = { untilMs: Number.POSITIVE_INFINITY }
-    const out: Outbox = {
+    const out: ReplicaOutbox = {
       send: (to, message) => {
         if (message.type === 'append') this.#appends.push(`${self} ${message.entries.length}`)
         this.#events.push([to, { type: 'message', from: self, message }])
@@ -97,7 +97,7 @@ class Chain {
       step(replica, { type: 'clock', nowMs, wallMs: nowMs }, out)
     const { server: reader, perSecond } = this.#reads
     const command = { type: 'get', keys: [asKey('other')] } as const
-    const read = { type: 'read', request, command, options: STRONG_READ } as const
+    const read = { type: 'read', request, command, options: STRONG_READ_OPTIONS } as const
     const { replica, out } = this.at(reader)
     for (let i = 0; i < (perSecond * ms) / 1000; i++) step(replica, read, out)
     for (const [server, { asked }] of this.#members) if (asked.untilMs <= nowMs) this.run(server)

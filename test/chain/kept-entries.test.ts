@@ -6,17 +6,17 @@ import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
-import { Log } from '../../chain/log.ts'
-import { ENTRIES_PER_PACK, RetainedEntries } from '../../chain/store/retained-entries.ts'
+import { InMemoryChainLog } from '../../chain/log.ts'
+import { ENTRIES_PER_PACKED_BLOCK, RetainedCleanEntries } from '../../chain/store/retained-entries.ts'
 import { type Entry, entryBytes } from '../../protocol/entry.ts'
-import { asEpoch, asKey, asMillis, asRequestNumber, asSeq, asSessionId } from '../../protocol/ids.ts'
+import { asEpoch, asKey, asMillis, asSeq, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
 
 function entryOf(seq: number, bytes = 8): Entry {
   const result = { type: 'written', version: asSeq(seq), number: null } as const
   const origin = {
     session: asSessionId(1),
-    requestNumber: asRequestNumber(seq),
-    answeredBelow: asRequestNumber(1),
+    requestNumber: asSessionRequestNumber(seq),
+    answeredBelow: asSessionRequestNumber(1),
     result,
   }
   const value = seq % 7 === 0 ? null : new Uint8Array(bytes).fill(seq)
@@ -30,8 +30,8 @@ function entryOf(seq: number, bytes = 8): Entry {
   }
 }
 
-function logOf(count: number, options: { committed: number; bytesMax?: number }): Log {
-  const log = new Log()
+function logOf(count: number, options: { committed: number; bytesMax?: number }): InMemoryChainLog {
+  const log = new InMemoryChainLog()
   for (let seq = 1; seq <= count; seq++) {
     log.push(entryOf(seq), asMillis(0))
     if (seq > options.committed) continue
@@ -90,11 +90,11 @@ describe('a long log', () => {
 })
 
 test.each([8, 10_000])('entries with values of %d bytes, kept together', (bytes) => {
-  const entries = Array.from({ length: ENTRIES_PER_PACK }, (_, i) => entryOf(100 + i, bytes))
-  const kept = new RetainedEntries(entries)
-  expect(kept.last).toEqual({ epoch: 1, seq: 99 + ENTRIES_PER_PACK })
+  const entries = Array.from({ length: ENTRIES_PER_PACKED_BLOCK }, (_, i) => entryOf(100 + i, bytes))
+  const kept = new RetainedCleanEntries(entries)
+  expect(kept.last).toEqual({ epoch: 1, seq: 99 + ENTRIES_PER_PACKED_BLOCK })
   expect(kept.bytes).toBe(entries.reduce((sum, entry) => sum + entryBytes(entry), 0))
-  for (const at of [0, 1, 100, ENTRIES_PER_PACK - 1]) {
+  for (const at of [0, 1, 100, ENTRIES_PER_PACKED_BLOCK - 1]) {
     const found = kept.at(asSeq(100 + at))
     expect([found?.seq, found?.origin, found?.writes[0]?.key]).toEqual([
       100 + at,
@@ -108,11 +108,11 @@ test.each([8, 10_000])('entries with values of %d bytes, kept together', (bytes)
       ),
     ).toBe(0)
   }
-  expect([kept.at(asSeq(99)), kept.at(asSeq(100 + ENTRIES_PER_PACK))]).toEqual([null, null])
+  expect([kept.at(asSeq(99)), kept.at(asSeq(100 + ENTRIES_PER_PACKED_BLOCK))]).toEqual([null, null])
 })
 
 test('a large entry that the log has forgotten no longer takes memory', async () => {
-  const log = new Log()
+  const log = new InMemoryChainLog()
   const entries = [1, 2, 3].map((seq) => {
     log.push(entryOf(seq, 1_000_000), asMillis(0))
     return new WeakRef(log.commitNext())

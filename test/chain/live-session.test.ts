@@ -2,12 +2,18 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { SessionResultBuffer } from '../../chain/store/session-result-buffer.ts'
 import type { WriteResult } from '../../protocol/commands.ts'
-import { type EntryOrigin, resultBytes } from '../../protocol/entry.ts'
-import { asMillis, asRequestNumber, asSeq, asSessionId, type RequestNumber } from '../../protocol/ids.ts'
+import { type EntryOriginRequest, writeResultBytes } from '../../protocol/entry.ts'
+import {
+  asMillis,
+  asSeq,
+  asSessionId,
+  asSessionRequestNumber,
+  type SessionRequestNumber,
+} from '../../protocol/ids.ts'
 
 const session = asSessionId(1)
 
-const originOf = (requestNumber: number, answeredBelow: number): EntryOrigin => {
+const originOf = (requestNumber: number, answeredBelow: number): EntryOriginRequest => {
   const read = { value: new Uint8Array(requestNumber), version: asSeq(1), expiresAtWallMs: asMillis(0) }
   const result: WriteResult = {
     type: 'read-back',
@@ -17,8 +23,8 @@ const originOf = (requestNumber: number, answeredBelow: number): EntryOrigin => 
   }
   return {
     session,
-    requestNumber: asRequestNumber(requestNumber),
-    answeredBelow: asRequestNumber(answeredBelow),
+    requestNumber: asSessionRequestNumber(requestNumber),
+    answeredBelow: asSessionRequestNumber(answeredBelow),
     result,
   }
 }
@@ -44,7 +50,7 @@ test('it keeps, counts and forgets as a list searched from the front would (trap
   fc.assert(
     fc.property(origins, fc.nat(60), (sequence, copiedAt) => {
       let live = new SessionResultBuffer(session, 'ann')
-      let list: { seq: ReturnType<typeof asSeq>; origin: EntryOrigin }[] = []
+      let list: { seq: ReturnType<typeof asSeq>; origin: EntryOriginRequest }[] = []
       sequence.forEach((origin, i) => {
         const seq = asSeq(i + 1)
         live.apply(seq, origin)
@@ -53,11 +59,11 @@ test('it keeps, counts and forgets as a list searched from the front would (trap
         if (i === copiedAt) live = SessionResultBuffer.of(live.record)
         expect(live.record).toEqual({ session, owner: 'ann', lastSeq: seq, origins: list })
         expect(live.count).toBe(list.length)
-        expect(live.bytes).toBe(list.reduce((sum, kept) => sum + resultBytes(kept.origin.result), 0))
+        expect(live.bytes).toBe(list.reduce((sum, kept) => sum + writeResultBytes(kept.origin.result), 0))
         expect(live.answeredBelow).toBe(Math.max(...list.map((kept) => kept.origin.answeredBelow)))
         for (let number = 0; number <= sequence.length; number++) {
           const kept = list.find((one) => one.origin.requestNumber === number)
-          expect(live.result(number as RequestNumber)).toBe(kept?.origin.result ?? null)
+          expect(live.result(number as SessionRequestNumber)).toBe(kept?.origin.result ?? null)
         }
       })
     }),

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { evaluate } from '../../chain/commands/evaluate.ts'
+import { evaluateWriteCommand } from '../../chain/commands/evaluate.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { type ProgramOutcome, runReadOnlyProgram } from '../../chain/programs/programs.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
@@ -20,7 +20,7 @@ const put = (bytes: number): Mutation => ({
  * supplies its `outcome`.
  */
 const called = (outcome: ProgramOutcome, keepsResult = true) =>
-  evaluate(CALL, {
+  evaluateWriteCommand(CALL, {
     newest: () => null,
     seq: asSeq(7),
     wallMs: asMillis(0),

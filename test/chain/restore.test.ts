@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { LogRecord, Outbox } from '../../chain/events.ts'
+import type { ReplicaOutbox, WriteAheadLogRecord } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import { describeDecodeFailure } from '../../chain/recovery/decode-failures.ts'
 import { restoreReplica } from '../../chain/recovery/restore.ts'
@@ -16,18 +16,18 @@ import { walk } from '../support/chain-walk.ts'
 import { CHAIN, type ChainServer } from '../support/chain-world.ts'
 
 function restored(
-  records: readonly LogRecord[],
+  records: readonly WriteAheadLogRecord[],
   store: MemoryStore,
-): { replica: Replica; added: LogRecord[]; out: Outbox; sent: ChainMessage[] } {
+): { replica: Replica; added: WriteAheadLogRecord[]; out: ReplicaOutbox; sent: ChainMessage[] } {
   const replica = createReplica({
     chain: CHAIN,
     self: asServerId('n1'),
     incarnation: asIncarnation(99),
     store,
   })
-  const added: LogRecord[] = []
+  const added: WriteAheadLogRecord[] = []
   const sent: ChainMessage[] = []
-  const out: Outbox = {
+  const out: ReplicaOutbox = {
     persist: (record) => added.push(record),
     send: (_, message) => sent.push(message),
     reply: () => {},
@@ -99,20 +99,20 @@ describe('recovery', () => {
   })
 
   test('dirty entries come back dirty (trap 10), up to where the log was torn', () => {
-    const records: LogRecord[] = [1, 2, 3].map(entryRecord)
-    const commit: LogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(1) } }
+    const records: WriteAheadLogRecord[] = [1, 2, 3].map(entryRecord)
+    const commit: WriteAheadLogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(1) } }
     const { replica } = restored([...records.slice(0, 2), commit, ...records.slice(2)], new MemoryStore())
     expect([replica.log.commit.seq, replica.log.last, replica.walDurable]).toEqual([1, 3, 3])
   })
 })
 
 describe('an entry that cannot be read', () => {
-  const unreadable = (seq: number): LogRecord => {
+  const unreadable = (seq: number): WriteAheadLogRecord => {
     const entry = emptyEntry(asEpoch(1), asSeq(seq))
     return { type: 'entry', entry, unreadable: 'expected a time' }
   }
-  const member: LogRecord = { type: 'member', epoch: asEpoch(1) }
-  const commit: LogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(5) } }
+  const member: WriteAheadLogRecord = { type: 'member', epoch: asEpoch(1) }
+  const commit: WriteAheadLogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(5) } }
 
   test('is said, leaves a gap that nothing is applied over, and what follows keeps its place', () => {
     const store = new MemoryStore()
@@ -150,7 +150,7 @@ describe('an entry that cannot be read', () => {
     store.setMeta({ applied: { epoch: asEpoch(1), seq: asSeq(2) } })
     const { replica } = restored([entryRecord(1), unreadable(2), entryRecord(3)], store)
     expect([describeDecodeFailure(replica), replica.log.last]).toEqual([null, 3])
-    const truncate: LogRecord = { type: 'truncate', to: { epoch: asEpoch(1), seq: asSeq(1) } }
+    const truncate: WriteAheadLogRecord = { type: 'truncate', to: { epoch: asEpoch(1), seq: asSeq(1) } }
     const rewritten = [entryRecord(1), unreadable(2), truncate, entryRecord(2)]
     expect(describeDecodeFailure(restored(rewritten, new MemoryStore()).replica)).toBeNull()
   })
@@ -164,7 +164,7 @@ describe('an entry that cannot be read', () => {
   })
 })
 
-function entryRecord(seq: number): LogRecord {
+function entryRecord(seq: number): WriteAheadLogRecord {
   const entry = { epoch: asEpoch(1), seq: asSeq(seq), origin: null, writes: [], sessions: null }
   return { type: 'entry', entry }
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { PLAIN_HOOKS } from '../../chain/plain-hooks.ts'
-import { type CoreOptions, type Extensions, newReplica } from '../../chain/state.ts'
+import { PLAIN_CRAQ_HOOKS } from '../../chain/plain-hooks.ts'
+import { newReplicaState, type ReplicaCoreOptions, type ReplicaExtensionState } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { InvariantViolation } from '../../protocol/invariants.ts'
 import type { ProtocolCore } from '../support/bare-replica.ts'
@@ -21,8 +21,8 @@ for (const file of [...CORE, ...EXTENSIONS]) {
 }
 
 /** Makes a replica without the state of the extensions, so that the core cannot rely on that state. */
-function plainCore(options: CoreOptions): ProtocolCore {
-  const replica = newReplica(options, { hooks: PLAIN_HOOKS } as Extensions)
+function plainCore(options: ReplicaCoreOptions): ProtocolCore {
+  const replica = newReplicaState(options, { hooks: PLAIN_CRAQ_HOOKS } as ReplicaExtensionState)
   return { replica, step: (event, out) => step(replica, event, out) }
 }
 

@@ -4,10 +4,10 @@
  */
 import { expect, test } from 'vitest'
 import { trimLogToBytes } from '../../chain/commit.ts'
-import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
+import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import { HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
+import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
@@ -35,7 +35,7 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
   const replica = createReplica({ chain, self, incarnation, store: new MemoryStore(), limits })
   const told: ChainMessage[] = []
   const [sent, replies]: [string[], unknown[]] = [[], []]
-  const out: Outbox = {
+  const out: ReplicaOutbox = {
     persist() {},
     report() {},
     flushStore() {},
@@ -163,7 +163,10 @@ test('HandoverOnOrder: without a manager, the copy follows the writes at the pac
   for (let ms = 50; ms <= 1000; ms += 50) talk(ms)
   expect(target.replica.log.last - last).toBe(4)
   expect(target.replica.store.get(key)).toEqual(source.replica.store.get(key))
-  expect([source.replica.store.get(HANDOVER_KEY), source.replica.lastReport?.caughtUp]).toEqual([null, 1])
+  expect([source.replica.store.get(SLOT_HANDOVER_KEY), source.replica.lastReport?.caughtUp]).toEqual([
+    null,
+    1,
+  ])
   source.iterate({ type: 'clock', nowMs: asMillis(5000), wallMs: asMillis(0) })
   source.iterate({ type: 'tick' })
   expect(source.replica.lastReport?.caughtUp).toBeUndefined() // the other head has fallen silent
@@ -322,7 +325,7 @@ test('reads that wait for the new chain count towards the limit of waiting reads
 test('nobody may cache a read of slots that were given up: it is as old as that entry, and not delegated', () => {
   const { source, talk } = copied()
   source.increment(2, other)
-  const given = source.replica.store.get(HANDOVER_KEY)?.version ?? 0
+  const given = source.replica.store.get(SLOT_HANDOVER_KEY)?.version ?? 0
   expect(source.read([other])).toMatchObject({ at: given + 2, delegation: expect.anything() })
   source.read([key, other])
   source.read([key])

@@ -3,17 +3,17 @@
  * replica must check these keys in the same way as the declared keys.
  */
 import { expect, test } from 'vitest'
-import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
+import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import type { ProgramRunner } from '../../chain/programs/programs.ts'
-import { HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
+import { SLOT_HANDOVER_KEY } from '../../chain/slots/slot-records.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { appendAtHead } from '../../chain/write-path.ts'
 import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig, SlotMove } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import { type ProgramCall, STRONG_READ, type WriteCommand } from '../../protocol/commands.ts'
+import { type ProgramCall, STRONG_READ_OPTIONS, type WriteCommand } from '../../protocol/commands.ts'
 import {
   asChainId,
   asEpoch,
@@ -23,7 +23,7 @@ import {
   asRequestId,
   asServerId,
 } from '../../protocol/ids.ts'
-import { encodedProgramAnswer } from '../../protocol/programs.ts'
+import { programAnswerBytesFromResult } from '../../protocol/programs.ts'
 import { slotOfKey, subtractRanges } from '../../protocol/slots.ts'
 
 const [chain, incarnation, epoch] = [asChainId('c0'), asIncarnation(1), asEpoch(1)]
@@ -58,7 +58,7 @@ const call = (text: string): ProgramCall => ({
 function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}) {
   const replica = createReplica({ chain, self: n1, incarnation, store: new MemoryStore(), programRunner })
   const [sent, replies]: [ChainMessage[], string[]] = [[], []]
-  const out: Outbox = {
+  const out: ReplicaOutbox = {
     persist() {},
     report() {},
     flushStore() {},
@@ -67,7 +67,8 @@ function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}
     tellChain: (_chain, _to, message) => sent.push(message),
     reply: (_request, result) => {
       if (result.type === 'failure') replies.push(result.code)
-      else if (result.type !== 'changes') replies.push(Buffer.from(encodedProgramAnswer(result)).toString())
+      else if (result.type !== 'changes')
+        replies.push(Buffer.from(programAnswerBytesFromResult(result)).toString())
     },
   }
   /** Returns the answers that the event has caused. */
@@ -87,13 +88,13 @@ function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}
     sent,
     config,
     handle,
-    read: (command: ProgramCall) => handle({ type: 'read', request, command, options: STRONG_READ }),
+    read: (command: ProgramCall) => handle({ type: 'read', request, command, options: STRONG_READ_OPTIONS }),
     write: (command: WriteCommand) =>
       handle({ type: 'write', request, owner: OPERATOR_SESSION_OWNER, identity: null, command }),
     giveUpSlots: () => {
       const at = replica.log.lastPosition
       const value = Buffer.from(JSON.stringify({ move: MOVE.number, to: MOVE.to, slots: MOVE.slots, at }))
-      const writes = [{ key: HANDOVER_KEY, value, expiresAtWallMs: NEVER.atWallMs }]
+      const writes = [{ key: SLOT_HANDOVER_KEY, value, expiresAtWallMs: NEVER.atWallMs }]
       appendAtHead(replica, { origin: null, writes, sessions: null }, out)
       handle({ type: 'flush' })
     },
@@ -121,7 +122,7 @@ test('a run that has used a key of another chain, or a reserved key, is refused 
     'CROSS_CHAIN',
     'CROSS_CHAIN',
   ])
-  expect([head.read(call(HANDOVER_KEY)), head.write(call(`+${HANDOVER_KEY}`))].flat()).toEqual([
+  expect([head.read(call(SLOT_HANDOVER_KEY)), head.write(call(`+${SLOT_HANDOVER_KEY}`))].flat()).toEqual([
     'BAD_ARGUMENT',
     'BAD_ARGUMENT',
   ])

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import type { LogRecord, Outbox } from '../../chain/events.ts'
+import type { ReplicaOutbox, WriteAheadLogRecord } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
-import { mergeSessionPart } from '../../chain/recovery/snapshot-outgoing.ts'
+import { mergeSnapshotSession } from '../../chain/recovery/snapshot-outgoing.ts'
 import { step } from '../../chain/step.ts'
 import type { CleanStore } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
@@ -19,19 +19,19 @@ import {
   asKey,
   asMillis,
   asRequestId,
-  asRequestNumber,
   asSeq,
   asServerId,
   asSessionId,
-  type Position,
+  asSessionRequestNumber,
+  type LogPosition,
 } from '../../protocol/ids.ts'
 import { chainMessageBytes } from '../../protocol/message-bytes.ts'
 import { isChainMessage } from '../../protocol/peer-messages.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
 import type { MessageSender } from '../../server/environment.ts'
-import { OutgoingMessages } from '../../server/network/outgoing.ts'
+import { OutgoingMessageBatcher } from '../../server/network/outgoing.ts'
 
-const EMPTY: Position = { epoch: asEpoch(0), seq: asSeq(0) }
+const EMPTY: LogPosition = { epoch: asEpoch(0), seq: asSeq(0) }
 const [n1, n2] = [asServerId('n1'), asServerId('n2')]
 const incarnation = asIncarnation(1)
 const VALUE_BYTES = CHAIN_LIMITS.valueBytesMax
@@ -52,8 +52,8 @@ function bytesOf(messages: readonly ChainMessage[]): number {
 function soleMember() {
   const replica = createReplica({ chain: asChainId('c0'), self: n1, incarnation, store: new MemoryStore() })
   const sent: ChainMessage[] = []
-  const persisted: LogRecord[] = []
-  const out: Outbox = {
+  const persisted: WriteAheadLogRecord[] = []
+  const out: ReplicaOutbox = {
     persist: (record) => persisted.push(record),
     send: (_, message) => sent.push(message),
     reply: () => {},
@@ -91,7 +91,7 @@ function soleMember() {
     step(replica, { type: 'durable', position, rewrites: 0 }, out)
     step(replica, { type: 'flush' }, out)
   }
-  const link = (last: Position, transfer: number) => {
+  const link = (last: LogPosition, transfer: number) => {
     const message = {
       type: 'link-request',
       epoch: asEpoch(1),
@@ -184,11 +184,11 @@ function withResults(store: CleanStore, { sessions, results }: { sessions: numbe
   let seq = 0
   for (let session = 1; session <= sessions; session++) {
     const origins = results.map((result, i) => {
-      const requestNumber = asRequestNumber(i + 1)
+      const requestNumber = asSessionRequestNumber(i + 1)
       const origin = {
         session: asSessionId(session),
         requestNumber,
-        answeredBelow: asRequestNumber(1),
+        answeredBelow: asSessionRequestNumber(1),
         result,
       }
       return { seq: asSeq(++seq), origin }
@@ -223,7 +223,7 @@ function carried(messages: readonly ChainMessage[]): ChainMessage[] {
     setAddress: () => {},
     close: async () => {},
   }
-  const outgoing = new OutgoingMessages()
+  const outgoing = new OutgoingMessageBatcher()
   outgoing.carrier = carrier
   for (const message of messages) outgoing.toServer(n2, asChainId('c0'), message)
   outgoing.flush()
@@ -251,7 +251,7 @@ test.each([
     for (const message of carried(messages)) {
       if (message.type !== 'snapshot-page') continue
       for (const part of message.sessions)
-        copy.putSnapshotSession(mergeSessionPart(copy.session(part.session), part))
+        copy.putSnapshotSession(mergeSnapshotSession(copy.session(part.session), part))
       done = message.done
       const ack = { type: 'snapshot-ack', epoch: asEpoch(1), attempt: 1, page: message.page } as const
       step(replica, { type: 'message', from: n2, message: ack }, out)

@@ -1,27 +1,27 @@
 import { describe, expect, test } from 'vitest'
 import {
+  clusterStatusToJson,
   collectReportedChains,
-  formatChainLine,
+  formatChainStatusLine,
   formatReplicaTable,
   listClusterAlarms,
-  statusJson,
 } from '../../cli/cluster/cluster-status.ts'
 import type { ClusterMetadata } from '../../cli/cluster/cluster-tree.ts'
 import { trackPendingSlotMoves } from '../../cli/cluster/scale-chains.ts'
-import { describeTimeoutMismatches } from '../../cli/cluster/session-timeouts.ts'
+import { describeSessionTimeoutMismatches } from '../../cli/cluster/session-timeouts.ts'
 import { describePendingJoin } from '../../cli/commands/chain/add.ts'
-import { describeRemainingChains } from '../../cli/commands/chain/drain.ts'
-import { formatResetCandidates, predictChainReset } from '../../cli/commands/chain/reset.ts'
+import { describeChainsLeftToDrain } from '../../cli/commands/chain/drain.ts'
+import { formatChainResetCandidates, predictChainReset } from '../../cli/commands/chain/reset.ts'
 import { formatRebalancePlan } from '../../cli/commands/rebalance.ts'
 import { describeUnfinishedScaling, withReplicationFactor } from '../../cli/commands/scale.ts'
-import { describePendingDurability, formatClusterSettings } from '../../cli/commands/settings.ts'
-import { ChildrenChangeDescriber, DataChangeDescriber } from '../../cli/commands/znode/watch.ts'
+import { describePendingDurabilityChange, formatClusterSettings } from '../../cli/commands/settings.ts'
+import { ZnodeChildrenChangeDescriber, ZnodeDataChangeDescriber } from '../../cli/commands/znode/watch.ts'
 import {
-  describeSafetyReduction,
-  refuseUnconfirmedSafetyReduction,
+  describeDurabilityReduction,
+  refuseUnconfirmedWeakerDurability,
 } from '../../cli/options/weaker-durability.ts'
 import type { ServerStatus } from '../../client/index.ts'
-import { NO_ORDERS } from '../../coordinator/manager/view.ts'
+import { NO_OPERATOR_ORDERS } from '../../coordinator/manager/view.ts'
 import type { Member } from '../../protocol/chain-config.ts'
 import type { ClusterOptions, ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
@@ -70,7 +70,7 @@ describe('status', () => {
   ]
 
   test('one line for each chain, by its newest epoch', () => {
-    expect(collectReportedChains(servers).map(formatChainLine)).toEqual([
+    expect(collectReportedChains(servers).map(formatChainStatusLine)).toEqual([
       'c0, epoch 4: n2 -> n1 (not serving) -> n3 (leaving)  <- n4 joining',
     ])
   })
@@ -80,7 +80,7 @@ describe('status', () => {
       const cluster = { ...CLUSTER, replicationFactor, revision }
       return { server: 'n6', status: statusOfServer('n6', { replicas: [replica({})], cluster }), error: null }
     }
-    const line = (...those: ServerStatus[]) => collectReportedChains(those).map(formatChainLine)[0]
+    const line = (...those: ServerStatus[]) => collectReportedChains(those).map(formatChainStatusLine)[0]
     expect(line(knows(3, 1), knows(5, 2))).toMatch(/<- n4 joining; 1 of 5 members serve$/)
     expect(line(knows(1, 3), knows(5, 2))).toMatch(/<- n4 joining$/)
   })
@@ -129,7 +129,7 @@ describe('status', () => {
   })
 
   test('as JSON', () => {
-    const json = JSON.parse(JSON.stringify(statusJson(collectReportedChains(servers), servers)))
+    const json = JSON.parse(JSON.stringify(clusterStatusToJson(collectReportedChains(servers), servers)))
     expect(json.chains[0]).toMatchObject({ chain: 'c0', epoch: 4, joining: { server: 'n4' } })
     expect(
       json.chains[0].replicas.map((row: { server: string; lag: number }) => [row.server, row.lag]),
@@ -185,7 +185,7 @@ function tree(members: readonly Member[], servers: readonly ServerRegistration[]
     ],
     servers: new Map(servers.map((server) => [server.server, server])),
     drains: [],
-    orders: NO_ORDERS,
+    orders: NO_OPERATOR_ORDERS,
     notes: [],
     probations: [],
   }
@@ -194,10 +194,10 @@ function tree(members: readonly Member[], servers: readonly ServerRegistration[]
 describe('what drain and add wait for', () => {
   test('drain: until the server is in no chain; the manager says why it takes long', () => {
     const both = tree([member('n1'), member('n2')], [registration('n1'), registration('n2')])
-    expect(describeRemainingChains(both, 'n1')).toBe('n1 is in c0: n1 -> n2')
-    expect(describeRemainingChains(both, 'n3')).toBeNull()
+    expect(describeChainsLeftToDrain(both, 'n1')).toBe('n1 is in c0: n1 -> n2')
+    expect(describeChainsLeftToDrain(both, 'n3')).toBeNull()
     const notes = [{ chain: asChainId('c0'), reason: 'nobody else serves it' }]
-    expect(describeRemainingChains({ ...both, notes }, 'n1')).toBe(
+    expect(describeChainsLeftToDrain({ ...both, notes }, 'n1')).toBe(
       'n1 is in c0: n1 -> n2; nobody else serves it',
     )
   })
@@ -260,9 +260,9 @@ describe('settings', () => {
       { ...registration('n2'), durability: 'memory' as const, sessionTimeoutMs: 5000 },
     ]
     const now = tree([member('n1'), member('n2')], servers)
-    expect(describePendingDurability(now)).toBe('n2 has memory, not sync yet')
+    expect(describePendingDurabilityChange(now)).toBe('n2 has memory, not sync yet')
     expect(formatClusterSettings(now)).toMatch(/session-timeout .*2000 ms .*n2 keeps its own 5000 ms/)
-    expect(describePendingDurability(tree([member('n1')], servers.slice(0, 1)))).toBeNull()
+    expect(describePendingDurabilityChange(tree([member('n1')], servers.slice(0, 1)))).toBeNull()
   })
 
   test('says why a server has another session timeout', () => {
@@ -274,7 +274,7 @@ describe('settings', () => {
         { ...registration('n3'), sessionTimeoutMs: 6000 },
       ],
     )
-    expect(describeTimeoutMismatches(now)).toBe(
+    expect(describeSessionTimeoutMismatches(now)).toBe(
       'n1 was granted 4000 ms; n2 has 5000 ms until its next start; n3 keeps its own 6000 ms',
     )
   })
@@ -282,14 +282,14 @@ describe('settings', () => {
   test('less safety for acknowledged writes needs a yes', () => {
     const options: ClusterOptions = { ...CLUSTER, replicationFactor: 3 }
     const weaker = (change: Partial<ClusterOptions>) =>
-      describeSafetyReduction(options, { ...options, ...change })
+      describeDurabilityReduction(options, { ...options, ...change })
     expect(weaker({ durability: 'memory' })).toMatch(/are lost if all machines lose power/)
     expect(weaker({ replicationFactor: 1 })).toMatch(/one copy/)
     expect(weaker({ chainReplicas: { [asChainId('c2')]: 1 } })).toMatch(/one copy/)
     expect(weaker({ replicationFactor: 2, sessionTimeoutMs: 5 })).toBeNull()
-    expect(describeSafetyReduction({ ...options, durability: 'memory' }, options)).toBeNull()
+    expect(describeDurabilityReduction({ ...options, durability: 'memory' }, options)).toBeNull()
     expect(() =>
-      refuseUnconfirmedSafetyReduction(options, { ...options, durability: 'memory' }, false),
+      refuseUnconfirmedWeakerDurability(options, { ...options, durability: 'memory' }, false),
     ).toThrow(/--yes/)
   })
 })
@@ -350,7 +350,7 @@ describe('reset', () => {
   test('shows who holds what, the newest first, and who cannot be asked', () => {
     const [znode] = lost.chains
     if (znode === undefined) throw new Error('no chain')
-    const text = formatResetCandidates(lost, znode)
+    const text = formatChainResetCandidates(lost, znode)
     const positions = ['n3', 'n2', 'n4', 'n1'].map((server) => text.indexOf(`│ ${server} `))
     expect(positions).toEqual([...positions].sort((a, b) => a - b))
     expect(text).toMatch(/n4 .*holds nothing of it/)
@@ -378,7 +378,7 @@ describe('znode watch', () => {
   })
 
   test('tells what has happened to the data', () => {
-    const story = new DataChangeDescriber()
+    const story = new ZnodeDataChangeDescriber()
     const types = [null, null, znode(1, 1), znode(1, 1), znode(1, 2), znode(5, 5), null].map((next) =>
       story.next(next).map(({ type }) => type),
     )
@@ -394,7 +394,7 @@ describe('znode watch', () => {
   })
 
   test('and to the children', () => {
-    const story = new ChildrenChangeDescriber()
+    const story = new ZnodeChildrenChangeDescriber()
     expect(story.next(['a', 'b'])).toEqual([{ type: 'children', children: ['a', 'b'] }])
     expect(story.next(['b', 'c'])).toEqual([
       { type: 'child-deleted', child: 'a' },

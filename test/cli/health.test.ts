@@ -4,7 +4,7 @@ import { formatHealthReport } from '../../cli/commands/health.ts'
 import {
   type CoordinatorHealth,
   describeHealthProblems,
-  describeOngoingWork,
+  describeOngoingClusterChanges,
   type HealthFindings,
 } from '../../cli/health/problems.ts'
 import type { ServerStatus } from '../../client/index.ts'
@@ -131,6 +131,6 @@ test.each<[string, HealthFindings, RegExp]>([
 test('a move of slots that goes well is shown, and is no problem', () => {
   const notes = [{ chain: 'c1', reason: 'c1 has copied 4096 bytes', isProgress: true }]
   const findings = seen([answer('n1', { managerNotes: { zxid: 1, notes } })])
-  expect(describeOngoingWork(findings)).toEqual(['c1 has copied 4096 bytes'])
+  expect(describeOngoingClusterChanges(findings)).toEqual(['c1 has copied 4096 bytes'])
   expect(describeHealthProblems(findings)).not.toContain('c1 has copied 4096 bytes')
 })

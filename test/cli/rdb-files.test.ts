@@ -2,14 +2,14 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { MemorySource } from '../../redis/rdb/bytes.ts'
+import { BufferByteSource } from '../../redis/rdb/bytes.ts'
 import { Crc64 } from '../../redis/rdb/crc64.ts'
 import { readRdbItems } from '../../redis/rdb/items.ts'
 import { RdbError } from '../../redis/rdb/rdb-error.ts'
 
 const fixture = (name: string) => readFileSync(join(import.meta.dirname, 'rdb', `${name}.rdb`))
 
-class FileInMemory extends MemorySource {
+class FileInMemory extends BufferByteSource {
   readonly #all: Buffer
 
   constructor(bytes: Buffer) {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { type ImportDestination, Importer } from '../../cli/records/importer.ts'
 import { readNumberedLines } from '../../cli/records/ndjson.ts'
-import { type ImportRecord, parseRecord } from '../../cli/records/record.ts'
+import { type ImportRecord, parseImportRecord } from '../../cli/records/record.ts'
 import type { WriteOutcome } from '../../client/index.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
@@ -40,7 +40,7 @@ describe('lines', () => {
 })
 
 describe('records', () => {
-  const parse = (text: string) => parseRecord(Buffer.from(text))
+  const parse = (text: string) => parseImportRecord(Buffer.from(text))
 
   test('text and base64', () => {
     expect(parse('{"key":"ä","value":""}')).toEqual({
@@ -81,7 +81,7 @@ describe('records', () => {
   })
 
   test('what is not UTF-8', () => {
-    expect(parseRecord(Buffer.from([0x22, 0xff, 0x22]))).toMatch(/not UTF-8/)
+    expect(parseImportRecord(Buffer.from([0x22, 0xff, 0x22]))).toMatch(/not UTF-8/)
   })
 })
 

@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
-import { createCluster } from '../../coordinator/manager-process/cluster-znode.ts'
-import { readOldTree, writeRecoveredTree } from '../../coordinator/manager-process/write-tree.ts'
+import { createClusterZnode } from '../../coordinator/manager-process/cluster-znode.ts'
+import {
+  readZnodesBeforeRecovery,
+  writeRecoveredClusterState,
+} from '../../coordinator/manager-process/write-tree.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
 import { Ensemble } from '../coordinator/process/ensemble.ts'
@@ -19,13 +22,13 @@ test('a manager that founds a cluster while the old one is being recovered does 
       joining: null,
       members: [{ server: asServerId('n1'), incarnation: asIncarnation(1), serving: true, leaving: false }],
     }
-    const empty = await readOldTree(client)
-    await createCluster(client, { ...CLUSTER, clusterId: 'new' })
-    await writeRecoveredTree(client, empty, {
+    const empty = await readZnodesBeforeRecovery(client)
+    await createClusterZnode(client, { ...CLUSTER, clusterId: 'new' })
+    await writeRecoveredClusterState(client, empty, {
       options: { ...CLUSTER, clusterId: 'old' },
       configurations: [config],
     })
-    const { cluster, chains } = await readOldTree(client)
+    const { cluster, chains } = await readZnodesBeforeRecovery(client)
     expect(cluster?.options.clusterId).toBe('old')
     expect(chains.map((chain) => chain.config?.epoch)).toEqual([7])
   } finally {

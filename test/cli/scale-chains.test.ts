@@ -5,10 +5,10 @@
 
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
-import { createSlotOrderStep } from '../../coordinator/manager-process/chain-orders.ts'
+import { slotMoveOrderCreateOp } from '../../coordinator/manager-process/chain-orders.ts'
 import { ensureParentZnodes } from '../../coordinator/manager-process/cluster-znode.ts'
 import { asChainId } from '../../protocol/ids.ts'
-import { chainPath, PATHS } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS, chainConfigPath } from '../../runtime/cluster-znodes.ts'
 import { Ensemble } from '../coordinator/process/ensemble.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 import { fakeChain } from '../support/fake-server.ts'
@@ -25,10 +25,10 @@ beforeAll(async () => {
   servers = `${host}:${port}`
   client = coordinator({ servers })
   await ensureParentZnodes(client)
-  await client.create(PATHS.cluster, JSON.stringify({ ...CLUSTER, chainCount: 2 }))
+  await client.create(CLUSTER_ZNODE_PATHS.cluster, JSON.stringify({ ...CLUSTER, chainCount: 2 }))
   const removed = { ...fakeChain({ chain: 'c1', servers: [] }), slots: [], removed: true }
-  await client.create(chainPath('c0'), JSON.stringify(fakeChain({ chain: 'c0', servers: ['n1'] })))
-  await client.create(chainPath('c1'), JSON.stringify(removed))
+  await client.create(chainConfigPath('c0'), JSON.stringify(fakeChain({ chain: 'c0', servers: ['n1'] })))
+  await client.create(chainConfigPath('c1'), JSON.stringify(removed))
 })
 
 afterAll(async () => {
@@ -49,7 +49,7 @@ test('an order that is too long is refused with the number of chains that fit, a
   const refusal =
     /^catenary: the order for 16382 new chains is too long .* 1048575 bytes .*: add at most (\d+) chains at a time\n$/
   expect([status, stderr]).toEqual([1, expect.stringMatching(refusal)])
-  expect(await client.getChildren(PATHS.slotOrders)).toEqual([])
+  expect(await client.getChildren(CLUSTER_ZNODE_PATHS.slotOrders)).toEqual([])
 
   const added = Number(refusal.exec(stderr)?.[1])
   expect(added).toBeGreaterThan(9000)
@@ -57,15 +57,15 @@ test('an order that is too long is refused with the number of chains that fit, a
     status: 0,
     stderr: expect.stringContaining('need a common {tag}'),
   })
-  expect(await client.getChildren(PATHS.slotOrders)).toHaveLength(added)
+  expect(await client.getChildren(CLUSTER_ZNODE_PATHS.slotOrders)).toHaveLength(added)
 }, 120_000)
 
 test('`slots cancel` deletes all orders at once', async () => {
   const cancel = () => catenary(['slots', 'cancel', '--wait', '--coordinator', servers, '--timeout', '60s'])
-  await client.multi([createSlotOrderStep({ to: asChainId('c2'), slots: [[0, 9]] })])
+  await client.multi([slotMoveOrderCreateOp({ to: asChainId('c2'), slots: [[0, 9]] })])
   expect(await cancel()).toMatchObject({
     status: 0,
     stdout: expect.stringContaining('is cancelled: c2 was to get 0-9\n'),
   })
-  expect(await client.getChildren(PATHS.slotOrders)).toEqual([])
+  expect(await client.getChildren(CLUSTER_ZNODE_PATHS.slotOrders)).toEqual([])
 }, 120_000)

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { profilePath, writeProfile } from '../../cli/target/profile.ts'
+import { loginProfilePath, writeProfile } from '../../cli/target/profile.ts'
 import { resolveConnectionSettings } from '../../cli/target/settings.ts'
 
 type Options = Readonly<Record<string, string>>
@@ -94,7 +94,7 @@ test.each<[Options, Options, RegExp]>([
 
 test('a corrupt profile is an error, and not a reason to use another store', () => {
   logIn()
-  writeFileSync(profilePath(), '{"url":')
+  writeFileSync(loginProfilePath(), '{"url":')
   expect(() => settings({})).toThrow(/is not a profile/)
   expect(settings({ url: 'catenary://a' }).servers).toEqual(['a:7001'])
 })

@@ -1,21 +1,21 @@
 import { resolve } from 'node:path'
 import { expect, test } from 'vitest'
 import { formatVerdictLines } from '../../cli/check/verdict-text.ts'
-import { formatInjectedFaults, replayCommandWithShrinking } from '../../cli/sim/one-seed.ts'
+import { formatInjectedFaults, replayCommandLineForShrunkRun } from '../../cli/sim/one-seed.ts'
 import {
+  cliInvocationCommand,
   formatSimulationFailure,
-  programInvocation,
   replayCommandLine,
 } from '../../cli/sim/replay-command.ts'
 import { checkLinearizability } from '../../sim/checker/check.ts'
-import type { Operation } from '../../sim/checker/operations.ts'
+import type { HistoryOperation } from '../../sim/checker/operations.ts'
 
 const LONG_KEY = `{18}a${'.'.repeat(4091)}`
 
 test('the command that repeats a seed starts the same program', () => {
-  expect(programInvocation('/usr/lib/node_modules/.bin/catenary')).toBe('npx catenary')
-  expect(programInvocation(resolve('dist/cli/main.js'))).toBe('node dist/cli/main.js')
-  expect(programInvocation('/some where/cli/main.js')).toBe("node '/some where/cli/main.js'")
+  expect(cliInvocationCommand('/usr/lib/node_modules/.bin/catenary')).toBe('npx catenary')
+  expect(cliInvocationCommand(resolve('dist/cli/main.js'))).toBe('node dist/cli/main.js')
+  expect(cliInvocationCommand('/some where/cli/main.js')).toBe("node '/some where/cli/main.js'")
   expect(replayCommandLine(7, { faults: ['crash'], clients: 8 })).toMatch(
     / sim --seed 7 --faults crash --clients 8$/,
   )
@@ -23,14 +23,14 @@ test('the command that repeats a seed starts the same program', () => {
 
 test('a run that was shrunk is repeated with the faults that are left', () => {
   const choice = { options: {}, planFile: null, shrink: false, out: 'failure' }
-  expect(replayCommandWithShrinking(1, choice)).toMatch(/ sim --seed 1$/)
-  expect(replayCommandWithShrinking(1, { ...choice, shrink: true })).toMatch(
+  expect(replayCommandLineForShrunkRun(1, choice)).toMatch(/ sim --seed 1$/)
+  expect(replayCommandLineForShrunkRun(1, { ...choice, shrink: true })).toMatch(
     / sim --seed 1 --plan failure\/plan.json$/,
   )
-  expect(replayCommandWithShrinking(1, { ...choice, planFile: 'a.json' })).toMatch(
+  expect(replayCommandLineForShrunkRun(1, { ...choice, planFile: 'a.json' })).toMatch(
     / sim --seed 1 --plan a.json$/,
   )
-  expect(replayCommandWithShrinking(1, { ...choice, shrink: true, out: null })).toMatch(
+  expect(replayCommandLineForShrunkRun(1, { ...choice, shrink: true, out: null })).toMatch(
     / --seed 1 --shrink --out failure$/,
   )
 })
@@ -55,7 +55,7 @@ test('a failure has its virtual time, and long keys are cut', () => {
 })
 
 test('keys that were not checked are counted, not shown as wrong', () => {
-  const read = (id: number, key: string, value: string | null): Operation =>
+  const read = (id: number, key: string, value: string | null): HistoryOperation =>
     ({
       id,
       process: 'p',

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
-import { openTcp } from '../../transport/tcp.ts'
+import { openTcpServerTransport } from '../../transport/tcp.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
 import { catenary, eachOf } from './run-catenary.ts'
 
@@ -19,7 +19,7 @@ beforeAll(async () => {
   const addresses: Record<string, { host: string; port: number; zone: string }> = {}
   for (const self of NAMES) {
     const server = await cluster.listen(self, (events) =>
-      openTcp({ self, cluster: 'catenary', host: '127.0.0.1', port: 0, events }),
+      openTcpServerTransport({ self, cluster: 'catenary', host: '127.0.0.1', port: 0, events }),
     )
     closers.push(() => server.close())
     addresses[self] = { host: '127.0.0.1', port: server.address.port, zone: 'z' }

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { formatTreeLine } from '../../cli/commands/znode/tree.ts'
+import { formatZnodeTreeLine } from '../../cli/commands/znode/tree.ts'
 import { formatAcl, parseAclText } from '../../cli/coordinators/acl-text.ts'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import type { Stat } from '../../protocol/zookeeper/records.ts'
@@ -30,7 +30,7 @@ describe('as text', () => {
       stat: { ephemeralOwner: owner } as Stat,
     })
     const text = (path: string, last: boolean[], data: string, owner = 0n) =>
-      formatTreeLine({ path, last, znode: znode(data, owner) }, 10)
+      formatZnodeTreeLine({ path, last, znode: znode(data, owner) }, 10)
     expect(text('/a', [], '')).toBe('/a')
     expect(text('/a/b', [false], 'short')).toBe('├─ b  short')
     expect(text('/a/b/c', [false, true], '0123456789x', 7n)).toBe('│  └─ c*  0123456...')

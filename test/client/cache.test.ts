@@ -1,7 +1,7 @@
 /** Tests the client's cache against a real server. */
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import type { DelegationTable } from '../../chain/client-caches/delegation-table.ts'
+import type { CacheDelegationTable } from '../../chain/client-caches/delegation-table.ts'
 import { type Client, connect } from '../../client/index.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import { replicaIn } from '../support/protocols.ts'
@@ -67,7 +67,7 @@ test('a closed client keeps nobody waiting', async () => {
   const brief = await connect({ servers: [`127.0.0.1:${solo.server.address?.port}`], cache: true })
   const [chain] = solo.server.view.chains
   const delegations = replicaIn(solo.server, chain?.chain ?? asChainId(''))?.delegations
-  const giveBack = vi.spyOn(delegations as DelegationTable, 'giveBack')
+  const giveBack = vi.spyOn(delegations as CacheDelegationTable, 'giveBack')
   await brief.get('brief')
   await brief.close()
   await expect.poll(() => giveBack.mock.calls.map(([key]) => key)).toContain('brief')

@@ -5,7 +5,7 @@ import { runInNewContext } from 'node:vm'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../client/connect.ts'
 import type { OperationMessage } from '../../client/diagnostics.ts'
-import { openTcp } from '../../transport/tcp.ts'
+import { openTcpServerTransport } from '../../transport/tcp.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
 
 /** Starts two fake servers on real sockets, and a client that records its events. */
@@ -13,7 +13,7 @@ async function start() {
   const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })]))
   const listen = async (self: string, port = 0) => {
     const options = { self, cluster: 'catenary', host: '127.0.0.1', port }
-    const server = await cluster.listen(self, (events) => openTcp({ events, ...options }))
+    const server = await cluster.listen(self, (events) => openTcpServerTransport({ events, ...options }))
     onTestFinished(async () => server.close())
     return server
   }

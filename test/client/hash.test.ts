@@ -1,7 +1,7 @@
 /** Tests the hash commands and scripts of our own client library against a real server. */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { type Change, type Client, connect, StoreError, type Watch } from '../../client/index.ts'
-import { type KeyCommand, scanMembers } from '../../client/key-commands.ts'
+import { type CollectionKeyCommand, scanCollectionMembers } from '../../client/key-commands.ts'
 import { TOMBSTONE_KEYS_START } from '../../protocol/collections.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
@@ -95,13 +95,14 @@ describe('a hash', () => {
 
 test('items of a list that are too large for one reply are read fewer at a time', async () => {
   const items = Array.from({ length: 20 }, (_, i) => Buffer.from(`item ${i}`))
-  const read = async ([, from, to]: KeyCommand) => {
+  const read = async ([, from, to]: CollectionKeyCommand) => {
     const page = items.slice(Number(from), Number(to) + 1)
     if (page.length > 3) throw new StoreError('TOO_LARGE', 'too much')
     return page
   }
   const seen: string[] = []
-  for await (const { value } of scanMembers({ read }, 'list', { pageSize: 10 })) seen.push(String(value))
+  for await (const { value } of scanCollectionMembers({ read }, 'list', { pageSize: 10 }))
+    seen.push(String(value))
   expect(seen).toEqual(items.map(String))
 })
 

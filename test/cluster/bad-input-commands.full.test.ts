@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from 'vitest'
 import { type Client, StoreError } from '../../client/index.ts'
-import { asKey, asMillis, asRequestNumber, asSessionId } from '../../protocol/ids.ts'
+import { asKey, asMillis, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
 import { memberAt, until } from '../support/cluster.ts'
 import { ENDLESS_COUNT, HUGE_COUNT, rawPayload } from '../support/raw-payload.ts'
 import { besideLoad, bytes, put, RawNativeClient, read, write } from './bad-input-raw-client.ts'
@@ -135,13 +135,21 @@ describe('answers that hold values', () => {
     } as const
     const refusals: string[] = []
     for (let n = 1; n <= 7; n++) {
-      const identity = { session, requestNumber: asRequestNumber(n), answeredBelow: asRequestNumber(1) }
+      const identity = {
+        session,
+        requestNumber: asSessionRequestNumber(n),
+        answeredBelow: asSessionRequestNumber(1),
+      }
       refusals.push(await rawClient.refusalOf(write(swap, identity)))
     }
     expect(refusals[2]).toBe('not refused: write-reply')
     expect(refusals[6]).toMatch(/^OVERLOADED: .*client session \d+, which has not said that they arrived/)
     // Once the client confirms the earlier answers with `answeredBelow`, the server accepts writes again.
-    const identity = { session, requestNumber: asRequestNumber(8), answeredBelow: asRequestNumber(8) }
+    const identity = {
+      session,
+      requestNumber: asSessionRequestNumber(8),
+      answeredBelow: asSessionRequestNumber(8),
+    }
     expect(await rawClient.refusalOf(write(put('swapped', 1), identity))).toBe('not refused: write-reply')
     rawClient.end()
   })
@@ -186,8 +194,8 @@ describe('numbers', () => {
     }
     const identity = {
       session: asSessionId(2 ** 50),
-      requestNumber: asRequestNumber(1),
-      answeredBelow: asRequestNumber(1),
+      requestNumber: asSessionRequestNumber(1),
+      answeredBelow: asSessionRequestNumber(1),
     }
     expect(await rawClient.refusalOf(write(put('huge', 1), identity))).toMatch(
       /^SESSION_EXPIRED: client session \d+/,

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { encodeChainBatch, type MessageWithChain } from '../../protocol/codec/chain-codec.ts'
+import { encodeChainBatch, type MessageWithChainId } from '../../protocol/codec/chain-codec.ts'
 import { encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { encodeFrame } from '../../protocol/frame.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
@@ -244,9 +244,9 @@ describe('our protocol, ill used', () => {
     }
     const [id, other] = [{ incarnation: asIncarnation(7), attempt: far }, 'nobody' as const]
     const accept = { last: asSeq(HUGE), transfer: 3, serving: true, from: nowhere }
-    const items = [0, status.epoch, status.epoch + 9, HUGE].flatMap((number): MessageWithChain[] => {
+    const items = [0, status.epoch, status.epoch + 9, HUGE].flatMap((number): MessageWithChainId[] => {
       const epoch = asEpoch(number)
-      const messages: MessageWithChain['message'][] = [
+      const messages: MessageWithChainId['message'][] = [
         { type: 'link-request', epoch, ...id, last: nowhere, commit: nowhere, transfer: -1 },
         { type: 'link-accept', epoch, ...id, ...accept },
         { type: 'append', epoch, attempt: far, ...append, entries: [entry, entry] },

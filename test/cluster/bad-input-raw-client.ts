@@ -6,13 +6,17 @@
 import { connect, type Socket } from 'node:net'
 import { afterAll, afterEach, beforeAll, expect } from 'vitest'
 import type { LocalClusterOptions } from '../../launcher/local-cluster.ts'
-import type { ClientMessage, RequestIdentity, ServerMessage } from '../../protocol/client-messages.ts'
-import { decodeBatch } from '../../protocol/codec/batch.ts'
+import type {
+  ClientToServerMessage,
+  ExactlyOnceWriteId,
+  ServerToClientMessage,
+} from '../../protocol/client-messages.ts'
+import { decodeMessageBatch } from '../../protocol/codec/batch.ts'
 import { encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import { encodeFrame, encodeHello, FrameSplitter } from '../../protocol/frame.ts'
 import { asChainId, asKey, asMillis, NO_SEQ } from '../../protocol/ids.ts'
-import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { checkLogs, LONG_SESSION_MS, startTestCluster, type TestCluster, until } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 
@@ -21,7 +25,14 @@ let rawClientCount = 0
 
 export const helloOf = (from: string, listens = false): Uint8Array =>
   encodeFrame(
-    encodeHello({ from, to: '', cluster: 'catenary', listens, auth: 'none', versions: PROTOCOL_VERSIONS }),
+    encodeHello({
+      from,
+      to: '',
+      cluster: 'catenary',
+      listens,
+      auth: 'none',
+      versions: SUPPORTED_PROTOCOL_VERSIONS,
+    }),
   )
 
 /**
@@ -29,7 +40,7 @@ export const helloOf = (from: string, listens = false): Uint8Array =>
  * sent.
  */
 export class RawNativeClient {
-  readonly replies: ServerMessage[] = []
+  readonly replies: ServerToClientMessage[] = []
   readonly socket: Socket
   isClosed = false
   #calls = 0
@@ -45,7 +56,7 @@ export class RawNativeClient {
     this.socket.on('data', (chunk) => {
       splitter.push(chunk)
       for (let payload = splitter.next(); payload !== null; payload = splitter.next()) {
-        const batch = this.#greeted ? decodeBatch(payload) : null
+        const batch = this.#greeted ? decodeMessageBatch(payload) : null
         if (batch?.type === 'server') this.replies.push(...batch.messages)
         this.#greeted = true
       }
@@ -62,11 +73,11 @@ export class RawNativeClient {
     this.socket.write(encodeFrame(payload))
   }
 
-  send(messages: readonly ClientMessage[]): void {
+  send(messages: readonly ClientToServerMessage[]): void {
     this.payload(encodeClientBatch(messages))
   }
 
-  async ask(message: (call: number) => ClientMessage): Promise<ServerMessage> {
+  async ask(message: (call: number) => ClientToServerMessage): Promise<ServerToClientMessage> {
     const call = ++this.#calls
     this.send([message(call)])
     const find = () => this.replies.find((reply) => reply.call === call)
@@ -75,7 +86,7 @@ export class RawNativeClient {
   }
 
   /** Sends a command, and returns the code and the message with which it is refused. */
-  async refusalOf(message: (call: number) => ClientMessage): Promise<string> {
+  async refusalOf(message: (call: number) => ClientToServerMessage): Promise<string> {
     const reply = await this.ask(message)
     if (reply.type === 'failed') return `${reply.failure.code}: ${reply.failure.message}`
     if (reply.type === 'write-reply' && reply.result.type === 'refused')
@@ -91,13 +102,13 @@ export class RawNativeClient {
 const CHAIN = asChainId('c0')
 const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
 
-export const write = (command: WriteCommand, identity: RequestIdentity | null = null) => {
-  return (call: number): ClientMessage => ({ type: 'write', call, chain: CHAIN, identity, command })
+export const write = (command: WriteCommand, identity: ExactlyOnceWriteId | null = null) => {
+  return (call: number): ClientToServerMessage => ({ type: 'write', call, chain: CHAIN, identity, command })
 }
 
 export const read = (command: ReadCommand) => {
   const options = { consistency: { type: 'strong' }, atLeast: NO_SEQ } as const
-  return (call: number): ClientMessage => ({ type: 'read', call, chain: CHAIN, command, options })
+  return (call: number): ClientToServerMessage => ({ type: 'read', call, chain: CHAIN, command, options })
 }
 
 export const put = (key: string, value: Uint8Array | number) =>

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { drainPath, PATHS } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS, drainOrderPath } from '../../runtime/cluster-znodes.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { until, withCluster } from '../support/cluster.ts'
 
@@ -10,8 +10,11 @@ test('chain add --no-wait cancels the drain of a server that is not running', ()
     const chain = (verb: string) => catenary(['chain', verb, 'n1', '--no-wait'], { env })
     expect(await chain('drain')).toMatchObject({ status: 0 })
     await cluster.process('n1').kill()
-    await until('n1 is not registered', async () => (await tree.getChildren(PATHS.servers)).length === 0)
+    await until(
+      'n1 is not registered',
+      async () => (await tree.getChildren(CLUSTER_ZNODE_PATHS.servers)).length === 0,
+    )
     expect(await chain('add')).toMatchObject({ status: 0, stdout: 'n1 is no longer drained\n' })
-    expect(await tree.exists(drainPath('n1'))).toBeNull()
+    expect(await tree.exists(drainOrderPath('n1'))).toBeNull()
     expect(await chain('add')).toMatchObject({ status: 1, stderr: expect.stringContaining('n1 not running') })
   }))

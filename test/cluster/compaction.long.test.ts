@@ -5,7 +5,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { Client } from '../../client/index.ts'
-import { PATHS } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { compactionLockPath } from '../../runtime/compaction-znodes.ts'
 import { catenary, type Ended, startCatenary } from '../cli/run-catenary.ts'
 import { STORY_TIMEOUT_MS, type TestCluster, until, withCluster } from '../support/cluster.ts'
@@ -65,13 +65,13 @@ test('`catenary compact` shrinks each member under load, and waits for the lock 
     const epoch = (await testing.cluster.chain())?.epoch
     const load = await ClusterLoad.start(testing, { timeoutMs: 60_000 })
 
-    await tree.ensurePath(PATHS.compactionLocks)
+    await tree.ensurePath(CLUSTER_ZNODE_PATHS.compactionLocks)
     await tree.create(compactionLockPath('c0'), 'n9', { ephemeral: true })
     const compacting = run(testing, 'compact', '--json')
     await until('a server waits', async () => {
-      const [order] = await tree.getChildren(PATHS.compactionOrders).catch(() => [])
+      const [order] = await tree.getChildren(CLUSTER_ZNODE_PATHS.compactionOrders).catch(() => [])
       if (order === undefined) return false
-      const { data } = await tree.getData(`${PATHS.compactionOrders}/${order}`)
+      const { data } = await tree.getData(`${CLUSTER_ZNODE_PATHS.compactionOrders}/${order}`)
       return Buffer.from(data).includes('n9 is compacting its store of c0')
     })
     await tree.delete(compactionLockPath('c0'))
@@ -114,11 +114,11 @@ test('Ctrl-C ends the command without an error, even if the coordinators do not 
   withCluster({ coordinators: 1, servers: 1, replication: 1 }, async (testing) => {
     const { cluster } = testing
     const tree = testing.coordinator()
-    await tree.ensurePath(PATHS.compactionLocks)
+    await tree.ensurePath(CLUSTER_ZNODE_PATHS.compactionLocks)
     await tree.create(compactionLockPath('c0'), 'n9', { ephemeral: true })
     const compacting = startCatenary(['compact', '--coordinator', cluster.coordinatorAddresses.join()])
     await until('there is an order', async () => {
-      return (await tree.getChildren(PATHS.compactionOrders).catch(() => [])).length > 0
+      return (await tree.getChildren(CLUSTER_ZNODE_PATHS.compactionOrders).catch(() => [])).length > 0
     })
     const coordinator = cluster.process('coordinator-1')
     coordinator.signal('SIGSTOP')

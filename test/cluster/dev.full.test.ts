@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { choosePorts, DEFAULT_DEV_PORTS } from '../../cli/dev/ports.ts'
+import { chooseDevPorts, DEFAULT_DEV_PORTS } from '../../cli/dev/ports.ts'
 import { connect } from '../../client/index.ts'
 import { builtEntry } from '../support/cluster.ts'
 
@@ -96,8 +96,10 @@ test('a port that was named and is taken is an error, and a default port gives w
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const { port } = server.address() as AddressInfo
   const free = { port: 0, 'redis-port': 0, 'page-port': 0, 'http-port': 0, 'coordinator-port': 0 }
-  await expect(choosePorts({ ...free, 'redis-port': port })).rejects.toThrow(`--redis-port ${port} is in use`)
-  const chosen = await choosePorts({ ...free, 'redis-port': undefined }, { ...free, 'redis-port': port })
+  await expect(chooseDevPorts({ ...free, 'redis-port': port })).rejects.toThrow(
+    `--redis-port ${port} is in use`,
+  )
+  const chosen = await chooseDevPorts({ ...free, 'redis-port': undefined }, { ...free, 'redis-port': port })
   expect(chosen['redis-port']).not.toBe(port)
   server.close()
 })

@@ -5,14 +5,14 @@
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { readBackup } from '../../cli/backup/backup-file.ts'
+import { readAndVerifyBackup } from '../../cli/backup/backup-file.ts'
 import { restoreBackup } from '../../cli/backup/restore-backup.ts'
 import { takeBackup } from '../../cli/backup/take-backup.ts'
 import { readClusterMetadata } from '../../cli/cluster/cluster-tree.ts'
-import { changeToJson } from '../../cli/records/json-records.ts'
-import { parseRecord, recordToJsonLine } from '../../cli/records/record.ts'
+import { keyChangeToJson } from '../../cli/records/json-records.ts'
+import { parseImportRecord, recordToJsonLine } from '../../cli/records/record.ts'
 import { type Client, StoreError } from '../../client/index.ts'
-import { drainPath } from '../../runtime/cluster-znodes.ts'
+import { drainOrderPath } from '../../runtime/cluster-znodes.ts'
 import { decodeItemBlock } from '../../server/backup/format.ts'
 import { type TestCluster, until, withCluster } from '../support/cluster.ts'
 import { COMMANDS, casesOf, type Listeners, PASSING } from '../support/edge-commands.ts'
@@ -43,12 +43,12 @@ async function contents(client: Client): Promise<string[]> {
 async function throughTexts(client: Client, count: number): Promise<void> {
   for await (const { keyBytes, value, expiresAt } of client.scan({ pageSize: 16 })) {
     const record = { key: Buffer.from(keyBytes), value: Buffer.from(value), expiresAt }
-    expect(typeof parseRecord(Buffer.from(recordToJsonLine(record)))).toBe('object')
+    expect(typeof parseImportRecord(Buffer.from(recordToJsonLine(record)))).toBe('object')
   }
   const watch = client.watch('', { snapshot: true })
   for (let shown = 0; shown < count; ) {
     const page = await watch.nextPage()
-    for (const change of page) JSON.stringify(changeToJson(change))
+    for (const change of page) JSON.stringify(keyChangeToJson(change))
     shown += page.length
   }
   watch.close()
@@ -90,7 +90,7 @@ async function sendAll(listeners: Listeners): Promise<string[]> {
 async function backUp({ cluster, coordinator }: TestCluster, file: string): Promise<string[]> {
   await takeBackup(file, () => readClusterMetadata(coordinator()))
   const items: string[] = []
-  await readBackup(file, {
+  await readAndVerifyBackup(file, {
     onBlock: async ({ type, payload }) => {
       if (type !== 'items') return
       for (const { key, value, expiresAtWallMs } of decodeItemBlock(payload))
@@ -133,7 +133,7 @@ test(
         expect(await tree(listeners.znodes)).toEqual(treeBefore)
 
         const members = (await cluster.chain())?.members.map(({ server }) => server) ?? []
-        await listeners.znodes.ensurePath(drainPath(members[0] ?? ''))
+        await listeners.znodes.ensurePath(drainOrderPath(members[0] ?? ''))
         await until(
           'a newcomer has taken the place of the head',
           async () => {

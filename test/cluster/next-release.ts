@@ -10,11 +10,11 @@
  */
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 
-export const NEXT_VERSION = PROTOCOL_VERSIONS.newest + 1
+export const NEXT_VERSION = SUPPORTED_PROTOCOL_VERSIONS.newest + 1
 
 /** Returns what a process logs when it first reads a new field. */
 export const lineAbout = (field: 'hint' | 'stamp') => JSON.stringify({ level: 30, msg: `read a ${field}` })
@@ -64,7 +64,7 @@ const STAMPED = 32
 const STAMP: readonly Patch[] = [
   {
     file: 'protocol/versions.js',
-    replace: [[`newest: ${PROTOCOL_VERSIONS.newest}`, `newest: ${NEXT_VERSION}`]],
+    replace: [[`newest: ${SUPPORTED_PROTOCOL_VERSIONS.newest}`, `newest: ${NEXT_VERSION}`]],
   },
   {
     file: 'protocol/codec/entry-codec.js',
@@ -87,9 +87,9 @@ const STAMP: readonly Patch[] = [
     header: `import { protocolVersionOf } from '../protocol/chain-config.js'
       function takeStampedEntry(replica, entry, out) {
         const mayStamp = protocolVersionOf(replica.config) >= ${NEXT_VERSION}
-        appendAndPersist(replica, mayStamp ? { stamp: entry.seq, ...entry } : entry, out)
+        appendAndPersistEntry(replica, mayStamp ? { stamp: entry.seq, ...entry } : entry, out)
       }`,
-    replace: [['appendAndPersist(replica, ', 'takeStampedEntry(replica, ']],
+    replace: [['appendAndPersistEntry(replica, ', 'takeStampedEntry(replica, ']],
   },
 ]
 

@@ -9,7 +9,7 @@ import { NodeDirectory, PORT_NAMES, readTrimmedFile } from '../../launcher/node/
 import { readEnsembleAndRoster } from '../../launcher/node/roster.ts'
 import { withTemporarySession } from '../../launcher/node/sessions.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
-import { deriveZnodeAccess } from '../../runtime/security/znode-access.ts'
+import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
 
 const PROGRAM = join(import.meta.dirname, '../../dist/cli/main.js')
@@ -84,7 +84,7 @@ async function clientOf(names: readonly string[], tls?: { ca: string }): Promise
 
 const sessionAt = (name: string) => ({
   members: directory(name).state.coordinators,
-  access: deriveZnodeAccess(readSecretFile(directory(name).secretFile)),
+  access: deriveZnodeAuthAndAcl(readSecretFile(directory(name).secretFile)),
   timeoutMs: 60_000,
 })
 const rolesAt = async (name: string) =>

@@ -7,9 +7,9 @@ import { afterAll, expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { connect } from '../../client/index.ts'
 import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
-import { PATHS } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
-import { DIRECTORY_FORMAT } from '../../runtime/storage/directory-format.ts'
+import { DIRECTORY_FORMAT_VERSION } from '../../runtime/storage/directory-format.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { builtEntry, checkLogs, until, withCluster } from '../support/cluster.ts'
 
@@ -25,7 +25,7 @@ interface Contents {
 const FOLDER = join(import.meta.dirname, '..', 'releases')
 const RELEASES = readdirSync(FOLDER).flatMap((file) => /^(.*)\.tar\.gz$/.exec(file)?.[1] ?? [])
 /** The recordings whose directories have the current format. */
-const CURRENT = [`format-${DIRECTORY_FORMAT}`]
+const CURRENT = [`format-${DIRECTORY_FORMAT_VERSION}`]
 const SHAPE = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
 const WAY_OUT = /has format \d+\b.*Nothing was changed\..*catenary backup.*catenary restore/s
 
@@ -146,7 +146,11 @@ test('restore --tree brings back none of the orders that the old cluster had', (
     const file = join(cluster.options.directory, 'orders.backup')
     // Create znodes at the paths where operators store orders for the chain manager. The manager cannot carry
     // out these orders, so it does not delete them, and they still exist at the backup.
-    const orders = [`${PATHS.slotOrders}/move-1`, `${PATHS.drain}/n2`, `${PATHS.orders}/later`]
+    const orders = [
+      `${CLUSTER_ZNODE_PATHS.slotOrders}/move-1`,
+      `${CLUSTER_ZNODE_PATHS.drain}/n2`,
+      `${CLUSTER_ZNODE_PATHS.orders}/later`,
+    ]
     for (const path of [...orders, '/application']) await tree.ensurePath(path)
     expect((await catenary(['backup', 'take', file], { env })).status).toBe(0)
     for (const path of [...orders, '/application']) await tree.delete(path)

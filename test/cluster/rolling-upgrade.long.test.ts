@@ -6,8 +6,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { configFromJson, protocolVersionOf } from '../../protocol/chain-config.ts'
-import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { parseChainConfigJson, protocolVersionOf } from '../../protocol/chain-config.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { until, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 import { buildNextRelease, lineAbout, NEXT_VERSION } from './next-release.ts'
@@ -46,7 +46,7 @@ test(
         await load.progress()
       }
       const versionOfChain = async () => {
-        const config = configFromJson(
+        const config = parseChainConfigJson(
           Buffer.from((await session.getData('/catenary/chains/c0')).data).toString(),
         )
         return config && protocolVersionOf(config)
@@ -67,7 +67,7 @@ test(
       expect((await cluster.chain('c0'))?.members.at(-1)?.server).toBe('n3')
       expect(readersOf('hint')).toEqual(['n1', 'n2'])
       expect(readersOf('stamp')).toEqual([])
-      expect(await versionOfChain()).toBe(PROTOCOL_VERSIONS.newest)
+      expect(await versionOfChain()).toBe(SUPPORTED_PROTOCOL_VERSIONS.newest)
 
       await upgrade('n3')
       await until('the chain has the next version', async () => (await versionOfChain()) === NEXT_VERSION)

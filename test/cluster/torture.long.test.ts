@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
-import { readHistory } from '../../sim/checker/formats/read-history.ts'
+import { parseHistoryInAnyFormat } from '../../sim/checker/formats/read-history.ts'
 import { type Ended, eachOf } from '../cli/run-catenary.ts'
 import { builtEntry, STORY_TIMEOUT_MS, until } from '../support/cluster.ts'
 
@@ -59,7 +59,7 @@ describe('the torture', () => {
     expect(stdout).toMatch(/│ all +│/)
     expect(stdout).toContain('Verdict: linearizable, and back to full strength.')
     expect(status).toBe(0)
-    const { model, operations } = readHistory(readFileSync(join(out, 'history.ndjson'), 'utf8'))
+    const { model, operations } = parseHistoryInAnyFormat(readFileSync(join(out, 'history.ndjson'), 'utf8'))
     expect(model).toBe('transactions')
     expect(operations.length).toBeGreaterThan(500)
   })
@@ -72,7 +72,7 @@ describe('the torture', () => {
     const { status, stdout } = await torture([...words, '--out', out])
     expect(stdout).toContain('the manager has died')
     expect(status, stdout).toBe(0)
-    const { operations } = readHistory(readFileSync(join(out, 'history.ndjson'), 'utf8'))
+    const { operations } = parseHistoryInAnyFormat(readFileSync(join(out, 'history.ndjson'), 'utf8'))
     expect(operations.some(({ process, output }) => process === 'ioredis-1' && output !== null)).toBe(true)
   })
 

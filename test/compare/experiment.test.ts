@@ -1,12 +1,15 @@
 import { describe, expect, test } from 'vitest'
 import { listBuiltInExperiments, readExperiment } from '../../cli/compare/experiment-files.ts'
-import { overrideWithFlags, parseDescription } from '../../compare/description/description.ts'
+import {
+  overrideExperimentWithFlags,
+  parseExperimentDescription,
+} from '../../compare/description/description.ts'
 import { buildExperiment } from '../../compare/description/experiment.ts'
 import { ExperimentError } from '../../compare/description/experiment-error.ts'
 import { findLinkConditions } from '../../compare/description/network.ts'
-import { parseParameterValues } from '../../compare/description/parameters.ts'
+import { parseSweepParameterValues } from '../../compare/description/parameters.ts'
 
-const experiment = (data: unknown) => buildExperiment(parseDescription(data))
+const experiment = (data: unknown) => buildExperiment(parseExperimentDescription(data))
 function onlyPoint(data: unknown) {
   const [point, ...others] = experiment(data).points
   if (point === undefined || others.length > 0) throw new Error('expected one point')
@@ -21,7 +24,9 @@ describe('the values of a parameter', () => {
     ['reads', '0..100', [0, 20, 40, 60, 80, 100]],
     ['delay', [40, '1ms', '500us', 1], [0.5, 1, 40]],
     ['bandwidth', '1Gbit,100', [100, 1000]],
-  ] as const)('%s %j', (name, given, values) => expect(parseParameterValues(name, given)).toEqual(values))
+  ] as const)('%s %j', (name, given, values) =>
+    expect(parseSweepParameterValues(name, given)).toEqual(values),
+  )
 })
 
 describe('an experiment', () => {
@@ -59,8 +64,13 @@ describe('an experiment', () => {
   })
 
   test('obeys a flag in all its cases, also where a case has the flag’s alternative', () => {
-    const file = parseDescription({ rate: 100, cases: [{ name: 'a' }, { name: 'b', rate: 5, reads: 0 }] })
-    const { points } = buildExperiment(overrideWithFlags(file, parseDescription({ outstanding: '8' })))
+    const file = parseExperimentDescription({
+      rate: 100,
+      cases: [{ name: 'a' }, { name: 'b', rate: 5, reads: 0 }],
+    })
+    const { points } = buildExperiment(
+      overrideExperimentWithFlags(file, parseExperimentDescription({ outstanding: '8' })),
+    )
     expect(points.map(({ loop, workload }) => [loop, workload.name])).toEqual([
       [{ type: 'closed', outstanding: 8 }, '95 % reads'],
       [{ type: 'closed', outstanding: 8 }, 'writes'],

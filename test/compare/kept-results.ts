@@ -1,5 +1,5 @@
 import type {
-  ContenderProblem,
+  ComparedSystemProblem,
   ResultsRecorder,
   SystemDescription,
   TimeSliceResult,
@@ -10,7 +10,7 @@ export function keptResults() {
   const kept = {
     systems: [] as SystemDescription[],
     slices: [] as TimeSliceResult[],
-    problems: [] as ContenderProblem[],
+    problems: [] as ComparedSystemProblem[],
     shares: [] as number[],
   }
   const recorder: ResultsRecorder = {

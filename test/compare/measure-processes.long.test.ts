@@ -11,7 +11,7 @@ import {
   type ExistingClusterOptions,
 } from '../../compare/measure/existing-cluster.ts'
 import { measureExperiment } from '../../compare/measure/measure.ts'
-import { builtFilePath } from '../../compare/systems/built-files.ts'
+import { buildOutputPath } from '../../compare/systems/built-files.ts'
 import { startLocalCluster } from '../../launcher/local-cluster.ts'
 import { keptResults, sideOf } from './kept-results.ts'
 
@@ -75,7 +75,7 @@ test('a cluster that runs already is measured as it is, and keeps only its own k
   } as const
   const running = await startLocalCluster({
     directory: temporaryFolder(),
-    entry: builtFilePath('cli/main.js'),
+    entry: buildOutputPath('cli/main.js'),
     ...shape,
   })
   onTestFinished(() => running.kill())

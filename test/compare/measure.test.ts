@@ -8,8 +8,8 @@ import { buildExperiment } from '../../compare/description/experiment.ts'
 import type { LoadGenerator } from '../../compare/load/load-generator.ts'
 import type { LoadSpec } from '../../compare/load/load-spec.ts'
 import type { LoadTargetSpec } from '../../compare/load/target.ts'
-import { measureSystems } from '../../compare/measure/measure.ts'
-import { planStages } from '../../compare/measure/plan.ts'
+import { measureExperimentOnSystems } from '../../compare/measure/measure.ts'
+import { planMeasurementStages } from '../../compare/measure/plan.ts'
 import type { SystemUnderTest } from '../../compare/systems/system.ts'
 import { keptResults, sideOf } from './kept-results.ts'
 
@@ -93,7 +93,7 @@ async function run(description: ExperimentDescription, script: Script = {}) {
   const results = keptResults()
   const experiment = buildExperiment({ ...USUAL, ...description })
   const { recorder } = results
-  const error = await measureSystems({
+  const error = await measureExperimentOnSystems({
     experiment,
     directory,
     recorder,
@@ -109,7 +109,7 @@ async function run(description: ExperimentDescription, script: Script = {}) {
 /** Returns the stages of one start: their points, and the sides of each cluster. */
 function plan(description: ExperimentDescription) {
   const experiment = buildExperiment({ ...USUAL, ...description })
-  return planStages(experiment, () => true).map(({ points, clusters }) => ({
+  return planMeasurementStages(experiment, () => true).map(({ points, clusters }) => ({
     points: points.map((point) => experiment.points.indexOf(point)),
     clusters: clusters.map((sides) => sides.map(({ contender }) => contender.name).join('+')),
   }))

@@ -1,12 +1,13 @@
 /** Holds the files of compare/experiments/papers to the main claims of the papers. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { parseDescription } from '../../compare/description/description.ts'
+import { parseExperimentDescription } from '../../compare/description/description.ts'
 import { buildExperiment } from '../../compare/description/experiment.ts'
 import { simulatedSlices } from '../support/simulated-slices.ts'
 
 const FOLDER = 'compare/experiments/papers'
-const figure = (file: string) => parseDescription(JSON.parse(readFileSync(`${FOLDER}/${file}`, 'utf8')))
+const figure = (file: string) =>
+  parseExperimentDescription(JSON.parse(readFileSync(`${FOLDER}/${file}`, 'utf8')))
 
 test.each(readdirSync(FOLDER))('%s is a simulation that names its source', (file) => {
   const { costs, description } = buildExperiment(figure(file))

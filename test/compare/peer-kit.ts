@@ -6,14 +6,14 @@ import { Redis } from 'ioredis'
 import { connect } from 'nats'
 import { vi } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
-import { keyToSubjectToken } from '../../compare/load/drivers/jetstream-driver.ts'
+import { keyToNatsSubjectToken } from '../../compare/load/drivers/jetstream-driver.ts'
 import { keyToZnodeName } from '../../compare/load/drivers/zookeeper-driver.ts'
 import type { LoadTarget, LoadTargetSpec, SingleRequestOperation } from '../../compare/load/target.ts'
-import { FOREIGN_SYSTEMS } from '../../compare/systems/foreign-systems.ts'
-import type { RunningSystem, SystemUnderTest } from '../../compare/systems/system.ts'
+import { THIRD_PARTY_SYSTEMS_UNDER_TEST } from '../../compare/systems/foreign-systems.ts'
+import type { RunningSystemUnderTest, SystemUnderTest } from '../../compare/systems/system.ts'
 
 export function peerNamed(name: string): SystemUnderTest {
-  const system = FOREIGN_SYSTEMS[name]
+  const system = THIRD_PARTY_SYSTEMS_UNDER_TEST[name]
   if (system === undefined) throw new Error(`no peer is named ${name}`)
   return system
 }
@@ -28,7 +28,7 @@ export const PLAIN_POINT = {
 } as const
 
 /** Describes a client that uses all members. */
-export async function targetOf(running: RunningSystem): Promise<LoadTargetSpec> {
+export async function targetOf(running: RunningSystemUnderTest): Promise<LoadTargetSpec> {
   const members = await vi.waitFor(() => running.members(), { timeout: 30_000 })
   return running.target({ name: 'client1', members, near: members })
 }
@@ -83,7 +83,7 @@ export async function openReader(spec: LoadTargetSpec): Promise<Reader> {
       const connection = await connect({ servers: [...spec.endpoints] })
       const manager = await connection.jetstreamManager()
       const get = async (key: string) => {
-        const last_by_subj = `$KV.${spec.bucket}.${keyToSubjectToken(key)}`
+        const last_by_subj = `$KV.${spec.bucket}.${keyToNatsSubjectToken(key)}`
         const found = await manager.streams
           .getMessage(`KV_${spec.bucket}`, { last_by_subj })
           .catch(() => null)

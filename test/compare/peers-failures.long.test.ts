@@ -4,8 +4,8 @@ import { delimiter, join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { openLoadTarget } from '../../compare/load/open-target.ts'
 import type { SingleRequestOperation } from '../../compare/load/target.ts'
-import { ForeignServerProcess } from '../../compare/systems/foreign-server-process.ts'
-import type { SystemOptions } from '../../compare/systems/system.ts'
+import { ThirdPartyServerProcess } from '../../compare/systems/foreign-server-process.ts'
+import type { SystemUnderTestOptions } from '../../compare/systems/system.ts'
 import {
   bytes,
   mustBeThere,
@@ -24,7 +24,10 @@ afterEach(() => {
   vi.unstubAllEnvs()
 })
 
-const options = (directory: string, durability: SystemOptions['durability'] = 'durable'): SystemOptions => ({
+const options = (
+  directory: string,
+  durability: SystemUnderTestOptions['durability'] = 'durable',
+): SystemUnderTestOptions => ({
   directory,
   durability,
   replicas: 3,
@@ -100,7 +103,7 @@ test('a server that never gets ready is given up in time', async () => {
   await withFolder(async (directory) => {
     const names = { name: 'mute', program: 'sleep', args: ['60'], directory, ports: [1] }
     const command = { ...names, isReady: async () => false }
-    const peer = new ForeignServerProcess(command)
+    const peer = new ThirdPartyServerProcess(command)
     await peer.launch()
     const { pid } = peer
     await expect(peer.ready(200)).rejects.toThrow('mute is not ready after 200 ms')
@@ -119,7 +122,7 @@ test('a taken port is called that', async () => {
       const args = ['--port', String(port), '--bind', '127.0.0.1']
       const names = { name: 'redis', program: 'redis-server', args, directory, ports: [port] }
       const command = { ...names, isReady: async () => false }
-      const peer = new ForeignServerProcess(command)
+      const peer = new ThirdPartyServerProcess(command)
       await peer.launch()
       await expect(peer.ready(20_000)).rejects.toThrow(
         `redis: one of its ports is in use by another process (${port})`,
@@ -142,7 +145,7 @@ test('what is not installed, or too old, comes with advice', async () => {
       'redis-server is not installed: scripts/install-test-servers.sh --peers installs it',
     )
     const absent = { name: 'x', program: 'no-such-server', args: [], directory, ports: [] }
-    const peer = new ForeignServerProcess(absent)
+    const peer = new ThirdPartyServerProcess(absent)
     await peer.launch()
     await expect(peer.ready(5000)).rejects.toThrow('no-such-server is not installed')
   })

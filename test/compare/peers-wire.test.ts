@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest'
 import { ByteQueue } from '../../compare/load/drivers/byte-queue.ts'
 import type { DriverConnection, StoreProtocolDriver } from '../../compare/load/drivers/connection.ts'
 import { EtcdDriver } from '../../compare/load/drivers/etcd-driver.ts'
-import { JetStreamDriver, keyToSubjectToken } from '../../compare/load/drivers/jetstream-driver.ts'
-import { openForeignStoreTarget } from '../../compare/load/drivers/open-foreign-store.ts'
+import { JetStreamDriver, keyToNatsSubjectToken } from '../../compare/load/drivers/jetstream-driver.ts'
+import { openThirdPartyLoadTarget } from '../../compare/load/drivers/open-foreign-store.ts'
 import { RedisDriver } from '../../compare/load/drivers/redis-driver.ts'
 import { keyToZnodeName, ZooKeeperDriver } from '../../compare/load/drivers/zookeeper-driver.ts'
 import type { SingleRequestOperation } from '../../compare/load/target.ts'
@@ -114,8 +114,8 @@ describe('names', () => {
     expect(keyToZnodeName('user42')).toBe('/bench/user42')
     expect(keyToZnodeName('a/b%')).toBe('/bench/a%2fb%25')
     expect(keyToZnodeName('..')).toBe('/bench/%2e%2e')
-    expect(keyToSubjectToken('user-42')).toBe('user-42')
-    expect(keyToSubjectToken('a.b=*')).toBe('a=2eb=3d=2a')
+    expect(keyToNatsSubjectToken('user-42')).toBe('user-42')
+    expect(keyToNatsSubjectToken('a.b=*')).toBe('a=2eb=3d=2a')
   })
 })
 
@@ -239,7 +239,7 @@ describe('a connection', () => {
     })
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     const endpoint = `127.0.0.1:${(server.address() as { port: number }).port}`
-    const target = await openForeignStoreTarget({ kind: 'redis', endpoint, wait: 0 }, { retries: true })
+    const target = await openThirdPartyLoadTarget({ kind: 'redis', endpoint, wait: 0 }, { retries: true })
     try {
       const waiting = submitOne(target, update('a', '1'))
       await expect.poll(() => sockets.length).toBe(1)
@@ -269,7 +269,7 @@ describe('a connection', () => {
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     const endpoint = `127.0.0.1:${(server.address() as { port: number }).port}`
     const spec = { kind: 'jetstream', endpoints: [endpoint], bucket: 'b' } as const
-    const target = await openForeignStoreTarget(spec, { retries: true })
+    const target = await openThirdPartyLoadTarget(spec, { retries: true })
     try {
       const answers = await submitAll(target, [update('a', '1'), update('b', '1')])
       expect(answers).toEqual([`${endpoint}: no answer in time`, null])

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { CONTENDERS } from '../../compare/description/contenders.ts'
+import { COMPARED_PROTOCOLS_AND_STORES } from '../../compare/description/contenders.ts'
 import { parseNetworkConditions } from '../../compare/description/network.ts'
 import { openLoadTarget } from '../../compare/load/open-target.ts'
 import type { LoadTarget, LoadTargetSpec, SingleRequestOperation } from '../../compare/load/target.ts'
-import { FOREIGN_SYSTEMS } from '../../compare/systems/foreign-systems.ts'
+import { THIRD_PARTY_SYSTEMS_UNDER_TEST } from '../../compare/systems/foreign-systems.ts'
 import {
   bytes,
   isAlive,
@@ -29,8 +29,8 @@ async function expectValue(kind: string, reader: Reader, key: string, value: Uin
 }
 
 test('every peer is a contender, and says why it cannot be measured at a point', () => {
-  expect(Object.keys(FOREIGN_SYSTEMS)).toEqual(
-    CONTENDERS.filter(({ kind }) => kind === 'peer').map(({ name }) => name),
+  expect(Object.keys(THIRD_PARTY_SYSTEMS_UNDER_TEST)).toEqual(
+    COMPARED_PROTOCOLS_AND_STORES.filter(({ kind }) => kind === 'peer').map(({ name }) => name),
   )
   const network = parseNetworkConditions({
     replicas: 3,
@@ -40,7 +40,7 @@ test('every peer is a contender, and says why it cannot be measured at a point',
     sites: [],
     links: [],
   })
-  for (const system of Object.values(FOREIGN_SYSTEMS)) {
+  for (const system of Object.values(THIRD_PARTY_SYSTEMS_UNDER_TEST)) {
     expect(system.refusal({ ...PLAIN_POINT, network })).toMatch(/links/)
     expect(system.refusal({ ...PLAIN_POINT, chains: 2 })).toMatch(/chains/)
   }

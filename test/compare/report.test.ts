@@ -1,17 +1,21 @@
 import { describe, expect, test } from 'vitest'
-import { parseDescription } from '../../compare/description/description.ts'
+import { parseExperimentDescription } from '../../compare/description/description.ts'
 import { buildExperiment } from '../../compare/description/experiment.ts'
 import type { MetricName } from '../../compare/description/metrics.ts'
 import { ResultsAnalysis } from '../../compare/report/analysis.ts'
 import { predictMetric } from '../../compare/report/formulas.ts'
 import { buildComparisonReport } from '../../compare/report/report.ts'
-import { RESULTS_VERSION, type Results, type TimeSliceResult } from '../../compare/results.ts'
+import {
+  type ExperimentResults,
+  RESULTS_FORMAT_VERSION,
+  type TimeSliceResult,
+} from '../../compare/results.ts'
 import { parseResults, serializeResults } from '../../compare/results-file.ts'
 
 /** Makes results in which each contender has the given throughput in each start, at every point. */
-function resultsOf(data: object, rates: Readonly<Record<string, readonly number[]>>): Results {
+function resultsOf(data: object, rates: Readonly<Record<string, readonly number[]>>): ExperimentResults {
   const protocols = Object.keys(rates).filter((name) => name !== 'control')
-  const description = parseDescription({ protocols, ...data })
+  const description = parseExperimentDescription({ protocols, ...data })
   const latencies = { count: 10, p50Us: 1000, p99Us: 2000, maxUs: 3000 }
   const slices = buildExperiment(description).points.flatMap((_, point) =>
     Object.entries(rates).flatMap(([name, starts]) =>
@@ -37,7 +41,7 @@ function resultsOf(data: object, rates: Readonly<Record<string, readonly number[
     ),
   )
   return {
-    version: RESULTS_VERSION,
+    version: RESULTS_FORMAT_VERSION,
     description,
     command: 'catenary compare',
     began: '2026-01-01T00:00:00Z',

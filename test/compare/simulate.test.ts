@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { parseDescription } from '../../compare/description/description.ts'
+import { parseExperimentDescription } from '../../compare/description/description.ts'
 import { simulatedSlices } from '../support/simulated-slices.ts'
 
 const WRITES = { reads: 0, records: 100 }
@@ -62,6 +62,8 @@ test('an aborted simulation throws the reason', async () => {
 })
 
 test('a wrong cost is refused', () => {
-  expect(() => parseDescription({ costs: { readMs: 1 } })).toThrow(/costs.*readUs, writeUs/)
-  expect(() => parseDescription({ costs: { syncUs: -1 } })).toThrow(/costs.syncUs.*microseconds from 0/)
+  expect(() => parseExperimentDescription({ costs: { readMs: 1 } })).toThrow(/costs.*readUs, writeUs/)
+  expect(() => parseExperimentDescription({ costs: { syncUs: -1 } })).toThrow(
+    /costs.syncUs.*microseconds from 0/,
+  )
 })

@@ -5,9 +5,9 @@ import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { CleanStore, SessionRecord, StoredItem } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import type { Entry, EntryOrigin } from '../../protocol/entry.ts'
-import { asEpoch, asKey, asMillis, asRequestNumber, asSeq, asSessionId } from '../../protocol/ids.ts'
-import { DeferredStore } from '../../server/storage/deferred-store.ts'
+import type { Entry, EntryOriginRequest } from '../../protocol/entry.ts'
+import { asEpoch, asKey, asMillis, asSeq, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
+import { DeferredApplyStore } from '../../server/storage/deferred-store.ts'
 import type { DurableStore } from '../../server/storage/durable-store.ts'
 import { openLmdbStore } from '../../server/storage/lmdb-store.ts'
 import { StoreModel } from '../server/storage/store-model.ts'
@@ -85,10 +85,10 @@ const item = (name: string, value: string, version: number, expiresAtWallMs = 0)
   version: asSeq(version),
   expiresAtWallMs: asMillis(expiresAtWallMs),
 })
-const origin = (session: number, requestNumber: number, answeredBelow: number): EntryOrigin => ({
+const origin = (session: number, requestNumber: number, answeredBelow: number): EntryOriginRequest => ({
   session: asSessionId(session),
-  requestNumber: asRequestNumber(requestNumber),
-  answeredBelow: asRequestNumber(answeredBelow),
+  requestNumber: asSessionRequestNumber(requestNumber),
+  answeredBelow: asSessionRequestNumber(answeredBelow),
   result: {
     type: 'read-back',
     applied: true,
@@ -104,7 +104,7 @@ const names = (items: readonly { key: string }[]) => items.map((found) => found.
 describe.each([
   { name: 'memory', start: memory },
   { name: 'lmdb', start: () => lmdb() },
-  { name: 'lmdb, deferred', start: () => lmdb((store) => new DeferredStore(store)) },
+  { name: 'lmdb, deferred', start: () => lmdb((store) => new DeferredApplyStore(store)) },
 ])('a clean store: $name', ({ start }) => {
   function begin(): Subject {
     const subject = start()

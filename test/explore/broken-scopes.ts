@@ -2,7 +2,7 @@
  * The protocol rules that the exhaustive search can disable. Each has the smallest search bounds (members,
  * writes, crashes and so on) with which the resulting bug appears.
  */
-import type { BrokenRuleName } from '../../sim/broken/rules.ts'
+import type { BreakableRuleName } from '../../sim/broken/rules.ts'
 import type { ChainScope } from './chain/scope.ts'
 import type { RaftScope } from './raft/model.ts'
 
@@ -20,7 +20,7 @@ export const BROKEN_CHAIN_RULE_SCOPES = {
   'joiner-serves-at-once': { ...ONE_WRITE, joins: 1, holds: 2 },
   'served-without-handoff': A_JOIN,
   'last-one-dropped': { ...A_JOIN, members: 1 },
-} as const satisfies Partial<Record<BrokenRuleName, Partial<ChainScope>>>
+} as const satisfies Partial<Record<BreakableRuleName, Partial<ChainScope>>>
 
 const ONE_ELECTION: Partial<RaftScope> = { entries: 0, crashes: 0, campaigns: 1 }
 
@@ -30,4 +30,4 @@ export const BROKEN_RAFT_RULE_SCOPES = {
   'acks-before-the-disk': { ...ONE_ELECTION, crashes: 1, campaigns: 2 },
   'disk-lies': ONE_ELECTION,
   'counts-too-much': { ...ONE_ELECTION, entries: 1 },
-} as const satisfies Partial<Record<BrokenRuleName, Partial<RaftScope>>>
+} as const satisfies Partial<Record<BreakableRuleName, Partial<RaftScope>>>

@@ -3,7 +3,7 @@
  */
 
 import { printJson, printToStderr, printToStdout } from '../../cli/output/print.ts'
-import type { BrokenRule } from '../../sim/broken/rule.ts'
+import type { BreakableRule } from '../../sim/broken/rule.ts'
 import { ChainModel } from './chain/model.ts'
 import type { ChainScope } from './chain/scope.ts'
 import { MoveModel } from './move/model.ts'
@@ -21,7 +21,7 @@ type Sized = ExplorableModel & { readonly sizes: ProcessStateCounts }
 
 export function exploreChain(
   scope: ChainScope,
-  broken: BrokenRule | null,
+  broken: BreakableRule | null,
   { json }: Output,
 ): Promise<number> {
   const { members, writes, reads, crashes, joins, rotations, partitions, restarts, hasty, holds, snapshots } =
@@ -63,7 +63,11 @@ function boundOf(holds: number | null): string {
   return `requests and faults at any moment, ${held} held up, the rest in one order`
 }
 
-export function exploreRaft(scope: RaftScope, broken: BrokenRule | null, { json }: Output): Promise<number> {
+export function exploreRaft(
+  scope: RaftScope,
+  broken: BreakableRule | null,
+  { json }: Output,
+): Promise<number> {
   const { members, entries, crashes, campaigns, heartbeats, network } = scope
   const title =
     `a Raft ensemble of ${members}, ${entries} x entry, ${crashes} x crash, ${campaigns} x campaign, ` +

@@ -5,7 +5,7 @@
  * Messages are late or lost, and the rates of clocks differ by less than 10 %.
  */
 import { Rng } from '../../sim/kernel/rng.ts'
-import { Scheduler } from '../../sim/kernel/scheduler.ts'
+import { VirtualTimeScheduler } from '../../sim/kernel/scheduler.ts'
 
 export const RULES = {
   'renewal checks the fence': 'A renewal commits only at the version of the fence that the server has read.',
@@ -80,7 +80,7 @@ export function walk(seed: number, leftOut: Rule | null = null): Outcome {
 class Walk {
   readonly #rng: Rng
   readonly #leftOut: Rule | null
-  readonly #scheduler = new Scheduler()
+  readonly #scheduler = new VirtualTimeScheduler()
   readonly #slowShare: number
   readonly #serverRate: number
   readonly #tree: Tree = {

@@ -2,7 +2,7 @@
 import { parseArgs } from 'node:util'
 import { requireIntegerInRange } from '../../cli/options/number-ranges.ts'
 import { UsageError } from '../../cli/options/parse-values.ts'
-import { BROKEN_RULES } from '../../sim/broken/rules.ts'
+import { ALL_BREAKABLE_RULES } from '../../sim/broken/rules.ts'
 import { runProgram } from '../support/run-program.ts'
 import { BROKEN_CHAIN_RULE_SCOPES, BROKEN_RAFT_RULE_SCOPES } from './broken-scopes.ts'
 import { DEFAULT_CHAIN_SCOPE } from './chain/scope.ts'
@@ -61,9 +61,13 @@ function chain(args: string[]): Promise<number> {
   const { numbers, everyOrder, fault, json } = parse(args, CHAIN, ['every-order', 'fault'])
   if (fault !== null) {
     const name = ruleIn(BROKEN_CHAIN_RULE_SCOPES, fault)
-    return exploreChain({ ...DEFAULT_CHAIN_SCOPE, ...BROKEN_CHAIN_RULE_SCOPES[name] }, BROKEN_RULES[name], {
-      json,
-    })
+    return exploreChain(
+      { ...DEFAULT_CHAIN_SCOPE, ...BROKEN_CHAIN_RULE_SCOPES[name] },
+      ALL_BREAKABLE_RULES[name],
+      {
+        json,
+      },
+    )
   }
   const scope = { ...DEFAULT_CHAIN_SCOPE, holds: everyOrder ? null : 0, ...numbers }
   if (everyOrder && scope.holds !== null) throw new UsageError('--holds contradicts --every-order')
@@ -82,7 +86,7 @@ function raft(args: string[]): Promise<number> {
   const { numbers, fault, json } = parse(args, RAFT, ['fault'])
   if (fault === null) return exploreRaft({ ...DEFAULT_RAFT_SCOPE, ...numbers }, null, { json })
   const name = ruleIn(BROKEN_RAFT_RULE_SCOPES, fault)
-  return exploreRaft({ ...DEFAULT_RAFT_SCOPE, ...BROKEN_RAFT_RULE_SCOPES[name] }, BROKEN_RULES[name], {
+  return exploreRaft({ ...DEFAULT_RAFT_SCOPE, ...BROKEN_RAFT_RULE_SCOPES[name] }, ALL_BREAKABLE_RULES[name], {
     json,
   })
 }

@@ -1,4 +1,4 @@
-import { Interner } from '../../sim/interner.ts'
+import { StringInterner } from '../../sim/interner.ts'
 
 /**
  * One process in the exhaustive search, such as a replica or a Raft member: how to create it, apply an event
@@ -56,8 +56,8 @@ const LIVE_MAX = 3000
  */
 export class ProcessStateCache<Node, Event, Effects, Summary> {
   readonly #machine: ProcessStateMachine<Node, Event, Effects, Summary>
-  readonly #states = new Interner<Known<Summary>>()
-  readonly #events = new Interner<Event>()
+  readonly #states = new StringInterner<Known<Summary>>()
+  readonly #events = new StringInterner<Event>()
   readonly #arrivals = new Map<number, number>()
   readonly #outcomes = new Map<number, ProcessTransition<Effects> | string>()
   /**

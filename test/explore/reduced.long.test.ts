@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { BROKEN_RULES } from '../../sim/broken/rules.ts'
+import { ALL_BREAKABLE_RULES } from '../../sim/broken/rules.ts'
 import { BROKEN_CHAIN_RULE_SCOPES } from './broken-scopes.ts'
 import { ChainModel } from './chain/model.ts'
 import type { ChainScope } from './chain/scope.ts'
@@ -32,7 +32,8 @@ const SMALLER: readonly [name: keyof typeof BROKEN_CHAIN_RULE_SCOPES, scope: Par
 ]
 
 test.each(SMALLER)('with %s, the covered states break nothing that the others do not', (name, scope) => {
-  const model = () => new ChainModel({ ...BROKEN_CHAIN_RULE_SCOPES[name], ...scope }, BROKEN_RULES[name])
+  const model = () =>
+    new ChainModel({ ...BROKEN_CHAIN_RULE_SCOPES[name], ...scope }, ALL_BREAKABLE_RULES[name])
 
   const [full, reduced] = [violationsOf(inFull(model())), violationsOf(model())]
 
@@ -44,7 +45,7 @@ test.each(SMALLER)('with %s, the covered states break nothing that the others do
 /** These cases are too large to explore completely, so only the first violation is compared. */
 const FIRST = ['tail-without-lease', 'handoff-to-commit', 'served-without-handoff'] as const
 test.each(FIRST)('with %s, the verdict is the same', (name) => {
-  const model = () => new ChainModel(BROKEN_CHAIN_RULE_SCOPES[name], BROKEN_RULES[name])
+  const model = () => new ChainModel(BROKEN_CHAIN_RULE_SCOPES[name], ALL_BREAKABLE_RULES[name])
 
   const [full, reduced] = [explored(inFull(model())), explored(model())]
 

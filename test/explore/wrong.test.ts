@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { BROKEN_RULES } from '../../sim/broken/rules.ts'
+import { ALL_BREAKABLE_RULES } from '../../sim/broken/rules.ts'
 import { BROKEN_CHAIN_RULE_SCOPES, BROKEN_RAFT_RULE_SCOPES } from './broken-scopes.ts'
 import { ChainModel } from './chain/model.ts'
 import { explored, traceOf } from './explored.ts'
@@ -21,7 +21,7 @@ const CHAIN: readonly [name: keyof typeof BROKEN_CHAIN_RULE_SCOPES, message: Reg
 ]
 
 test.each(CHAIN)('a chain with %s is found out', (name, message) => {
-  const search = explored(new ChainModel(BROKEN_CHAIN_RULE_SCOPES[name], BROKEN_RULES[name]), {
+  const search = explored(new ChainModel(BROKEN_CHAIN_RULE_SCOPES[name], ALL_BREAKABLE_RULES[name]), {
     statesMax: 2_000_000,
   })
 
@@ -39,7 +39,7 @@ const RAFT: readonly [name: keyof typeof BROKEN_RAFT_RULE_SCOPES, message: RegEx
 ]
 
 test.each(RAFT)('an ensemble with %s is found out', (name, message) => {
-  const search = explored(new RaftModel(BROKEN_RAFT_RULE_SCOPES[name], BROKEN_RULES[name]), {
+  const search = explored(new RaftModel(BROKEN_RAFT_RULE_SCOPES[name], ALL_BREAKABLE_RULES[name]), {
     statesMax: 2_000_000,
   })
 

@@ -1,9 +1,9 @@
 /** Generates valid and invalid frames for the ZooKeeper listener. */
 import { type FieldType, JuteWriter, type RecordLayout } from '../../protocol/zookeeper/jute.ts'
 import { MULTI_OPS } from '../../protocol/zookeeper/multi.ts'
-import { OPS, type OpName } from '../../protocol/zookeeper/ops.ts'
+import { type OpName, ZK_OPERATIONS } from '../../protocol/zookeeper/ops.ts'
 import { decodeConnectResponse, encodeConnectRequest } from '../../protocol/zookeeper/packets.ts'
-import { PATH_AND_WATCH } from '../../protocol/zookeeper/records.ts'
+import { PATH_AND_WATCH_FLAG } from '../../protocol/zookeeper/records.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { changedOnce, joined, putInt, type Requests, randomBytes } from './mutations.ts'
 
@@ -51,7 +51,7 @@ const LONGS = [0, 1, -1, 1000, 2 ** 40, 2 ** 40 - 1, Number.MAX_SAFE_INTEGER, -N
 /** Unknown op codes, and those that only the server may use. */
 const ODD_CODES = [0, -1, 10, 20, 102, 108, 1000, -10, -12, -100, 0x7fffffff, -0x80000000]
 const XIDS = [-1, -2, -4, -8, 0, 0x7fffffff]
-const OP_NAMES = Object.keys(OPS) as OpName[]
+const OP_NAMES = Object.keys(ZK_OPERATIONS) as OpName[]
 const MULTI_NAMES = Object.keys(MULTI_OPS) as (keyof typeof MULTI_OPS)[]
 const FRAME_BYTES_MAX = 0xfffff
 const WORDS = 'ruok isro srvr stat cons conf envi mntr dump wchs wchc wchp dirs crst srst gtmk hash'.split(
@@ -118,8 +118,8 @@ class FrameMaker {
     writer.int(0)
     this.#xid += 1
     writer.int(this.#rng.chance(0.05) ? this.#rng.pick(XIDS) : this.#xid)
-    writer.int(OPS[name].code)
-    this.#record(writer, OPS[name].request, name)
+    writer.int(ZK_OPERATIONS[name].code)
+    this.#record(writer, ZK_OPERATIONS[name].request, name)
     writer.patchInt(0, writer.length - 4)
     return writer.take()
   }
@@ -186,7 +186,7 @@ class FrameMaker {
     const rng = this.#rng
     for (let left = rng.between(0, 5); left > 0; left -= 1) {
       const name = rng.pick(MULTI_NAMES)
-      const row = op === 'multi' ? MULTI_OPS[name] : { code: rng.pick([4, 8]), request: PATH_AND_WATCH }
+      const row = op === 'multi' ? MULTI_OPS[name] : { code: rng.pick([4, 8]), request: PATH_AND_WATCH_FLAG }
       writer.int(row.code)
       writer.bool(false)
       writer.int(-1)
@@ -204,7 +204,7 @@ class FrameMaker {
     let payload: Uint8Array = frame.slice(4)
     const code = rng.fraction()
     if (code < 0.02) putInt(payload, 4, rng.pick(ODD_CODES))
-    else if (code < 0.1) putInt(payload, 4, OPS[rng.pick(OP_NAMES)].code)
+    else if (code < 0.1) putInt(payload, 4, ZK_OPERATIONS[rng.pick(OP_NAMES)].code)
     for (let changes = rng.chance(0.7) ? 1 : rng.scale(2, 8); changes > 0; changes -= 1)
       payload = changedOnce(rng, payload, { headerBytes: 8, numbers: INTS, other: this.#last })
     const framed = new Uint8Array(4 + payload.length)

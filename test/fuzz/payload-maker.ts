@@ -1,9 +1,9 @@
 /** Generates valid and invalid payloads of the native protocol. */
 
-import type { ClientMessage, RequestIdentity } from '../../protocol/client-messages.ts'
-import { encodeChainBatch, type MessageWithChain } from '../../protocol/codec/chain-codec.ts'
+import type { ClientToServerMessage, ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
+import { encodeChainBatch, type MessageWithChainId } from '../../protocol/codec/chain-codec.ts'
 import { encodeClientBatch, encodeServerBatch } from '../../protocol/codec/client-codec.ts'
-import type { Condition, Expiry, ReadOptions, WriteCommand } from '../../protocol/commands.ts'
+import type { Expiry, ReadOptions, WriteCommand, WriteCondition } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import {
   asChainId,
@@ -11,13 +11,13 @@ import {
   asIncarnation,
   asKey,
   asMillis,
-  asRequestNumber,
   asSeq,
   asServerId,
   asSessionId,
+  asSessionRequestNumber,
   type ChainId,
   type Key,
-  type Position,
+  type LogPosition,
 } from '../../protocol/ids.ts'
 import type { PeerMessage } from '../../protocol/peer-messages.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
@@ -104,7 +104,7 @@ export class PayloadMaker {
    * effect.
    */
   fenced(): Uint8Array {
-    const items: MessageWithChain[] = []
+    const items: MessageWithChainId[] = []
     while (items.length < 4) {
       const item = this.#item(this.#rng.pick(FENCED_EPOCHS))
       if (!UNFENCED.has(item.message.type)) items.push(item)
@@ -174,7 +174,7 @@ export class PayloadMaker {
     return asChainId(this.#rng.chance(0.9) ? 'c0' : this.#rng.pick(CHAINS))
   }
 
-  #request(): ClientMessage {
+  #request(): ClientToServerMessage {
     const rng = this.#rng
     const [call, chain] = [++this.#call, this.#chain()]
     const kind = rng.fraction()
@@ -201,9 +201,12 @@ export class PayloadMaker {
    * Picks the session and request number of a write. It mostly returns null (no session), because each
    * request with an unknown session adds a log entry.
    */
-  #identity(): RequestIdentity | null {
+  #identity(): ExactlyOnceWriteId | null {
     if (this.#rng.chance(0.95)) return null
-    const [requestNumber, answeredBelow] = [asRequestNumber(this.#number()), asRequestNumber(this.#number())]
+    const [requestNumber, answeredBelow] = [
+      asSessionRequestNumber(this.#number()),
+      asSessionRequestNumber(this.#number()),
+    ]
     return { session: asSessionId(1 + Math.floor(this.#number() / 2)), requestNumber, answeredBelow }
   }
 
@@ -219,7 +222,7 @@ export class PayloadMaker {
     return { consistency, atLeast: asSeq(rng.chance(0.98) ? 0 : rng.below(100)) }
   }
 
-  #condition(): Condition | null {
+  #condition(): WriteCondition | null {
     return this.#rng.pick([
       null,
       { type: 'absent' },
@@ -272,11 +275,11 @@ export class PayloadMaker {
 
   // Generates a message between replicas.
 
-  #item(epoch: number): MessageWithChain {
+  #item(epoch: number): MessageWithChainId {
     return { chain: this.#chain(), message: this.#chainMessage(epoch) }
   }
 
-  #position(): Position {
+  #position(): LogPosition {
     return { epoch: asEpoch(this.#number()), seq: asSeq(this.#number()) }
   }
 

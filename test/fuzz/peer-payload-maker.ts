@@ -2,8 +2,8 @@
 
 import {
   type CoordinatorMessage,
-  encodeCoordinatorPayload,
-  toWireArray,
+  coordinatorMessageToArray,
+  encodeCoordinatorMessageBatch,
 } from '../../coordinator/process/peer-messages.ts'
 import { asLogIndex, asTerm } from '../../coordinator/raft/ids.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
@@ -26,8 +26,8 @@ export class PeerPayloadMaker {
     if (how < 0.15) return this.#bomb()
     if (how < 0.25) return randomBytes(rng, rng.scale(1, 300))
     const ensemble = rng.pick(['', 'another', '00000000', 'x'.repeat(300)])
-    const arrays = Array.from({ length: rng.scale(1, 5) }, () => toWireArray(this.#message()))
-    const payload = encodeCoordinatorPayload(ensemble, arrays).slice()
+    const arrays = Array.from({ length: rng.scale(1, 5) }, () => coordinatorMessageToArray(this.#message()))
+    const payload = encodeCoordinatorMessageBatch(ensemble, arrays).slice()
     return how < 0.5
       ? payload
       : changedOnce(rng, payload, { headerBytes: 2, numbers: INTS, other: payload.slice() })

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type LocalCluster, startLocalCluster } from '../../launcher/local-cluster.ts'
 import type { LocalProcess } from '../../launcher/local-process.ts'
-import { memberCredentials } from '../../runtime/security/link-authentication.ts'
+import { clusterMemberCredentials } from '../../runtime/security/link-authentication.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 import type { Credentials } from '../../transport/node-scram.ts'
 import { ClosedReasons } from './closed-reasons.ts'
@@ -55,7 +55,8 @@ class ProcessTarget implements Target {
   readonly #pids: ReadonlyMap<LocalProcess, number>
 
   constructor(cluster: LocalCluster, secret: string | null) {
-    this.credentials = secret === null ? null : memberCredentials(new ClusterSecret(Buffer.from(secret)))
+    this.credentials =
+      secret === null ? null : clusterMemberCredentials(new ClusterSecret(Buffer.from(secret)))
     this.#cluster = cluster
     this.servers = cluster.servers.map(({ name }) => name)
     this.#logs = cluster.processes.map(

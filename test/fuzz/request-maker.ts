@@ -1,9 +1,9 @@
 /** Generates the requests of a hostile Redis client: valid ones, mutated ones, and random bytes. */
-import { COMMANDS } from '../../redis/registry.ts'
+import { REDIS_COMMANDS_BY_NAME } from '../../redis/registry.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { changedOnce, joined, type Requests } from './mutations.ts'
 
-const NAMES = [...COMMANDS.keys()].filter((name) => !['quit', 'debug', 'reset'].includes(name))
+const NAMES = [...REDIS_COMMANDS_BY_NAME.keys()].filter((name) => !['quit', 'debug', 'reset'].includes(name))
 /** Most requests use these commands. */
 const FREQUENT = ['get', 'set', 'incr', 'mget', 'mset', 'append', 'setrange', 'multi', 'exec', 'watch', 'del']
 const WORDS = [
@@ -96,7 +96,7 @@ class RequestMaker {
   request(): Buffer {
     const rng = this.#rng
     const name = rng.chance(0.5) ? rng.pick(FREQUENT) : rng.pick(NAMES)
-    const command = COMMANDS.get(name)
+    const command = REDIS_COMMANDS_BY_NAME.get(name)
     const arity = command?.arity ?? 2
     const few = Math.abs(arity) - 1
     const count = rng.chance(0.7) ? few + (arity < 0 ? rng.below(4) : 0) : rng.below(6)

@@ -1,11 +1,11 @@
 /** Decides what one hostile connection (a visit) sends, and how it must end. */
 
-import { decodeRequests } from '../../protocol/codec/batch.ts'
+import { decodeRequestBatch } from '../../protocol/codec/batch.ts'
 import { encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
 import { encodeFrame, encodeHello, HELLO_BYTES_MAX, type Hello } from '../../protocol/frame.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
-import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { type KnownSession, rememberSession, zookeeperFrames } from './frame-maker.ts'
 import { httpRequests } from './http-maker.ts'
@@ -168,7 +168,15 @@ export class VisitMaker {
     const listens = this.#rng.chance(0.3)
     const auth = this.#around.secured ? 'scram' : 'none'
     return encodeFrame(
-      encodeHello({ from, to: server, cluster, listens, auth, versions: PROTOCOL_VERSIONS, ...change }),
+      encodeHello({
+        from,
+        to: server,
+        cluster,
+        listens,
+        auth,
+        versions: SUPPORTED_PROTOCOL_VERSIONS,
+        ...change,
+      }),
     )
   }
 
@@ -224,7 +232,13 @@ export class VisitMaker {
     const hello = this.#hello({ to: '' })
     const [bytes, reason] = rng.pick<() => [Uint8Array, RegExp]>([
       () => {
-        const version = rng.pick([0, 1, PROTOCOL_VERSIONS.oldest - 1, PROTOCOL_VERSIONS.newest + 1, 255])
+        const version = rng.pick([
+          0,
+          1,
+          SUPPORTED_PROTOCOL_VERSIONS.oldest - 1,
+          SUPPORTED_PROTOCOL_VERSIONS.newest + 1,
+          255,
+        ])
         return [
           this.#hello({ to: '', versions: { oldest: version, newest: version } }),
           /no common protocol version/,
@@ -332,7 +346,7 @@ export class VisitMaker {
  */
 function refusalOf(payload: Uint8Array): RegExp | null {
   try {
-    decodeRequests(payload)
+    decodeRequestBatch(payload)
     return null
   } catch (error) {
     if (!(error instanceof CodecError)) throw error

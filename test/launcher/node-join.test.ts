@@ -1,16 +1,16 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { parseEnsembleRows } from '../../coordinator/znodes/ensemble-rows.ts'
-import { nextEnsembleStep, type OwnNode } from '../../launcher/node/ensemble-step.ts'
+import { parseEnsembleConfigLines } from '../../coordinator/znodes/ensemble-rows.ts'
+import { chooseEnsembleReconcileAction, type LocalNodeInfo } from '../../launcher/node/ensemble-step.ts'
 import { buildJoinRequest, readJoinRequest } from '../../launcher/node/join-messages.ts'
 import { DEFAULT_PORTS } from '../../launcher/node/node-directory.ts'
-import { makeToken, parseToken } from '../../launcher/node/token.ts'
+import { createJoinToken, parseJoinToken } from '../../launcher/node/token.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 
 const secret = new ClusterSecret(Buffer.from('the secret of this cluster'))
 const cluster = '0123456789abcdef'
 const address = { host: 'fd00::1', port: 8001 }
-const text = makeToken(secret, { cluster, usesTls: true, address })
-const token = parseToken(text, '--join')
+const text = createJoinToken(secret, { cluster, usesTls: true, address })
+const token = parseJoinToken(text, '--join')
 const application = { host: 'fd00::2', ports: [7001], challenge: 'c', answer: 'a' }
 const coordinators = [{ id: 'coordinator-1', host: 'fd00::1', peerPort: 2881, clientPort: 2181 }]
 const verdict = { secret: 'the secret of this cluster', coordinators }
@@ -33,7 +33,7 @@ describe('a token', () => {
     for (let at = 0; at < text.length; at++) {
       const mistyped = text.slice(0, at) + (text[at] === 'A' ? 'B' : 'A') + text.slice(at + 1)
       for (const wrong of [text.slice(0, at), mistyped])
-        expect(() => parseToken(wrong, '--join')).toThrow(/no token|cut off or mistyped/)
+        expect(() => parseJoinToken(wrong, '--join')).toThrow(/no token|cut off or mistyped/)
     }
   })
 })
@@ -76,12 +76,17 @@ describe('the exchange of a token', () => {
 describe('the next step of a node', () => {
   const roster = [1, 2, 3, 4].map((number) => ({ number, id: `${number}`, host: `h${number}` }))
   /** In `ensemble`, `1 2?` means that coordinator 1 votes and coordinator 2 is a learner. */
-  function step(ensemble: string, number: number, coordinator: OwnNode['coordinator'], host = `h${number}`) {
+  function step(
+    ensemble: string,
+    number: number,
+    coordinator: LocalNodeInfo['coordinator'],
+    host = `h${number}`,
+  ) {
     const rows = ensemble.split(' ').map(([n, learns]) => {
       return `server.${n}=h${n}:2881:3881:${learns ? 'observer' : 'participant'};h${n}:2181`
     })
     const node = { number, host, ports: DEFAULT_PORTS, coordinator }
-    const next = nextEnsembleStep(parseEnsembleRows(rows.join(',')) ?? [], roster, node)
+    const next = chooseEnsembleReconcileAction(parseEnsembleConfigLines(rows.join(',')) ?? [], roster, node)
     return next?.type === 'promote' ? `promote ${next.learners.map((row) => row.number)}` : next?.type
   }
 

@@ -1,9 +1,9 @@
 import type {
-  Condition,
   Expiry,
   Mutation,
   VersionedValue,
   WriteCommand,
+  WriteCondition,
   WriteResult,
 } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
@@ -160,7 +160,7 @@ export class SequentialStore {
   }
 }
 
-function meets(condition: Condition, current: VersionedValue | null): boolean {
+function meets(condition: WriteCondition, current: VersionedValue | null): boolean {
   switch (condition.type) {
     case 'absent':
       return current === null

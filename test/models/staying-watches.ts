@@ -1,13 +1,17 @@
 import type {
   CoordinatorSocket,
   CoordinatorSocketEvents,
-  SessionPlatform,
+  SessionSocketsAndClock,
 } from '../../client/coordinator/platform.ts'
 import type { ZnodeChange } from '../../coordinator/znodes/tree.ts'
 import { PacketSplitter } from '../../protocol/zookeeper/frames.ts'
 import type { ZkRequest } from '../../protocol/zookeeper/ops.ts'
-import { XIDS } from '../../protocol/zookeeper/ops.ts'
-import { decodeNotification, decodeRequest, readReply } from '../../protocol/zookeeper/packets.ts'
+import { RESERVED_XIDS } from '../../protocol/zookeeper/ops.ts'
+import {
+  decodeRequest,
+  decodeWatchNotification,
+  splitReplyHeaderAndBody,
+} from '../../protocol/zookeeper/packets.ts'
 
 /** One committed change of the tree, with its zxid. */
 export type CommittedChange = Pick<ZnodeChange, 'type' | 'path'> & { readonly zxid: number }
@@ -30,7 +34,7 @@ interface Watch {
 export class WatchTranscript {
   readonly connections: Heard[][] = []
 
-  over(platform: SessionPlatform): SessionPlatform {
+  over(platform: SessionSocketsAndClock): SessionSocketsAndClock {
     return {
       ...platform,
       dial: (address, events) => this.#listen((inner) => platform.dial(address, inner), events),
@@ -72,9 +76,9 @@ export class WatchTranscript {
 }
 
 function read(packet: Uint8Array, asked: ReadonlyMap<number, ZkRequest>): Heard {
-  const { header, body: payload } = readReply(packet)
-  if (header.xid === XIDS.notification) {
-    const { type, path } = decodeNotification(payload)
+  const { header, body: payload } = splitReplyHeaderAndBody(packet)
+  if (header.xid === RESERVED_XIDS.notification) {
+    const { type, path } = decodeWatchNotification(payload)
     return { type: 'event', what: `${type} ${path}` }
   }
   return { type: 'reply', request: asked.get(header.xid) ?? null, zxid: header.zxid, err: header.err }

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import Table from 'cli-table3'
-import { cutLongWords } from '../../sim/checker/explain/text.ts'
+import { truncateLongWords } from '../../sim/checker/explain/text.ts'
 import { hunt, type Kill } from './hunt.ts'
 import { MUTANTS, type Mutant } from './mutants.ts'
 import { Workshop } from './workshop.ts'
@@ -65,7 +65,8 @@ async function work(): Promise<void> {
   for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
     const kill = await hunt(workshop.build(mutant), mutant)
     kills.set(mutant, kill)
-    const outcome = kill === null ? 'ALIVE' : `${kill.by}: ${cutLongWords(kill.what.split('\n')[0] ?? '')}`
+    const outcome =
+      kill === null ? 'ALIVE' : `${kill.by}: ${truncateLongWords(kill.what.split('\n')[0] ?? '')}`
     console.error(`${kills.size}/${chosen.length} ${mutant.name}: ${outcome}`)
   }
 }
@@ -79,7 +80,7 @@ function report(): void {
   })
   for (const mutant of chosen) {
     const kill = kills.get(mutant) ?? null
-    table.push([mutant.name, kill?.by ?? 'ALIVE', kill === null ? '' : cutLongWords(kill.what)])
+    table.push([mutant.name, kill?.by ?? 'ALIVE', kill === null ? '' : truncateLongWords(kill.what)])
   }
   console.log(table.toString())
   const alive = chosen.filter((mutant) => !kills.get(mutant))

@@ -1,5 +1,5 @@
-import type { BrokenRule, SourceMutation } from '../../sim/broken/rule.ts'
-import { BROKEN_RULES } from '../../sim/broken/rules.ts'
+import type { BreakableRule, SourceMutation } from '../../sim/broken/rule.ts'
+import { ALL_BREAKABLE_RULES } from '../../sim/broken/rules.ts'
 
 /**
  * A deliberate bug for mutation testing: one safety rule that is removed from a build of the whole program.
@@ -9,6 +9,6 @@ export interface Mutant extends SourceMutation {
   readonly rule: string
 }
 
-export const MUTANTS: readonly Mutant[] = Object.entries<BrokenRule>(BROKEN_RULES).flatMap(
+export const MUTANTS: readonly Mutant[] = Object.entries<BreakableRule>(ALL_BREAKABLE_RULES).flatMap(
   ([name, { rule, mutant }]) => (mutant === undefined ? [] : [{ name, rule, ...mutant }]),
 )

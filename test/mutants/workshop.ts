@@ -74,7 +74,7 @@ const loaderOf = ({ name }: Mutant, table: string) => `
 import { createRequire as requireForMutant } from 'node:module'
 var changeOfMutant
 function withoutRule(...given) {
-  changeOfMutant ??= requireForMutant(import.meta.url)(${JSON.stringify(table)}).BROKEN_RULES['${name}'].mutant.change
+  changeOfMutant ??= requireForMutant(import.meta.url)(${JSON.stringify(table)}).ALL_BREAKABLE_RULES['${name}'].mutant.change
   return changeOfMutant(...given)
 }
 `

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import {
+  type AccessGrant,
   CLUSTER_PRINCIPAL,
-  type Grant,
   grantFromText,
   hasRoleOnPrefix,
   isAdmin,
@@ -9,25 +9,25 @@ import {
   UNRESTRICTED_PRINCIPAL,
   whyAccessDenied,
 } from '../../protocol/access.ts'
-import type { ClientMessage } from '../../protocol/client-messages.ts'
+import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import { asChainId, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 
 const ann = (...grants: string[]): Principal => ({
   name: 'ann',
   member: false,
-  grants: grants.map(grantFromText) as Grant[],
+  grants: grants.map(grantFromText) as AccessGrant[],
 })
 const chain = asChainId('c0')
 const value = new Uint8Array(1)
-const read = (command: ReadCommand): ClientMessage => ({
+const read = (command: ReadCommand): ClientToServerMessage => ({
   type: 'read',
   call: 1,
   chain,
   command,
   options: { consistency: { type: 'strong' }, atLeast: asSeq(0) },
 })
-const write = (command: WriteCommand): ClientMessage => ({
+const write = (command: WriteCommand): ClientToServerMessage => ({
   type: 'write',
   call: 1,
   chain,
@@ -81,7 +81,7 @@ describe('what a message needs', () => {
     const scan = (prefix: string) => read({ type: 'scan', prefix: asKey(prefix), after: null, limit: 1 })
     expect(whyAccessDenied(reader, scan('ab'))).toBeNull()
     expect(whyAccessDenied(reader, scan(''))).toBe('user ann may not read all keys')
-    const changes = (prefix: string): ClientMessage => ({
+    const changes = (prefix: string): ClientToServerMessage => ({
       type: 'changes',
       call: 1,
       chain,

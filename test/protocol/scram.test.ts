@@ -4,9 +4,9 @@ import { describe, expect, test } from 'vitest'
 import { CLUSTER_PRINCIPAL } from '../../protocol/access.ts'
 import { fromBase64, toBase64 } from '../../protocol/base64.ts'
 import {
-  createScramRecord,
-  DEFAULT_ITERATIONS,
-  ITERATIONS_MIN,
+  createScramPasswordRecord,
+  DEFAULT_PBKDF2_ITERATIONS,
+  PBKDF2_ITERATIONS_MIN,
   ScramClient,
   ScramError,
   ScramServer,
@@ -32,8 +32,8 @@ const RFC = {
 
 /** Creates a user directory with one user. The user's principal does not matter here. */
 function directory(user: string, password: string, salt: Uint8Array = RFC.salt): UserDirectory {
-  const salted = derive(password, salt, ITERATIONS_MIN)
-  const record = createScramRecord(primitives, { salted, salt, iterations: ITERATIONS_MIN })
+  const salted = derive(password, salt, PBKDF2_ITERATIONS_MIN)
+  const record = createScramPasswordRecord(primitives, { salted, salt, iterations: PBKDF2_ITERATIONS_MIN })
   return { find: (name) => (name === user ? { ...record, principal: CLUSTER_PRINCIPAL } : null) }
 }
 
@@ -99,7 +99,7 @@ describe('SCRAM-SHA-256', () => {
     }
     expect(ask('nobody')).toEqual(ask('nobody'))
     expect(ask('nobody').salt).not.toEqual(ask('somebody').salt)
-    expect(ask('nobody').iterations).toBe(DEFAULT_ITERATIONS)
+    expect(ask('nobody').iterations).toBe(DEFAULT_PBKDF2_ITERATIONS)
   })
 
   test('names that were changed on the way: the proof is worth nothing', () => {

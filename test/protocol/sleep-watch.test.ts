@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SuspendDetector, UNDETECTED_SUSPEND_MS } from '../../protocol/suspend-detector.ts'
+import { SuspendDetector, UNDETECTED_SUSPEND_MS_MAX } from '../../protocol/suspend-detector.ts'
 
 function machine() {
   const state = { monotonicMs: 0.3, leadMs: 1_000_000.4, preemptedMs: 0 }
@@ -32,7 +32,7 @@ test('short suspensions add up, and are noticed before they exceed what leases a
   let unnoticedMs = 0
   for (let i = 0; i < 200; i++) {
     unnoticedMs = notices(0.25) ? 0 : unnoticedMs + 0.25
-    expect(unnoticedMs).toBeLessThanOrEqual(UNDETECTED_SUSPEND_MS)
+    expect(unnoticedMs).toBeLessThanOrEqual(UNDETECTED_SUSPEND_MS_MAX)
   }
 })
 

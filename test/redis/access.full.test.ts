@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { type Grant, grantFromText, type Principal } from '../../protocol/access.ts'
+import { type AccessGrant, grantFromText, type Principal } from '../../protocol/access.ts'
 import type { RedisAuthenticator } from '../../redis/access/logins.ts'
 import { splitInlineCommand } from '../../redis/resp/request-reader.ts'
 import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../support/redis-wire.ts'
@@ -8,7 +8,7 @@ import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 type Changeable = { -readonly [Field in keyof Principal]: Principal[Field] }
 
 const grants = (...texts: string[]) =>
-  texts.map(grantFromText).filter((grant): grant is Grant => grant !== null)
+  texts.map(grantFromText).filter((grant): grant is AccessGrant => grant !== null)
 const userNamed = (name: string, ...texts: string[]): Changeable => ({
   name,
   member: false,

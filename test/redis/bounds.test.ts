@@ -3,7 +3,7 @@
  */
 import { connect, type Socket } from 'node:net'
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { type Grant, grantFromText, type Principal } from '../../protocol/access.ts'
+import { type AccessGrant, grantFromText, type Principal } from '../../protocol/access.ts'
 import type { RedisAuthenticator } from '../../redis/access/logins.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
@@ -65,7 +65,7 @@ test('one address cannot take all connections', async () => {
 })
 
 describe('connections that never log in', () => {
-  const ann: Principal = { name: 'ann', member: false, grants: [grantFromText('admin:') as Grant] }
+  const ann: Principal = { name: 'ann', member: false, grants: [grantFromText('admin:') as AccessGrant] }
   const access: RedisAuthenticator = {
     initial: null,
     users: () => [ann],

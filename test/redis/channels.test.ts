@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { asMillis, asSeq } from '../../protocol/ids.ts'
-import { decodeProgramEffects } from '../../protocol/programs.ts'
+import { decodeProgramSideEffects } from '../../protocol/programs.ts'
 import { RedisProgram } from '../../redis/programs/program.ts'
 import { encodePubSubMessage } from '../../redis/pubsub/channels.ts'
 import { lookUpCommand } from '../../redis/registry.ts'
-import { Args } from '../../redis/resp/request-reader.ts'
+import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
 import { host, runProgram } from '../support/program-host.ts'
 import { protocolOf } from '../support/protocols.ts'
 import { RedisWire } from '../support/redis-wire.ts'
@@ -160,7 +160,7 @@ describe('messages of scripts', () => {
   })
 
   test('reach the listener that has asked, also from the head of another server', () => {
-    const args = Args.of(['EVAL', TELL, '1', 'k', 'news'])
+    const args = RespRequestArguments.of(['EVAL', TELL, '1', 'k', 'news'])
     const run = (principal: Principal | null) => {
       const program = new RedisProgram([{ command: lookUpCommand(args), args }], {
         protocol: 2,
@@ -172,9 +172,9 @@ describe('messages of scripts', () => {
       return runProgram({ type, keys, payload }, state).reply
     }
     const message = encodePubSubMessage('channels', 'told', Buffer.from('news'))
-    expect(decodeProgramEffects(run(UNRESTRICTED_PRINCIPAL)).messages).toEqual([message])
+    expect(decodeProgramSideEffects(run(UNRESTRICTED_PRINCIPAL)).messages).toEqual([message])
     // A native client has no channels, so its script gets an error.
-    expect(decodeProgramEffects(run(null)).messages).toEqual([])
+    expect(decodeProgramSideEffects(run(null)).messages).toEqual([])
     expect(Buffer.from(run(null)).toString()).toContain('only a client of Redis can publish')
   })
 })

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { Redis } from 'ioredis'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Crc64 } from '../../redis/rdb/crc64.ts'
-import { readDump } from '../../redis/rdb/dump.ts'
+import { parseDumpPayload } from '../../redis/rdb/dump.ts'
 import { RdbError } from '../../redis/rdb/rdb-error.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { type RealRedis, startRealRedis } from '../support/redis-wire.ts'
@@ -320,7 +320,7 @@ describe('payloads', () => {
 function sizeOf(payload: Buffer): number {
   let size = 0
   try {
-    const value = readDump(payload, () => {})
+    const value = parseDumpPayload(payload, () => {})
     if (value?.type === 'string') return value.value.length
     if (value === null || value.type === 'unsupported') return 0
     for (const [name, bytes] of value.members) size += 1 + name.length + bytes.length

@@ -3,17 +3,17 @@
  * come from the store.
  */
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
-import type { ProgramState } from '../../chain/programs/programs.ts'
+import type { ProgramStoreView } from '../../chain/programs/programs.ts'
 import { asMillis, asSeq } from '../../protocol/ids.ts'
 import { InvariantViolation } from '../../protocol/invariants.ts'
 import { decodeProgramAnswer } from '../../protocol/programs.ts'
 import type { SessionCommand } from '../../redis/connection/session.ts'
-import { nodeRedisPorts } from '../../redis/listener/node-ports.ts'
+import { nodeJsRedisListenerRuntime } from '../../redis/listener/node-ports.ts'
 import { deterministicScriptTimer, type ScriptTimer } from '../../redis/lua/script-timer.ts'
 import { RedisProgram, runProgram } from '../../redis/programs/program.ts'
 import { ProgramHost } from '../../redis/programs/program-host.ts'
-import { COMMANDS, lookUpCommand } from '../../redis/registry.ts'
-import { Args } from '../../redis/resp/request-reader.ts'
+import { lookUpCommand, REDIS_COMMANDS_BY_NAME } from '../../redis/registry.ts'
+import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
@@ -34,7 +34,7 @@ afterAll(async () => {
 })
 
 function breakCommand(name: string, error: Error = FAULT): void {
-  const command = COMMANDS.get(name) as Required<SessionCommand>
+  const command = REDIS_COMMANDS_BY_NAME.get(name) as Required<SessionCommand>
   for (const way of (['run', 'serve'] as const).filter((way) => command[way] !== undefined))
     vi.spyOn(command, way).mockImplementation(() => {
       if (name === 'keys') return Promise.reject(error)
@@ -77,7 +77,12 @@ test.each([
   expect(solo.bugs.slice(known)).toEqual([FAULT])
 })
 
-const EMPTY: ProgramState = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(1) }
+const EMPTY: ProgramStoreView = {
+  newest: () => null,
+  newestFrom: () => [],
+  seq: asSeq(1),
+  wallMs: asMillis(1),
+}
 
 /**
  * Runs Redis requests as one atomic batch (program). @returns the number of its writes, and its error if it
@@ -88,9 +93,9 @@ function run(
   state = EMPTY,
   scriptTimer: ScriptTimer = deterministicScriptTimer(),
 ) {
-  const host = new ProgramHost({ ...nodeRedisPorts, scriptTimer }, () => {})
+  const host = new ProgramHost({ ...nodeJsRedisListenerRuntime, scriptTimer }, () => {})
   const given = requests
-    .map((words) => Args.of(words))
+    .map((words) => RespRequestArguments.of(words))
     .map((args) => ({ command: lookUpCommand(args), args }))
   const program = new RedisProgram(given, {
     protocol: 2,

@@ -8,39 +8,39 @@ import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import {
   decodeProgramAnswer,
   encodeProgram,
-  type RedisArguments,
-  type WatchedVersions,
+  type RedisCommandArguments,
+  type WatchedKeyVersions,
 } from '../../protocol/programs.ts'
 import { REDIS_LISTENER_LIMITS } from '../../redis/listener/settings.ts'
-import { Args } from '../../redis/resp/request-reader.ts'
+import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
 import { runProgram } from '../support/program-host.ts'
 
 const OWN = asKey('own')
 const EMPTY = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(1) }
 
-function refusalOf(request: RedisArguments, watched: WatchedVersions = new Map()): string | null {
+function refusalOf(request: RedisCommandArguments, watched: WatchedKeyVersions = new Map()): string | null {
   const call = encodeProgram([request], { keys: [OWN], protocol: 2, watched })
   const answer = decodeProgramAnswer(runProgram(call, EMPTY).reply)
   return answer.type === 'refused' ? Buffer.from(answer.reason).toString() : null
 }
 
 test('a program cannot watch a key that it does not name, because no grant was checked for that key', () => {
-  const get = Args.of(['GET', OWN])
+  const get = RespRequestArguments.of(['GET', OWN])
   expect(refusalOf(get, new Map([[OWN, null]]))).toBeNull()
   expect(refusalOf(get, new Map([[asKey('other'), null]]))).toContain('only use the keys that it names')
 })
 
 test('the arguments of a request cannot be longer than the request', () => {
-  const repeated = Args.of(['MGET', OWN])
+  const repeated = RespRequestArguments.of(['MGET', OWN])
   repeated.add(4, 7)
   expect(refusalOf(repeated)).toContain('begins inside another one')
-  const prefixed = Args.of(['GET', OWN])
+  const prefixed = RespRequestArguments.of(['GET', OWN])
   prefixed.area = 'a'.repeat(100)
   expect(refusalOf(prefixed)).toContain('no such database')
 })
 
 test('an undeclared key needs a grant of the sender, and one of the user for whom the program says it asks', () => {
-  const script = Args.of(['EVAL', "return redis.call('GET', '{own}x')", '1', OWN])
+  const script = RespRequestArguments.of(['EVAL', "return redis.call('GET', '{own}x')", '1', OWN])
   const state = { ...EMPTY, undeclared: { isOnlyChain: true, use: () => {} } }
   const over = (prefix: string) => [{ role: 'write', prefix: asKey(prefix) }] as const
   const replyTo = (sender: string | null, user: string) => {
@@ -55,14 +55,14 @@ test('an undeclared key needs a grant of the sender, and one of the user for who
 })
 
 test('a program that is larger than any transaction is refused before it is decoded', () => {
-  const refusalOfAll = (requests: readonly RedisArguments[]) => {
+  const refusalOfAll = (requests: readonly RedisCommandArguments[]) => {
     const call = encodeProgram(requests, { keys: [], protocol: 2, watched: new Map() })
     return Buffer.from(runProgram(call, EMPTY).reply).toString()
   }
-  expect(refusalOfAll(Array(REDIS_LISTENER_LIMITS.queuedMax + 1).fill(Args.of(['PING'])))).toContain(
-    'more than 32768 requests',
-  )
-  const long = Args.of(['PING'])
+  expect(
+    refusalOfAll(Array(REDIS_LISTENER_LIMITS.queuedMax + 1).fill(RespRequestArguments.of(['PING']))),
+  ).toContain('more than 32768 requests')
+  const long = RespRequestArguments.of(['PING'])
   while (long.count < 2 * REDIS_LISTENER_LIMITS.argumentsMax) long.add(4, 4)
   expect(refusalOfAll([long])).toMatch(/more than \d+ items/)
 })

@@ -3,11 +3,11 @@
  * a read of the new value. This can happen at a proxy, or at a replica with a dirty key.
  */
 import { expect, test } from 'vitest'
-import type { FeedItem } from '../../client/chain-feed.ts'
+import type { ChangeFeedItem } from '../../client/chain-feed.ts'
 import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { asKey } from '../../protocol/ids.ts'
 import { RedisClientState } from '../../redis/connection/client-state.ts'
-import type { ChangeFollower } from '../../redis/pubsub/change-follower.ts'
+import type { KeyChangeFeedFollower } from '../../redis/pubsub/change-follower.ts'
 import { ClientCacheTracking } from '../../redis/pubsub/tracking.ts'
 import { ReplyWriter } from '../../redis/resp/reply-writer.ts'
 import { host } from '../support/program-host.ts'
@@ -26,8 +26,11 @@ class Client extends RedisClientState {
 }
 
 test('a second read of a key does not hide a change from the reply of the first', () => {
-  const changes: Pick<ChangeFollower, 'begin' | 'hasPassed'> = { begin: () => {}, hasPassed: () => false }
-  const listener = { changes: changes as ChangeFollower, ports: host.ports, proxies: false }
+  const changes: Pick<KeyChangeFeedFollower, 'begin' | 'hasPassed'> = {
+    begin: () => {},
+    hasPassed: () => false,
+  }
+  const listener = { changes: changes as KeyChangeFeedFollower, ports: host.ports, proxies: false }
   const tracking = new ClientCacheTracking({ listener, find: () => null, bytesMax: 1024 })
   const client = new Client()
   const key = asKey('list')
@@ -36,7 +39,7 @@ test('a second read of a key does not hide a change from the reply of the first'
 
   tracking.note(client, [key], 5) // the client reads the key (LLEN) before the change at seq 6
   tracking.note(client, [key], 6) // it reads the key again (EXISTS) after that change
-  tracking.onChanges([{ change: { key, seq: 6 } } as FeedItem])
+  tracking.onChanges([{ change: { key, seq: 6 } } as ChangeFeedItem])
 
   expect(Buffer.from(client.heard.written).toString()).toMatch(/invalidate\r\n\*1\r\n\$4\r\nlist\r\n$/)
 })

@@ -4,7 +4,11 @@
  */
 import { expect, test } from 'vitest'
 import { writesForChangefeed } from '../../chain/changefeed/visible-writes.ts'
-import { decodePartKey, RESERVED_KEYS_START, TRIM_KEYS_START } from '../../protocol/collections.ts'
+import {
+  decodeCollectionPartKey,
+  RESERVED_KEYS_START,
+  TRIM_RECORD_KEYS_START,
+} from '../../protocol/collections.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { checkNoLeakedCollectionParts } from '../../sim/rules/collection-parts.ts'
 import { RedisHead } from '../support/redis-head.ts'
@@ -123,7 +127,7 @@ test.each(Array.from({ length: SEEDS }, (_, seed) => seed))('lists behave like a
   }
   head.finishBackgroundWork()
   expect(head.send(['LRANGE', 'a', '0', '-1'], ['LRANGE', 'b', '0', '-1'])).toEqual([lists['a'], lists['b']])
-  expect(head.keysIn(TRIM_KEYS_START)).toEqual([])
+  expect(head.keysIn(TRIM_RECORD_KEYS_START)).toEqual([])
   checkNoLeakedCollectionParts(head.store, 'the head')
   head.send(['DEL', 'a', 'b'])
   head.finishBackgroundWork()
@@ -137,13 +141,15 @@ const shownFrom = ({ entries }: RedisHead, from: number) =>
   entries
     .slice(from)
     .flatMap(({ writes }) => writesForChangefeed(writes))
-    .map(({ key, value }) => (decodePartKey(key) === null ? key : value && Buffer.from(value).toString()))
+    .map(({ key, value }) =>
+      decodeCollectionPartKey(key) === null ? key : value && Buffer.from(value).toString(),
+    )
 
 test('watchers are shown only the pushed item when a list moves into chunks', () => {
   const head = new RedisHead()
   head.send(['RPUSH', 'a', 'x'.repeat(3000), 'y'])
   expect(
-    head.entries.flatMap(({ writes }) => writes.filter(({ key }) => decodePartKey(key) !== null)),
+    head.entries.flatMap(({ writes }) => writes.filter(({ key }) => decodeCollectionPartKey(key) !== null)),
   ).toEqual([])
   head.send(['LPUSH', 'a', 'z'.repeat(3000)])
   expect(shownFrom(head, 1)).toEqual(['z'.repeat(3000)])

@@ -7,7 +7,7 @@ import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import { RedisProgram } from '../../redis/programs/program.ts'
 import { lookUpCommand } from '../../redis/registry.ts'
-import { Args } from '../../redis/resp/request-reader.ts'
+import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
 import { WORK_UNIT_MS_MAX } from '../../server/scheduler.ts'
 import { untimedPorts } from '../support/program-host.ts'
 import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
@@ -80,7 +80,7 @@ afterAll(async () => {
 /** Applies a write at the head, between two slices of a read. It resolves when the write has committed. */
 function writeNow(...request: string[]): Promise<unknown> {
   const { listener, server } = solo
-  const args = Args.of(request)
+  const args = RespRequestArguments.of(request)
   const program = new RedisProgram([{ command: lookUpCommand(args), args }], {
     protocol: 2,
     principal: null,

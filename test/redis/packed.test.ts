@@ -2,16 +2,16 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { writesForChangefeed } from '../../chain/changefeed/visible-writes.ts'
 import {
-  decodePartKey,
-  PACKED_BYTES_MAX,
-  PACKED_MEMBERS_MAX,
+  decodeCollectionPartKey,
+  PACKED_COLLECTION_BYTES_MAX,
+  PACKED_COLLECTION_MEMBERS_MAX,
   RESERVED_KEYS_START,
 } from '../../protocol/collections.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { PackedMembers } from '../../protocol/packed-members.ts'
+import { PackedCollectionMembers } from '../../protocol/packed-members.ts'
 import { RedisHead } from '../support/redis-head.ts'
 
-const LARGE = 'x'.repeat(PACKED_BYTES_MAX)
+const LARGE = 'x'.repeat(PACKED_COLLECTION_BYTES_MAX)
 const names = (count: number) => Array.from({ length: count }, (_, i) => `m${i}`)
 const words = (request: string) => request.split(' ').map((word) => (word === 'LARGE' ? LARGE : word))
 
@@ -26,7 +26,10 @@ function withPackedHash(): RedisHead {
 /** Returns what watchers are shown of the last entry. `+` is a new value, and `-` a deletion. */
 const shown = (head: RedisHead): string =>
   writesForChangefeed(head.entries.at(-1)?.writes ?? [])
-    .map(({ key, value }) => (value === null ? '-' : '+') + (decodePartKey(key)?.member ?? key.toUpperCase()))
+    .map(
+      ({ key, value }) =>
+        (value === null ? '-' : '+') + (decodeCollectionPartKey(key)?.member ?? key.toUpperCase()),
+    )
     .join(' ')
 
 test.each([
@@ -60,7 +63,7 @@ test('the deletion of a packed collection is one write', () => {
 
 test('a scan goes on where it was when its set is unpacked', () => {
   const head = new RedisHead()
-  const members = ['', ...names(PACKED_MEMBERS_MAX - 1)]
+  const members = ['', ...names(PACKED_COLLECTION_MEMBERS_MAX - 1)]
   const page = (cursor: string) => head.send(['SSCAN', 's', cursor, 'COUNT', '1'])[0] as [string, string[]]
   const pages = () => {
     const all = [page('0')]
@@ -72,7 +75,7 @@ test('a scan goes on where it was when its set is unpacked', () => {
   expect(packed.flatMap(([, found]) => found).sort()).toEqual(members.sort())
   head.send(['SADD', 's', 'one more'], ['SREM', 's', 'one more'])
   head.commit()
-  expect(head.keysIn(RESERVED_KEYS_START)).toHaveLength(PACKED_MEMBERS_MAX)
+  expect(head.keysIn(RESERVED_KEYS_START)).toHaveLength(PACKED_COLLECTION_MEMBERS_MAX)
   expect(pages()).toEqual(packed)
 })
 
@@ -90,7 +93,7 @@ test('names with the same position are different members', () => {
 test('a member that is drawn many times is decoded once', () => {
   const head = new RedisHead()
   head.send(['SADD', 's', 'a', 'b'])
-  const decode = vi.spyOn(PackedMembers.prototype, 'at')
+  const decode = vi.spyOn(PackedCollectionMembers.prototype, 'at')
   onTestFinished(() => decode.mockRestore())
   expect(head.send(['SRANDMEMBER', 's', '-1000'])[0]).toHaveLength(1000)
   expect(decode).toHaveBeenCalledTimes(2)

@@ -7,8 +7,12 @@ import { InFlightWriteCounter } from '../../redis/connection/writes-in-flight.ts
 import { matchesGlob } from '../../redis/keys/glob.ts'
 import { RedisProgram } from '../../redis/programs/program.ts'
 import { lookUpCommand } from '../../redis/registry.ts'
-import { addDecimals, toInt64 } from '../../redis/resp/numbers.ts'
-import { Args, RequestReader, splitInlineCommand } from '../../redis/resp/request-reader.ts'
+import { addDecimals, parseInt64OrNull } from '../../redis/resp/numbers.ts'
+import {
+  RespRequestArguments,
+  RespRequestReader,
+  splitInlineCommand,
+} from '../../redis/resp/request-reader.ts'
 import { host } from '../support/program-host.ts'
 import { encodeRequest } from '../support/redis-wire.ts'
 
@@ -16,7 +20,7 @@ const LIMITS = { bulkBytesMax: 1024, requestBytesMax: 4096 }
 
 /** Parses requests from bytes that arrive in chunks of this size. */
 function read(bytes: Buffer, size: number): string[][] {
-  const reader = new RequestReader(LIMITS)
+  const reader = new RespRequestReader(LIMITS)
   const found: string[][] = []
   for (let at = 0; at < bytes.length; at += size) {
     reader.push(bytes.subarray(at, at + size))
@@ -40,7 +44,7 @@ describe('requests', () => {
   })
 
   test('that are kept stay what they are', () => {
-    const reader = new RequestReader(LIMITS)
+    const reader = new RespRequestReader(LIMITS)
     reader.push(encodeRequest(['SET', 'a', '1']))
     expect(reader.next()).toBe(true)
     const kept = reader.args.keep()
@@ -50,7 +54,7 @@ describe('requests', () => {
   })
 
   test('too long together are refused before they are there', () => {
-    const reader = new RequestReader(LIMITS)
+    const reader = new RespRequestReader(LIMITS)
     reader.push(Buffer.from(`*9\r\n${`$1000\r\n${'x'.repeat(1000)}\r\n`.repeat(4)}$1000\r\n`))
     expect(() => reader.next()).toThrow('too big request')
   })
@@ -80,9 +84,9 @@ test('patterns', () => {
 })
 
 test('numbers', () => {
-  expect(toInt64('-9223372036854775808')).toBe(-(2n ** 63n))
+  expect(parseInt64OrNull('-9223372036854775808')).toBe(-(2n ** 63n))
   for (const text of ['9223372036854775808', '01', '+1', '-0', '', ' 1', '1.0'])
-    expect(toInt64(text)).toBeNull()
+    expect(parseInt64OrNull(text)).toBeNull()
   expect(addDecimals('0.1', '0.2')).toBe('0.3')
   expect(addDecimals('10.50', '-0.5')).toBe('10')
   expect(addDecimals('-1', '0.25')).toBe('-0.75')
@@ -95,7 +99,7 @@ test('numbers', () => {
 })
 
 test('a program travels in a message with others, and is then encoded', () => {
-  const args = Args.of(['HSET', 'k', 'field', 'value'])
+  const args = RespRequestArguments.of(['HSET', 'k', 'field', 'value'])
   const program = new RedisProgram([{ command: lookUpCommand(args), args }], {
     protocol: 2,
     principal: null,
@@ -125,7 +129,7 @@ test('however many connections a user has, his writes leave room for those of ot
     wallMs: () => 0,
     routeFor,
   }
-  const args = Args.of(['SET', 'k', 'v'])
+  const args = RespRequestArguments.of(['SET', 'k', 'v'])
   const fill = (name: string, connections: number): number => {
     const session = { listener, principal: { name, member: false, grants: [] }, tracking: null }
     let count = 0

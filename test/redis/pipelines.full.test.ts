@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import type { Failure } from '../../protocol/commands.ts'
 import { RedisListenerCore } from '../../redis/listener/listener.ts'
 import { ReplyError } from '../../redis/resp/reply-error.ts'
-import { LocalStore } from '../../redis/routing/local-store.ts'
+import { LocalReplicaRedisStore } from '../../redis/routing/local-store.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
@@ -101,7 +101,7 @@ describe('pipelines', () => {
     const wire = await RedisWire.open(solo.listener.port)
     await wire.ask('MSET', 'a', '1', 'b', '2')
     const failure = { type: 'failure', code: 'CROSS_CHAIN', message: 'moved' } as const
-    const store = vi.spyOn(LocalStore.prototype, 'read')
+    const store = vi.spyOn(LocalReplicaRedisStore.prototype, 'read')
     store.mockImplementationOnce((_chain, _command, done) => done(failure))
     wire.send(Buffer.concat([encodeRequest(['GET', 'a']), encodeRequest(['GET', 'b'])]))
     expect([await wire.reply(), await wire.reply()]).toEqual(['$1\r\n1\r\n', '$1\r\n2\r\n'])
@@ -116,12 +116,12 @@ describe('pipelines', () => {
    */
   async function together(requests: readonly string[][], failure?: Failure) {
     const wire = await RedisWire.open(solo.listener.port)
-    const { write } = LocalStore.prototype
-    const store = vi.spyOn(LocalStore.prototype, 'write')
+    const { write } = LocalReplicaRedisStore.prototype
+    const store = vi.spyOn(LocalReplicaRedisStore.prototype, 'write')
     // Freeze the clock, so that no time slice ends during the test.
     const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
     let onWay = 0
-    store.mockImplementation(function (this: LocalStore, chain, command, done) {
+    store.mockImplementation(function (this: LocalReplicaRedisStore, chain, command, done) {
       return write.call(this, chain, command, (result) => {
         onWay ||= store.mock.calls.length
         done(failure ?? result)
@@ -165,7 +165,7 @@ describe('pipelines', () => {
 
   test('WriteOrder: behind TRYAGAIN, the requests that have arrived are refused, and their repetition is not', async () => {
     const wire = await RedisWire.open(solo.listener.port)
-    const store = vi.spyOn(LocalStore.prototype, 'write')
+    const store = vi.spyOn(LocalReplicaRedisStore.prototype, 'write')
     store.mockImplementationOnce((_chain, _command, done) => {
       done({ type: 'failure', code: 'OVERLOADED', message: 'busy' })
       return false
@@ -200,9 +200,9 @@ describe('pipelines', () => {
 
   test('WriteOrder: no write reaches the head while an earlier one is parked', async () => {
     const wire = await RedisWire.open(solo.listener.port)
-    const { write } = LocalStore.prototype
-    const store = vi.spyOn(LocalStore.prototype, 'write')
-    store.mockImplementationOnce(function (this: LocalStore, chain, command, done) {
+    const { write } = LocalReplicaRedisStore.prototype
+    const store = vi.spyOn(LocalReplicaRedisStore.prototype, 'write')
+    store.mockImplementationOnce(function (this: LocalReplicaRedisStore, chain, command, done) {
       setImmediate(() => write.call(this, chain, command, done))
       return false
     })

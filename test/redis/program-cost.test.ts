@@ -1,7 +1,7 @@
 /** Tests the limits on how much one request of any shape can delay other requests. */
 
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import type { ProgramState } from '../../chain/programs/programs.ts'
+import type { ProgramStoreView } from '../../chain/programs/programs.ts'
 import { encodeCollectionRoot } from '../../protocol/collections.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import type { SessionCommand } from '../../redis/connection/session.ts'
@@ -9,9 +9,9 @@ import { REDIS_LISTENER_LIMITS } from '../../redis/listener/settings.ts'
 import { threadCpuTimeMs } from '../../redis/lua/thread-time.ts'
 import { ProgramHost } from '../../redis/programs/program-host.ts'
 import { ProgramKeyspace } from '../../redis/programs/program-keyspace.ts'
-import { COMMANDS } from '../../redis/registry.ts'
+import { REDIS_COMMANDS_BY_NAME } from '../../redis/registry.ts'
 import { ReplyWriter } from '../../redis/resp/reply-writer.ts'
-import { Args } from '../../redis/resp/request-reader.ts'
+import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
 import { host } from '../support/program-host.ts'
 import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
@@ -113,7 +113,7 @@ test('a command with more arguments or findings than fit on the stack is refused
   ]
   // A fake store in which every part is a full chunk of matching items. Storing so many items for real would
   // be much slower.
-  const state: ProgramState = {
+  const state: ProgramStoreView = {
     newest: (key) => (key === 'list' ? root : key === 'none' ? null : chunk),
     newestFrom: () => [],
     seq: asSeq(2),
@@ -121,8 +121,12 @@ test('a command with more arguments or findings than fit on the stack is refused
     isRepeated: true,
   }
   const run = (words: readonly string[]) => () => {
-    const args = Args.of(words)
-    COMMANDS.get(args.text(0))?.run?.(new ProgramKeyspace(state, 0, null, host), args, new ReplyWriter())
+    const args = RespRequestArguments.of(words)
+    REDIS_COMMANDS_BY_NAME.get(args.text(0))?.run?.(
+      new ProgramKeyspace(state, 0, null, host),
+      args,
+      new ReplyWriter(),
+    )
   }
   expect(run(['bitop', 'OR', 'none', ...times(MANY, 'none')])).toThrow(TOO_MUCH)
   expect(run(['bitfield', 'none', ...times(MANY, 'GET', 'u1', '0')])).toThrow(TOO_MUCH)
@@ -171,8 +175,8 @@ test('slow pages end a walk, unless other replicas run the same program', () => 
   let nowMs = 0
   const timers = { ...host.ports.timers, nowMs: () => nowMs }
   const timed = new ProgramHost({ ...host.ports, timers, cpuMs: () => nowMs })
-  const walk = (more: Partial<ProgramState>) => () => {
-    const space = new ProgramKeyspace({ newestFrom: () => [], ...more } as ProgramState, 0, null, timed)
+  const walk = (more: Partial<ProgramStoreView>) => () => {
+    const space = new ProgramKeyspace({ newestFrom: () => [], ...more } as ProgramStoreView, 0, null, timed)
     for (let i = 0; i < 20; i++, nowMs += 100) space.itemsFrom(asKey('k'), null, 1)
   }
   expect(walk({})).toThrow(TOO_MUCH)
@@ -183,8 +187,8 @@ test('the replies that the listener itself makes for a transaction have a bound'
   const long = 'v'.repeat(REDIS_LISTENER_LIMITS.outputBytesMax)
   // Fake a huge reply to PING. With the real COMMAND reply of about 20 KB, the test would need thousands of
   // requests.
-  vi.spyOn(COMMANDS.get('ping') as Required<SessionCommand>, 'serve').mockImplementation((_, __, reply) =>
-    reply.text(long),
+  vi.spyOn(REDIS_COMMANDS_BY_NAME.get('ping') as Required<SessionCommand>, 'serve').mockImplementation(
+    (_, __, reply) => reply.text(long),
   )
   try {
     const requests = ['CLIENT REPLY OFF', 'MULTI', 'PING', 'CLIENT SETNAME late', 'EXEC', 'CLIENT REPLY ON']

@@ -5,7 +5,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { asChainId, asKey } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
-import { Args } from '../../redis/resp/request-reader.ts'
+import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
 import { MovingCluster, wordsOf } from '../support/moving-cluster.ts'
 import { encodeRequest, type RedisWire } from '../support/redis-wire.ts'
 
@@ -180,7 +180,7 @@ test('KEYS ends when its client no longer waits for the answer', async () => {
   const keys = listener.commands.get('keys')
   if (session === undefined || keys?.serve === undefined) throw new Error('KEYS is not served')
   const read = vi.spyOn(listener.store, 'read')
-  const answered = keys.serve(session, Args.of(['KEYS', '*']), listener.reply, true)
+  const answered = keys.serve(session, RespRequestArguments.of(['KEYS', '*']), listener.reply, true)
   session.kill()
   await answered
   expect(read).toHaveBeenCalledTimes(1)

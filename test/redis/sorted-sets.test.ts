@@ -2,20 +2,20 @@
 import { expect, test } from 'vitest'
 import { writesForChangefeed } from '../../chain/changefeed/visible-writes.ts'
 import {
+  collectionPartKeyPrefix,
+  decodeCollectionPartKey,
   decodeCollectionRoot,
-  decodePartKey,
-  partKeyPrefix,
   RESERVED_KEYS_START,
 } from '../../protocol/collections.ts'
 import type { WriteResult } from '../../protocol/commands.ts'
 import { asKey } from '../../protocol/ids.ts'
 import { programAnswerFromResult } from '../../protocol/programs.ts'
-import { storedMembers } from '../../protocol/sorted-set-layout.ts'
+import { iterateSortedSetMembers } from '../../protocol/sorted-set-layout.ts'
 import { compareByScore } from '../../redis/collections/sorted/sorted-set.ts'
 import { RedisProgram } from '../../redis/programs/program.ts'
 import { lookUpCommand } from '../../redis/registry.ts'
 import { decodeLatin1 } from '../../redis/resp/numbers.ts'
-import { Args } from '../../redis/resp/request-reader.ts'
+import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { LoneHead } from '../support/lone-head.ts'
 import { host, runProgram } from '../support/program-host.ts'
@@ -35,7 +35,7 @@ class Head extends LoneHead {
 
   /** Runs requests as one transaction. @returns the strings, numbers and errors in their replies. */
   ask(...requests: readonly Request[]): string[] {
-    const all = requests.map((request) => Args.of(request.map(String)))
+    const all = requests.map((request) => RespRequestArguments.of(request.map(String)))
     this.write(
       new RedisProgram(
         all.map((args) => ({ command: lookUpCommand(args), args })),
@@ -54,7 +54,7 @@ class Head extends LoneHead {
   watch(): string[] {
     const shown = this.entries.splice(0).flatMap(({ writes }) => writesForChangefeed(writes))
     return shown.map(({ key, value }) => {
-      const part = decodePartKey(key)
+      const part = decodeCollectionPartKey(key)
       if (key === 'z' && value === null) this.mirror.clear()
       if (part?.key === 'z' && value === null) this.mirror.delete(part.member)
       else if (part?.key === 'z' && value !== null) this.mirror.set(part.member, Number(decodeLatin1(value)))
@@ -76,9 +76,9 @@ class Head extends LoneHead {
     const root = decodeCollectionRoot(this.store.get(asKey('z'))?.value ?? new Uint8Array())
     if (root === null || root.isPacked) return expect(this.parts).toBe(0)
     let nodes = 0
-    const members = storedMembers(root, (suffix) => {
+    const members = iterateSortedSetMembers(root, (suffix) => {
       nodes++
-      return this.store.get(asKey(partKeyPrefix(asKey('z'), root.born) + suffix))?.value ?? null
+      return this.store.get(asKey(collectionPartKeyPrefix(asKey('z'), root.born) + suffix))?.value ?? null
     })
     expect([...members].length + nodes).toBe(this.parts)
   }
@@ -198,7 +198,7 @@ test('a scan returns each member once, while the set grows out of its root or sh
 test('names of the greatest length may have equal scores and differ only at their ends', () => {
   const head = new Head()
   const nameOf = (i: number) =>
-    String(i).padStart(4096 - partKeyPrefix(asKey('z'), head.replica.log.last).length - 5, '0')
+    String(i).padStart(4096 - collectionPartKeyPrefix(asKey('z'), head.replica.log.last).length - 5, '0')
   expect(head.ask(['ZADD', 'z', ...pairs(500, (i) => [0, nameOf((i * 7) % 500)])])).toEqual([':500'])
   expect(head.ask(['ZADD', 'z', 0, 'a', 0, `${nameOf(0)}x`], ['ZCARD', 'z'])).toEqual([
     expect.stringContaining('too long'),

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { asServerId } from '../../protocol/ids.ts'
-import { PROTOCOLS } from '../../protocol/replication.ts'
+import { REPLICATION_PROTOCOLS } from '../../protocol/replication.ts'
 import { openRedisListener } from '../../redis/listener/node-listener.ts'
 import type { RedisStore } from '../../redis/routing/redis-store.ts'
 import { ClusterView } from '../../server/cluster-view.ts'
@@ -14,7 +14,7 @@ import { handScheduler } from '../support/scheduler.ts'
 const nothing = () => {}
 
 test('nobody is told of a cluster without chains: the listener opens when all slots are known', async () => {
-  const view = new ClusterView(PROTOCOLS.craq, '')
+  const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')
   const store: RedisStore = {
     get chains() {
       return view.map.chains

@@ -5,9 +5,9 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
-import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { encodeClientPayloads } from '../../protocol/codec/client-codec.ts'
-import { STRONG_READ } from '../../protocol/commands.ts'
+import { STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asServerId } from '../../protocol/ids.ts'
 import { DataServer } from '../../server/data-server.ts'
 import { CRAQ } from '../support/protocols.ts'
@@ -21,19 +21,19 @@ const unexpected = (error: unknown) => {
 
 const script = (call: number, bytes = 1) =>
   ({ type: 'call', keys: [key], payload: new Uint8Array(bytes).fill(call) }) as const
-const writing = (call: number, bytes = 1): ClientMessage => ({
+const writing = (call: number, bytes = 1): ClientToServerMessage => ({
   type: 'write',
   call,
   chain,
   identity: null,
   command: script(call, bytes),
 })
-const reading = (call: number): ClientMessage => ({
+const reading = (call: number): ClientToServerMessage => ({
   type: 'read',
   call,
   chain,
   command: script(call),
-  options: STRONG_READ,
+  options: STRONG_READ_OPTIONS,
 })
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => i)
 const oneInEach = (count: number) => numbers(count).map((i) => [i])
@@ -46,7 +46,7 @@ async function startServer() {
   const clock = { ms: 1000, nowMs: () => clock.ms, wallMs: 0, wokeAtMs: Number.NEGATIVE_INFINITY }
   const ends: (() => void)[] = []
   const ran: number[] = []
-  const heard: [string, ServerMessage['type']][] = []
+  const heard: [string, ServerToClientMessage['type']][] = []
   const links: string[] = []
   const server = new DataServer(
     {
@@ -91,7 +91,7 @@ async function startServer() {
     numbers(200)
       .map(iterate)
       .filter(({ length }) => length > 0)
-  const send = (client: string, messages: readonly ClientMessage[]) => {
+  const send = (client: string, messages: readonly ClientToServerMessage[]) => {
     for (const payload of encodeClientPayloads(messages))
       server.incoming.onPayload(client, payload, UNRESTRICTED_PRINCIPAL)
   }
@@ -120,7 +120,9 @@ test('another client is answered before the next script runs', async () => {
   send('b', [{ type: 'map-request', call: 0 }])
   send('a', numbers(30).map(reading))
   expect(iterate()).toEqual([0])
-  send('b', [{ type: 'read', call: 1, chain, command: { type: 'get', keys: [key] }, options: STRONG_READ }])
+  send('b', [
+    { type: 'read', call: 1, chain, command: { type: 'get', keys: [key] }, options: STRONG_READ_OPTIONS },
+  ])
   expect(iterate()).toEqual([])
   expect(heard.at(-1)).toEqual(['b', 'read-reply'])
 })

@@ -1,18 +1,18 @@
 import { expect, test } from 'vitest'
-import { CompactionPolicy, checkRoomForCopy } from '../../server/compaction/compaction-policy.ts'
-import type { FileSize } from '../../server/storage/durable-store.ts'
+import { CompactionPolicy, checkDiskRoomForCompaction } from '../../server/compaction/compaction-policy.ts'
+import type { StoreFileUsage } from '../../server/storage/durable-store.ts'
 
 const MIB = 1024 * 1024
 const DAY = 86_400
 
-const sizeOf = (file: number, used: number, peak: number): FileSize => ({
+const sizeOf = (file: number, used: number, peak: number): StoreFileUsage => ({
   fileBytes: file * MIB,
   usedBytes: used * MIB,
   peakUsedBytes: peak * MIB,
 })
 
 /** Returns the seconds of one day at which a store is compacted. */
-function compactions(sizeAt: (second: number) => FileSize, outcome = 'done'): number[] {
+function compactions(sizeAt: (second: number) => StoreFileUsage, outcome = 'done'): number[] {
   const policy = new CompactionPolicy()
   const seconds: number[] = []
   for (let second = 0; second < DAY; second += 5) {
@@ -44,7 +44,7 @@ test('after failures, the waits grow up to an hour', () => {
 
 test('a copy must leave the reserve of the disk, unless it is small', () => {
   const check = (free: number, used: number, copied: number) => () =>
-    checkRoomForCopy(
+    checkDiskRoomForCompaction(
       { freeBytes: free * MIB, reserveBytes: 64 * MIB },
       { usedBytes: used * MIB, copiedBytes: copied * MIB },
     )

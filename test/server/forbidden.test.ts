@@ -3,8 +3,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type Client, type ConnectOptions, connect } from '../../client/index.ts'
 import {
+  type AccessGrant,
   CLUSTER_PRINCIPAL,
-  type Grant,
   grantFromText,
   type Principal,
   UNRESTRICTED_PRINCIPAL,
@@ -13,7 +13,10 @@ import { FrameError } from '../../protocol/frame.ts'
 import { asChainId, asKey, asMillis, asServerId } from '../../protocol/ids.ts'
 import { NO_CHAIN } from '../../protocol/peer-messages.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
-import { createLinkAuthentication, memberCredentials } from '../../runtime/security/link-authentication.ts'
+import {
+  clusterMemberCredentials,
+  createLinkAuthentication,
+} from '../../runtime/security/link-authentication.ts'
 import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 import { replicaIn } from '../support/protocols.ts'
@@ -24,7 +27,11 @@ const secret = new ClusterSecret(new Uint8Array(32).fill(1))
 const grants = ['write:users/', 'read:public/'].flatMap((text) => grantFromText(text) ?? [])
 const ann: Principal = { name: 'ann', member: false, grants }
 const password = 'of ann'
-const bobs = { name: 'bob', member: false, grants: [{ role: 'read', prefix: asKey('') }] as readonly Grant[] }
+const bobs = {
+  name: 'bob',
+  member: false,
+  grants: [{ role: 'read', prefix: asKey('') }] as readonly AccessGrant[],
+}
 
 let solo: SoloServer
 const open: Client[] = []
@@ -53,7 +60,7 @@ async function connected(options: Partial<ConnectOptions>): Promise<Client> {
 }
 
 test('ann does what she may, and what she may not is FORBIDDEN', async () => {
-  const operator = await connected(memberCredentials(secret))
+  const operator = await connected(clusterMemberCredentials(secret))
   await operator.put('public/a', 'for all')
   await operator.put('orders/1', 'not for her')
   const client = await connected({ user: 'ann', password })
@@ -68,7 +75,7 @@ test('ann does what she may, and what she may not is FORBIDDEN', async () => {
 })
 
 test('a hash or a script needs the role over its keys', async () => {
-  const operator = await connected(memberCredentials(secret))
+  const operator = await connected(clusterMemberCredentials(secret))
   await operator.hash('public/h').set('a', '1')
   await operator.hash('orders/h').set('a', '1')
   const client = await connected({ user: 'ann', password })
@@ -87,7 +94,7 @@ test('a hash or a script needs the role over its keys', async () => {
 })
 
 test('a watch that waits tells nothing more once its grant has been taken away', async () => {
-  const operator = await connected(memberCredentials(secret))
+  const operator = await connected(clusterMemberCredentials(secret))
   const bob = await connected({ user: 'bob', password })
   const changes = bob.watch('orders/')[Symbol.asyncIterator]()
   const next = changes.next()

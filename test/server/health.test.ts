@@ -2,16 +2,16 @@
 import { describe, expect, test } from 'vitest'
 import type { HealthReport, LinkHealth } from '../../protocol/health.ts'
 import { asIncarnation, asServerId } from '../../protocol/ids.ts'
-import { DiskSensor } from '../../server/health/disk-sensor.ts'
+import { DiskHealthSensor } from '../../server/health/disk-sensor.ts'
 import { classifyHealthChange } from '../../server/health/health-change.ts'
-import { LinkSensor } from '../../server/health/link-sensor.ts'
+import { PeerLinkHealthSensor } from '../../server/health/link-sensor.ts'
 import { EventLoopSensor } from '../../server/health/loop-sensor.ts'
 
 const incarnation = asIncarnation(1)
 
 /** A link whose other end answers each probe after `roundTripMs`, or never if that is null. */
 class Link {
-  readonly sensor = new LinkSensor(incarnation, 0)
+  readonly sensor = new PeerLinkHealthSensor(incarnation, 0)
   roundTripMs: number | null
   wasQueued = false
   nowMs = 0
@@ -109,7 +109,13 @@ describe('a link', () => {
 
 describe('a disk', () => {
   /** Runs ticks, and ends each probe sync after `syncMs`. Returns the number of probe syncs. */
-  function probesIn(ticks: number, disk: DiskSensor, syncMs: number, isSpare = false, isWriting = false) {
+  function probesIn(
+    ticks: number,
+    disk: DiskHealthSensor,
+    syncMs: number,
+    isSpare = false,
+    isWriting = false,
+  ) {
     let probes = 0
     for (let i = 0; i < ticks; i++) {
       if (!disk.onTick({ stepMs: 100, isSpare, isWriting })) continue
@@ -120,16 +126,16 @@ describe('a disk', () => {
   }
 
   test('of a healthy idle member is left alone, and that of a spare nearly so', () => {
-    expect(probesIn(600, new DiskSensor(), 1)).toBe(0)
-    expect(probesIn(600, new DiskSensor(), 1, true)).toBe(2)
+    expect(probesIn(600, new DiskHealthSensor(), 1)).toBe(0)
+    expect(probesIn(600, new DiskHealthSensor(), 1, true)).toBe(2)
   })
 
   test('is probed while a store is written for long', () => {
-    expect(probesIn(30, new DiskSensor(), 1, false, true)).toBe(3)
+    expect(probesIn(30, new DiskHealthSensor(), 1, false, true)).toBe(3)
   })
 
   test('ignores a spike, shows lasting slowness, and is probed until it is quick', () => {
-    const disk = new DiskSensor()
+    const disk = new DiskHealthSensor()
     disk.onSync()(900)
     expect([probesIn(100, disk, 1), disk.syncMs]).toEqual([1, 0])
     disk.onSync()(200)
@@ -139,7 +145,7 @@ describe('a disk', () => {
   })
 
   test('shows the age of a running sync, and begins no second one', () => {
-    const disk = new DiskSensor()
+    const disk = new DiskHealthSensor()
     const onEnded = disk.onSync()
     expect([probesIn(21, disk, 1, true), disk.runningMs, disk.syncMs]).toEqual([0, 2000, 2000])
     onEnded(2000)

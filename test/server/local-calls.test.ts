@@ -1,24 +1,24 @@
 import { expect, test } from 'vitest'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asEpoch, asKey } from '../../protocol/ids.ts'
-import { PROTOCOLS } from '../../protocol/replication.ts'
-import { LocalCalls } from '../../server/clients/local-calls.ts'
+import { REPLICATION_PROTOCOLS } from '../../protocol/replication.ts'
+import { InProcessRequests } from '../../server/clients/local-calls.ts'
 import { ClusterView } from '../../server/cluster-view.ts'
 import type { ServerContext } from '../../server/context.ts'
-import type { HostEvent, ReplicaHost } from '../../server/hosting/replica-host.ts'
+import type { ReplicaHost, ReplicaHostEvent } from '../../server/hosting/replica-host.ts'
 import { fakeChain } from '../support/fake-server.ts'
 import { handScheduler } from '../support/scheduler.ts'
 
 test('a caller who is sent elsewhere finds the new map, also if only the replica has heard of it', () => {
   const before = fakeChain({ chain: 'c0', servers: ['n1'] })
   const after: ChainConfig = { ...before, epoch: asEpoch(before.epoch + 1), slots: [] }
-  const view = new ClusterView(PROTOCOLS.craq, '')
+  const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')
   view.learnConfig(before)
-  const step = (event: HostEvent) => {
+  const step = (event: ReplicaHostEvent) => {
     if (event.type === 'write')
       calls.reply(event.request, { type: 'failure', code: 'WRONG_CHAIN', message: '' })
   }
-  const calls = new LocalCalls({
+  const calls = new InProcessRequests({
     replicas: new Map([[before.chain, { config: after, step } as ReplicaHost]]),
     view,
     scheduler: handScheduler().scheduler,

@@ -1,7 +1,7 @@
 /** The chains of a server share the memory for committed entries. */
 import { expect, test } from 'vitest'
 import { asChainId } from '../../protocol/ids.ts'
-import { OutboxHost } from '../../replication/chain/outbox-host.ts'
+import { ChainOutboxHost } from '../../replication/chain/outbox-host.ts'
 import { QuorumHost } from '../../replication/quorum/quorum-host.ts'
 import { LogMemoryBudget } from '../../server/hosting/log-memory-budget.ts'
 import type { ReplicaHost } from '../../server/hosting/replica-host.ts'
@@ -54,7 +54,7 @@ test('nothing of the last tick is dropped, however large it is', () => {
 })
 
 function keptBytesOf(host: ReplicaHost): number {
-  if (host instanceof OutboxHost) return host.replica.log.retainedBytes - host.replica.log.dirtyBytes
+  if (host instanceof ChainOutboxHost) return host.replica.log.retainedBytes - host.replica.log.dirtyBytes
   const log = host instanceof QuorumHost ? host.raft?.log : undefined
   return log?.bytesBetween(log.base.lastIndex, log.snapshot.lastIndex) ?? 0
 }

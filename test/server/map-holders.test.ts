@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { PROTOCOLS } from '../../protocol/replication.ts'
+import { REPLICATION_PROTOCOLS } from '../../protocol/replication.ts'
 import { ClusterMapSubscribers } from '../../server/clients/native-listener.ts'
 import { ClusterView } from '../../server/cluster-view.ts'
 import { fakeChain } from '../support/fake-server.ts'
@@ -7,7 +7,11 @@ import { fakeChain } from '../support/fake-server.ts'
 test('clients that have asked for the map get it once more after a new server, some in each iteration', () => {
   const sent: string[] = []
   const outgoing = { toClient: (client: string) => sent.push(client) }
-  const holders = new ClusterMapSubscribers(new ClusterView(PROTOCOLS.craq, ''), outgoing, () => 0)
+  const holders = new ClusterMapSubscribers(
+    new ClusterView(REPLICATION_PROTOCOLS.craq, ''),
+    outgoing,
+    () => 0,
+  )
   const clients = Array.from({ length: 300 }, (_, i) => `client-${i}`)
   for (const client of clients) holders.answer(client, 1)
   expect([sent.splice(0), holders.sendNews()]).toEqual([clients, false])
@@ -22,7 +26,7 @@ test('clients that have asked for the map get it once more after a new server, s
 test('a client that has asked lately gets the map when a chain has another head', () => {
   const sent: string[] = []
   let nowMs = 0
-  const view = new ClusterView(PROTOCOLS.craq, '')
+  const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')
   const holders = new ClusterMapSubscribers(view, { toClient: (client) => sent.push(client) }, () => nowMs)
   const toldOf = (epoch: number, ...servers: string[]) => {
     sent.length = 0

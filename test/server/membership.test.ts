@@ -4,9 +4,9 @@ import { changeClusterOptions, ensureParentZnodes } from '../../coordinator/mana
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asIncarnation, asServerId } from '../../protocol/ids.ts'
 import type { Logger } from '../../runtime/logger.ts'
-import { nodeControlEnvironment } from '../../runtime/node-control-environment.ts'
-import { Membership } from '../../server/membership/membership.ts'
-import type { MembershipServer } from '../../server/membership/membership-ports.ts'
+import { nodeControlPlaneEnvironment } from '../../runtime/node-control-environment.ts'
+import { ClusterMembershipAgent } from '../../server/membership/membership.ts'
+import type { DataServerForMembership } from '../../server/membership/membership-ports.ts'
 import { Ensemble, eventually } from '../coordinator/process/ensemble.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 
@@ -26,7 +26,7 @@ function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
       memory.options = options
     },
   }
-  const server: MembershipServer = {
+  const server: DataServerForMembership = {
     id: asServerId('n1'),
     clock: { nowMs: () => performance.now() },
     holds: {},
@@ -44,7 +44,7 @@ function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
     learnConfig: async () => {},
     failStorage: () => {},
   }
-  const membership = new Membership({
+  const membership = new ClusterMembershipAgent({
     server,
     clusterId: CLUSTER.clusterId,
     coordinators,
@@ -59,7 +59,7 @@ function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
       dataId: 'd',
     },
     nextIncarnation: () => asIncarnation(2),
-    ports: { ...nodeControlEnvironment(logger), onBug: (error: unknown) => void bugs.push(error) },
+    ports: { ...nodeControlPlaneEnvironment(logger), onBug: (error: unknown) => void bugs.push(error) },
   })
   const leasesOfReader = () => {
     membership.noteReader(false)

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { encodeChainPayloads } from '../../protocol/codec/chain-codec.ts'
 import { asChainId, asEpoch } from '../../protocol/ids.ts'
-import { openTcpDial } from '../../transport/tcp-dial.ts'
+import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 const cluster = 'same-name'
@@ -43,7 +43,7 @@ test('OneCluster: a configuration from a server of another cluster changes nothi
   )
   await new Promise<void>((resolve) => {
     // The peer connects under the name of a server that this server knows.
-    const peer = openTcpDial({
+    const peer = openTcpClientTransport({
       self: 'n2',
       cluster,
       events: { onPayload: () => {}, onDown: () => void peer.close().then(resolve) },

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { PendingCalls } from '../../server/clients/pending-calls.ts'
+import { PendingReplicaRequests } from '../../server/clients/pending-calls.ts'
 
 describe('requests on their way', () => {
   test('each is taken once, in any order, also when very many wait', () => {
-    const pending = new PendingCalls()
+    const pending = new PendingReplicaRequests()
     const requests = Array.from({ length: 20_000 }, (_, call) => pending.add('client', call))
     expect(pending.count).toBe(20_000)
     const shuffled = requests.toSorted((a, b) => ((a * 7919) % 20_011) - ((b * 7919) % 20_011))
@@ -16,7 +16,7 @@ describe('requests on their way', () => {
   })
 
   test('one that waits for long does not lose its place to a newer one', () => {
-    const pending = new PendingCalls()
+    const pending = new PendingReplicaRequests()
     const slow = pending.add('slow', 1)
     for (let call = 0; call < 50_000; call++) {
       const request = pending.add('quick', call)
@@ -26,7 +26,7 @@ describe('requests on their way', () => {
   })
 
   test('a client that has gone is forgotten, wherever its requests are', () => {
-    const pending = new PendingCalls()
+    const pending = new PendingReplicaRequests()
     const requests = Array.from({ length: 10_000 }, (_, i) => pending.add(i % 2 === 0 ? 'gone' : 'here', i))
     pending.forgetClient('gone')
     expect(pending.count).toBe(5000)

@@ -2,22 +2,22 @@ import { expect, test, vi } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { nodeTimers } from '../../client/node-timers.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
-import { reportPath, reportsParentPath } from '../../runtime/cluster-znodes.ts'
-import { ReportPublisher } from '../../server/membership/reports.ts'
+import { replicaReportPath, replicaReportsParentPath } from '../../runtime/cluster-znodes.ts'
+import { StatusReportPublisher } from '../../server/membership/reports.ts'
 import { Ensemble } from '../coordinator/process/ensemble.ts'
 
 const [chain, server] = [asChainId('c0'), asServerId('n1')]
-const PATH = reportPath(chain, server)
+const PATH = replicaReportPath(chain, server)
 
 test('a report takes one request, and ends in a znode of its own session whatever was there', async () => {
   const ensemble = await Ensemble.start(1)
   const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
   const [client, other] = [coordinator({ servers }), coordinator({ servers })]
-  await other.ensurePath(reportsParentPath(chain))
+  await other.ensurePath(replicaReportsParentPath(chain))
   const errors: unknown[] = []
   const onError = (error: unknown) => void errors.push(error)
   const ports = { timers: nodeTimers, onBug: onError }
-  const reports = new ReportPublisher({ client, server, ports, isCurrent: () => true, onError })
+  const reports = new StatusReportPublisher({ client, server, ports, isCurrent: () => true, onError })
   const report = async (epoch: number) => {
     const incarnation = asIncarnation(1)
     reports.send(chain, { server, incarnation, epoch: asEpoch(epoch), state: 'member', suspects: null })

@@ -3,7 +3,7 @@
  */
 
 import { expect, onTestFinished, test } from 'vitest'
-import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asServerId, NO_SEQ } from '../../protocol/ids.ts'
 import { DataServer } from '../../server/data-server.ts'
 import { CRAQ, replicaIn } from '../support/protocols.ts'
@@ -17,7 +17,7 @@ const unexpected = (error: unknown) => {
 async function startServer() {
   const clock = { ms: 1000, nowMs: () => clock.ms, wallMs: 0, wokeAtMs: Number.NEGATIVE_INFINITY }
   const ends: (() => void)[] = []
-  const heard: ServerMessage[] = []
+  const heard: ServerToClientMessage[] = []
   const server = new DataServer(
     {
       id,
@@ -31,13 +31,13 @@ async function startServer() {
     { ...portsWithoutDisk(unexpected), clock, atIterationEnd: (end) => ends.push(end) },
   )
   onTestFinished(() => server.stop())
-  const toClient = (_: string, messages: readonly ServerMessage[]) => heard.push(...messages) > 0
+  const toClient = (_: string, messages: readonly ServerToClientMessage[]) => heard.push(...messages) > 0
   server.listen({ toClient, toServer() {}, flush() {}, setAddress() {}, close: async () => {} }, null)
   server.renewLease(Number.MAX_SAFE_INTEGER)
   const members = [{ server: id, incarnation, serving: true, leaving: false }]
   await server.learnConfig({ chain, epoch: asEpoch(1), members, joining: null, slots: [[0, 16383]] })
   let calls = 0
-  const say = (name: string, client: string, message: ClientMessage) => {
+  const say = (name: string, client: string, message: ClientToServerMessage) => {
     const principal = { name, member: false, grants: [{ role: 'write', prefix: asKey('') }] } as const
     server.incoming.onBatch(client, { type: 'client', messages: [message] }, principal)
     while (ends.length > 0) ends.shift()?.()

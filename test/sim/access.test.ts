@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { snapshotTree } from '../../coordinator/znodes/snapshot.ts'
+import { encodeTreeSnapshot } from '../../coordinator/znodes/snapshot.ts'
 import type { ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { Ensemble, type Session } from './ensemble.ts'
@@ -148,7 +148,7 @@ test.each([1, 2, 3])('ACLs, quotas and lifetimes hold whatever happens: seed %i'
   const trees = world.members.map((name) => treeOf(world, name))
   const [tree] = trees
   if (tree === undefined) throw new Error('no members')
-  for (const other of trees) expect(snapshotTree(other)).toEqual(snapshotTree(tree))
+  for (const other of trees) expect(encodeTreeSnapshot(other)).toEqual(encodeTreeSnapshot(tree))
   expect(below(tree, '/ann/').length).toBeGreaterThan(0)
   // A container that never had a child is kept for another five minutes.
   const left = [...below(tree, '/box-'), ...below(tree, '/ttl-')]

@@ -10,13 +10,13 @@ import {
   asIncarnation,
   asKey,
   asMillis,
-  asRequestNumber,
   asSeq,
   asServerId,
   asSessionId,
+  asSessionRequestNumber,
 } from '../../protocol/ids.ts'
-import { ChainObserver } from '../../sim/observer/chain-observer.ts'
-import type { ObserverOptions } from '../../sim/observer/view.ts'
+import { ChainInvariantObserver } from '../../sim/observer/chain-observer.ts'
+import type { InvariantObserverOptions } from '../../sim/observer/view.ts'
 
 const CHAIN = asChainId('c0')
 
@@ -40,8 +40,8 @@ const entry = (seq: number, epoch = 1, text = `v${seq}`, request = seq): Entry =
   seq: asSeq(seq),
   origin: {
     session: asSessionId(1),
-    requestNumber: asRequestNumber(request),
-    answeredBelow: asRequestNumber(0),
+    requestNumber: asSessionRequestNumber(request),
+    answeredBelow: asSessionRequestNumber(0),
     result: { type: 'written', version: asSeq(seq) } as never,
   },
   writes: [{ key: asKey('k'), value: new TextEncoder().encode(text), expiresAtWallMs: asMillis(0) }],
@@ -51,11 +51,11 @@ const entry = (seq: number, epoch = 1, text = `v${seq}`, request = seq): Entry =
 /** Real replicas whose state is set by hand. */
 class World {
   readonly replicas = new Map<string, Replica>()
-  readonly observer: ChainObserver
+  readonly observer: ChainInvariantObserver
   nowMs = 1_000
   #newest: ChainConfig | null = null
 
-  constructor(options: ObserverOptions = {}) {
+  constructor(options: InvariantObserverOptions = {}) {
     const servers = ['n1', 'n2', 'n3'].map((name) => {
       this.replicas.set(name, this.newReplica(name))
       const replica = () => this.replicas.get(name)
@@ -68,7 +68,7 @@ class World {
         nowMs: () => this.nowMs,
       }
     })
-    this.observer = new ChainObserver({ coordinators: [], servers }, options)
+    this.observer = new ChainInvariantObserver({ coordinators: [], servers }, options)
     this.#look = (name) => {
       const server = servers.find((one) => one.name === name)
       if (server !== undefined) this.observer.look(server)
@@ -125,7 +125,7 @@ class World {
   }
 
   /** Creates a chain of three in which every member has committed one entry. */
-  static whole(options: ObserverOptions = {}): World {
+  static whole(options: InvariantObserverOptions = {}): World {
     const world = new World(options)
     world.adopt(world.publish(config(1, 'n1 n2 n3')), 'n1', 'n2', 'n3')
     for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(1))

@@ -4,17 +4,21 @@
 import { expect, test } from 'vitest'
 import type { OperationResult } from '../../client/core/events.ts'
 import { type Change, Watch } from '../../client/watch.ts'
-import type { ChangesResult, ReadResult } from '../../protocol/commands.ts'
+import type { ChangefeedPage, ReadResult } from '../../protocol/commands.ts'
 import { type Entry, entryVersion } from '../../protocol/entry.ts'
 import { asChainId, asKey, type ChainId } from '../../protocol/ids.ts'
 import { SimCluster } from '../../sim/cluster.ts'
-import type { ClusterShape } from '../../sim/cluster-shape.ts'
+import type { SimClusterSpec } from '../../sim/cluster-shape.ts'
 import { finishSimulation } from '../../sim/finish.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 
 const C0 = asChainId('c0')
 
-async function begun(seed: number, shape: Partial<ClusterShape> = {}, slotsStay = true): Promise<SimCluster> {
+async function begun(
+  seed: number,
+  shape: Partial<SimClusterSpec> = {},
+  slotsStay = true,
+): Promise<SimCluster> {
   const cluster = new SimCluster({ rng: new Rng(seed), shape, slotsStay })
   expect(await cluster.begin()).toBe(true)
   return cluster
@@ -48,7 +52,7 @@ function watcher(
   const starts = chains.map((chain) => ({ chain, fromSeq, snapshot }))
   const watch = new Watch(starts, {
     prefix,
-    askChanges: (chain, command) => submit<ChangesResult>(chain, command),
+    askChanges: (chain, command) => submit<ChangefeedPage>(chain, command),
     readPage: (chain, after) => submit<ReadResult>(chain, { type: 'scan', prefix, after, limit: 3 }),
     map: { chains, lastMoveOf: () => 0, endOf: () => null },
     readMembers: () => expect.fail('there are no collections'),

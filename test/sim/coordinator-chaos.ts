@@ -1,6 +1,6 @@
 import type { CoordinatorError } from '../../client/coordinator/errors.ts'
 import { countChangedVoters } from '../../coordinator/raft/membership.ts'
-import type { Raft } from '../../coordinator/raft/state.ts'
+import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { SimCoordinatorOptions } from '../../sim/coordinator/sim-coordinator.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import type { MessageFaultRates } from '../../sim/kernel/transport.ts'
@@ -204,7 +204,7 @@ class Observer {
   }
 
   /** Checks that consecutive configurations differ by at most one voter (Raft thesis §4.1). */
-  #note({ memberships }: Raft): void {
+  #note({ memberships }: RaftNodeState): void {
     const newest = memberships.at(-1)
     if (newest === undefined) return
     const known = `${newest.index} ${newest.members.map(({ id, voter }) => id + voter).join()}`

@@ -1,16 +1,17 @@
 import { describe, expect, test } from 'vitest'
 import {
-  decodeCoordinatorPayload,
-  encodeCoordinatorPayload,
-  toWireArray,
+  coordinatorMessageToArray,
+  decodeCoordinatorMessageBatch,
+  encodeCoordinatorMessageBatch,
 } from '../../coordinator/process/peer-messages.ts'
-import type { PeerCodec } from '../../sim/coordinator/peers.ts'
+import type { RaftPeerMessageCodec } from '../../sim/coordinator/peers.ts'
 import { chaos } from './coordinator-chaos.ts'
 import { Ensemble, type Session } from './ensemble.ts'
 
-const CODEC: PeerCodec = {
-  encode: ({ ensembleId, messages }) => encodeCoordinatorPayload(ensembleId, messages.map(toWireArray)),
-  decode: decodeCoordinatorPayload,
+const CODEC: RaftPeerMessageCodec = {
+  encode: ({ ensembleId, messages }) =>
+    encodeCoordinatorMessageBatch(ensembleId, messages.map(coordinatorMessageToArray)),
+  decode: decodeCoordinatorMessageBatch,
 }
 
 const createMany = (session: Session, prefix: string, count: number) =>

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import { LAN_NETWORK_MODEL } from '../../sim/kernel/network-model.ts'
+import { LAN_TIMING_MODEL } from '../../sim/kernel/network-model.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { SimWorld } from '../../sim/kernel/world.ts'
 
 function machine(iterationUs = 0) {
-  const network = { ...LAN_NETWORK_MODEL, latencyUs: [100, 100], slowShare: 0 } as const
+  const network = { ...LAN_TIMING_MODEL, latencyUs: [100, 100], slowShare: 0 } as const
   const world = new SimWorld({ rng: new Rng(1), network, iterationUs })
   const process = world.addProcess('a')
   process.start(() => {})

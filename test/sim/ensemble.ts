@@ -1,12 +1,12 @@
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import type { ZnodeTree } from '../../coordinator/znodes/tree.ts'
-import { simSession } from '../../sim/control/sim-session.ts'
+import { openSimCoordinatorSession } from '../../sim/control/sim-session.ts'
 import { SimCoordinator, type SimCoordinatorOptions } from '../../sim/coordinator/sim-coordinator.ts'
 import type { SimProcess } from '../../sim/kernel/process.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { Trace } from '../../sim/kernel/trace.ts'
+import { HashedEventTrace } from '../../sim/kernel/trace.ts'
 import { SimWorld } from '../../sim/kernel/world.ts'
-import { RaftObserver } from '../../sim/observer/raft-observer.ts'
+import { RaftInvariantObserver } from '../../sim/observer/raft-observer.ts'
 
 interface EnsembleOptions extends Partial<SimCoordinatorOptions> {
   /** Number of members. Default: 3. */
@@ -29,12 +29,14 @@ export class Ensemble extends SimWorld {
   readonly coordinators = new Map<string, SimCoordinator>()
   /** Names of all coordinators, whether they belong to the ensemble or not. */
   readonly members: readonly string[]
-  readonly #observer: RaftObserver
+  readonly #observer: RaftInvariantObserver
 
   constructor(seed: number, options: EnsembleOptions = {}) {
     const { size = 3, spares = 0, verbose = false, ...own } = options
     const lines: string[] = []
-    const trace = new Trace(verbose ? (atUs, who, what) => lines.push(`${atUs} ${who} ${what}`) : null)
+    const trace = new HashedEventTrace(
+      verbose ? (atUs, who, what) => lines.push(`${atUs} ${who} ${what}`) : null,
+    )
     super({ rng: new Rng(seed), trace })
     this.lines = lines
     const [first, joining] = [namesOf(1, size), namesOf(size + 1, spares)]
@@ -50,7 +52,7 @@ export class Ensemble extends SimWorld {
       })
       this.coordinators.set(name, coordinator)
     }
-    this.#observer = new RaftObserver({ coordinators: [...this.coordinators.values()], servers: [] })
+    this.#observer = new RaftInvariantObserver({ coordinators: [...this.coordinators.values()], servers: [] })
     for (const coordinator of this.coordinators.values()) coordinator.start()
   }
 
@@ -111,7 +113,7 @@ export class Ensemble extends SimWorld {
     const process = this.addProcess(name)
     let client: CoordinatorClient | null = null
     process.start(() => {
-      client = simSession(
+      client = openSimCoordinatorSession(
         { process, network: this.network },
         { servers: options.at ?? this.members, sessionTimeoutMs: options.timeoutMs ?? 4_000 },
       )

@@ -1,15 +1,15 @@
 import { describe, expect, test } from 'vitest'
-import { generateElectionStorm } from '../../sim/faults/election-storm.ts'
+import { generateElectionStormPlan } from '../../sim/faults/election-storm.ts'
 import { type FaultGeneratorOptions, generateFaultPlan } from '../../sim/faults/generate-plan.ts'
 import {
   ALL_FAULT_KINDS,
-  COORDINATOR_DATA_LOSS_KINDS,
+  COORDINATOR_DATA_LOSS_FAULT_KINDS,
   DEFAULT_FAULT_KINDS,
-  parseFaults,
+  parseFaultKinds,
   UNTOLERATED_FAULT_KINDS,
 } from '../../sim/faults/kinds.ts'
-import { LinkFaults } from '../../sim/faults/link-faults.ts'
-import { describeScheduledFault, type FaultPlan, guaranteesUnderPlan } from '../../sim/faults/plan.ts'
+import { LinkFaultTracker } from '../../sim/faults/link-faults.ts'
+import { describeScheduledFault, type FaultPlan, guaranteesUnderFaultPlan } from '../../sim/faults/plan.ts'
 import { planFromJson, planToJson } from '../../sim/faults/plan-json.ts'
 import { shrinkFaultPlan } from '../../sim/faults/shrink.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
@@ -39,7 +39,7 @@ describe('what a seed draws', () => {
       const on = plans.filter(({ kinds }) => kinds.includes(kind)).length
       // Faults that destroy the coordinators' data must be enabled in fewer runs than other faults, because
       // such runs have to skip some checks of that data.
-      const [least, most] = COORDINATOR_DATA_LOSS_KINDS.includes(kind) ? [5, 40] : [90, 210]
+      const [least, most] = COORDINATOR_DATA_LOSS_FAULT_KINDS.includes(kind) ? [5, 40] : [90, 210]
       expect(on).toBeGreaterThan(least)
       expect(on).toBeLessThan(most)
       expect(plans.some(({ actions }) => actions.some((action) => action.kind === kind))).toBe(true)
@@ -54,8 +54,8 @@ describe('what a seed draws', () => {
     }
     const beyond = draw(5, { kinds: ['drift-beyond'], everyKind: true })
     expect(beyond.actions.length).toBeGreaterThan(0)
-    expect(guaranteesUnderPlan(beyond)).toEqual({ leasesHold: false, writesStay: true, treeStays: true })
-    expect(guaranteesUnderPlan(draw(5))).toEqual({ leasesHold: true, writesStay: true, treeStays: true })
+    expect(guaranteesUnderFaultPlan(beyond)).toEqual({ leasesHold: false, writesStay: true, treeStays: true })
+    expect(guaranteesUnderFaultPlan(draw(5))).toEqual({ leasesHold: true, writesStay: true, treeStays: true })
   })
 
   test('no clock runs faster than another by more than the bound', () => {
@@ -84,7 +84,7 @@ describe('what a seed draws', () => {
 
 describe('a storm', () => {
   const storm = (seed: number) =>
-    generateElectionStorm(new Rng(seed).fork('faults'), { ...OPTIONS, seed, servers: [], chains: [] })
+    generateElectionStormPlan(new Rng(seed).fork('faults'), { ...OPTIONS, seed, servers: [], chains: [] })
   const storms = Array.from({ length: 40 }, (_, seed) => storm(seed))
 
   test('is the same each time, comes back from its text, and is in order', () => {
@@ -111,20 +111,20 @@ describe('a storm', () => {
 
 describe('--faults', () => {
   test('picks by name, or takes away', () => {
-    expect(parseFaults('pause, crash')).toEqual(['crash', 'pause'])
-    expect(parseFaults('none')).toEqual([])
-    expect(parseFaults('all')).toEqual(DEFAULT_FAULT_KINDS)
-    expect(parseFaults('-bit-rot')).toEqual(DEFAULT_FAULT_KINDS.filter((kind) => kind !== 'bit-rot'))
-    expect(parseFaults('all,drift-beyond,-crash')).toEqual(
+    expect(parseFaultKinds('pause, crash')).toEqual(['crash', 'pause'])
+    expect(parseFaultKinds('none')).toEqual([])
+    expect(parseFaultKinds('all')).toEqual(DEFAULT_FAULT_KINDS)
+    expect(parseFaultKinds('-bit-rot')).toEqual(DEFAULT_FAULT_KINDS.filter((kind) => kind !== 'bit-rot'))
+    expect(parseFaultKinds('all,drift-beyond,-crash')).toEqual(
       ALL_FAULT_KINDS.filter((kind) => kind !== 'override' && kind !== 'crash'),
     )
   })
 
   test('names what it does not know, and what there is', () => {
-    expect(() => parseFaults('crash,meteor')).toThrow(
+    expect(() => parseFaultKinds('crash,meteor')).toThrow(
       /faults: "meteor" is no kind of fault; known are: crash, crash-pair, .*, or all, or none/,
     )
-    expect(() => parseFaults('toString')).toThrow(/no kind of fault/)
+    expect(() => parseFaultKinds('toString')).toThrow(/no kind of fault/)
   })
 })
 
@@ -202,7 +202,7 @@ describe('cuts that overlap', () => {
       cut: (a: string, b: string) => cuts.push(`${a}-${b}`),
       heal: (a: string, b: string) => cuts.push(`${a}+${b}`),
     }
-    const links = new LinkFaults(network as never)
+    const links = new LinkFaultTracker(network as never)
     links.cut([['a', 'b']])
     links.cut([
       ['a', 'b'],

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { SimDisk, SimLog } from '../../sim/kernel/disk.ts'
 import { Network } from '../../sim/kernel/network.ts'
-import { type SimKernel, SimProcess } from '../../sim/kernel/process.ts'
+import { type SharedSimServices, SimProcess } from '../../sim/kernel/process.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { Scheduler } from '../../sim/kernel/scheduler.ts'
-import { Trace } from '../../sim/kernel/trace.ts'
+import { VirtualTimeScheduler } from '../../sim/kernel/scheduler.ts'
+import { HashedEventTrace } from '../../sim/kernel/trace.ts'
 import { SimTransport } from '../../sim/kernel/transport.ts'
 
 const MODEL = {
@@ -15,12 +15,12 @@ const MODEL = {
 } as const
 
 function world(iterationUs?: number) {
-  const scheduler = new Scheduler()
+  const scheduler = new VirtualTimeScheduler()
   const rng = new Rng(1)
   const bugs: unknown[] = []
-  const kernel: SimKernel = {
+  const kernel: SharedSimServices = {
     scheduler,
-    trace: new Trace(),
+    trace: new HashedEventTrace(),
     onBug: (_, error) => bugs.push(error),
     ...(iterationUs === undefined ? {} : { iterationUs }),
   }
@@ -341,8 +341,8 @@ describe('logs', () => {
   test('a crash keeps all that was synced, and of the rest a beginning', async () => {
     const kept = new Set<number>()
     for (let seed = 0; seed < 50; seed++) {
-      const scheduler = new Scheduler()
-      const kernel: SimKernel = { scheduler, trace: new Trace(), onBug: () => {} }
+      const scheduler = new VirtualTimeScheduler()
+      const kernel: SharedSimServices = { scheduler, trace: new HashedEventTrace(), onBug: () => {} }
       const it = new SimProcess(kernel, 'it', new Rng(seed))
       const log = new SimLog<number>(new SimDisk(it))
       let durable = 0
@@ -371,9 +371,9 @@ describe('logs', () => {
 
 test('the same seed gives the same trace, another seed another', async () => {
   const run = async (seed: number) => {
-    const scheduler = new Scheduler()
-    const trace = new Trace()
-    const kernel: SimKernel = { scheduler, trace, onBug: () => {} }
+    const scheduler = new VirtualTimeScheduler()
+    const trace = new HashedEventTrace()
+    const kernel: SharedSimServices = { scheduler, trace, onBug: () => {} }
     const rng = new Rng(seed)
     const network = new Network(scheduler, rng.fork('network'), MODEL)
     const nodes = ['a', 'b', 'c'].map((name) => {

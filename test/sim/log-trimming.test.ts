@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { CLIENT_TICK_MS } from '../../client/core/limits.ts'
 import { asChainId, asKey, asMillis, type ChainId } from '../../protocol/ids.ts'
-import type { ReplicationName } from '../../protocol/replication.ts'
+import type { ReplicationProtocolName } from '../../protocol/replication.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 import { SimClient } from '../../sim/client/sim-client.ts'
 import { SimCluster } from '../../sim/cluster.ts'
@@ -12,7 +12,7 @@ import type { SimDataServer } from '../../sim/server/sim-data-server.ts'
 const [QUIET, BUSY] = [asChainId('c0'), asChainId('c1')]
 const KEYS = Array.from({ length: 20 }, (_, i) => asKey(`key ${i}`))
 
-async function begin(replication: ReplicationName) {
+async function begin(replication: ReplicationProtocolName) {
   const shape = { replication, chains: 2, clients: 0, codec: true, logLagBytes: 2000 }
   const cluster = new SimCluster({ rng: new Rng(1), shape })
   expect(await cluster.begin()).toBe(true)

@@ -3,10 +3,10 @@ import { SimCluster } from '../../sim/cluster.ts'
 import { createClusterFaultControls } from '../../sim/cluster-faults.ts'
 import { generateFaultPlan } from '../../sim/faults/generate-plan.ts'
 import { DEFAULT_FAULT_KINDS, type FaultKind } from '../../sim/faults/kinds.ts'
-import { Nemesis } from '../../sim/faults/nemesis.ts'
-import { type Fault, type FaultPlan, guaranteesUnderPlan } from '../../sim/faults/plan.ts'
+import { NemesisFaultInjector } from '../../sim/faults/nemesis.ts'
+import { type Fault, type FaultPlan, guaranteesUnderFaultPlan } from '../../sim/faults/plan.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { Trace } from '../../sim/kernel/trace.ts'
+import { HashedEventTrace } from '../../sim/kernel/trace.ts'
 
 const SESSION_TIMEOUT_MS = 2_000
 const COORDINATORS = ['coordinator-1', 'coordinator-2', 'coordinator-3']
@@ -19,14 +19,14 @@ async function struck(plan: FaultPlan) {
   const cluster = new SimCluster({
     rng: new Rng(plan.seed),
     environment: plan.environment,
-    leasesHold: guaranteesUnderPlan(plan).leasesHold,
-    trace: new Trace((_, who, what) => {
+    leasesHold: guaranteesUnderFaultPlan(plan).leasesHold,
+    trace: new HashedEventTrace((_, who, what) => {
       if (who === 'nemesis') faults.push(what)
     }),
     shape: { coordinators: 3, servers: 4, clients: plan.clients, sessionTimeoutMs: SESSION_TIMEOUT_MS },
   })
   expect(await cluster.begin()).toBe(true)
-  const nemesis = new Nemesis(createClusterFaultControls(cluster), plan)
+  const nemesis = new NemesisFaultInjector(createClusterFaultControls(cluster), plan)
   nemesis.begin()
   return { cluster, nemesis, faults }
 }

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import type { Link } from '../../sim/kernel/connection.ts'
+import type { SimConnectionEndpoint } from '../../sim/kernel/connection.ts'
 import { Network } from '../../sim/kernel/network.ts'
 import { SimProcess } from '../../sim/kernel/process.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { Scheduler } from '../../sim/kernel/scheduler.ts'
-import { Trace } from '../../sim/kernel/trace.ts'
+import { VirtualTimeScheduler } from '../../sim/kernel/scheduler.ts'
+import { HashedEventTrace } from '../../sim/kernel/trace.ts'
 
 const MODEL = {
   latencyUs: [100, 900],
@@ -19,17 +19,17 @@ async function sentThroughCut(options: {
   cutAtUs: number
   healAtUs: number
 }): Promise<unknown[]> {
-  const scheduler = new Scheduler()
+  const scheduler = new VirtualTimeScheduler()
   const kernel = {
     scheduler,
-    trace: new Trace(),
+    trace: new HashedEventTrace(),
     onBug: (_: unknown, error: unknown) => expect(error).toBeNull(),
   }
   const network = new Network(scheduler, new Rng(options.seed), MODEL)
   const [a, b] = ['a', 'b'].map((name) => new SimProcess(kernel, name, new Rng(7)))
   const heard: unknown[] = []
   if (a === undefined || b === undefined) throw new Error('two processes')
-  let link: Link | null = null
+  let link: SimConnectionEndpoint | null = null
   b.start(() =>
     network.listen(b, 'listener', () => ({
       onReceive: (payload) => heard.push(payload),

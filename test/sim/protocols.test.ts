@@ -1,9 +1,9 @@
 /** Runs each replication protocol in the simulator. The other tiers have more seeds, and longer ones. */
 import { expect, test } from 'vitest'
-import { isLinearizable, REPLICATION_NAMES } from '../../protocol/replication.ts'
+import { isLinearizable, REPLICATION_PROTOCOL_NAMES } from '../../protocol/replication.ts'
 import { simulate } from '../../sim/simulate.ts'
 
-const RUNS = REPLICATION_NAMES.filter(isLinearizable).flatMap((replication) =>
+const RUNS = REPLICATION_PROTOCOL_NAMES.filter(isLinearizable).flatMap((replication) =>
   [1, 2].map((seed) => ({ replication, seed })),
 )
 

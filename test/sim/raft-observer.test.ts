@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest'
 import type { LogEntry } from '../../coordinator/raft/entry.ts'
 import { asLogIndex, asMemberId, asTerm } from '../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS } from '../../coordinator/raft/limits.ts'
-import { createRaft, EMPTY_SNAPSHOT, type Raft } from '../../coordinator/raft/state.ts'
-import { RaftObserver } from '../../sim/observer/raft-observer.ts'
+import { createRaft, EMPTY_SNAPSHOT, type RaftNodeState } from '../../coordinator/raft/state.ts'
+import { RaftInvariantObserver } from '../../sim/observer/raft-observer.ts'
 
 const MEMBERS = ['coordinator-1', 'coordinator-2', 'coordinator-3']
 
@@ -15,7 +15,7 @@ const entry = (index: number, term: number, command = `${index} of ${term}`): Lo
 const log = (...terms: number[]) => terms.map((term, i) => entry(i + 1, term))
 
 /** Creates a member as restored from its disk. The tests then change its state by hand. */
-function member(self: string, term: number, entries: readonly LogEntry[]): Raft {
+function member(self: string, term: number, entries: readonly LogEntry[]): RaftNodeState {
   return createRaft({
     self: asMemberId(self),
     voters: MEMBERS.map(asMemberId),
@@ -27,7 +27,7 @@ function member(self: string, term: number, entries: readonly LogEntry[]): Raft 
   })
 }
 
-function lead(raft: Raft, term: number = raft.term): void {
+function lead(raft: RaftNodeState, term: number = raft.term): void {
   raft.term = asTerm(term)
   raft.role = {
     type: 'leader',
@@ -53,20 +53,20 @@ function world(term: number, ...logs: (readonly LogEntry[])[]) {
     tree: null,
   }))
   const committed: LogEntry[] = []
-  const observer = new RaftObserver({ coordinators, servers: [] }, (one) => committed.push(one))
+  const observer = new RaftInvariantObserver({ coordinators, servers: [] }, (one) => committed.push(one))
   const look = (i: number) => {
     const view = coordinators[i]
     if (view !== undefined) observer.look(view)
   }
-  const at = (i: number) => rafts[i] as Raft
-  const restart = (i: number, raft: Raft) => {
+  const at = (i: number) => rafts[i] as RaftNodeState
+  const restart = (i: number, raft: RaftNodeState) => {
     rafts[i] = raft
   }
   for (const i of [0, 1, 2]) look(i)
   return { observer, look, at, restart, committed }
 }
 
-const commit = (raft: Raft, index: number) => {
+const commit = (raft: RaftNodeState, index: number) => {
   raft.commit = asLogIndex(index)
 }
 

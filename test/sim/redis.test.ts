@@ -3,20 +3,20 @@
  * simulator's other checks of that listener.
  */
 import { describe, expect, test } from 'vitest'
-import { COMMANDS } from '../../redis/registry.ts'
+import { REDIS_COMMANDS_BY_NAME } from '../../redis/registry.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { checkKeyGroupHistory } from '../../sim/redis/check-group.ts'
 import { RedisKeyGroups } from '../../sim/redis/key-groups.ts'
-import { RedisModel } from '../../sim/redis/model.ts'
+import { RedisReferenceModel } from '../../sim/redis/model.ts'
 import type { RedisOperation } from '../../sim/redis/operation.ts'
 import { isErrorReply, type RespReply } from '../../sim/redis/resp.ts'
 import {
-  ANY_KEY_TYPE_TEMPLATES,
-  CLUSTER_ONLY_TEMPLATES,
-  FREQUENT_TEMPLATES,
-  KEYLESS_TEMPLATES,
-  TEMPLATES_BY_KEY_TYPE,
-  UNSUPPORTED_TEMPLATES,
+  ANY_KEY_TYPE_COMMAND_TEMPLATES,
+  CLUSTER_ONLY_COMMAND_TEMPLATES,
+  COMMAND_TEMPLATES_BY_KEY_TYPE,
+  FREQUENT_COMMAND_TEMPLATES,
+  KEYLESS_COMMAND_TEMPLATES,
+  UNSUPPORTED_COMMAND_TEMPLATES,
 } from '../../sim/redis/templates.ts'
 import { simulate } from '../../sim/simulate.ts'
 import { host } from '../support/program-host.ts'
@@ -35,29 +35,29 @@ const OF_ROLES = {
 
 test('every command of the table is drawn', () => {
   const templates = [
-    ...Object.values(TEMPLATES_BY_KEY_TYPE),
-    FREQUENT_TEMPLATES,
-    ANY_KEY_TYPE_TEMPLATES,
-    KEYLESS_TEMPLATES,
-    CLUSTER_ONLY_TEMPLATES,
-    UNSUPPORTED_TEMPLATES,
+    ...Object.values(COMMAND_TEMPLATES_BY_KEY_TYPE),
+    FREQUENT_COMMAND_TEMPLATES,
+    ANY_KEY_TYPE_COMMAND_TEMPLATES,
+    KEYLESS_COMMAND_TEMPLATES,
+    CLUSTER_ONLY_COMMAND_TEMPLATES,
+    UNSUPPORTED_COMMAND_TEMPLATES,
   ].flat()
   const drawn = [
     ...templates.map((each) => each.split(' ')[0]),
     ...Object.values(OF_ROLES).join(' ').split(' '),
   ]
-  expect(new Set(drawn)).toEqual(new Set(COMMANDS.keys()))
+  expect(new Set(drawn)).toEqual(new Set(REDIS_COMMANDS_BY_NAME.keys()))
 })
 
 test('every template makes a command that the model carries out', () => {
-  const model = new RedisModel(host.ports)
+  const model = new RedisReferenceModel(host.ports)
   const rng = new Rng(1)
   const groups = new RedisKeyGroups(rng, model.dumpOf('restored'))
   const errors = new Set<RespReply>()
   for (const template of [
-    ...Object.values(TEMPLATES_BY_KEY_TYPE),
-    FREQUENT_TEMPLATES,
-    ANY_KEY_TYPE_TEMPLATES,
+    ...Object.values(COMMAND_TEMPLATES_BY_KEY_TYPE),
+    FREQUENT_COMMAND_TEMPLATES,
+    ANY_KEY_TYPE_COMMAND_TEMPLATES,
   ].flat())
     for (let i = 0; i < 5; i++) {
       const commands = [groups.draw(rng, template, { database: 0, tags: ['{t}'] })]
@@ -84,7 +84,7 @@ test('Redis clients are refused where their checks do not apply', async () => {
 })
 
 describe('the check of a group of keys', () => {
-  const model = new RedisModel(host.ports)
+  const model = new RedisReferenceModel(host.ports)
   const groups = new RedisKeyGroups(new Rng(1), '')
   const [one, other] = [{}, {}]
   type Row = readonly [

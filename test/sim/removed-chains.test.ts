@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { SimCluster } from '../../sim/cluster.ts'
 import { createClusterFaultControls } from '../../sim/cluster-faults.ts'
-import { checkStoreClients, finishSimulation } from '../../sim/finish.ts'
+import { checkKvClientHistory, finishSimulation } from '../../sim/finish.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 
 async function begin() {
@@ -15,7 +15,7 @@ async function begin() {
     expect(await cluster.until(() => cluster.chains.join() === names && cluster.slotsRest)).toBe(true)
   const examine = async () => {
     await finishSimulation(cluster)
-    checkStoreClients(cluster)
+    checkKvClientHistory(cluster)
     expect(cluster.failure).toBeNull()
   }
   return { cluster, untilChains, examine }

@@ -3,8 +3,8 @@ import { createReplica } from '../../chain/extensions.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asMillis, asSeq, asServerId } from '../../protocol/ids.ts'
-import { LeaseObserver } from '../../sim/observer/lease-observer.ts'
-import { ReplicaObserver } from '../../sim/observer/replica-observer.ts'
+import { LeaseInvariantObserver } from '../../sim/observer/lease-observer.ts'
+import { ReplicaRuleObserver } from '../../sim/observer/replica-observer.ts'
 
 const CHAIN = asChainId('c0')
 
@@ -33,11 +33,11 @@ function world() {
   replica.serving = true
   const server = { name: 'n2', replicas: new Map([[CHAIN, replica]]), nowMs: () => 1_000 }
   const known = { committed: 0, config: replica.config }
-  const observer = new ReplicaObserver(
+  const observer = new ReplicaRuleObserver(
     { coordinators: [], servers: [server] },
     { committed: () => known.committed, config: () => known.config },
   )
-  const leases = new LeaseObserver(
+  const leases = new LeaseInvariantObserver(
     { coordinators: [], servers: [server] },
     { isFenced: () => false, config: () => known.config },
   )

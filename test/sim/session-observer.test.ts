@@ -1,15 +1,18 @@
 import { describe, expect, test } from 'vitest'
-import type { CoordinatorSocketEvents, SessionPlatform } from '../../client/coordinator/platform.ts'
+import type { CoordinatorSocketEvents, SessionSocketsAndClock } from '../../client/coordinator/platform.ts'
 import type { ZkRequest, ZkResponse } from '../../protocol/zookeeper/ops.ts'
-import { EVENT_TYPES } from '../../protocol/zookeeper/ops.ts'
+import { WATCH_EVENT_TYPES } from '../../protocol/zookeeper/ops.ts'
 import {
   encodeConnectRequest,
   encodeConnectResponse,
-  encodeNotification,
   encodeReply,
   encodeRequest,
+  encodeWatchNotification,
 } from '../../protocol/zookeeper/packets.ts'
-import { SessionObserver, type TreeHistory } from '../../sim/observer/session-observer.ts'
+import {
+  type CommittedZnodeTreeHistory,
+  SessionGuaranteeObserver,
+} from '../../sim/observer/session-observer.ts'
 
 const PASSWORD = new Uint8Array(16)
 const stat = (mzxid: number) => ({
@@ -33,10 +36,10 @@ const stat = (mzxid: number) => ({
 class Story {
   readonly changes: Record<string, number[]> = {}
   committed = 0
-  readonly observer = new SessionObserver('shell', this.#tree())
+  readonly observer = new SessionGuaranteeObserver('shell', this.#tree())
   #member: CoordinatorSocketEvents | null = null
   #link: { write(bytes: Uint8Array): void } | null = null
-  readonly #platform: SessionPlatform = this.observer.watching({
+  readonly #platform: SessionSocketsAndClock = this.observer.watching({
     timers: { nowMs: () => 0, after: () => ({ cancel: () => {} }), every: () => ({ cancel: () => {} }) },
     random: () => 0.5,
     uniqueId: () => 'id',
@@ -47,7 +50,7 @@ class Story {
     },
   })
 
-  #tree(): TreeHistory {
+  #tree(): CommittedZnodeTreeHistory {
     const story = this
     return {
       get zxid() {
@@ -82,7 +85,7 @@ class Story {
   }
 
   event(type: number, path: string): this {
-    this.#member?.onData(encodeNotification({ type, state: 3, path }))
+    this.#member?.onData(encodeWatchNotification({ type, state: 3, path }))
     return this
   }
 
@@ -100,10 +103,10 @@ describe('what a session sees', () => {
     const story = new Story().connect()
     story.changes['data /a'] = [5, 9]
     story.reads(1, '/a', true).reads(2, '/b').read(1, 4).read(2, 4)
-    story.event(EVENT_TYPES.dataChanged, '/a').reads(3, '/a', true).read(3, 6, 5)
+    story.event(WATCH_EVENT_TYPES.dataChanged, '/a').reads(3, '/a', true).read(3, 6, 5)
     story.connect(7n, 6)
     story.asks(-8, { type: 'setWatches', relativeZxid: 6, data: ['/a'], exist: [], child: [] })
-    story.event(EVENT_TYPES.dataChanged, '/a').answers(-8, 9, null)
+    story.event(WATCH_EVENT_TYPES.dataChanged, '/a').answers(-8, 9, null)
     story.reads(1, '/b').read(1, 9)
     expect(story.observer.zxid).toBe(9)
   })

@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest'
 import type { Entry } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
-import type { StoredRecord } from '../../server/environment.ts'
-import { CommittedHistory, WeakReadChecker, WeakReadViolation } from '../../sim/client/weak-reads.ts'
+import type { ChainWalRecord } from '../../server/environment.ts'
+import { CommittedWritesByKey, WeakReadChecker, WeakReadViolation } from '../../sim/client/weak-reads.ts'
 import { SimDisk, SimLog } from '../../sim/kernel/disk.ts'
 import { SimProcess } from '../../sim/kernel/process.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { Scheduler } from '../../sim/kernel/scheduler.ts'
-import { Trace } from '../../sim/kernel/trace.ts'
+import { VirtualTimeScheduler } from '../../sim/kernel/scheduler.ts'
+import { HashedEventTrace } from '../../sim/kernel/trace.ts'
 import { SimStore } from '../../sim/server/sim-store.ts'
 import { DurableEntryIndex, SimWal } from '../../sim/server/sim-wal.ts'
 
@@ -23,9 +23,13 @@ const entry = (seq: number, epoch = 1): Entry => ({
 })
 
 function machine(seed: number) {
-  const scheduler = new Scheduler()
+  const scheduler = new VirtualTimeScheduler()
   const bugs: unknown[] = []
-  const kernel = { scheduler, trace: new Trace(), onBug: (_: SimProcess, error: unknown) => bugs.push(error) }
+  const kernel = {
+    scheduler,
+    trace: new HashedEventTrace(),
+    onBug: (_: SimProcess, error: unknown) => bugs.push(error),
+  }
   const process = new SimProcess(kernel, 'n1', new Rng(seed))
   const disk = new SimDisk(process)
   return { scheduler, process, disk, bugs }
@@ -113,7 +117,7 @@ describe('a simulated store', () => {
 describe('a simulated log', () => {
   const wal = (seed: number, fsync: 'sync' | 'interval' | 'never') => {
     const { disk, process, scheduler } = machine(seed)
-    const log = new SimLog<StoredRecord>(disk)
+    const log = new SimLog<ChainWalRecord>(disk)
     const events: number[] = []
     const failures: string[] = []
     const open = () => {
@@ -221,7 +225,7 @@ describe('a simulated log', () => {
 describe('the checker of weak reads', () => {
   const history = [entry(1), { ...entry(2), writes: [] }, entry(3)]
   const checker = () =>
-    new WeakReadChecker('client', new CommittedHistory((_, seq) => history[seq - 1] ?? null))
+    new WeakReadChecker('client', new CommittedWritesByKey((_, seq) => history[seq - 1] ?? null))
   const values = (at: number, version: number | null, committed = true) =>
     ({
       type: 'values',

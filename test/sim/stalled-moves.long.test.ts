@@ -1,8 +1,8 @@
 /** Slot moves from c0 to c1 in a simulated cluster, while the coordinators, a head or a link fail. */
 import { describe, expect, test } from 'vitest'
-import { newestHandover } from '../../chain/slots/slot-owner.ts'
+import { newestSlotHandover } from '../../chain/slots/slot-owner.ts'
 import { SimCluster } from '../../sim/cluster.ts'
-import { checkStoreClients, finishSimulation } from '../../sim/finish.ts'
+import { checkKvClientHistory, finishSimulation } from '../../sim/finish.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { checkLiveness } from '../../sim/liveness.ts'
 
@@ -20,7 +20,7 @@ async function begin(coordinators = 1) {
   const manager = () => [...cluster.managers.values()].map((one) => one.status()).find(({ leads }) => leads)
   const isGivenUp = () => {
     const head = replicaAt('c0')
-    return head !== undefined && newestHandover(head) !== null
+    return head !== undefined && newestSlotHandover(head) !== null
   }
   const stages = {
     'the copy begins': () => cluster.config('c0')?.moving !== undefined,
@@ -45,7 +45,7 @@ async function begin(coordinators = 1) {
     async examine() {
       expect(await cluster.until(() => cluster.slotsRest)).toBe(true)
       await finishSimulation(cluster)
-      checkStoreClients(cluster)
+      checkKvClientHistory(cluster)
       expect(cluster.failure).toBeNull()
     },
   }

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { openCoordinatorClient } from '../../client/coordinator/session-client.ts'
-import { StateMachine } from '../../coordinator/process/state-machine.ts'
+import { CoordinatorStateMachine } from '../../coordinator/process/state-machine.ts'
 import { asLogIndex } from '../../coordinator/raft/ids.ts'
-import { simSessionPlatform } from '../../sim/control/session-platform.ts'
+import { createSimSessionEnvironment } from '../../sim/control/session-platform.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { type CommittedChange, checkTranscript, WatchTranscript } from '../models/staying-watches.ts'
 import { Ensemble, Session } from './ensemble.ts'
@@ -16,7 +16,7 @@ function watcher(world: Ensemble, transcript: WatchTranscript): Session {
   const process = world.addProcess('watcher')
   let client: CoordinatorClient | null = null
   process.start(() => {
-    const platform = transcript.over(simSessionPlatform({ process, network: world.network }))
+    const platform = transcript.over(createSimSessionEnvironment({ process, network: world.network }))
     client = openCoordinatorClient(
       { servers: world.members, sessionTimeoutMs: 10_000, renewExpired: true },
       platform,
@@ -68,7 +68,7 @@ function disturb(world: Ensemble, rng: Rng): void {
 function changesIn(world: Ensemble, leader: string): CommittedChange[] {
   const { member } = world.at(leader)
   if (member === null) throw new Error('gone')
-  const machine = new StateMachine()
+  const machine = new CoordinatorStateMachine()
   const { log, commit } = member.raft
   return log.slice(asLogIndex(1), commit).flatMap((entry) => {
     const { result } = machine.apply(entry)

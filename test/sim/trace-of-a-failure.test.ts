@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { SimCluster } from '../../sim/cluster.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { Trace } from '../../sim/kernel/trace.ts'
+import { HashedEventTrace } from '../../sim/kernel/trace.ts'
 
 test('the trace ends with the step that failed, and the failure has its time', async () => {
   const lines: string[] = []
-  const trace = new Trace((atUs, who, what) => lines.push(`${atUs} ${who} ${what}`))
+  const trace = new HashedEventTrace((atUs, who, what) => lines.push(`${atUs} ${who} ${what}`))
   const cluster = new SimCluster({ rng: new Rng(7), trace })
   cluster.boot()
   cluster.startClients() // only a server with readers has a lease

@@ -1,16 +1,20 @@
 import { describe, expect, test } from 'vitest'
-import { StateMachine } from '../../coordinator/process/state-machine.ts'
+import { CoordinatorStateMachine } from '../../coordinator/process/state-machine.ts'
 import type { LogEntry } from '../../coordinator/raft/entry.ts'
 import { asLogIndex, asTerm } from '../../coordinator/raft/ids.ts'
-import { type CommandOp, encodeCommand, type ZnodeCommand } from '../../coordinator/znodes/command.ts'
-import { newZnode, type SessionOwner, type ZnodeTree } from '../../coordinator/znodes/tree.ts'
-import { type ChainConfig, configToJson } from '../../protocol/chain-config.ts'
+import {
+  encodeZnodeCommand,
+  type ZnodeCommand,
+  type ZnodeCommandOp,
+} from '../../coordinator/znodes/command.ts'
+import { newZnode, type SessionOwnerConnection, type ZnodeTree } from '../../coordinator/znodes/tree.ts'
+import { type ChainConfig, chainConfigToJson } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
-import { checkEphemeralOwners, TreeObserver } from '../../sim/observer/tree-observer.ts'
-import type { CoordinatorView } from '../../sim/observer/view.ts'
+import { CommittedZnodeTreeObserver, checkEphemeralOwners } from '../../sim/observer/tree-observer.ts'
+import type { ObservedCoordinator } from '../../sim/observer/view.ts'
 import { checkConfigTransition } from '../../sim/rules/configurations.ts'
 
-const OWNER: SessionOwner = { member: 1, connection: 1 }
+const OWNER: SessionOwnerConnection = { member: 1, connection: 1 }
 const ACL = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }]
 
 /**
@@ -34,12 +38,12 @@ function config(epoch: number, members: string): ChainConfig {
 
 class Log {
   readonly heard: string[] = []
-  readonly observer: TreeObserver
+  readonly observer: CommittedZnodeTreeObserver
   #index = 0
   #order = 0
 
-  constructor(coordinators: CoordinatorView[] = []) {
-    this.observer = new TreeObserver(
+  constructor(coordinators: ObservedCoordinator[] = []) {
+    this.observer = new CommittedZnodeTreeObserver(
       { coordinators, servers: [] },
       {
         onConfig: (before, after) => this.heard.push(`${before?.epoch ?? 0} to ${after.epoch}`),
@@ -47,7 +51,7 @@ class Log {
     )
   }
 
-  entry(session: bigint, op: CommandOp): LogEntry {
+  entry(session: bigint, op: ZnodeCommandOp): LogEntry {
     const own = op.type !== 'expire-session' && op.type !== 'create-session'
     const command: ZnodeCommand = {
       timeWallMs: 1,
@@ -57,15 +61,15 @@ class Log {
       identities: null,
       op,
     }
-    return { index: asLogIndex(++this.#index), term: asTerm(1), command: encodeCommand(command) }
+    return { index: asLogIndex(++this.#index), term: asTerm(1), command: encodeZnodeCommand(command) }
   }
 
-  commit(session: bigint, op: CommandOp): void {
+  commit(session: bigint, op: ZnodeCommandOp): void {
     this.observer.commit(this.entry(session, op), 'coordinator-1')
   }
 
   commitAs(command: ZnodeCommand): void {
-    const entry = { index: asLogIndex(++this.#index), term: asTerm(1), command: encodeCommand(command) }
+    const entry = { index: asLogIndex(++this.#index), term: asTerm(1), command: encodeZnodeCommand(command) }
     this.observer.commit(entry, 'coordinator-1')
   }
 
@@ -85,12 +89,12 @@ describe('the committed tree', () => {
   test('tells of every configuration, and when what has changed', () => {
     const log = new Log()
     const session = log.begin()
-    log.create(session, '/catenary/chains/c0', configToJson(config(1, 'n1 n2')))
+    log.create(session, '/catenary/chains/c0', chainConfigToJson(config(1, 'n1 n2')))
     const { zxid } = log.observer.tree
     log.commit(session, {
       type: 'setData',
       path: '/catenary/chains/c0',
-      data: new TextEncoder().encode(configToJson(config(2, 'n1'))),
+      data: new TextEncoder().encode(chainConfigToJson(config(2, 'n1'))),
       version: -1,
     })
     expect(log.heard).toEqual(['0 to 1', '1 to 2'])
@@ -124,12 +128,12 @@ describe('the committed tree', () => {
     const session = log.begin()
     const write = (order: number, connection = OWNER.connection) => {
       const owner = { ...OWNER, connection }
-      const op: CommandOp = { type: 'setData', path: '/', data: null, version: -1 }
+      const op: ZnodeCommandOp = { type: 'setData', path: '/', data: null, version: -1 }
       return log.commitAs({ timeWallMs: 1, session, owner, order, identities: null, op })
     }
     const resume = (connection: number) => {
       const owner = { ...OWNER, connection }
-      const op: CommandOp = { type: 'resume-session', timeoutMs: 1_000 }
+      const op: ZnodeCommandOp = { type: 'resume-session', timeoutMs: 1_000 }
       log.commitAs({ timeWallMs: 1, session, owner, order: 0, identities: null, op })
     }
     write(4)
@@ -158,9 +162,9 @@ describe('the committed tree', () => {
   })
 
   test('StateMachineSafety: a member whose tree is another one at the same zxid, or ahead of the log', () => {
-    const machine = new StateMachine()
+    const machine = new CoordinatorStateMachine()
     let tree: ZnodeTree = machine.tree
-    const view: CoordinatorView = {
+    const view: ObservedCoordinator = {
       name: 'coordinator-2',
       raft: null,
       get tree() {
@@ -175,7 +179,7 @@ describe('the committed tree', () => {
       log.observer.commit(entry, 'coordinator-1')
     }
     expect(() => log.observer.check()).not.toThrow()
-    tree = new StateMachine().tree
+    tree = new CoordinatorStateMachine().tree
     tree.zxid = 1
     expect(() => log.observer.check()).toThrow(/StateMachineSafety.*coordinator-2.*differs at 1/)
   })

@@ -3,7 +3,7 @@ import { checkLinearizability } from '../../sim/checker/check.ts'
 import type { HistoryEvent, ZnodeInput } from '../../sim/checker/operations.ts'
 import { eventsToOperations } from '../../sim/client/history.ts'
 import { simulate } from '../../sim/simulate.ts'
-import { emptyConfigReadCounts } from '../../sim/znode-client/ready-znode.ts'
+import { emptyConfigReadOutcomeCounts } from '../../sim/znode-client/ready-znode.ts'
 
 const FAST = { znodeClients: 3, znodeThinkMs: [1, 30] } as const
 const namesOf = (history: readonly HistoryEvent[]) =>
@@ -23,7 +23,7 @@ describe('clients of the znode tree', () => {
   })
 
   test('each story of the ready file is told: a configuration used whole, a reader that was warned in time', async () => {
-    const total = emptyConfigReadCounts()
+    const total = emptyConfigReadOutcomeCounts()
     for (let seed = 1; seed <= 3; seed++) {
       const result = await simulate({ seed, clients: 1, faults: ['pause'], faultSeconds: 15, shape: FAST })
       expect(result.failure).toBeNull()

@@ -3,8 +3,8 @@ import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { startForeignServers } from '../../compare/systems/foreign-store.ts'
-import { fetchZooKeeperMode, zookeeperStore } from '../../compare/systems/zookeeper.ts'
+import { startThirdPartyServers } from '../../compare/systems/foreign-store.ts'
+import { createZooKeeperStoreDefinition, fetchZooKeeperServerRole } from '../../compare/systems/zookeeper.ts'
 
 const SMALL_HEAP = ['-Xms16m', '-Xmx64m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xshare:auto']
 
@@ -22,11 +22,11 @@ export async function withApacheZooKeeper(
   { tickMs }: { readonly tickMs: number },
   story: (zookeeper: ApacheZooKeeper) => Promise<void>,
 ): Promise<void> {
-  const peer = zookeeperStore({ heap: SMALL_HEAP, tickMs })
+  const peer = createZooKeeperStoreDefinition({ heap: SMALL_HEAP, tickMs })
   const missing = await peer.missing()
   if (missing !== null) throw new Error(missing)
   const directory = mkdtempSync(join(tmpdir(), 'catenary-zookeeper-'))
-  const { group, members } = await startForeignServers(peer, {
+  const { group, members } = await startThirdPartyServers(peer, {
     directory,
     durability: 'durable',
     replicas: 3,
@@ -38,7 +38,7 @@ export async function withApacheZooKeeper(
       tickMs,
       leader: async () => {
         for (const [index, { ports }] of members.entries())
-          if ((await fetchZooKeeperMode(ports[0]).catch(() => null)) === 'leader') return index
+          if ((await fetchZooKeeperServerRole(ports[0]).catch(() => null)) === 'leader') return index
         throw new Error('Apache ZooKeeper has no leader')
       },
       kill: (index) => group.kill(nameAt(index)),

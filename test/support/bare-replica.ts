@@ -3,7 +3,7 @@
  * arrives, when an iteration ends and when a sync completes. The explorer and the step tests each use a
  * subclass that routes the messages and replies.
  */
-import type { LogRecord, Outbox, ReplicaEvent } from '../../chain/events.ts'
+import type { ReplicaEvent, ReplicaOutbox, WriteAheadLogRecord } from '../../chain/events.ts'
 import type { ReplicaOptions } from '../../chain/extensions.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import { restoreReplica } from '../../chain/recovery/restore.ts'
@@ -12,7 +12,7 @@ import { step } from '../../chain/step.ts'
 import type { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
-import type { ChangesResult, Failure, ReadResult, WriteResult } from '../../protocol/commands.ts'
+import type { ChangefeedPage, Failure, ReadResult, WriteResult } from '../../protocol/commands.ts'
 import { asIncarnation, asMillis, type RequestId, type ServerId } from '../../protocol/ids.ts'
 import { ManualSyncWal } from '../../sim/server/manual-sync-wal.ts'
 
@@ -21,7 +21,7 @@ export const FAR_FUTURE_MS = asMillis(1e15)
 /** A replication protocol at one server: its replica state, and its step function. */
 export interface ProtocolCore {
   readonly replica: Replica
-  step(event: ReplicaEvent, out: Outbox): void
+  step(event: ReplicaEvent, out: ReplicaOutbox): void
 }
 
 interface BareOptions<Store> extends Pick<ReplicaOptions, 'chain' | 'self' | 'limits'> {
@@ -30,7 +30,7 @@ interface BareOptions<Store> extends Pick<ReplicaOptions, 'chain' | 'self' | 'li
   readonly core?: ((options: ReplicaOptions) => ProtocolCore) | undefined
 }
 
-export abstract class StandaloneReplica<Store extends MemoryStore> implements Outbox {
+export abstract class StandaloneReplica<Store extends MemoryStore> implements ReplicaOutbox {
   readonly id: ServerId
   readonly log = new ManualSyncWal()
   readonly store: Store
@@ -52,11 +52,11 @@ export abstract class StandaloneReplica<Store extends MemoryStore> implements Ou
   /** The time that the replica receives at the beginning of an iteration. */
   protected abstract get clock(): { readonly nowMs: number; readonly wallMs: number }
   abstract send(to: ServerId, message: ChainMessage): void
-  abstract reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void
+  abstract reply(request: RequestId, result: WriteResult | ReadResult | ChangefeedPage | Failure): void
   abstract report(report: ReplicaReport): void
   abstract note(text: string): void
 
-  persist(record: LogRecord): void {
+  persist(record: WriteAheadLogRecord): void {
     this.log.append(record)
   }
 

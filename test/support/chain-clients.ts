@@ -1,7 +1,6 @@
 import type { ReplicaEvent } from '../../chain/events.ts'
 import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import type {
-  Condition,
   Consistency,
   Expiry,
   Failure,
@@ -11,6 +10,7 @@ import type {
   ReadResult,
   VersionedValue,
   WriteCommand,
+  WriteCondition,
   WriteResult,
 } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
@@ -18,9 +18,9 @@ import { ERRORS } from '../../protocol/errors.ts'
 import {
   asKey,
   asMillis,
-  asRequestNumber,
   asSeq,
   asSessionId,
+  asSessionRequestNumber,
   type Key,
   type RequestId,
   type SessionId,
@@ -177,13 +177,13 @@ export class Clients implements Watcher {
     const request = this.#world.nextRequest()
     this.#writes.set(request, op)
     const { session, number, command, client } = op
-    const answeredBelow = asRequestNumber(
+    const answeredBelow = asSessionRequestNumber(
       Math.min(client.nextNumber, ...client.pending.map((o) => o.number ?? 0)),
     )
     const identity =
       session === null || number === null
         ? null
-        : { session, requestNumber: asRequestNumber(number), answeredBelow }
+        : { session, requestNumber: asSessionRequestNumber(number), answeredBelow }
     return { type: 'write', request, owner: OPERATOR_SESSION_OWNER, identity, command }
   }
 
@@ -270,12 +270,16 @@ export class Clients implements Watcher {
     return { type: 'set', atWallMs: asMillis(1_000_000 + this.#world.nowMs + this.#rng.below(500)) }
   }
 
-  #condition(): Condition | null {
+  #condition(): WriteCondition | null {
     if (this.#rng.chance(0.5)) return null
     const version = asSeq(
       this.#rng.between(Math.max(1, this.committed.length - 4), this.committed.length + 2),
     )
-    return this.#rng.pick<Condition>([{ type: 'absent' }, { type: 'present' }, { type: 'version', version }])
+    return this.#rng.pick<WriteCondition>([
+      { type: 'absent' },
+      { type: 'present' },
+      { type: 'version', version },
+    ])
   }
 
   // ---- checks of the answers ----

@@ -1,4 +1,4 @@
-import type { DelegationHolder, LogRecord, ReplicaEvent } from '../../chain/events.ts'
+import type { CacheDelegationHolder, ReplicaEvent, WriteAheadLogRecord } from '../../chain/events.ts'
 import type { ReplicaOptions } from '../../chain/extensions.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -18,7 +18,7 @@ import {
 } from '../../protocol/ids.ts'
 import { deepFreeze } from '../../sim/deep-freeze.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { checkNeighbourInvariants } from '../../sim/rules/neighbours.ts'
+import { checkAdjacentReplicaInvariants } from '../../sim/rules/neighbours.ts'
 import { FAR_FUTURE_MS, type ProtocolCore, StandaloneReplica } from './bare-replica.ts'
 import { IterationStore } from './iteration-store.ts'
 
@@ -47,7 +47,7 @@ export interface WorldOptions {
 
 /** An effect that a replica asked its server to carry out. */
 export type Effect =
-  | { readonly type: 'persist'; readonly record: LogRecord }
+  | { readonly type: 'persist'; readonly record: WriteAheadLogRecord }
   | { readonly type: 'send'; readonly to: ServerId; readonly message: ChainMessage }
   | {
       readonly type: 'reply'
@@ -55,7 +55,7 @@ export type Effect =
       readonly result: WriteResult | ReadResult | Failure
     }
   | { readonly type: 'report'; readonly report: ReplicaReport }
-  | { readonly type: 'recall'; readonly holder: DelegationHolder; readonly key: Key }
+  | { readonly type: 'recall'; readonly holder: CacheDelegationHolder; readonly key: Key }
   | { readonly type: 'flush-store' }
 
 /** The messages in flight from one server to another, in order. */
@@ -120,7 +120,7 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
     this.#world.afterIteration(this)
   }
 
-  override persist(record: LogRecord): void {
+  override persist(record: WriteAheadLogRecord): void {
     if (record.type === 'reset' && record.to.seq > 0) this.#world.snapshots++
     super.persist(deepFreeze(record))
     this.#show({ type: 'persist', record })
@@ -147,7 +147,7 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
     this.#show({ type: 'report', report }, () => `reports ${report.state} in epoch ${report.epoch}`)
   }
 
-  recall(holder: DelegationHolder, key: Key): void {
+  recall(holder: CacheDelegationHolder, key: Key): void {
     this.#show({ type: 'recall', holder, key }, () => `asks ${holder.client} to return ${key}`)
   }
 
@@ -232,7 +232,7 @@ export class ChainWorld {
   afterIteration(server: ChainServer): void {
     const { replica } = server
     if (replica !== null && !this.#siblings)
-      checkNeighbourInvariants(replica, (name) => this.server(asServerId(name)).replica)
+      checkAdjacentReplicaInvariants(replica, (name) => this.server(asServerId(name)).replica)
     this.onIteration?.(server)
   }
 

@@ -14,8 +14,8 @@ import {
   type LocalClusterOptions,
   startLocalCluster,
 } from '../../launcher/local-cluster.ts'
-import { memberCredentials } from '../../runtime/security/link-authentication.ts'
-import { deriveZnodeAccess } from '../../runtime/security/znode-access.ts'
+import { clusterMemberCredentials } from '../../runtime/security/link-authentication.ts'
+import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 const ENTRY = join(ROOT, 'dist', 'cli', 'main.js')
@@ -95,14 +95,14 @@ export async function startTestCluster(
         servers: cluster.clientServers,
         transport,
         timeoutMs: 20_000,
-        ...(secret !== null && transport === 'tcp' && memberCredentials(secret)),
+        ...(secret !== null && transport === 'tcp' && clusterMemberCredentials(secret)),
         ...more,
       })
       open.push(client)
       return client
     },
     coordinator() {
-      const client = coordinator({ servers: cluster.coordinatorAddresses, ...deriveZnodeAccess(secret) })
+      const client = coordinator({ servers: cluster.coordinatorAddresses, ...deriveZnodeAuthAndAcl(secret) })
       open.push(client)
       return client
     },

@@ -1,15 +1,15 @@
 import { randomBytes } from 'node:crypto'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
-import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { decodeServerBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import type { Consistency, ReadResult } from '../../protocol/commands.ts'
 import { asChainId, asKey, asMillis, NO_SEQ } from '../../protocol/ids.ts'
 import type { Transport } from '../../protocol/transport.ts'
-import { memberCredentials } from '../../runtime/security/link-authentication.ts'
+import { clusterMemberCredentials } from '../../runtime/security/link-authentication.ts'
 import { openClientTransport } from '../../transport/open-client.ts'
 
 /** Omits `call` from each member of the union. A plain `Omit` would keep only their common fields. */
-type WithoutCall<Message> = Message extends ClientMessage ? Omit<Message, 'call'> : never
+type WithoutCall<Message> = Message extends ClientToServerMessage ? Omit<Message, 'call'> : never
 
 type DirectRead =
   | { readonly ok: true; readonly at: number; readonly values: readonly (DirectValue | null)[] }
@@ -26,7 +26,7 @@ export class DirectServer {
   readonly #server: string
   #transport: Transport | null = null
   #nextCall = 1
-  readonly #waiting = new Map<number, (reply: ServerMessage | null) => void>()
+  readonly #waiting = new Map<number, (reply: ServerToClientMessage | null) => void>()
 
   private constructor(server: string) {
     this.#server = server
@@ -38,7 +38,7 @@ export class DirectServer {
       transport: cluster.options.transport ?? 'tcp',
       self: `client-${randomBytes(8).toString('hex')}`,
       cluster: 'catenary',
-      ...(cluster.secret !== null && { credentials: memberCredentials(cluster.secret) }),
+      ...(cluster.secret !== null && { credentials: clusterMemberCredentials(cluster.secret) }),
       events: { onPayload: (_, payload) => direct.#onPayload(payload), onDown: () => direct.#failAll() },
     })
     transport.setAddress(server, { host: '127.0.0.1', port: cluster.port(server) })
@@ -61,17 +61,25 @@ export class DirectServer {
   /**
    * Sends one message. Resolves with the reply, or with null if the connection broke or `timeoutMs` passed.
    */
-  ask(message: WithoutCall<ClientMessage>, timeoutMs = 10_000): Promise<ServerMessage | null> {
+  ask(
+    message: WithoutCall<ClientToServerMessage>,
+    timeoutMs = 10_000,
+  ): Promise<ServerToClientMessage | null> {
     const call = this.#nextCall++
     return new Promise((resolve) => {
       const timer = setTimeout(() => answer(null), timeoutMs)
-      const answer = (reply: ServerMessage | null) => {
+      const answer = (reply: ServerToClientMessage | null) => {
         clearTimeout(timer)
         this.#waiting.delete(call)
         resolve(reply)
       }
       this.#waiting.set(call, answer)
-      if (!this.#transport?.send(this.#server, encodeClientBatch([{ ...message, call } as ClientMessage])))
+      if (
+        !this.#transport?.send(
+          this.#server,
+          encodeClientBatch([{ ...message, call } as ClientToServerMessage]),
+        )
+      )
         answer(null)
     })
   }

@@ -3,10 +3,10 @@
  * a function that sends it with given numbers.
  */
 
-import { ENDPOINTS } from '../../cli/nats-gateway/requests.ts'
+import { NATS_GATEWAY_ENDPOINTS } from '../../cli/nats-gateway/requests.ts'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
-import { type BoundaryValues, FIELD_BOUNDARIES } from '../../sim/boundary-values.ts'
+import { BOUNDARY_VALUES_BY_FIELD, type BoundaryValues } from '../../sim/boundary-values.ts'
 import type { RedisWire } from './redis-wire.ts'
 
 export interface Listeners {
@@ -24,7 +24,7 @@ const ZNODE_EDGES = {
   ttlMs: { least: 1, greatest: 2 ** 40 - 1, beyond: 2 ** 40 },
 } as const satisfies Record<string, BoundaryValues>
 
-const FIELDS = { ...FIELD_BOUNDARIES, ...ZNODE_EDGES }
+const FIELDS = { ...BOUNDARY_VALUES_BY_FIELD, ...ZNODE_EDGES }
 type Field = keyof typeof FIELDS
 type Numbers = Readonly<Record<Field, number>>
 
@@ -68,7 +68,7 @@ class Keys {
   many({ keysPerCommand, keyBytes }: Numbers): Buffer[] {
     // The total size of a command's keys is limited, so use short keys when there are very many.
     const bytes =
-      keysPerCommand < FIELD_BOUNDARIES.keysPerCommand.greatest ? keyBytes : Math.min(keyBytes, 128)
+      keysPerCommand < BOUNDARY_VALUES_BY_FIELD.keysPerCommand.greatest ? keyBytes : Math.min(keyBytes, 128)
     return Array.from({ length: keysPerCommand }, (_, keyIndex) => this.of(bytes, keyIndex))
   }
 
@@ -217,7 +217,9 @@ const gateway = (
   send: async ({ client }, numbers, keys) => {
     const asked = { keyBase64: keys.of(numbers.keyBytes).toString('base64'), ...request(numbers, keys) }
     // Pass the request and its answer through JSON, as in a real NATS message.
-    return JSON.stringify(await ENDPOINTS[endpoint]?.answer(client, JSON.parse(JSON.stringify(asked))))
+    return JSON.stringify(
+      await NATS_GATEWAY_ENDPOINTS[endpoint]?.answer(client, JSON.parse(JSON.stringify(asked))),
+    )
   },
 })
 

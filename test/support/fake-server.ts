@@ -1,18 +1,18 @@
 import { validateEarlierWritesLogged } from '../../chain/sessions/write-order.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
 import type { ClusterMap } from '../../protocol/cluster.ts'
 import { decodeClientBatch, encodeServerBatch } from '../../protocol/codec/client-codec.ts'
 import type {
+  ChangefeedCommand,
+  ChangefeedPage,
   ChangeRecord,
-  ChangesCommand,
-  ChangesResult,
-  Condition,
   Expiry,
   ReadCommand,
   ReadResult,
   VersionedValue,
   WriteCommand,
+  WriteCondition,
   WriteResult,
 } from '../../protocol/commands.ts'
 import {
@@ -26,7 +26,7 @@ import {
   type Key,
 } from '../../protocol/ids.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
-import { evenSlotRanges } from '../../protocol/slots.ts'
+import { splitSlotsEvenly } from '../../protocol/slots.ts'
 import type { Transport, TransportEvents } from '../../protocol/transport.ts'
 import { statusOfServer } from './statuses.ts'
 
@@ -41,7 +41,7 @@ export function fakeChain(options: {
   readonly share?: readonly [index: number, count: number]
 }): ChainConfig {
   const [index, count] = options.share ?? [0, 1]
-  const range = evenSlotRanges(count)[index]
+  const range = splitSlotsEvenly(count)[index]
   return {
     chain: asChainId(options.chain),
     epoch: asEpoch(options.epoch ?? 1),
@@ -74,8 +74,8 @@ export function fakeMap(
  */
 export type Intercept = (
   server: string,
-  message: ClientMessage,
-) => ServerMessage | 'drop' | 'drop-answer' | null
+  message: ClientToServerMessage,
+) => ServerToClientMessage | 'drop' | 'drop-answer' | null
 
 /** The delay of an empty answer to a watch, and so the interval at which an idle watch polls. */
 const NO_CHANGE_MS = 20
@@ -88,7 +88,7 @@ export class FakeCluster {
   map: ClusterMap
   intercept: Intercept = () => null
   /** Everything that arrived, in order. */
-  readonly received: { readonly server: string; readonly message: ClientMessage }[] = []
+  readonly received: { readonly server: string; readonly message: ClientToServerMessage }[] = []
   /** How many payloads those messages came in. */
   payloads = 0
   readonly #values = new Map<Key, VersionedValue>()
@@ -109,7 +109,7 @@ export class FakeCluster {
     let transport: Kind | null = null
     const onPayload = (from: string, payload: Uint8Array) => {
       this.payloads++
-      const replies: ServerMessage[] = []
+      const replies: ServerToClientMessage[] = []
       for (const message of decodeClientBatch(payload)) {
         this.received.push({ server, message })
         if (message.type === 'returned') continue // this message has no reply
@@ -122,7 +122,8 @@ export class FakeCluster {
       }
       if (replies.length > 0) send(from, replies)
     }
-    const send = (to: string, replies: ServerMessage[]) => transport?.send(to, encodeServerBatch(replies))
+    const send = (to: string, replies: ServerToClientMessage[]) =>
+      transport?.send(to, encodeServerBatch(replies))
     const later = (answer: () => void) => setTimeout(answer, NO_CHANGE_MS).unref()
     transport = await open({ onPayload, onDown: () => {} })
     return transport
@@ -133,13 +134,16 @@ export class FakeCluster {
     this.#sessions.clear()
   }
 
-  writesTo(server: string): (ClientMessage & { type: 'write' })[] {
+  writesTo(server: string): (ClientToServerMessage & { type: 'write' })[] {
     return this.received.flatMap((item) =>
       item.server === server && item.message.type === 'write' ? [item.message] : [],
     )
   }
 
-  #answer(server: string, message: Exclude<ClientMessage, { type: 'returned' }>): ServerMessage {
+  #answer(
+    server: string,
+    message: Exclude<ClientToServerMessage, { type: 'returned' }>,
+  ): ServerToClientMessage {
     const { call } = message
     switch (message.type) {
       case 'map-request':
@@ -157,9 +161,9 @@ export class FakeCluster {
     }
   }
 
-  #write(server: string, message: ClientMessage & { type: 'write' }): ServerMessage {
+  #write(server: string, message: ClientToServerMessage & { type: 'write' }): ServerToClientMessage {
     const { call, chain, identity, command } = message
-    const refuse = (code: 'NOT_HEAD' | 'SESSION_EXPIRED'): ServerMessage => ({
+    const refuse = (code: 'NOT_HEAD' | 'SESSION_EXPIRED'): ServerToClientMessage => ({
       type: 'failed',
       call,
       failure: { type: 'failure', code, message: `${server} refuses` },
@@ -183,13 +187,13 @@ export class FakeCluster {
     return { type: 'write-reply', call, result }
   }
 
-  #hasNoChange(message: ClientMessage): boolean {
+  #hasNoChange(message: ClientToServerMessage): boolean {
     if (message.type !== 'changes' || message.command.after === null) return false
     return this.#changesAfter(message.command).changes.length === 0
   }
 
   /** Answers a changefeed request. In this fake, all chains share one list of changes. */
-  #changesAfter({ prefix, after, limit }: ChangesCommand): ChangesResult {
+  #changesAfter({ prefix, after, limit }: ChangefeedCommand): ChangefeedPage {
     if (after === null) return { type: 'changes', changes: [], next: positionOf(this.#seq) }
     const changes = this.#changes
       .filter(({ seq, key }) => seq > after.seq && key.startsWith(prefix))
@@ -293,7 +297,7 @@ export class FakeCluster {
   }
 }
 
-function holds(condition: Condition, current: VersionedValue | null): boolean {
+function holds(condition: WriteCondition, current: VersionedValue | null): boolean {
   switch (condition.type) {
     case 'absent':
       return current === null

@@ -1,4 +1,4 @@
-import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
+import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ProgramRunner } from '../../chain/programs/programs.ts'
@@ -9,7 +9,7 @@ import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import { type ReadCommand, STRONG_READ, type WriteCommand } from '../../protocol/commands.ts'
+import { type ReadCommand, STRONG_READ_OPTIONS, type WriteCommand } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import {
   asChainId,
@@ -66,12 +66,12 @@ export class LoneHead {
   readonly store = new CountingStore()
   readonly replica: Replica
   readonly entries: Entry[] = []
-  readonly replies: Parameters<Outbox['reply']>[1][] = []
+  readonly replies: Parameters<ReplicaOutbox['reply']>[1][] = []
   /** The messages that this head has sent to other chains. */
   readonly told: ChainMessage[] = []
   /** The most that one iteration of the event loop has read from the store. */
   readonly mostRead = { items: 0, bytes: 0 }
-  readonly #out: Outbox = {
+  readonly #out: ReplicaOutbox = {
     persist: (record) => void (record.type === 'entry' && this.entries.push(record.entry)),
     reply: (_request, result) => void this.replies.push(result),
     tellChain: (_chain, _to, message) => void this.told.push(message),
@@ -150,7 +150,7 @@ export class LoneHead {
   }
 
   read(command: ReadCommand): void {
-    this.run({ type: 'read', request: asRequestId(1), command, options: STRONG_READ })
+    this.run({ type: 'read', request: asRequestId(1), command, options: STRONG_READ_OPTIONS })
   }
 
   write(command: WriteCommand): void {

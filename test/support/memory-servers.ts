@@ -2,7 +2,7 @@ import type { ChainLimits } from '../../chain/limits.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { WriteCommand } from '../../protocol/commands.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId, type ChainId, type Key } from '../../protocol/ids.ts'
-import { evenSlotRanges, slotOfKey } from '../../protocol/slots.ts'
+import { slotOfKey, splitSlotsEvenly } from '../../protocol/slots.ts'
 import type { TransportLimits } from '../../protocol/transport.ts'
 import { DataServer } from '../../server/data-server.ts'
 import { createMessageSender } from '../../server/network/outgoing.ts'
@@ -80,7 +80,7 @@ export async function startMemoryServers(options: {
         holds: {},
         draining: false,
       })
-  const configs = evenSlotRanges(options.chains).map((slots, i) => configOf(i, [slots], ids))
+  const configs = splitSlotsEvenly(options.chains).map((slots, i) => configOf(i, [slots], ids))
   for (const config of configs) for (const server of servers) await server.learnConfig(config)
   const write = (key: Key, command: WriteCommand) => {
     const config = configs.find(({ slots }) =>

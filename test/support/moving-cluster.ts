@@ -4,15 +4,15 @@
  */
 
 import { vi } from 'vitest'
-import { type ChainConfig, lastMoveNumber } from '../../protocol/chain-config.ts'
+import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId, type ChainId } from '../../protocol/ids.ts'
 import { mergeRanges, type SlotRange, subtractRanges } from '../../protocol/slots.ts'
 import { openRedisListener, type TcpRedisListener } from '../../redis/listener/node-listener.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
 import { ProgramHost } from '../../redis/programs/program-host.ts'
-import { LocalStore } from '../../redis/routing/local-store.ts'
-import { ProxyStore } from '../../redis/routing/proxy-store.ts'
+import { LocalReplicaRedisStore } from '../../redis/routing/local-store.ts'
+import { ProxyingRedisStore } from '../../redis/routing/proxy-store.ts'
 import type { RedisStore } from '../../redis/routing/redis-store.ts'
 import { DataServer } from '../../server/data-server.ts'
 import { createMessageSender } from '../../server/network/outgoing.ts'
@@ -101,8 +101,8 @@ export class MovingCluster {
         onProtocolError: () => {},
         onBug,
       })
-    const proxy = new ProxyStore({
-      local: new LocalStore(server),
+    const proxy = new ProxyingRedisStore({
+      local: new LocalReplicaRedisStore(server),
       ports: programs.ports,
       address: null,
       dial: (self, handlers) => {
@@ -110,7 +110,10 @@ export class MovingCluster {
         return this.network.open(self, handlers)
       },
     })
-    const listeners = { proxy: await open(proxy, true), cluster: await open(new LocalStore(server), false) }
+    const listeners = {
+      proxy: await open(proxy, true),
+      cluster: await open(new LocalReplicaRedisStore(server), false),
+    }
     this.#nodes.set(id, { server, listeners })
   }
 
@@ -176,7 +179,7 @@ export class MovingCluster {
     slots: readonly SlotRange[],
     whenCopied = async () => {},
   ): Promise<void> {
-    const number = 1 + Math.max(...[...this.#configs.values()].map(lastMoveNumber))
+    const number = 1 + Math.max(...[...this.#configs.values()].map(lastSlotMoveNumber))
     const moving = { number, from: asChainId(from), to: asChainId(to), slots }
     const [source, target] = [this.#config(from), this.#config(to)]
     this.#publish({ ...source, moving }, { ...target, moving })

@@ -16,7 +16,7 @@ import {
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { ForeignServerProcess } from '../../compare/systems/foreign-server-process.ts'
+import { ThirdPartyServerProcess } from '../../compare/systems/foreign-server-process.ts'
 import { cachedProgramOutput } from '../../compare/systems/installed.ts'
 import { findFreePorts } from '../../launcher/free-ports.ts'
 import { startTcpProxy, type TcpProxy } from './tcp-proxy.ts'
@@ -60,7 +60,7 @@ export class PatroniNode {
    * node's own machine.
    */
   readonly written: Written[] = []
-  readonly #daemon: ForeignServerProcess
+  readonly #daemon: ThirdPartyServerProcess
   readonly #cables: readonly TcpProxy[]
   readonly #port: number
   readonly #data: string
@@ -71,7 +71,7 @@ export class PatroniNode {
 
   constructor(options: {
     name: string
-    daemon: ForeignServerProcess
+    daemon: ThirdPartyServerProcess
     cables: readonly TcpProxy[]
     port: number
     data: string
@@ -226,7 +226,13 @@ export async function startPatroni(options: {
       for (const path of [home, file]) chownSync(path, uid, gid)
     }
     const [program = '', ...args] = [...(isRoot ? AS_POSTGRES : []), 'patroni', file]
-    const daemon = new ForeignServerProcess({ name, program, args, directory: home, ports: [postgres, rest] })
+    const daemon = new ThirdPartyServerProcess({
+      name,
+      program,
+      args,
+      directory: home,
+      ports: [postgres, rest],
+    })
     const cables = [postgresCable, restCable, ...coordinators]
     nodes.push(new PatroniNode({ name, daemon, cables, port: postgres, data, configuration: file }))
   }

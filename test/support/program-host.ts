@@ -1,4 +1,4 @@
-import { nodeRedisPorts } from '../../redis/listener/node-ports.ts'
+import { nodeJsRedisListenerRuntime } from '../../redis/listener/node-ports.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
 import { ProgramHost } from '../../redis/programs/program-host.ts'
 
@@ -6,7 +6,7 @@ import { ProgramHost } from '../../redis/programs/program-host.ts'
  * The real dependencies (ports) of the Redis listener, but with a CPU clock that stands still. A long script
  * is then stopped only by its count of work, which is the same on every machine.
  */
-export const untimedPorts = { ...nodeRedisPorts, cpuMs: () => 0 }
+export const untimedPorts = { ...nodeJsRedisListenerRuntime, cpuMs: () => 0 }
 
 /**
  * A shared runner of Redis commands and scripts, for tests that do not care which scripts are in its cache.

@@ -1,10 +1,10 @@
 import type { ChainLimits } from '../../chain/limits.ts'
-import { TOMBSTONE_KEYS_START, TRIM_KEYS_START } from '../../protocol/collections.ts'
+import { TOMBSTONE_KEYS_START, TRIM_RECORD_KEYS_START } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { decodeProgramAnswer, encodeProgram } from '../../protocol/programs.ts'
 import { extractCommandKeys } from '../../redis/command.ts'
 import { lookUpCommand } from '../../redis/registry.ts'
-import { Args } from '../../redis/resp/request-reader.ts'
+import { RespRequestArguments } from '../../redis/resp/request-reader.ts'
 import { type RespReply, readReply } from '../../sim/redis/resp.ts'
 import { LoneHead } from './lone-head.ts'
 import { runProgram } from './program-host.ts'
@@ -29,7 +29,7 @@ export class RedisHead extends LoneHead {
 
   /** Runs requests as one write. @returns their replies at once, although the write has not committed. */
   send(...requests: readonly (readonly string[])[]): unknown[] {
-    const all = requests.map((words) => Args.of(words))
+    const all = requests.map((words) => RespRequestArguments.of(words))
     const keys = [...new Set(all.flatMap((args) => extractCommandKeys(lookUpCommand(args), args)))]
     this.write(encodeProgram(all, { keys, protocol: 2, watched: new Map() }))
     const answer = decodeProgramAnswer(this.#answers.pop() ?? new Uint8Array())
@@ -48,7 +48,7 @@ export class RedisHead extends LoneHead {
     this.commit()
     for (
       let i = 0;
-      i < 100 && this.keysIn(TOMBSTONE_KEYS_START).length + this.keysIn(TRIM_KEYS_START).length > 0;
+      i < 100 && this.keysIn(TOMBSTONE_KEYS_START).length + this.keysIn(TRIM_RECORD_KEYS_START).length > 0;
       i++
     )
       this.tick()

@@ -1,11 +1,10 @@
-import type { DelegationHolder, LogRecord, ReplicaEvent } from '../../chain/events.ts'
+import type { CacheDelegationHolder, ReplicaEvent, WriteAheadLogRecord } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import { localDurableSeq } from '../../chain/state.ts'
 import { OPERATOR_SESSION_OWNER } from '../../protocol/access.ts'
 import { type ChainConfig, findMember } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type {
-  Condition,
   Consistency,
   Expiry,
   Failure,
@@ -13,6 +12,7 @@ import type {
   ReadResult,
   VersionedValue,
   WriteCommand,
+  WriteCondition,
   WriteResult,
 } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
@@ -20,11 +20,11 @@ import {
   asEpoch,
   asKey,
   asMillis,
-  asRequestNumber,
   asSeq,
   asServerId,
   asSessionId,
-  type Position,
+  asSessionRequestNumber,
+  type LogPosition,
   type RequestId,
 } from '../../protocol/ids.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
@@ -278,9 +278,9 @@ export class ScenarioWorld {
         ? null
         : {
             session: asSessionId(session),
-            requestNumber: asRequestNumber(number),
-            answeredBelow: asRequestNumber(below),
-            ...(after.length > 0 && { after: after.map(asRequestNumber) }),
+            requestNumber: asSessionRequestNumber(number),
+            answeredBelow: asSessionRequestNumber(below),
+            ...(after.length > 0 && { after: after.map(asSessionRequestNumber) }),
           }
     return { type: 'write', request, owner, identity, command: this.#command(words) }
   }
@@ -398,12 +398,12 @@ export class ScenarioWorld {
   }
 }
 
-function holderOf(word: string): DelegationHolder {
+function holderOf(word: string): CacheDelegationHolder {
   const [client = '', call] = word.split('/')
   return { client, call: Number(call) }
 }
 
-function conditionOf(words: readonly string[]): Condition | null {
+function conditionOf(words: readonly string[]): WriteCondition | null {
   for (const word of words) {
     if (word === 'if-absent') return { type: 'absent' }
     if (word === 'if-present') return { type: 'present' }
@@ -413,7 +413,7 @@ function conditionOf(words: readonly string[]): Condition | null {
   return null
 }
 
-const showPosition = ({ epoch, seq }: Position) => `${epoch}/${seq}`
+const showPosition = ({ epoch, seq }: LogPosition) => `${epoch}/${seq}`
 const showVersion = (value: VersionedValue | null) =>
   value === null ? 'none' : `${text(value.value)}@${value.version}`
 
@@ -425,7 +425,7 @@ function showEntry({ epoch, seq, writes, origin, sessions }: Entry): string {
   return `${epoch}/${seq}{${parts.join(' ')}}`
 }
 
-function describeRecord(record: LogRecord): string {
+function describeRecord(record: WriteAheadLogRecord): string {
   switch (record.type) {
     case 'entry':
       return `entry ${showEntry(record.entry)}`

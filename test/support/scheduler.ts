@@ -1,4 +1,4 @@
-import { Scheduler } from '../../server/scheduler.ts'
+import { ClientWorkScheduler } from '../../server/scheduler.ts'
 
 /**
  * Creates a server's scheduler without the server. The test advances its clock, and ends each iteration of
@@ -6,7 +6,11 @@ import { Scheduler } from '../../server/scheduler.ts'
  */
 export function handScheduler() {
   const clock = { ms: 0 }
-  const scheduler = new Scheduler({ nowMs: () => clock.ms, needsEnd: () => {}, beforeWork: () => {} })
+  const scheduler = new ClientWorkScheduler({
+    nowMs: () => clock.ms,
+    needsEnd: () => {},
+    beforeWork: () => {},
+  })
   const iterate = () => {
     scheduler.runWaiting()
     scheduler.endIteration()

@@ -1,11 +1,13 @@
-import { parseDescription } from '../../compare/description/description.ts'
+import { parseExperimentDescription } from '../../compare/description/description.ts'
 import { buildExperiment } from '../../compare/description/experiment.ts'
 import type { ResultsRecorder, TimeSliceResult } from '../../compare/results.ts'
 import { simulateExperiment } from '../../compare/simulate/simulate.ts'
 
 /** Simulates one start of a description. @throws {Error} something could not be measured. */
 export async function simulatedSlices(description: object, signal = new AbortController().signal) {
-  const experiment = buildExperiment(parseDescription({ ...description, simulate: true, starts: 1 }))
+  const experiment = buildExperiment(
+    parseExperimentDescription({ ...description, simulate: true, starts: 1 }),
+  )
   const slices: TimeSliceResult[] = []
   const recorder: ResultsRecorder = {
     system: () => {},

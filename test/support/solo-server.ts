@@ -11,28 +11,28 @@ import {
   asEpoch,
   asIncarnation,
   asServerId,
-  type Position,
+  type LogPosition,
   type ServerId,
 } from '../../protocol/ids.ts'
-import { evenSlotRanges } from '../../protocol/slots.ts'
+import { splitSlotsEvenly } from '../../protocol/slots.ts'
 import { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import type { RedisAuthenticator } from '../../redis/access/logins.ts'
 import {
   openRedisListener,
-  type RedisListenerOptions,
   type TcpRedisListener,
+  type TcpRedisListenerOptions,
 } from '../../redis/listener/node-listener.ts'
-import type { RedisPorts } from '../../redis/listener/ports.ts'
+import type { RedisListenerRuntime } from '../../redis/listener/ports.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
 import { ProgramHost } from '../../redis/programs/program-host.ts'
-import { LocalStore } from '../../redis/routing/local-store.ts'
+import { LocalReplicaRedisStore } from '../../redis/routing/local-store.ts'
 import type { LinkAuthentication } from '../../runtime/security/link-authentication.ts'
 import { DataServer } from '../../server/data-server.ts'
 import type { DataServerEnvironment } from '../../server/environment.ts'
 import type { ReplicationProtocol } from '../../server/hosting/replica-host.ts'
 import { createMessageSender } from '../../server/network/outgoing.ts'
 import type { DurableStore } from '../../server/storage/durable-store.ts'
-import { openTcp } from '../../transport/tcp.ts'
+import { openTcpServerTransport } from '../../transport/tcp.ts'
 import { untimedPorts } from './program-host.ts'
 import { CRAQ } from './protocols.ts'
 
@@ -53,7 +53,7 @@ interface SoloOptions {
   readonly chains?: number
   /** Overrides for the limits of the Redis listener. */
   readonly bounds?: Pick<
-    RedisListenerOptions,
+    TcpRedisListenerOptions,
     | 'connectionsMax'
     | 'connectionsPerAddressMax'
     | 'unreadBytesMax'
@@ -73,9 +73,9 @@ interface SoloOptions {
   /** Another server that is the head of the chains. This server is then its successor. */
   readonly head?: { readonly server: ServerId; readonly redisPort: number }
   /** The clocks that measure how long Redis commands and scripts run. By default, they use no CPU time. */
-  readonly clocks?: Pick<RedisPorts, 'timers' | 'cpuMs'>
+  readonly clocks?: Pick<RedisListenerRuntime, 'timers' | 'cpuMs'>
   /** The random numbers of Redis commands. Default: `Math.random`. */
-  readonly rng?: RedisPorts['rng']
+  readonly rng?: RedisListenerRuntime['rng']
   /** Replaces some ports of the data server. */
   readonly ports?: Partial<DataServerEnvironment>
   /** Decides which users may connect. Default: everybody. */
@@ -87,7 +87,7 @@ const NEVER_MS = Number.MAX_SAFE_INTEGER
 
 /** A store that needs no disk. */
 export class VolatileStore extends MemoryStore {
-  flush(): Promise<Position> {
+  flush(): Promise<LogPosition> {
     return Promise.resolve(this.meta.applied)
   }
   close(): Promise<void> {
@@ -161,7 +161,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
   else await listenOverTcp(server, options.native)
   const listener = await openRedisListener({
     programs,
-    store: new LocalStore(server),
+    store: new LocalReplicaRedisStore(server),
     host: '127.0.0.1',
     port: 0,
     proxies: options.proxies ?? false,
@@ -175,7 +175,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
   server.renewLease(NEVER_MS)
   register(server, ID, listener.port)
   if (options.head !== undefined) register(server, options.head.server, options.head.redisPort)
-  for (const [i, slots] of evenSlotRanges(options.chains ?? 1).entries())
+  for (const [i, slots] of splitSlotsEvenly(options.chains ?? 1).entries())
     await server.learnConfig(configOf(i, slots, options.head?.server ?? null))
   return {
     server,
@@ -202,7 +202,7 @@ async function listenOverTcp(
   server: DataServer,
   { cluster, proof, onProtocolError }: NonNullable<SoloOptions['native']>,
 ): Promise<void> {
-  const transport = await openTcp({
+  const transport = await openTcpServerTransport({
     self: server.id,
     cluster,
     host: '127.0.0.1',

@@ -3,7 +3,7 @@ import { setImmediate as nextIteration } from 'node:timers/promises'
 import { checkLinearizability } from '../../sim/checker/check.ts'
 import { keyValueModel } from '../../sim/checker/models/key-value.ts'
 import type { HistoryEvent } from '../../sim/checker/operations.ts'
-import { combineVerdicts, type Verdict } from '../../sim/checker/verdict.ts'
+import { combineVerdicts, type LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
 import { eventsToOperations } from '../../sim/client/history.ts'
 
 /**
@@ -16,9 +16,9 @@ const GROUP_SECONDS_MAX = 20
 export async function checkHistory(
   events: readonly HistoryEvent[],
   { signal, progress }: { signal: AbortSignal; progress: (checked: number, all: number) => void },
-): Promise<Verdict> {
+): Promise<LinearizabilityVerdict> {
   const groups = keyValueModel.partition(eventsToOperations(events))
-  const verdicts: Verdict[] = []
+  const verdicts: LinearizabilityVerdict[] = []
   for (const { operations } of groups) {
     signal.throwIfAborted()
     const deadline = performance.now() + GROUP_SECONDS_MAX * 1000
@@ -31,5 +31,5 @@ export async function checkHistory(
 }
 
 /** The parts that are not linearizable, or whose result is unknown. */
-export const failedOrUnknownPartitions = ({ parts }: Verdict) =>
+export const failedOrUnknownPartitions = ({ parts }: LinearizabilityVerdict) =>
   parts.filter(({ conclusion }) => conclusion !== 'linearizable')

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { readHistory } from '../../sim/checker/formats/read-history.ts'
+import { parseHistoryInAnyFormat } from '../../sim/checker/formats/read-history.ts'
 import type { HistoryEvent } from '../../sim/checker/operations.ts'
 import { eventsToOperations, HistoryRecorder } from '../../sim/client/history.ts'
 import { writeHistory } from '../../sim/write-history.ts'
@@ -48,7 +48,7 @@ describe('the recorder', () => {
     recorder.info(recorder.invoke('b', { f: 'increment', key: 'x', by: 2 }), 'TIMEOUT')
     const file = join(directory, 'history.ndjson')
     writeHistory(file, recorder.events, { seed: 7 })
-    const history = readHistory(readFileSync(file, 'utf8'))
+    const history = parseHistoryInAnyFormat(readFileSync(file, 'utf8'))
     expect(history.model).toBe('transactions')
     expect(history.about).toEqual({ seed: 7 })
     expect(history.operations).toHaveLength(3)

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { requireIntegerInRange, requireNumberInRange } from '../../cli/options/number-ranges.ts'
 import { UsageError } from '../../cli/options/parse-values.ts'
-import { checkTransport } from '../../transport/open-client.ts'
+import { checkTransportName } from '../../transport/open-client.ts'
 import { runProgram } from '../support/run-program.ts'
 import { TORTURE_FAULT_KINDS, type TortureFaultKind } from './faults.ts'
 import { runTorture } from './run-torture.ts'
@@ -30,7 +30,7 @@ await runProgram(HELP, () => {
   const { out = null, ...given } = parseArgs({ options }).values
   const values = { seed: `${Math.floor(Math.random() * 2 ** 32)}`, ...given }
   const { minutes = '2', seed, faults, clients = '8', transport = 'tcp' } = values
-  checkTransport(transport)
+  checkTransportName(transport)
   return runTorture({
     entry: fileURLToPath(new URL('../../cli/main.js', import.meta.url)),
     durationMs: 60_000 * requireNumberInRange(Number(minutes), '--minutes', 0.1, 10_000),

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
-import type { LocalOperator } from '../../sim/local-cluster/local-operator.ts'
+import type { LocalClusterAdmin } from '../../sim/local-cluster/local-operator.ts'
 import {
   describeFault,
   haltsWholeCluster,
@@ -20,7 +20,7 @@ import type { Testbed } from './testbed.ts'
 interface NemesisOptions {
   readonly cluster: LocalCluster
   readonly testbed: Pick<Testbed, 'network' | 'disks' | 'bootIds'>
-  readonly operator: LocalOperator
+  readonly operator: LocalClusterAdmin
   readonly rng: Rng
   /** Returns the time on the clock with which the history of operations is recorded. */
   readonly timeUs: () => number

@@ -6,13 +6,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import type { ServerMessage } from '../../protocol/client-messages.ts'
+import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { decodeServerBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { NO_SEQ } from '../../protocol/ids.ts'
-import { rangesContain, slotOfKey } from '../../protocol/slots.ts'
+import { rangesContainSlot, slotOfKey } from '../../protocol/slots.ts'
 import type { Transport } from '../../protocol/transport.ts'
 import type { HistoryRecorder } from '../../sim/client/history.ts'
-import type { KeyGroup, KeyGroups } from '../../sim/client/key-groups.ts'
+import type { WorkloadKeyGroup, WorkloadKeyGroups } from '../../sim/client/key-groups.ts'
 import { toCheckerValue } from '../../sim/client/kv-operations.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { openClientTransport } from '../../transport/open-client.ts'
@@ -23,7 +23,7 @@ const AFTER_FAILURE_MS = 100
 
 export interface PinnedReaderOptions {
   readonly history: HistoryRecorder
-  readonly groups: KeyGroups
+  readonly groups: WorkloadKeyGroups
   readonly rng: Rng
   /** Longest pause between two reads. */
   readonly pauseMsMax: number
@@ -36,7 +36,7 @@ export class PinnedReader {
   #nextCall = 1
   /** The chain configurations that this server reported last. */
   #chains: readonly ChainConfig[] = []
-  #waiting: { call: number; answer: (reply: ServerMessage | null) => void } | null = null
+  #waiting: { call: number; answer: (reply: ServerToClientMessage | null) => void } | null = null
   #stopped = false
   #ended: Promise<void> = Promise.resolve()
 
@@ -89,7 +89,7 @@ export class PinnedReader {
     this.#finish(null)
   }
 
-  #finish(reply: ServerMessage | null): void {
+  #finish(reply: ServerToClientMessage | null): void {
     this.#waiting?.answer(reply)
     this.#waiting = null
   }
@@ -103,7 +103,7 @@ export class PinnedReader {
   }
 
   /** @returns whether the read was answered. */
-  async read(group: KeyGroup): Promise<boolean> {
+  async read(group: WorkloadKeyGroup): Promise<boolean> {
     const { history } = this.#options
     const keys = group.registers
     group.operations++
@@ -114,8 +114,9 @@ export class PinnedReader {
     return reply?.type === 'read-reply'
   }
 
-  #ask({ chain: first, registers, counter }: KeyGroup): Promise<ServerMessage | null> {
-    const chain = this.#chains.find(({ slots }) => rangesContain(slots, slotOfKey(counter)))?.chain ?? first
+  #ask({ chain: first, registers, counter }: WorkloadKeyGroup): Promise<ServerToClientMessage | null> {
+    const chain =
+      this.#chains.find(({ slots }) => rangesContainSlot(slots, slotOfKey(counter)))?.chain ?? first
     const call = this.#nextCall++
     return new Promise((resolve) => {
       const timer = setTimeout(() => this.onDown(), PATIENCE_MS)

@@ -8,7 +8,7 @@ import {
   formatShortDuration,
   formatTable,
 } from '../../cli/output/print.ts'
-import { cutLongWords } from '../../sim/checker/explain/text.ts'
+import { truncateLongWords } from '../../sim/checker/explain/text.ts'
 import { failedOrUnknownPartitions } from './checker.ts'
 import { runTortureTest, type TortureOptions, TortureRefusal, type TortureResult } from './torture.ts'
 
@@ -44,7 +44,7 @@ function report({ figures, checked, problems, out }: TortureResult, { command }:
   if (out !== null) {
     console.log(`\nHistory and logs: ${out}\nCheck it again:   catenary check ${out}/history.ndjson`)
     for (const [i, { conclusion, name }] of failedOrUnknownPartitions(checked).entries())
-      console.log(`${conclusion}: ${cutLongWords(name)}: catenary check ${out}/part-${i + 1}.ndjson`)
+      console.log(`${conclusion}: ${truncateLongWords(name)}: catenary check ${out}/part-${i + 1}.ndjson`)
   }
   const isWrong = checked.conclusion === 'not-linearizable' || problems.length > 0
   const status = isWrong ? 1 : checked.conclusion === 'unknown' ? UNKNOWN : 0

@@ -7,10 +7,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
-import type { Verdict } from '../../sim/checker/verdict.ts'
+import type { LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
 import { HistoryRecorder } from '../../sim/client/history.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { LocalOperator } from '../../sim/local-cluster/local-operator.ts'
+import { LocalClusterAdmin } from '../../sim/local-cluster/local-operator.ts'
 import { writeHistory } from '../../sim/write-history.ts'
 import { checkHistory, failedOrUnknownPartitions } from './checker.ts'
 import { computeFaultImpact, type FaultImpactStats } from './fault-impact.ts'
@@ -55,7 +55,7 @@ interface TortureTalk {
 
 export interface TortureResult {
   readonly figures: readonly FaultImpactStats[]
-  readonly checked: Verdict
+  readonly checked: LinearizabilityVerdict
   /**
    * Problems besides the history: processes that ended unexpectedly, keys that cannot be read, a cluster that
    * does not recover.
@@ -197,7 +197,7 @@ async function suffered(
     sessionTimeoutMs: SESSION_TIMEOUT_MS,
   })
   const load = await TortureWorkload.start(cluster, { history, rng: rng.fork('load'), clients, durationMs })
-  const operator = new LocalOperator(cluster)
+  const operator = new LocalClusterAdmin(cluster)
   talk.signal.addEventListener('abort', () => void operator.close())
   const nemesis = new TortureNemesis({
     cluster,

@@ -1,13 +1,13 @@
 /** All clients of a torture run, from the first operation to the final read of every key. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { startEngine } from '../../client/connect.ts'
+import { startClientEngine } from '../../client/connect.ts'
 import type { ClientEngine } from '../../client/engine.ts'
 import { nodeTimers } from '../../client/node-timers.ts'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import type { HistoryRecorder } from '../../sim/client/history.ts'
-import { KeyGroups } from '../../sim/client/key-groups.ts'
-import { Workload, type WorkloadClient } from '../../sim/client/workload.ts'
+import { WorkloadKeyGroups } from '../../sim/client/key-groups.ts'
+import { KvClientWorkload, type WorkloadClient } from '../../sim/client/workload.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { PinnedReader } from './pinned-reader.ts'
 import { RecordingRedisClient } from './recording-redis-client.ts'
@@ -45,10 +45,10 @@ interface LoadOptions {
 export class TortureWorkload {
   readonly #cluster: LocalCluster
   readonly #options: LoadOptions
-  readonly #groups: KeyGroups
+  readonly #groups: WorkloadKeyGroups
   readonly #pauseMsMax: number
   readonly #engines: ClientEngine[] = []
-  readonly #workloads: Workload[] = []
+  readonly #workloads: KvClientWorkload[] = []
   readonly #witnesses: (PinnedReader | RecordingRedisClient)[] = []
 
   /**
@@ -78,19 +78,19 @@ export class TortureWorkload {
     const chains = Array.from({ length: cluster.options.chains ?? 1 }, (_, i) => asChainId(`c${i}`))
     this.#cluster = cluster
     this.#options = options
-    this.#groups = new KeyGroups(chains)
+    this.#groups = new WorkloadKeyGroups(chains)
     this.#pauseMsMax = PAUSE_MS * Math.max(1, options.durationMs / FULL_RATE_MS)
   }
 
   async #addClient(index: number): Promise<void> {
     const { transport = 'tcp' } = this.#cluster.options
     const exactlyOnce = index % 2 === 0
-    const engine = await startEngine({ servers: this.#cluster.clientServers, transport, exactlyOnce })
+    const engine = await startClientEngine({ servers: this.#cluster.clientServers, transport, exactlyOnce })
     this.#engines.push(engine)
     const name = `${exactlyOnce ? 'client' : 'raw'}-${index + 1}`
     const { history, rng } = this.#options
     this.#workloads.push(
-      new Workload({
+      new KvClientWorkload({
         client: clientOver(engine, name),
         rng: rng.fork(name),
         history,

@@ -1,9 +1,9 @@
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import type { Address, Transport, TransportEvents, TransportLimits } from '../../protocol/transport.ts'
-import { openNats } from '../../transport/nats.ts'
-import { type ListeningTransport, openTcp } from '../../transport/tcp.ts'
-import { openTcpDial } from '../../transport/tcp-dial.ts'
+import { openNatsTransport } from '../../transport/nats.ts'
+import { type ListeningTransport, openTcpServerTransport } from '../../transport/tcp.ts'
+import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
 import { createMemoryNetwork, type MemoryNetwork } from '../support/memory-network.ts'
 import type { NatsServer } from '../support/nats-server.ts'
 
@@ -136,7 +136,14 @@ export async function createTcpFabric(): Promise<Fabric> {
   return {
     name: 'tcp',
     async openServer(self, events, limits = {}) {
-      const server = await openTcp({ self, cluster: 'test', host: '127.0.0.1', port: 0, events, limits })
+      const server = await openTcpServerTransport({
+        self,
+        cluster: 'test',
+        host: '127.0.0.1',
+        port: 0,
+        events,
+        limits,
+      })
       servers.set(self, server)
       if (!relays.has(self)) relays.set(self, await startRelay(() => addressOf(self)))
       all.push(server)
@@ -144,7 +151,7 @@ export async function createTcpFabric(): Promise<Fabric> {
       return server
     },
     async openClient(self, events, limits = {}) {
-      const client = openTcpDial({ self, cluster: 'test', events, limits })
+      const client = openTcpClientTransport({ self, cluster: 'test', events, limits })
       all.push(client)
       introduce(client)
       return client
@@ -190,7 +197,7 @@ export async function createNatsFabric(broker: NatsServer): Promise<Fabric> {
   const cluster = `test-${natsClusters++}`
   const all: Transport[] = []
   const open: Fabric['openServer'] = async (self, events, limits = {}) => {
-    const transport = await openNats({ url: broker.url, self, cluster, events, limits })
+    const transport = await openNatsTransport({ url: broker.url, self, cluster, events, limits })
     all.push(transport)
     return transport
   }

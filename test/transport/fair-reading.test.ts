@@ -4,8 +4,8 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { encodeFrame, encodeHello } from '../../protocol/frame.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
-import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
-import { IterationFlusher } from '../../transport/iteration-flusher.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { PerIterationOutputFlusher } from '../../transport/iteration-flusher.ts'
 import { TcpConnection } from '../../transport/tcp-connection.ts'
 
 const CHUNK_BYTES = 64 * 1024
@@ -35,7 +35,7 @@ async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: numbe
       cluster: 'test',
       listens,
       auth: 'none',
-      versions: PROTOCOL_VERSIONS,
+      versions: SUPPORTED_PROTOCOL_VERSIONS,
     }),
   )
   const payload = encodeFrame(new Uint8Array(CHUNK_BYTES - 4))
@@ -47,7 +47,7 @@ async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: numbe
     const connection = new TcpConnection(socket as unknown as Socket, {
       limits: TRANSPORT_LIMITS,
       helloTimeoutMs: 10_000,
-      flusher: new IterationFlusher(),
+      flusher: new PerIterationOutputFlusher(),
       receiver: {
         onPayload: () => {
           payloads++

@@ -8,7 +8,7 @@ import {
   FrameSplitter,
   HELLO_BYTES_MAX,
 } from '../../protocol/frame.ts'
-import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 
 /**
  * Splits the chunks into payloads, and returns copies of them, so that later chunks cannot change earlier
@@ -61,7 +61,7 @@ describe('hello', () => {
     cluster: 'main',
     listens: true,
     auth: 'none',
-    versions: PROTOCOL_VERSIONS,
+    versions: SUPPORTED_PROTOCOL_VERSIONS,
   } as const
 
   test('survives the wire', () => {

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
 import { findFreePorts } from '../../launcher/free-ports.ts'
-import { openNats } from '../../transport/nats.ts'
+import { openNatsTransport } from '../../transport/nats.ts'
 import { makeCertificates, makeNkey, makeOperator } from '../support/nats-credentials.ts'
 import { startNatsProxy } from '../support/nats-proxy.ts'
 import { startNatsServer } from '../support/nats-server.ts'
@@ -29,7 +29,7 @@ async function broker(name: string, config: string, args: readonly string[] = []
 }
 
 async function openNode(url: string, self: string, events = new Ear()) {
-  const transport = await openNats({ url, self, cluster: 'test', events })
+  const transport = await openNatsTransport({ url, self, cluster: 'test', events })
   onTestFinished(() => transport.close() as Promise<void>)
   return { transport, ear: events, url }
 }
@@ -203,7 +203,7 @@ test('a network that loses and delays: what arrives is in order, once, and every
     },
   }
   const { transport } = await openNode(server.url, 'n1')
-  const receiver = await openNats({ url: proxy.url, self: 'n2', cluster: 'test', events })
+  const receiver = await openNatsTransport({ url: proxy.url, self: 'n2', cluster: 'test', events })
   onTestFinished(() => receiver.close() as Promise<void>)
   proxy.loss = 0.05
   proxy.delayMs = 5

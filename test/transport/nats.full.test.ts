@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from 'nats'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
-import { openNats } from '../../transport/nats.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { openNatsTransport } from '../../transport/nats.ts'
 import { connectNats } from '../../transport/nats-connect.ts'
-import { encodeBye, splitIntoEnvelopes } from '../../transport/nats-envelope.ts'
+import { encodeGoodbyeEnvelope, splitIntoEnvelopes } from '../../transport/nats-envelope.ts'
 import { NatsInbox } from '../../transport/nats-inbox.ts'
 import { parseNatsUrl } from '../../transport/nats-url.ts'
 import { type NatsServer, startNatsServer } from '../support/nats-server.ts'
@@ -20,7 +20,7 @@ import { Ear, numbered } from './fabrics.ts'
  */
 function listen(frameBytesMax = 1000) {
   const said: string[] = []
-  const inbox = new NatsInbox(frameBytesMax, PROTOCOL_VERSIONS, {
+  const inbox = new NatsInbox(frameBytesMax, SUPPORTED_PROTOCOL_VERSIONS, {
     onIncompatible: ({ from }) => said.push(`${from} is incompatible`),
     onPayload: (from, payload) => said.push(`${from} payload ${Buffer.from(payload)}`),
     onUp: (from) => said.push(`${from} up`),
@@ -37,7 +37,7 @@ function listen(frameBytesMax = 1000) {
 
 const message = (from: string, incarnation: number, id: number, text: string, payloadBytesMax = 1000) =>
   splitIntoEnvelopes(
-    { from, versions: PROTOCOL_VERSIONS, incarnation, id },
+    { from, versions: SUPPORTED_PROTOCOL_VERSIONS, incarnation, id },
     Buffer.from(text),
     payloadBytesMax,
   )
@@ -94,9 +94,11 @@ describe('NatsInbox', () => {
     accept(...message('a', 1, 0, 'x'))
     expect(inbox.interrupt()).toEqual(['a'])
     expect(accept(...message('a', 1, 5, 'y'))).toEqual(['a up', 'a payload y'])
-    expect(accept(encodeBye({ from: 'a', versions: PROTOCOL_VERSIONS, incarnation: 1, id: 6 }))).toEqual([
-      'a down: it has left',
-    ])
+    expect(
+      accept(
+        encodeGoodbyeEnvelope({ from: 'a', versions: SUPPORTED_PROTOCOL_VERSIONS, incarnation: 1, id: 6 }),
+      ),
+    ).toEqual(['a down: it has left'])
   })
 
   test('noise is reported and harms nobody', () => {
@@ -146,7 +148,7 @@ describe('with a broker of small payloads', () => {
     await rm(folder, { recursive: true, force: true })
   })
   const openNode = (self: string, ear: Ear, cluster: string) =>
-    openNats({ url: broker.url, self, cluster, events: ear })
+    openNatsTransport({ url: broker.url, self, cluster, events: ear })
 
   test('long payloads are cut to what the broker carries', async () => {
     const ear = new Ear()
@@ -217,6 +219,6 @@ test('a broker that has not answered in time gets a second attempt, because it m
 
 test('no broker: a clear refusal', async () => {
   const events = new Ear()
-  const opened = openNats({ url: 'nats://127.0.0.1:1', self: 'n1', cluster: 'none', events })
+  const opened = openNatsTransport({ url: 'nats://127.0.0.1:1', self: 'n1', cluster: 'none', events })
   await expect(opened).rejects.toThrow(/no broker .*is it running/)
 })

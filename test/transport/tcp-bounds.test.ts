@@ -6,8 +6,12 @@
 import { connect, type Socket } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
 import { encodeFrame, encodeHello } from '../../protocol/frame.ts'
-import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
-import { type ListeningTransport, openTcp, type TcpListenOptions } from '../../transport/tcp.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import {
+  type ListeningTransport,
+  openTcpServerTransport,
+  type TcpListenOptions,
+} from '../../transport/tcp.ts'
 import { Ear } from './fabrics.ts'
 
 const open: { close(): unknown }[] = []
@@ -17,7 +21,14 @@ afterEach(async () => {
 
 async function listen(more: Partial<TcpListenOptions>): Promise<{ n1: ListeningTransport; ear: Ear }> {
   const ear = new Ear()
-  const n1 = await openTcp({ self: 'n1', cluster: 'test', host: '127.0.0.1', port: 0, events: ear, ...more })
+  const n1 = await openTcpServerTransport({
+    self: 'n1',
+    cluster: 'test',
+    host: '127.0.0.1',
+    port: 0,
+    events: ear,
+    ...more,
+  })
   open.push(n1)
   return { n1, ear }
 }
@@ -40,7 +51,7 @@ const hello = (from: string) =>
       cluster: 'test',
       listens: false,
       auth: 'none',
-      versions: PROTOCOL_VERSIONS,
+      versions: SUPPORTED_PROTOCOL_VERSIONS,
     }),
   )
 const KIB = 1024

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from 'vitest'
 import { connect } from '../../client/index.ts'
-import { openTcp } from '../../transport/tcp.ts'
+import { openTcpServerTransport } from '../../transport/tcp.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
 
 const closers: (() => Promise<void>)[] = []
@@ -14,7 +14,7 @@ async function listening(names: readonly string[], cluster: FakeCluster): Promis
   const ports: Record<string, number> = {}
   for (const self of names) {
     const server = await cluster.listen(self, (events) =>
-      openTcp({ self, cluster: 'catenary', host: '127.0.0.1', port: 0, events }),
+      openTcpServerTransport({ self, cluster: 'catenary', host: '127.0.0.1', port: 0, events }),
     )
     closers.push(async () => server.close())
     ports[self] = server.address?.port ?? 0

@@ -9,17 +9,21 @@ import { CLUSTER_PRINCIPAL, type Principal } from '../../protocol/access.ts'
 import { encodeFrame, encodeHello, type Hello } from '../../protocol/frame.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
 import type { Transport } from '../../protocol/transport.ts'
-import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import {
+  clusterMemberCredentials,
   createLinkAuthentication,
   type LinkAuthentication,
-  memberCredentials,
 } from '../../runtime/security/link-authentication.ts'
 import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 import type { Credentials } from '../../transport/node-scram.ts'
-import { type ListeningTransport, openTcp, type TcpListenOptions } from '../../transport/tcp.ts'
-import { openTcpDial } from '../../transport/tcp-dial.ts'
+import {
+  type ListeningTransport,
+  openTcpServerTransport,
+  type TcpListenOptions,
+} from '../../transport/tcp.ts'
+import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
 import { Ear, numbered, numberOf } from './fabrics.ts'
 
 const open: { close(): unknown }[] = []
@@ -29,7 +33,7 @@ afterEach(async () => {
 
 const secretOf = (fill: number) => new ClusterSecret(new Uint8Array(32).fill(fill))
 const SECRET = secretOf(1)
-const MEMBERS = memberCredentials(SECRET)
+const MEMBERS = clusterMemberCredentials(SECRET)
 const REFUSAL_MS = 150
 const [ANNS, BOBS]: readonly Credentials[] = [
   { user: 'ann', password: 'of ann' },
@@ -76,7 +80,7 @@ function proofOf(secret = SECRET): LinkAuthentication {
 
 async function listen(self: string, to: Ear, more: Partial<TcpListenOptions>): Promise<ListeningTransport> {
   const options = { self, cluster: 'test', host: '127.0.0.1', port: 0, events: to }
-  const transport = await openTcp({ ...options, ...more })
+  const transport = await openTcpServerTransport({ ...options, ...more })
   open.push(transport)
   return transport
 }
@@ -96,7 +100,7 @@ interface Client {
 function dial(self: string, credentials: Credentials | undefined, to = n1): Client {
   const own = new Ear()
   const options = { self, cluster: 'test', events: own }
-  const transport = openTcpDial({ ...options, ...(credentials !== undefined && { credentials }) })
+  const transport = openTcpClientTransport({ ...options, ...(credentials !== undefined && { credentials }) })
   open.push(transport)
   transport.setAddress('n1', to.address)
   transport.send('n1', numbered(1))
@@ -115,7 +119,7 @@ function unauthenticated(hello: Partial<Hello>, ...payloads: readonly Uint8Array
     cluster: 'test',
     listens: false,
     auth: 'scram',
-    versions: PROTOCOL_VERSIONS,
+    versions: SUPPORTED_PROTOCOL_VERSIONS,
     ...hello,
   }
   socket.write(Buffer.concat([encodeHello(said), ...payloads].map(encodeFrame)))
@@ -183,7 +187,7 @@ describe('who does not is refused', () => {
   const wrong: Record<string, Credentials> = {
     'a wrong password': { user: 'ann', password: 'guessed-in-vain' },
     'a user that is not there': { user: 'eve', password: 'guessed-in-vain' },
-    'a wrong secret': { ...memberCredentials(secretOf(2)) },
+    'a wrong secret': { ...clusterMemberCredentials(secretOf(2)) },
   }
   for (const [what, credentials] of Object.entries(wrong)) {
     test(`${what}: late, with one line that names him and not what he said`, async () => {
@@ -223,7 +227,7 @@ describe('who does not is refused', () => {
       const gate = { ...proofOf().gate, users: { find: () => kept } }
       const ears = { false: new Ear(), client: new Ear() }
       const impostor = await listen('n1', ears.false, { gate })
-      const transport = openTcpDial({
+      const transport = openTcpClientTransport({
         self: 'client-1',
         cluster: 'test',
         events: ears.client,

@@ -2,10 +2,14 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { encodeFrame, encodeHello, FrameSplitter } from '../../protocol/frame.ts'
 import type { Transport } from '../../protocol/transport.ts'
-import { PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { backoffMs } from '../../transport/backoff.ts'
-import { type ListeningTransport, openTcp, type TcpListenOptions } from '../../transport/tcp.ts'
-import { openTcpDial } from '../../transport/tcp-dial.ts'
+import {
+  type ListeningTransport,
+  openTcpServerTransport,
+  type TcpListenOptions,
+} from '../../transport/tcp.ts'
+import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
 import { Ear, numbered, numberOf } from './fabrics.ts'
 
 const open: (Transport | { close(): unknown })[] = []
@@ -19,13 +23,13 @@ async function listen(
   more: Partial<TcpListenOptions> = {},
 ): Promise<ListeningTransport> {
   const options = { self, cluster: 'test', host: '127.0.0.1', port: 0, events: ear, ...more }
-  const transport = await openTcp(options)
+  const transport = await openTcpServerTransport(options)
   open.push(transport)
   return transport
 }
 
 function dial(self: string, ear: Ear, cluster = 'test'): Transport {
-  const transport = openTcpDial({ self, cluster, events: ear, connectTimeoutMs: 500 })
+  const transport = openTcpClientTransport({ self, cluster, events: ear, connectTimeoutMs: 500 })
   open.push(transport)
   return transport
 }
@@ -40,7 +44,9 @@ function attack(to: ListeningTransport): { socket: Socket; ended: Promise<void> 
 }
 
 const helloFrame = (from: string, to = 'n1', cluster = 'test') =>
-  encodeFrame(encodeHello({ from, to, cluster, listens: false, auth: 'none', versions: PROTOCOL_VERSIONS }))
+  encodeFrame(
+    encodeHello({ from, to, cluster, listens: false, auth: 'none', versions: SUPPORTED_PROTOCOL_VERSIONS }),
+  )
 
 describe('an unauthenticated client at the listener of tcp', () => {
   let ear: Ear
@@ -75,7 +81,7 @@ describe('an unauthenticated client at the listener of tcp', () => {
           cluster: 'test',
           listens: false,
           auth: 'none',
-          versions: PROTOCOL_VERSIONS,
+          versions: SUPPORTED_PROTOCOL_VERSIONS,
         })
           .with(4, 4)
           .with(-1, 4),
@@ -281,7 +287,7 @@ async function countingServer() {
           cluster: 'test',
           listens: true,
           auth: 'none',
-          versions: PROTOCOL_VERSIONS,
+          versions: SUPPORTED_PROTOCOL_VERSIONS,
         }),
       ),
     )

@@ -13,8 +13,8 @@ import type { Transport } from '../../protocol/transport.ts'
 import { createLinkAuthentication } from '../../runtime/security/link-authentication.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 import { NodeTls, type TlsFiles } from '../../runtime/security/tls.ts'
-import { type ListeningTransport, openTcp } from '../../transport/tcp.ts'
-import { openTcpDial } from '../../transport/tcp-dial.ts'
+import { type ListeningTransport, openTcpServerTransport } from '../../transport/tcp.ts'
+import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { CertificateAuthority, pemOf } from '../support/certificates.ts'
 import { Ear, numbered } from './fabrics.ts'
@@ -50,7 +50,7 @@ const files = (more: Partial<TlsFiles> = {}): TlsFiles => ({
 async function listen(tls: TlsFiles | null, ear: Ear): Promise<ListeningTransport & { tls: NodeTls | null }> {
   const secure = tls === null ? null : new NodeTls(tls, log)
   if (secure !== null) open.push(secure)
-  const transport = await openTcp({
+  const transport = await openTcpServerTransport({
     self: 'n1',
     cluster: 'test',
     host: '127.0.0.1',
@@ -66,7 +66,7 @@ async function listen(tls: TlsFiles | null, ear: Ear): Promise<ListeningTranspor
 function dial(to: ListeningTransport, tls: TlsSource | null): { transport: Transport; ear: Ear } {
   const ear = new Ear()
   const options = { self: 'client-1', cluster: 'test', events: ear }
-  const transport = openTcpDial({ ...options, ...(tls !== null && { tls }) })
+  const transport = openTcpClientTransport({ ...options, ...(tls !== null && { tls }) })
   open.push(transport)
   transport.setAddress('n1', to.address)
   transport.send('n1', numbered(1))
@@ -111,7 +111,7 @@ describe('links over TLS', () => {
       (['n1', 'n2'] as const).map(async (self) => {
         const secure = new NodeTls(files({ mutual: true }), log)
         const at = { self, cluster: 'test', host: '127.0.0.1', port: 0 }
-        const transport = await openTcp({ ...at, events: ears[self], secure, ...proof })
+        const transport = await openTcpServerTransport({ ...at, events: ears[self], secure, ...proof })
         open.push(secure, transport)
         return transport
       }),

@@ -2,7 +2,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { connect } from '../../client/index.ts'
 import type { Transport } from '../../protocol/transport.ts'
-import { PROTOCOL_VERSIONS, type VersionRange } from '../../protocol/versions.ts'
+import { type ProtocolVersionRange, SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { openClientTransport } from '../../transport/open-client.ts'
 import { openServerTransport } from '../../transport/open-server.ts'
 import { type NatsServer, startNatsServer } from '../support/nats-server.ts'
@@ -20,7 +20,7 @@ afterEach(async () => {
 })
 
 describe.each(['tcp', 'nats'])('over %s', (kind) => {
-  const optionsOf = (self: string, versions: VersionRange) => ({
+  const optionsOf = (self: string, versions: ProtocolVersionRange) => ({
     transport: kind === 'tcp' ? 'tcp' : broker.url,
     self,
     cluster: 'catenary',
@@ -28,14 +28,14 @@ describe.each(['tcp', 'nats'])('over %s', (kind) => {
     events: new Ear(),
   })
 
-  async function server(self: string, versions: VersionRange) {
+  async function server(self: string, versions: ProtocolVersionRange) {
     const options = optionsOf(self, versions)
     const opened = await openServerTransport({ ...options, listen: { host: '127.0.0.1', port: 0 } })
     open.push(opened.transport)
     return { ...opened, ear: options.events }
   }
 
-  async function client(self: string, versions: VersionRange) {
+  async function client(self: string, versions: ProtocolVersionRange) {
     const options = optionsOf(self, versions)
     const transport = await openClientTransport(options)
     open.push(transport)
@@ -77,8 +77,8 @@ describe.each(['tcp', 'nats'])('over %s', (kind) => {
 
   test('a native client without a common version fails at once', async () => {
     const { address } = await server('n1', {
-      oldest: PROTOCOL_VERSIONS.newest + 1,
-      newest: PROTOCOL_VERSIONS.newest + 1,
+      oldest: SUPPORTED_PROTOCOL_VERSIONS.newest + 1,
+      newest: SUPPORTED_PROTOCOL_VERSIONS.newest + 1,
     })
     const options =
       address === null

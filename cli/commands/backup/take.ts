@@ -1,15 +1,15 @@
 import type { InferredOptionTypes } from 'yargs'
-import { parseServers } from '../../../client/coordinator/addresses.ts'
+import { parseCoordinatorAddresses } from '../../../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { countBackupKeys, resolveBackupPath } from '../../backup/backup-file.ts'
 import { readClusterFromServers } from '../../backup/read-cluster-from-servers.ts'
 import { type BackupClusterInfo, type BackupResult, takeBackup } from '../../backup/take-backup.ts'
-import { readZnodes, type ZnodeBackup } from '../../backup/znode-backup.ts'
+import { readZnodesForBackup, type ZnodeBackup } from '../../backup/znode-backup.ts'
 import { readClusterMetadata } from '../../cluster/cluster-tree.ts'
 import { defineCommand } from '../../command.ts'
 import { probeCoordinators } from '../../coordinators/member-states.ts'
-import { znodeOptions } from '../../coordinators/znodes.ts'
-import { requiredString } from '../../options/option-kinds.ts'
+import { znodeCommandOptions } from '../../coordinators/znodes.ts'
+import { requiredStringOption } from '../../options/option-kinds.ts'
 import {
   exitWithSignalStatus,
   printJson,
@@ -19,22 +19,26 @@ import {
 } from '../../output/print.ts'
 import { ProgressIndicator } from '../../records/progress.ts'
 import { withCoordinatorSession } from '../../target/connect-coordinators.ts'
-import { type DiscoveredTarget, discoverCluster, toHttpCredentials } from '../../target/discover-cluster.ts'
+import {
+  type DiscoveredClusterTarget,
+  discoverCluster,
+  toHttpCredentials,
+} from '../../target/discover-cluster.ts'
 import { resolveClusterTarget } from '../../target/target.ts'
 import { formatBackupChainTable } from './verify.ts'
 
 const positionals = {
-  path: requiredString('File to write, or a directory for it'),
+  path: requiredStringOption('File to write, or a directory for it'),
 } as const
 
-type Arguments = InferredOptionTypes<typeof znodeOptions & typeof positionals>
+type Arguments = InferredOptionTypes<typeof znodeCommandOptions & typeof positionals>
 
 export const takeBackupCommand = defineCommand({
   command: 'take <path>',
   aliases: ['$0'],
   describe: 'Copy everything into one file while the cluster serves',
   positionals,
-  options: znodeOptions,
+  options: znodeCommandOptions,
   examples: {
     '$0 backup take monday.backup': 'refuses to replace a file',
     '$0 backup take /backups --url catenary://10.0.0.1': 'names the file by the time',
@@ -56,13 +60,13 @@ export const takeBackupCommand = defineCommand({
 })
 
 async function savedTree(client: CoordinatorClient): Promise<ZnodeBackup> {
-  const znodes = await readZnodes(client)
+  const znodes = await readZnodesForBackup(client)
   for (const path of znodes.refused)
     printToStderr(`catenary: ${path} is left out: name who may read it, by --auth`)
   return znodes
 }
 
-async function throughCoordinators(args: Arguments, target: DiscoveredTarget): Promise<void> {
+async function throughCoordinators(args: Arguments, target: DiscoveredClusterTarget): Promise<void> {
   const taken = await withCoordinatorSession(target, { ...args, endless: true }, async (client) =>
     take(args, target, () => readClusterMetadata(client), await savedTree(client)),
   )
@@ -70,10 +74,12 @@ async function throughCoordinators(args: Arguments, target: DiscoveredTarget): P
 }
 
 /** Returns why the coordinators cannot tell us about this cluster, or null if they can. */
-async function obstacleToTree(target: DiscoveredTarget): Promise<string | null> {
+async function obstacleToTree(target: DiscoveredClusterTarget): Promise<string | null> {
   const { coordinators, tls } = target
   const seen =
-    coordinators.length === 0 ? [] : await probeCoordinators(parseServers(coordinators).addresses, tls)
+    coordinators.length === 0
+      ? []
+      : await probeCoordinators(parseCoordinatorAddresses(coordinators).addresses, tls)
   if (!seen.some(({ serves }) => serves))
     return `none of the coordinators ${coordinators.join(',')} serves the tree of this cluster`
   const clusterId = target.clusterId ?? (await readClusterFromServers(target)).options.clusterId
@@ -85,7 +91,7 @@ async function obstacleToTree(target: DiscoveredTarget): Promise<string | null> 
 
 async function take(
   args: Arguments,
-  target: DiscoveredTarget,
+  target: DiscoveredClusterTarget,
   look: () => Promise<BackupClusterInfo>,
   znodes: ZnodeBackup | null,
 ): Promise<BackupResult> {

@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs'
-import { type BackupSummary, countBackupKeys, readBackup } from '../../backup/backup-file.ts'
+import { type BackupSummary, countBackupKeys, readAndVerifyBackup } from '../../backup/backup-file.ts'
 import { defineCommand } from '../../command.ts'
-import { requiredString } from '../../options/option-kinds.ts'
+import { requiredStringOption } from '../../options/option-kinds.ts'
 import { formatTable, printJson, printToStdout } from '../../output/print.ts'
 import { ProgressIndicator } from '../../records/progress.ts'
 import { jsonOption } from '../../target/connect-store.ts'
@@ -10,7 +10,7 @@ export const verifyBackupCommand = defineCommand({
   command: 'verify <file>',
   describe: 'Read a whole backup and check every checksum; needs no cluster',
   positionals: {
-    file: requiredString('A file that `catenary backup` has written'),
+    file: requiredStringOption('A file that `catenary backup` has written'),
   },
   options: { ...jsonOption },
   examples: {
@@ -33,7 +33,7 @@ export const verifyBackupCommand = defineCommand({
  */
 export async function verifyBackupFile(file: string): Promise<BackupSummary> {
   const progress = new ProgressIndicator('checking', statSync(file).size)
-  return readBackup(file, {
+  return readAndVerifyBackup(file, {
     onBytes: (count) => progress.addBytes(count),
     onKeys: (count) => progress.addRecords(count),
   }).finally(progress.stop)

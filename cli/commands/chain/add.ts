@@ -1,26 +1,29 @@
-import { drainPath } from '../../../runtime/cluster-znodes.ts'
+import { drainOrderPath } from '../../../runtime/cluster-znodes.ts'
 import { formatChainMembers } from '../../cluster/cluster-status.ts'
 import {
   type ClusterMetadata,
   chainsWithServer,
   describeRegisteredServers,
-  incompleteChains,
   readClusterMetadata,
+  underReplicatedChainNames,
 } from '../../cluster/cluster-tree.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
 import { nullIfNoNode } from '../../coordinators/znodes.ts'
-import { flagOptionDefaultOn, requiredStringList } from '../../options/option-kinds.ts'
+import { flagOptionDefaultOn, requiredStringListOption } from '../../options/option-kinds.ts'
 import { printToStdout } from '../../output/print.ts'
-import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../../target/connect-coordinators.ts'
 
 export const chainAddCommand = defineCommand({
   command: 'add <ids..>',
   describe: 'Use drained servers again, and wait until they are members',
-  positionals: { ids: requiredStringList('Ids of data servers, such as n1') },
+  positionals: { ids: requiredStringListOption('Ids of data servers, such as n1') },
   options: {
     wait: flagOptionDefaultOn('Wait until each server is a member, or no chain needs it'),
-    ...ensembleOptions,
+    ...coordinatorConnectionOptions,
   },
   examples: {
     '$0 chain add n1': 'after catenary chain drain n1',
@@ -33,11 +36,11 @@ export const chainAddCommand = defineCommand({
   ].join(' '),
   handler: async (args) => {
     const { ids: servers, wait } = args
-    await withEnsemble({ ...args, endless: wait }, async (client) => {
+    await withDiscoveredCoordinatorSession({ ...args, endless: wait }, async (client) => {
       const tree = await readClusterMetadata(client)
       const unknown: string[] = []
       for (const server of servers) {
-        const wasDrained = (await nullIfNoNode(client.delete(drainPath(server)))) !== null
+        const wasDrained = (await nullIfNoNode(client.delete(drainOrderPath(server)))) !== null
         if (wasDrained) printToStdout(`${server} is no longer drained`)
         // Refuse a server that is not registered. The exception is a server that was drained (removed from
         // its chains) earlier: it may be restarting.
@@ -77,7 +80,7 @@ export function describePendingJoin(tree: ClusterMetadata, server: string): stri
     members.some((member) => member.server === server && member.serving),
   )
   if (serves) return null
-  const incomplete = incompleteChains(tree)
+  const incomplete = underReplicatedChainNames(tree)
   if (chains.length === 0 && incomplete.length === 0) return null
   const stories = chains.map(
     ({ chain, members, joining }) => `${chain}: ${formatChainMembers(members, joining)}`,

@@ -1,5 +1,9 @@
 import { hasFixedMembers } from '../../../protocol/replication.ts'
-import { drainPath, drainToData, PATHS } from '../../../runtime/cluster-znodes.ts'
+import {
+  CLUSTER_ZNODE_PATHS,
+  drainOrderPath,
+  drainOrderToZnodeData,
+} from '../../../runtime/cluster-znodes.ts'
 import {
   type ClusterMetadata,
   chainsWithServer,
@@ -7,23 +11,26 @@ import {
   describeRegisteredServers,
   readClusterMetadata,
 } from '../../cluster/cluster-tree.ts'
-import { submitManagerOrder } from '../../cluster/manager-orders.ts'
+import { submitChainManagerOrder } from '../../cluster/manager-orders.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
-import { flagOption, flagOptionDefaultOn, requiredString } from '../../options/option-kinds.ts'
+import { flagOption, flagOptionDefaultOn, requiredStringOption } from '../../options/option-kinds.ts'
 import { printToStdout } from '../../output/print.ts'
-import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../../target/connect-coordinators.ts'
 
 export const drainCommand = defineCommand({
   command: 'drain <server>',
   describe: 'Remove a server from each of its chains as soon as its replacement serves',
-  positionals: { server: requiredString('Id of a data server, such as n1') },
+  positionals: { server: requiredStringOption('Id of a data server, such as n1') },
   options: {
     force: flagOption(
       'Leave each chain at once, even without a replacement; the last serving member always stays',
     ),
     wait: flagOptionDefaultOn('Wait until the server is in no chain; --no-wait only sets the marker'),
-    ...ensembleOptions,
+    ...coordinatorConnectionOptions,
   },
   examples: {
     '$0 chain drain n1': 'then n1 may be stopped',
@@ -35,19 +42,23 @@ export const drainCommand = defineCommand({
   ].join(' '),
   handler: async (args) => {
     const { server, force, wait } = args
-    await withEnsemble({ ...args, endless: wait }, async (client) => {
+    await withDiscoveredCoordinatorSession({ ...args, endless: wait }, async (client) => {
       const tree = await readClusterMetadata(client)
       if (!tree.servers.has(server) && chainsWithServer(tree, server).length === 0) {
         throw new Error(`no server ${server} is registered or in a chain; ${describeRegisteredServers(tree)}`)
       }
       if (hasFixedMembers(tree.options.replication) && chainsWithServer(tree, server).length > 0)
         throw new Error(`the members of a quorum never change, so ${server} cannot be drained`)
-      await client.ensurePath(PATHS.drain)
-      await submitManagerOrder(client, drainPath(server), drainToData(force ? 'at-once' : 'once-replaced'))
+      await client.ensurePath(CLUSTER_ZNODE_PATHS.drain)
+      await submitChainManagerOrder(
+        client,
+        drainOrderPath(server),
+        drainOrderToZnodeData(force ? 'at-once' : 'once-replaced'),
+      )
       if (!wait) return printToStdout(`${server} is marked to be drained`)
       await waitForClusterState(
         client,
-        (now) => describeRemainingChains(now, server),
+        (now) => describeChainsLeftToDrain(now, server),
         `${server} is still marked; \`catenary chain add ${server}\` takes that back`,
       )
       printToStdout(`${server} is in no chain`)
@@ -56,7 +67,7 @@ export const drainCommand = defineCommand({
 })
 
 /** Describes which chains the server is still in, or returns null if it is in none. */
-export function describeRemainingChains(tree: ClusterMetadata, server: string): string | null {
+export function describeChainsLeftToDrain(tree: ClusterMetadata, server: string): string | null {
   const chains = chainsWithServer(tree, server)
   if (chains.length === 0) return null
   return `${server} is in ${chains.map((config) => describeChainProgress(tree, config)).join('; ')}`

@@ -1,26 +1,30 @@
 import type { ChainZnode } from '../../../coordinator/manager-process/chain-znode.ts'
 import { formatAddress } from '../../../protocol/address.ts'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
-import { wantedMemberCount } from '../../../protocol/cluster.ts'
-import { formatChainMembers, formatManagerNotes } from '../../cluster/cluster-status.ts'
+import { desiredChainLength } from '../../../protocol/cluster.ts'
+import { formatChainMembers, formatChainStatusNotes } from '../../cluster/cluster-status.ts'
 import { type ClusterMetadata, chainsWithServer, readClusterMetadata } from '../../cluster/cluster-tree.ts'
 import { defineCommand } from '../../command.ts'
 import { formatTable, printJson, printToStdout } from '../../output/print.ts'
-import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../../target/connect-coordinators.ts'
 import { jsonOption } from '../../target/connect-store.ts'
 
 export const listChainsCommand = defineCommand({
   command: 'list',
   describe: 'List chains and servers as the coordinators know them',
-  options: { ...jsonOption, ...ensembleOptions },
+  options: { ...jsonOption, ...coordinatorConnectionOptions },
   examples: {
     '$0 chain list': 'works while the data servers do not',
     '$0 chain list --json': 'for other programs',
   },
   handler: async (args) => {
-    const tree = await withEnsemble(args, readClusterMetadata)
+    const tree = await withDiscoveredCoordinatorSession(args, readClusterMetadata)
     if (args.json) printJson(treeJson(tree))
-    else printToStdout([chainTable(tree), ...formatManagerNotes(tree.notes), serverTable(tree)].join('\n'))
+    else
+      printToStdout([chainTable(tree), ...formatChainStatusNotes(tree.notes), serverTable(tree)].join('\n'))
   },
 })
 
@@ -34,7 +38,7 @@ function chainTable({ chains, servers, options }: ClusterMetadata): string {
       chain,
       config.epoch,
       formatChainMembers(config.members, config.joining),
-      `${serving} of ${wantedMemberCount(options, config.chain)}${serving === 0 ? ': down' : ''}`,
+      `${serving} of ${desiredChainLength(options, config.chain)}${serving === 0 ? ': down' : ''}`,
       slotsText(config),
     ]
   })

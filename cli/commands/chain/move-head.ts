@@ -2,7 +2,7 @@ import { whyCannotBeHead } from '../../../coordinator/manager/shape-rules.ts'
 import { headOf } from '../../../protocol/chain-config.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
 import { hasFixedMembers } from '../../../protocol/replication.ts'
-import { headOrderPath, PATHS } from '../../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS, headChangeOrderPath } from '../../../runtime/cluster-znodes.ts'
 import { formatChainMembers } from '../../cluster/cluster-status.ts'
 import {
   type ClusterMetadata,
@@ -10,22 +10,25 @@ import {
   readClusterMetadata,
   requireChainByName,
 } from '../../cluster/cluster-tree.ts'
-import { submitManagerOrder } from '../../cluster/manager-orders.ts'
-import { buildManagerView } from '../../cluster/manager-view.ts'
+import { submitChainManagerOrder } from '../../cluster/manager-orders.ts'
+import { buildChainManagerView } from '../../cluster/manager-view.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
-import { flagOptionDefaultOn, requiredString } from '../../options/option-kinds.ts'
+import { flagOptionDefaultOn, requiredStringOption } from '../../options/option-kinds.ts'
 import { printToStdout } from '../../output/print.ts'
-import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../../target/connect-coordinators.ts'
 
 export const moveHeadCommand = defineCommand({
   command: 'move-head <chain>',
   describe: 'Make another member the head of a chain, which takes its writes',
-  positionals: { chain: requiredString('The chain, such as c0') },
+  positionals: { chain: requiredStringOption('The chain, such as c0') },
   options: {
-    to: { ...requiredString('The member that becomes the head'), requiresArg: true },
+    to: { ...requiredStringOption('The member that becomes the head'), requiresArg: true },
     wait: flagOptionDefaultOn('Wait until it is the head; --no-wait only gives the order'),
-    ...ensembleOptions,
+    ...coordinatorConnectionOptions,
   },
   examples: {
     '$0 chain move-head c0 --to n2': 'after a rolling upgrade one server may be the head of every chain',
@@ -37,17 +40,17 @@ export const moveHeadCommand = defineCommand({
   ].join(' '),
   handler: async (args) => {
     const { chain, to, wait } = args
-    await withEnsemble({ ...args, endless: wait }, async (client) => {
+    await withDiscoveredCoordinatorSession({ ...args, endless: wait }, async (client) => {
       const tree = await readClusterMetadata(client)
       const { config } = requireChainByName(tree, chain)
       if (hasFixedMembers(tree.options.replication))
         throw new Error('the members of a quorum elect their leader themselves: nothing was changed')
       if (config === null) throw new Error(`the znode of ${chain} holds no configuration`)
       if (headOf(config)?.server === to) return printToStdout(`${to} is the head of ${chain} already`)
-      const refusal = whyCannotBeHead(buildManagerView(tree), config, asServerId(to))
+      const refusal = whyCannotBeHead(buildChainManagerView(tree), config, asServerId(to))
       if (refusal !== null) throw new Error(refusal)
-      await client.ensurePath(PATHS.orders)
-      await submitManagerOrder(client, headOrderPath(chain), to)
+      await client.ensurePath(CLUSTER_ZNODE_PATHS.orders)
+      await submitChainManagerOrder(client, headChangeOrderPath(chain), to)
       if (!wait) return printToStdout(`${to} is to be the head of ${chain}`)
       await waitForClusterState(client, (now) => stillMoving(now, chain, to), 'The manager goes on by itself')
       const { config: after } = requireChainByName(await readClusterMetadata(client), chain)

@@ -3,22 +3,25 @@ import { isChainWanted } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { formatSlotRanges } from '../../../protocol/slots.ts'
 import { readClusterMetadata, requireChainByName } from '../../cluster/cluster-tree.ts'
-import { checkSlotsMayMove, describePendingChains } from '../../cluster/scale-chains.ts'
+import { checkSlotsMayMove, describePendingChainScaling } from '../../cluster/scale-chains.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
-import { flagOption, requiredString } from '../../options/option-kinds.ts'
+import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
 import { printToStdout } from '../../output/print.ts'
-import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../../target/connect-coordinators.ts'
 
 export const removeChainCommand = defineCommand({
   command: 'remove <chain>',
   describe: 'Remove a chain that has no slots; its servers delete its files',
-  positionals: { chain: requiredString('The chain, such as c2') },
-  options: { wait: flagOption('Wait until it is removed'), ...ensembleOptions },
+  positionals: { chain: requiredStringOption('The chain, such as c2') },
+  options: { wait: flagOption('Wait until it is removed'), ...coordinatorConnectionOptions },
   examples: { '$0 chain remove c2 --wait': 'after `catenary slots move` has given its slots to others' },
   epilogue: '`catenary scale --chains` moves the slots, too. No later chain gets the name of a removed one.',
   handler: async (args) =>
-    withEnsemble({ ...args, endless: args.wait }, async (client) => {
+    withDiscoveredCoordinatorSession({ ...args, endless: args.wait }, async (client) => {
       const chain = asChainId(args.chain)
       const tree = await readClusterMetadata(client)
       if (tree.removed.includes(chain)) return printToStdout(`${chain} has been removed`)
@@ -33,7 +36,7 @@ export const removeChainCommand = defineCommand({
       )
       if (!args.wait)
         return printToStdout(`the manager will remove ${chain}; \`catenary chain list\` shows how far it is`)
-      await waitForClusterState(client, describePendingChains, 'The manager goes on by itself')
+      await waitForClusterState(client, describePendingChainScaling, 'The manager goes on by itself')
       printToStdout(`${chain} has been removed`)
     }),
 })

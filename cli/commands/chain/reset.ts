@@ -1,12 +1,12 @@
 import { once } from 'node:events'
 import { createInterface } from 'node:readline/promises'
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
-import { resetChain } from '../../../coordinator/manager/reset.ts'
-import { type ChainZnode, readChain } from '../../../coordinator/manager-process/chain-znode.ts'
+import { planForcedChainReset } from '../../../coordinator/manager/reset.ts'
+import { type ChainZnode, readChainZnode } from '../../../coordinator/manager-process/chain-znode.ts'
 import { findMember } from '../../../protocol/chain-config.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
-import type { ResetOrder } from '../../../protocol/orders.ts'
-import { resetPath } from '../../../runtime/cluster-znodes.ts'
+import type { ChainResetOrder } from '../../../protocol/orders.ts'
+import { chainResetOrderPath } from '../../../runtime/cluster-znodes.ts'
 import { formatChainMembers } from '../../cluster/cluster-status.ts'
 import {
   type ClusterMetadata,
@@ -14,22 +14,25 @@ import {
   readClusterMetadata,
   requireChainByName,
 } from '../../cluster/cluster-tree.ts'
-import { submitManagerOrder } from '../../cluster/manager-orders.ts'
-import { buildManagerView } from '../../cluster/manager-view.ts'
+import { submitChainManagerOrder } from '../../cluster/manager-orders.ts'
+import { buildChainManagerView } from '../../cluster/manager-view.ts'
 import { defineCommand } from '../../command.ts'
-import { flagOption, requiredString } from '../../options/option-kinds.ts'
+import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
 import { formatTable, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
-import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../../target/connect-coordinators.ts'
 
 export const resetChainCommand = defineCommand({
   command: 'reset <chain>',
   describe: 'GIVE UP data: let a chain whose members are lost continue with the data of one server',
-  positionals: { chain: requiredString('The chain, such as c0') },
+  positionals: { chain: requiredStringOption('The chain, such as c0') },
   options: {
-    to: { ...requiredString('The server whose data the chain will continue with'), requiresArg: true },
+    to: { ...requiredStringOption('The server whose data the chain will continue with'), requiresArg: true },
     yes: flagOption('Do not ask for confirmation'),
-    ...ensembleOptions,
+    ...coordinatorConnectionOptions,
   },
   examples: {
     '$0 chain reset c0 --to n2': 'shows what every server holds of c0, then asks',
@@ -42,21 +45,21 @@ export const resetChainCommand = defineCommand({
   ].join(' '),
   handler: async (args) => {
     const { chain, to, yes } = args
-    await withEnsemble({ ...args, endless: true }, async (client) => {
+    await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client) => {
       const tree = await readClusterMetadata(client)
       const znode = requireChainByName(tree, chain)
       const seed = tree.servers.get(to)
-      printToStderr(formatResetCandidates(tree, znode))
+      printToStderr(formatChainResetCandidates(tree, znode))
       if (seed === undefined)
         throw new Error(`${to} is not registered (${describeRegisteredServers(tree)}): start it first`)
-      const order: ResetOrder = { server: asServerId(to), incarnation: seed.incarnation }
+      const order: ChainResetOrder = { server: asServerId(to), incarnation: seed.incarnation }
       const outcome = predictChainReset(tree, znode, order)
       if ('refused' in outcome) throw new Error(outcome.refused)
       printToStderr(`\nACKNOWLEDGED WRITES MAY BE LOST.\n${outcome.reason}.\n`)
       if (!yes) await confirm(chain)
-      await submitManagerOrder(client, resetPath(chain), JSON.stringify(order))
+      await submitChainManagerOrder(client, chainResetOrderPath(chain), JSON.stringify(order))
       await untilTaken(client, chain)
-      const { config = null } = (await readChain(client, chain)) ?? {}
+      const { config = null } = (await readChainZnode(client, chain)) ?? {}
       if (
         config === null ||
         config.epoch < outcome.config.epoch ||
@@ -74,7 +77,7 @@ export const resetChainCommand = defineCommand({
  * request's znode, whether it carries out the reset or refuses it.
  */
 async function untilTaken(client: CoordinatorClient, chain: string): Promise<void> {
-  const path = resetPath(chain)
+  const path = chainResetOrderPath(chain)
   waitForInterrupt().then(() => {
     printToStderr(`The order stands; catenary znode delete ${path} takes it back`)
     process.exit(130)
@@ -90,7 +93,7 @@ async function untilTaken(client: CoordinatorClient, chain: string): Promise<voi
 }
 
 /** Lists all servers with the data that they have of the chain, the most complete first. */
-export function formatResetCandidates(tree: ClusterMetadata, { chain, config }: ChainZnode): string {
+export function formatChainResetCandidates(tree: ClusterMetadata, { chain, config }: ChainZnode): string {
   const rows = [...tree.servers.values()].map((server) => {
     const held = server.holds[asChainId(chain)]
     const member = config?.members.find((other) => other.server === server.server)
@@ -139,11 +142,11 @@ const roleText = (role: string, unreadable?: number) =>
 export function predictChainReset(
   tree: ClusterMetadata,
   { chain, config, dataVersion }: ChainZnode,
-  order: ResetOrder,
+  order: ChainResetOrder,
 ) {
   const index = tree.chains.findIndex((other) => other.chain === chain)
   const chainView = { config, dataVersion, reports: [], reset: order }
-  return resetChain(buildManagerView(tree), asChainId(chain), chainView, index)
+  return planForcedChainReset(buildChainManagerView(tree), asChainId(chain), chainView, index)
 }
 
 async function confirm(chain: string): Promise<void> {

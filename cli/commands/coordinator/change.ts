@@ -6,18 +6,23 @@ import {
   ensembleConfigToJson,
   ensembleMemberOptions,
   formatEnsembleConfig,
-  formatReconfigMember,
+  formatMemberForReconfig,
   parseCoordinatorNumber,
 } from '../../coordinators/ensemble-members.ts'
-import { flagOption, requiredString } from '../../options/option-kinds.ts'
+import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
 import { printJson, printToStdout } from '../../output/print.ts'
-import { type EnsembleArguments, withEnsemble } from '../../target/connect-coordinators.ts'
+import {
+  type CoordinatorConnectionArguments,
+  withDiscoveredCoordinatorSession,
+} from '../../target/connect-coordinators.ts'
 
 export const addCoordinatorCommand = defineCommand({
   command: 'add <member>',
   describe: 'Add a member to the ensemble: it gets the log, and its vote once it has caught up',
   positionals: {
-    member: requiredString('The new member, which already runs with --join: id=host:peerPort:clientPort'),
+    member: requiredStringOption(
+      'The new member, which already runs with --join: id=host:peerPort:clientPort',
+    ),
   },
   options: {
     observer: flagOption('Add it as an observer, which serves clients but never votes'),
@@ -28,7 +33,7 @@ export const addCoordinatorCommand = defineCommand({
   },
   handler: (args) =>
     changeEnsemble(args, {
-      joining: formatReconfigMember(args.member, args.observer ? 'observer' : 'participant'),
+      joining: formatMemberForReconfig(args.member, args.observer ? 'observer' : 'participant'),
     }),
 })
 
@@ -36,7 +41,7 @@ export const removeCoordinatorCommand = defineCommand({
   command: 'remove <member>',
   describe: 'Remove a member from the ensemble, dead or alive; stop its process afterwards',
   positionals: {
-    member: requiredString('Id or number of the member, as in coordinator-3'),
+    member: requiredStringOption('Id or number of the member, as in coordinator-3'),
   },
   options: ensembleMemberOptions,
   examples: {
@@ -49,8 +54,8 @@ export const replaceCoordinatorCommand = defineCommand({
   command: 'replace <member> <by>',
   describe: 'Replace a member; the new one votes before the old one leaves',
   positionals: {
-    member: requiredString('Id or number of the old member'),
-    by: requiredString(
+    member: requiredStringOption('Id or number of the old member'),
+    by: requiredStringOption(
       'The new member, with another number, which already runs with --join: id=host:peerPort:clientPort',
     ),
   },
@@ -60,16 +65,16 @@ export const replaceCoordinatorCommand = defineCommand({
   },
   handler: (args) =>
     changeEnsemble(args, {
-      joining: formatReconfigMember(args.by, 'participant'),
+      joining: formatMemberForReconfig(args.by, 'participant'),
       leaving: String(parseCoordinatorNumber(args.member)),
     }),
 })
 
-type ChangeArguments = EnsembleArguments & { readonly json: boolean }
+type ChangeArguments = CoordinatorConnectionArguments & { readonly json: boolean }
 
 /** Changes the set of coordinators, waits until that is done, and prints the new set. */
 function changeEnsemble(args: ChangeArguments, change: Reconfiguration): Promise<void> {
-  return withEnsemble(args, async (client) => {
+  return withDiscoveredCoordinatorSession(args, async (client) => {
     const { data } = await client.reconfig(change)
     const config = parseEnsembleConfig(new TextDecoder().decode(data))
     if (config === null) throw new Error('the coordinators answered with no configuration')

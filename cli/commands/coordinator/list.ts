@@ -1,4 +1,4 @@
-import { parseServers } from '../../../client/coordinator/addresses.ts'
+import { parseCoordinatorAddresses } from '../../../client/coordinator/addresses.ts'
 import type { EnsembleConfig } from '../../../coordinator/znodes/ensemble-rows.ts'
 import { formatAddress } from '../../../protocol/address.ts'
 import { defineCommand } from '../../command.ts'
@@ -12,7 +12,7 @@ import {
 import { type CoordinatorProbeResult, probeCoordinators } from '../../coordinators/member-states.ts'
 import { formatTable, printJson, printToStdout, reportFailure } from '../../output/print.ts'
 import { requireCoordinatorAddresses, withCoordinatorSession } from '../../target/connect-coordinators.ts'
-import { type DiscoveredTarget, discoverCluster } from '../../target/discover-cluster.ts'
+import { type DiscoveredClusterTarget, discoverCluster } from '../../target/discover-cluster.ts'
 import { resolveClusterTarget } from '../../target/target.ts'
 
 export const listCoordinatorsCommand = defineCommand({
@@ -26,7 +26,10 @@ export const listCoordinatorsCommand = defineCommand({
   handler: async (args) => {
     const target = await discoverCluster(resolveClusterTarget(args))
     const { tls } = target
-    const named = await probeCoordinators(parseServers(requireCoordinatorAddresses(target)).addresses, tls)
+    const named = await probeCoordinators(
+      parseCoordinatorAddresses(requireCoordinatorAddresses(target)).addresses,
+      tls,
+    )
     if (!named.some(({ serves }) => serves)) return showWithoutMajority(named, args.json)
     const config = await withCoordinatorSession(target, args, readEnsembleConfig)
     const others = ensembleClientAddresses(config).filter(
@@ -47,7 +50,7 @@ const rowsOf = (config: EnsembleConfig) => JSON.stringify(ensembleConfigToJson(c
  * other clients could connect to either.
  */
 async function warnOfOthers(
-  target: DiscoveredTarget,
+  target: DiscoveredClusterTarget,
   config: EnsembleConfig,
   seen: readonly CoordinatorProbeResult[],
 ): Promise<void> {

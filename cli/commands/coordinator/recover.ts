@@ -1,29 +1,32 @@
 import type { InferredOptionTypes } from 'yargs'
 import { chainConfigSummary } from '../../../chain/configuration.ts'
-import { readOldTree, writeRecoveredTree } from '../../../coordinator/manager-process/write-tree.ts'
+import {
+  readZnodesBeforeRecovery,
+  writeRecoveredClusterState,
+} from '../../../coordinator/manager-process/write-tree.ts'
 import { parseMemberAddresses } from '../../../coordinator/process/member-addresses.ts'
-import { createNewEnsemble } from '../../../coordinator/process/new-ensemble.ts'
+import { createEnsembleFromDataDirectory } from '../../../coordinator/process/new-ensemble.ts'
 import { formatAddress } from '../../../protocol/address.ts'
 import { defineCommand } from '../../command.ts'
 import { flagOption, stringOption } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
 import { coordinatorOption } from '../../options/shared-options.ts'
-import { refuseOptions } from '../../options/unused-options.ts'
+import { refuseOptionsIfGiven } from '../../options/unused-options.ts'
 import { formatTable, printJson, printToStdout } from '../../output/print.ts'
 import { actAsDirectoryOwner } from '../../recover/directory-owner.ts'
 import {
   chooseNewestClusterState,
-  surveyServers,
+  surveyServerStatuses,
   waitUntilServersLoseCoordinators,
 } from '../../recover/from-servers.ts'
-import { updateSurvivingTree } from '../../recover/surviving-tree.ts'
-import { withEnsemble } from '../../target/connect-coordinators.ts'
+import { updateSurvivingCoordinatorZnodes } from '../../recover/surviving-tree.ts'
+import { withDiscoveredCoordinatorSession } from '../../target/connect-coordinators.ts'
 import { jsonOption } from '../../target/connect-store.ts'
-import { targetOptions } from '../../target/options.ts'
+import { clusterTargetOptions } from '../../target/options.ts'
 import { resolveClusterTarget } from '../../target/target.ts'
 
 /** A recovery finds nothing by itself: the operator names the servers and the new coordinators. */
-const { url: _url, servers: _servers, 'cluster-id': _clusterId, ...loginOptions } = targetOptions
+const { url: _url, servers: _servers, 'cluster-id': _clusterId, ...loginOptions } = clusterTargetOptions
 
 const options = {
   'from-servers': {
@@ -73,11 +76,11 @@ async function fromServers(args: Arguments): Promise<void> {
   if (servers === '') throw new UsageError('say from what: --from-servers, or --force-new-cluster')
   if (args.id !== undefined || args.data !== undefined)
     throw new UsageError('--id and --data belong to --force-new-cluster')
-  const { recovered, written } = await withEnsemble(
+  const { recovered, written } = await withDiscoveredCoordinatorSession(
     { ...args, servers, endless: true },
     async (client, target) => {
-      const old = await readOldTree(client)
-      let heard = await surveyServers(target)
+      const old = await readZnodesBeforeRecovery(client)
+      let heard = await surveyServerStatuses(target)
       const there = old.cluster?.options ?? null
       const isTheirs = heard.statuses.some(({ clusterId }) => clusterId === there?.clusterId)
       if (there !== null && !isTheirs && old.chains.length > 0 && !args.overwrite)
@@ -88,7 +91,7 @@ async function fromServers(args: Arguments): Promise<void> {
       const configurations = old.chains.flatMap(({ config }) => (config === null ? [] : [config]))
       const kept = there === null || !isTheirs ? null : { options: there, configurations }
       const newest = chooseNewestClusterState(heard, kept, args.force)
-      return { recovered: newest, written: await writeRecoveredTree(client, old, newest) }
+      return { recovered: newest, written: await writeRecoveredClusterState(client, old, newest) }
     },
   )
   if (args.json) return printJson({ ...recovered, written: written.map(({ chain }) => chain) })
@@ -108,17 +111,17 @@ async function forceNewCluster(args: Arguments): Promise<void> {
   const { id, data: dataPath, 'from-servers': servers } = args
   if (id === undefined || dataPath === undefined)
     throw new UsageError('--force-new-cluster needs the --id and the --data of the coordinator that is left')
-  refuseOptions(['overwrite'], 'does nothing beside --force-new-cluster')
+  refuseOptionsIfGiven(['overwrite'], 'does nothing beside --force-new-cluster')
   // If we run as root, act as the owner of the coordinator's directory, so that the coordinator can read the
   // files that we write. We switch back to root to read secrets and keys, because the owner may not be
   // allowed to read them.
   let restoreRights = actAsDirectoryOwner(dataPath)
-  const founded = await createNewEnsemble({
+  const founded = await createEnsembleFromDataDirectory({
     id,
     dataPath,
     revise: async (tree) => {
       restoreRights()
-      await updateSurvivingTree(tree, resolveClusterTarget({ ...args, servers }), args.force)
+      await updateSurvivingCoordinatorZnodes(tree, resolveClusterTarget({ ...args, servers }), args.force)
       restoreRights = actAsDirectoryOwner(dataPath)
     },
   }).finally(() => restoreRights())

@@ -1,12 +1,12 @@
 import type { InferredOptionTypes } from 'yargs'
 import { PLANNER_LIMITS } from '../../../coordinator/manager/limits.ts'
 import { sessionTimeoutBounds } from '../../../coordinator/process/listener-limits.ts'
-import type { ListenerSettings } from '../../../coordinator/process/options.ts'
+import type { ZookeeperListenerSettings } from '../../../coordinator/process/options.ts'
 import {
-  DEFAULT_FOUR_LETTER_WORDS,
+  DEFAULT_ENABLED_ADMIN_COMMANDS,
   FOUR_LETTER_WORDS,
 } from '../../../coordinator/zookeeper/four-letter-words.ts'
-import { PACKET_BYTES_CEILING } from '../../../protocol/zookeeper/frames.ts'
+import { CONFIGURABLE_PACKET_BYTES_MAX } from '../../../protocol/zookeeper/frames.ts'
 import { defineCommand } from '../../command.ts'
 import { parseEnsembleMembers } from '../../coordinators/ensemble-members.ts'
 import { requireIntegerInRange } from '../../options/number-ranges.ts'
@@ -15,7 +15,7 @@ import {
   flagOptionDefaultOn,
   numberOption,
   numberOptionWithDefault,
-  requiredString,
+  requiredStringOption,
   stringOption,
   stringOptionWithDefault,
 } from '../../options/option-kinds.ts'
@@ -26,21 +26,21 @@ import {
   secretOption,
 } from '../../options/secret-option.ts'
 import {
-  clusterOption,
-  logOption,
+  clusterNameOption,
+  logLevelOption,
   newClusterOptions,
   parseNewClusterOptions,
   splitCommaList,
   transportOption,
 } from '../../options/shared-options.ts'
 import { parseTlsFileOptions, serverTlsOptions } from '../../options/tls-options.ts'
-import { refuseOptions } from '../../options/unused-options.ts'
+import { refuseOptionsIfGiven } from '../../options/unused-options.ts'
 import { runUntilSignal } from '../../run-until-signal.ts'
 
 const options = {
-  id: requiredString('Name of this member; ends in its number, for example coordinator-1'),
-  data: requiredString('Data directory, which no other process uses'),
-  members: requiredString(
+  id: requiredStringOption('Name of this member; ends in its number, for example coordinator-1'),
+  data: requiredStringOption('Data directory, which no other process uses'),
+  members: requiredStringOption(
     'All members, the same list at each: id=host:peerPort:clientPort, comma-separated. With --join: only this one. A member that is alone takes a free port for 0',
   ),
   join: stringOption(
@@ -67,7 +67,7 @@ const options = {
     'ZooKeeper’s jute.maxbuffer: longest packet of a client in bytes, at most 16777216. It must be the same at all members',
   ),
   'four-letter-words': stringOptionWithDefault(
-    DEFAULT_FOUR_LETTER_WORDS.join(','),
+    DEFAULT_ENABLED_ADMIN_COMMANDS.join(','),
     'ZooKeeper’s 4lw.commands.whitelist: answered words, comma-separated; * means all',
   ),
   'super-digest': stringOption(
@@ -88,13 +88,13 @@ const options = {
     'For a new cluster: milliseconds for which the manager waits for more servers before it creates the chains',
   ),
   ...newClusterOptions,
-  ...clusterOption,
+  ...clusterNameOption,
   ...transportOption,
   ...secretOption,
   ...formerSecretOption,
   ...serverTlsOptions,
   ...insecureOption,
-  ...logOption,
+  ...logLevelOption,
 } as const
 
 export const runCoordinatorCommand = defineCommand({
@@ -112,7 +112,7 @@ export const runCoordinatorCommand = defineCommand({
   },
   handler: async (args) => {
     if (!args.manager)
-      refuseOptions(
+      refuseOptionsIfGiven(
         [...Object.keys(newClusterOptions), 'gather-time'],
         'is for the manager, and does nothing beside --no-manager',
       )
@@ -149,7 +149,7 @@ const INT32_MAX = 0x7fffffff
  * Reads the coordinator's limits and timeouts from the command line.
  * @throws if they are out of range or contradict each other.
  */
-function limitsOf(args: InferredOptionTypes<typeof options>): ListenerSettings {
+function limitsOf(args: InferredOptionTypes<typeof options>): ZookeeperListenerSettings {
   const whole = (name: keyof typeof args, min = 1, max = INT32_MAX) =>
     requireIntegerInRange(Number(args[name]), `--${name}`, min, max)
   const tickMs = whole('tick-time')
@@ -178,7 +178,7 @@ function limitsOf(args: InferredOptionTypes<typeof options>): ListenerSettings {
     minSessionTimeoutMs: minMs,
     maxSessionTimeoutMs: maxMs,
     maxClientConnections: whole('max-client-connections', 0),
-    packetBytesMax: whole('jute-max-buffer', 1024, PACKET_BYTES_CEILING),
+    packetBytesMax: whole('jute-max-buffer', 1024, CONFIGURABLE_PACKET_BYTES_MAX),
     treeBytesMax: whole('max-tree-bytes', 1, Number.MAX_SAFE_INTEGER),
     fourLetterWords: words,
     ...(superDigest === undefined ? {} : { superDigest }),

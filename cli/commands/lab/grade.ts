@@ -1,12 +1,12 @@
 import { writeFile } from 'node:fs/promises'
 import { pathToFileURL } from 'node:url'
-import { packageFile } from '../../../launcher/package-file.ts'
-import type { Verdict } from '../../../sim/checker/verdict.ts'
+import { resolvePackageFilePath } from '../../../launcher/package-file.ts'
+import type { LinearizabilityVerdict } from '../../../sim/checker/verdict.ts'
 import { defineCommand } from '../../command.ts'
 import { flagOption, stringOption } from '../../options/option-kinds.ts'
 import { parseDurationMs } from '../../options/parse-values.ts'
 import { printJson, printToStderr, printToStdout } from '../../output/print.ts'
-import { eventTimeoutOption, studentFilePositional, withStudentFile } from './student.ts'
+import { labEventTimeoutOption, studentFilePositional, withStudentFileErrorReporting } from './student.ts'
 
 export const gradeCommand = defineCommand({
   command: 'grade <file>',
@@ -15,7 +15,7 @@ export const gradeCommand = defineCommand({
   options: {
     html: stringOption('Write a page that shows the wrong answers of clients, if there are any'),
     link: flagOption('Print a link to the page that shows the first failed run step by step'),
-    ...eventTimeoutOption,
+    ...labEventTimeoutOption,
     json: flagOption('Print JSON, for other programs'),
   },
   examples: {
@@ -24,9 +24,9 @@ export const gradeCommand = defineCommand({
   },
   epilogue: 'Ends with status 0: passed. 1: failed. 2: the file cannot be graded.',
   handler: ({ file, html, link, timeout, json }) =>
-    withStudentFile({ json }, async () => {
+    withStudentFileErrorReporting({ json }, async () => {
       const { loadSubmission } = await import('../../../learn/grade/load-student.ts')
-      const { gradeStudent, formatGrade, formatStepLines, violatedProperties } = await import(
+      const { gradeStudent, formatGrade, formatRecordedStepLines, violatedProperties } = await import(
         '../../../learn/grade/grade.ts'
       )
       const student = await loadSubmission(file, parseDurationMs(timeout, '--timeout'))
@@ -38,23 +38,27 @@ export const gradeCommand = defineCommand({
       if (!json) printToStderr(`To go through the runs step by step: catenary lab board ${file}`)
       const [first] = violatedProperties(grade)
       if (link && first !== undefined) {
-        const { encodeTrace } = await import('../../../learn/page/stage/trace.ts')
+        const { encodeRunTraceForUrl } = await import('../../../learn/page/stage/trace.ts')
         const failure = `This violates "${first.text}": ${first.detail}`
-        const trace = encodeTrace({
+        const trace = encodeRunTraceForUrl({
           title: grade.title,
           failure,
-          steps: first.steps.flatMap(formatStepLines),
+          steps: first.steps.flatMap(formatRecordedStepLines),
         })
         const print = json ? printToStderr : printToStdout
-        print(`\n${pathToFileURL(packageFile('dist/page/index.html'))}#trace=${trace}`)
+        print(`\n${pathToFileURL(resolvePackageFilePath('dist/page/index.html'))}#trace=${trace}`)
       }
       if (html !== undefined) await writeVerdict(html, verdict, grade.title)
     }),
 })
 
-async function writeVerdict(path: string, verdict: Verdict | null, source: string): Promise<void> {
+async function writeVerdict(
+  path: string,
+  verdict: LinearizabilityVerdict | null,
+  source: string,
+): Promise<void> {
   if (verdict === null) return printToStderr('clients saw nothing wrong: no page was written')
-  const { renderPage } = await import('../../../sim/verdict-page/render.ts')
-  await writeFile(path, renderPage(verdict, { title: 'What the clients saw', source }))
+  const { renderVerdictPage } = await import('../../../sim/verdict-page/render.ts')
+  await writeFile(path, renderVerdictPage(verdict, { title: 'What the clients saw', source }))
   printToStderr(`wrote ${path}`)
 }

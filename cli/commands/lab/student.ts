@@ -1,14 +1,14 @@
 /** The options and the handling of errors that `lab grade` and `lab board` share. */
 
 import { NotGradableError } from '../../../learn/grade/contract.ts'
-import { requiredString, stringOptionWithDefault } from '../../options/option-kinds.ts'
+import { requiredStringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { exitWithSignalStatus, printJson, printToStderr } from '../../output/print.ts'
 
 export const studentFilePositional = {
-  file: requiredString('The student’s file: .ts, .js, .py, .go, or any executable program'),
+  file: requiredStringOption('The student’s file: .ts, .js, .py, .go, or any executable program'),
 } as const
 
-export const eventTimeoutOption = {
+export const labEventTimeoutOption = {
   timeout: stringOptionWithDefault('10s', 'Time that a replica may take for one event'),
 } as const
 
@@ -16,7 +16,10 @@ export const eventTimeoutOption = {
  * Runs `work` on a student's file. If the file cannot be used, prints the reason and sets the exit status to
  * 2.
  */
-export async function withStudentFile({ json = false }, work: () => Promise<void>): Promise<void> {
+export async function withStudentFileErrorReporting(
+  { json = false },
+  work: () => Promise<void>,
+): Promise<void> {
   // Turn signals into a normal exit. The student's processes are stopped at exit, but not if a signal kills
   // us.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, exitWithSignalStatus)

@@ -5,12 +5,12 @@ import { defineCommand } from '../../command.ts'
 import { requireIntegerInRange } from '../../options/number-ranges.ts'
 import {
   numberOption,
-  requiredString,
+  requiredStringOption,
   stringOption,
   stringOptionWithDefault,
 } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
-import { logOption } from '../../options/shared-options.ts'
+import { logLevelOption } from '../../options/shared-options.ts'
 import { parseTlsFileOptions, serverTlsOptions } from '../../options/tls-options.ts'
 import { printToStdout } from '../../output/print.ts'
 import { createPrettyLogStream } from '../../output/readable-log.ts'
@@ -24,8 +24,10 @@ export const runNodeCommand = defineCommand({
   aliases: ['$0'],
   describe: 'Found a cluster, join one, or start a node again',
   options: {
-    data: requiredString('Data directory: empty for a new node'),
-    host: requiredString('Address or name under which other machines reach this one; it cannot change later'),
+    data: requiredStringOption('Data directory: empty for a new node'),
+    host: requiredStringOption(
+      'Address or name under which other machines reach this one; it cannot change later',
+    ),
     join: stringOption('Token of the cluster to join. A restart does not need it'),
     'join-file': stringOption(
       'File with that token. The node waits until the file exists and the cluster answers',
@@ -44,7 +46,7 @@ export const runNodeCommand = defineCommand({
     ),
     ...serverTlsOptions,
     'log-level': {
-      choices: logOption['log-level'].choices,
+      choices: logLevelOption['log-level'].choices,
       describe: 'Log JSON lines on standard error',
       defaultDescription: 'warnings, as plain lines',
     },

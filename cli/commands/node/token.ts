@@ -1,14 +1,14 @@
 import { NodeDirectory } from '../../../launcher/node/node-directory.ts'
 import { defineCommand } from '../../command.ts'
-import { requiredString, stringOptionWithDefault } from '../../options/option-kinds.ts'
+import { requiredStringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { parseDurationMs } from '../../options/parse-values.ts'
 import { printToStdout } from '../../output/print.ts'
 
-export const tokenCommand = defineCommand({
+export const nodeTokenCommand = defineCommand({
   command: 'token',
   describe: 'Print a new token, with which other machines join through this node',
   options: {
-    data: requiredString('Data directory of a node on this machine'),
+    data: requiredStringOption('Data directory of a node on this machine'),
     ttl: stringOptionWithDefault('1h', 'Time after which the token expires'),
   },
   examples: {

@@ -1,23 +1,26 @@
-import { cancelSlotOrders } from '../../../coordinator/manager-process/chain-orders.ts'
+import { cancelSlotMoveOrders } from '../../../coordinator/manager-process/chain-orders.ts'
 import { formatSlotRanges } from '../../../protocol/slots.ts'
 import { type ClusterMetadata, readClusterMetadata } from '../../cluster/cluster-tree.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
 import { flagOption } from '../../options/option-kinds.ts'
 import { printToStdout } from '../../output/print.ts'
-import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../../target/connect-coordinators.ts'
 
 export const cancelSlotMoveCommand = defineCommand({
   command: 'cancel',
   describe: 'Take back the move of slots that is under way, and all orders to move slots',
-  options: { wait: flagOption('Wait until no slots move any more'), ...ensembleOptions },
+  options: { wait: flagOption('Wait until no slots move any more'), ...coordinatorConnectionOptions },
   examples: { '$0 slots cancel --wait': 'returns once the old chain serves the slots again' },
   epilogue:
     'Slots that have already arrived stay with their new chain. A chain that is being removed, and still has slots, stays in the cluster. The manager takes the move back, so this needs the coordinators.',
   handler: async (args) => {
-    await withEnsemble({ ...args, endless: args.wait }, async (client) => {
+    await withDiscoveredCoordinatorSession({ ...args, endless: args.wait }, async (client) => {
       const { slotOrders } = await readClusterMetadata(client)
-      const { orders, kept } = await cancelSlotOrders(client)
+      const { orders, kept } = await cancelSlotMoveOrders(client)
       for (const { name, to, slots } of slotOrders)
         if (orders.includes(name))
           printToStdout(`${name} is cancelled: ${to} was to get ${formatSlotRanges(slots)}`)

@@ -5,12 +5,12 @@ import {
   type SlotRange,
   sumOverSlots,
 } from '../../../protocol/slots.ts'
-import { formatManagerNotes } from '../../cluster/cluster-status.ts'
+import { formatChainStatusNotes } from '../../cluster/cluster-status.ts'
 import { readClusterMetadata } from '../../cluster/cluster-tree.ts'
 import { fetchChainSlotSizes } from '../../cluster/slot-usage.ts'
 import { defineCommand } from '../../command.ts'
 import { formatTable, printJson, printToStderr, printToStdout } from '../../output/print.ts'
-import { ensembleOptions, withCoordinatorSession } from '../../target/connect-coordinators.ts'
+import { coordinatorConnectionOptions, withCoordinatorSession } from '../../target/connect-coordinators.ts'
 import { jsonOption } from '../../target/connect-store.ts'
 import { discoverCluster } from '../../target/discover-cluster.ts'
 import { resolveClusterTarget } from '../../target/target.ts'
@@ -19,7 +19,7 @@ export const listSlotsCommand = defineCommand({
   command: 'list',
   describe:
     'List the ranges of slots of every chain, with their keys and bytes, and moves that are under way',
-  options: { ...jsonOption, ...ensembleOptions },
+  options: { ...jsonOption, ...coordinatorConnectionOptions },
   examples: { '$0 slots list': 'before slots are moved' },
   epilogue: 'One member of each chain reads all of its data for this. It is asked at its http port.',
   handler: async (args) => {
@@ -51,6 +51,6 @@ export const listSlotsCommand = defineCommand({
     printToStdout(formatTable(['chain', 'range', 'slots', 'keys', 'bytes', 'on the way'], rows))
     for (const { name, to, slots } of tree.slotOrders)
       printToStdout(`${name}: ${to} is to get ${formatSlotRanges(slots)}`)
-    for (const line of formatManagerNotes(notes)) printToStdout(line)
+    for (const line of formatChainStatusNotes(notes)) printToStdout(line)
   },
 })

@@ -1,26 +1,29 @@
-import { createSlotOrderStep } from '../../../coordinator/manager-process/chain-orders.ts'
+import { slotMoveOrderCreateOp } from '../../../coordinator/manager-process/chain-orders.ts'
 import { isChainWanted } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { formatSlotRanges, SLOT_COUNT, type SlotRange, subtractRanges } from '../../../protocol/slots.ts'
-import { PATHS } from '../../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
 import { type ClusterMetadata, readClusterMetadata } from '../../cluster/cluster-tree.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
-import { flagOption, requiredString } from '../../options/option-kinds.ts'
+import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
 import { printToStdout } from '../../output/print.ts'
-import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../../target/connect-coordinators.ts'
 
 export const moveSlotsCommand = defineCommand({
   command: 'move <slots>',
   describe: 'Move slots, and their keys, to another chain while the cluster serves',
   positionals: {
-    slots: requiredString('Slots from 0 to 16383: ranges and numbers with commas, such as 0-4095,9000'),
+    slots: requiredStringOption('Slots from 0 to 16383: ranges and numbers with commas, such as 0-4095,9000'),
   },
   options: {
-    to: requiredString('The chain that is to have the slots, such as c3'),
+    to: requiredStringOption('The chain that is to have the slots, such as c3'),
     wait: flagOption('Wait until the chain has them'),
-    ...ensembleOptions,
+    ...coordinatorConnectionOptions,
   },
   examples: {
     '$0 slots move 0-4095 --to c3': 'returns at once; the cluster does the rest',
@@ -30,7 +33,7 @@ export const moveSlotsCommand = defineCommand({
     'The order is a znode below /catenary/slots, and the manager carries it out, so this command may be interrupted. catenary slots cancel takes it back. Requests for the slots stand still for a moment at the end.',
   handler: async (args) => {
     const { to, wait } = args
-    await withEnsemble({ ...args, endless: wait }, async (client) => {
+    await withDiscoveredCoordinatorSession({ ...args, endless: wait }, async (client) => {
       const slots = rangesIn(args.slots)
       const tree = await readClusterMetadata(client)
       const known = tree.chains.map(({ chain }) => chain)
@@ -38,8 +41,8 @@ export const moveSlotsCommand = defineCommand({
         throw new Error(`there is no chain ${to}; known are ${known.join(', ')}`)
       if (!isChainWanted(tree.options, asChainId(to)))
         throw new Error(`${to} is being removed, and takes no slots`)
-      await client.ensurePath(PATHS.slotOrders)
-      await client.multi([createSlotOrderStep({ to: asChainId(to), slots })])
+      await client.ensurePath(CLUSTER_ZNODE_PATHS.slotOrders)
+      await client.multi([slotMoveOrderCreateOp({ to: asChainId(to), slots })])
       if (!wait)
         return printToStdout(
           `slots ${formatSlotRanges(slots)} will move to ${to}; catenary slots list shows how far it is`,

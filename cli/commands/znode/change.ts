@@ -1,24 +1,24 @@
 /** Commands that change znodes. */
 
 import { OPEN_ACL_UNSAFE } from '../../../client/coordinator/new-znodes.ts'
-import { isClusterPath } from '../../../runtime/cluster-znodes.ts'
+import { isClusterOwnedZnodePath } from '../../../runtime/cluster-znodes.ts'
 import { defineCommand } from '../../command.ts'
 import { formatAcl, formatPermissions, parseAclText } from '../../coordinators/acl-text.ts'
 import {
   listDescendants,
   localReadOption,
   nullIfNoNode,
-  parseVersionOption,
+  parseDataVersionOption,
   parseZnodePath,
   pathPositional,
   statToJson,
-  syncUnlessLocal,
-  znodeOptions,
+  syncUnlessLocalRead,
+  znodeCommandOptions,
 } from '../../coordinators/znodes.ts'
-import { flagOption, requiredString, stringOption } from '../../options/option-kinds.ts'
+import { flagOption, requiredStringOption, stringOption } from '../../options/option-kinds.ts'
 import { parseDurationMs, UsageError } from '../../options/parse-values.ts'
 import { printJson, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
-import { withEnsemble } from '../../target/connect-coordinators.ts'
+import { withDiscoveredCoordinatorSession } from '../../target/connect-coordinators.ts'
 
 export const createZnodeCommand = defineCommand({
   command: 'create <path> [data]',
@@ -34,7 +34,7 @@ export const createZnodeCommand = defineCommand({
     container: flagOption('Delete it some time after its last child'),
     ttl: stringOption('Delete it after this time without children and writes'),
     acl: stringOption('Access list, such as world:anyone:r,auth::cdrwa'),
-    ...znodeOptions,
+    ...znodeCommandOptions,
   },
   examples: {
     '$0 znode create /app/mode green --parents': 'and /app, if there is none',
@@ -50,11 +50,11 @@ export const createZnodeCommand = defineCommand({
       // cluster's secret, and any other znode is open to everybody.
       ...(args.acl !== undefined
         ? { acl: parseAclText(args.acl) }
-        : isClusterPath(path)
+        : isClusterOwnedZnodePath(path)
           ? {}
           : { acl: OPEN_ACL_UNSAFE }),
     }
-    return withEnsemble({ ...args, endless: ephemeral }, async (client) => {
+    return withDiscoveredCoordinatorSession({ ...args, endless: ephemeral }, async (client) => {
       if (args.parents) await client.ensurePath(path.slice(0, path.lastIndexOf('/')))
       const created = await client.create(path, args.data ?? null, {
         sequential,
@@ -81,11 +81,11 @@ export const setZnodeCommand = defineCommand({
   describe: 'Replace the data of a znode',
   positionals: {
     ...pathPositional,
-    data: requiredString('Data to store'),
+    data: requiredStringOption('Data to store'),
   },
   options: {
     version: stringOption('Only if this is its dataVersion'),
-    ...znodeOptions,
+    ...znodeCommandOptions,
   },
   examples: {
     '$0 znode set /app/mode blue': 'whatever it held',
@@ -94,8 +94,8 @@ export const setZnodeCommand = defineCommand({
   epilogue: 'The manager alone writes below /catenary/chains: to change a chain, see catenary chain.',
   handler: async (args) => {
     const path = parseZnodePath(args.path)
-    const version = parseVersionOption(args.version)
-    return withEnsemble(args, async (client) => {
+    const version = parseDataVersionOption(args.version)
+    return withDiscoveredCoordinatorSession(args, async (client) => {
       const stat = await client.setData(path, args.data, version)
       if (args.json) printJson({ path, ...statToJson(stat) })
       else printToStdout(`set, dataVersion ${stat.version}`)
@@ -110,7 +110,7 @@ export const deleteZnodeCommand = defineCommand({
   options: {
     recursive: { ...flagOption('Also delete everything below it'), alias: 'R' },
     version: stringOption('Only if this is its dataVersion'),
-    ...znodeOptions,
+    ...znodeCommandOptions,
   },
   examples: {
     '$0 znode delete /app/mode': 'it must have no children',
@@ -121,8 +121,8 @@ export const deleteZnodeCommand = defineCommand({
     if (path === '/') throw new UsageError('the root cannot be deleted')
     if (args.recursive && args.version !== undefined)
       throw new UsageError('use --recursive or --version, not both')
-    const version = parseVersionOption(args.version)
-    return withEnsemble(args, async (client) => {
+    const version = parseDataVersionOption(args.version)
+    return withDiscoveredCoordinatorSession(args, async (client) => {
       const below: string[] = []
       if (args.recursive) for await (const found of listDescendants(client, path)) below.push(found)
       // Delete children before their parents. Ignore a znode that another client has deleted meanwhile.
@@ -145,7 +145,7 @@ export const aclZnodeCommand = defineCommand({
   options: {
     version: stringOption('Change it only if this is its aclVersion'),
     ...localReadOption,
-    ...znodeOptions,
+    ...znodeCommandOptions,
   },
   examples: {
     '$0 znode acl /app': 'world:anyone:cdrwa, for example',
@@ -155,11 +155,11 @@ export const aclZnodeCommand = defineCommand({
     'Permissions: c and d create and delete children, r reads, w writes, a changes this list. It is not inherited.',
   handler: async (args) => {
     const path = parseZnodePath(args.path)
-    const version = parseVersionOption(args.version)
+    const version = parseDataVersionOption(args.version)
     const next = args.acl === undefined ? null : parseAclText(args.acl)
-    return withEnsemble(args, async (client) => {
+    return withDiscoveredCoordinatorSession(args, async (client) => {
       if (next !== null) await client.setAcl(path, next, version)
-      else await syncUnlessLocal(client, args.local, path)
+      else await syncUnlessLocalRead(client, args.local, path)
       const { acl, stat } = await client.getAcl(path)
       const entries = acl.map(({ perms, id }) => ({ ...id, permissions: formatPermissions(perms) }))
       if (args.json) printJson({ path, aclVersion: stat.aversion, acl: entries })

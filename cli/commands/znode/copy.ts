@@ -1,20 +1,23 @@
 import { defineCommand } from '../../command.ts'
-import { authOption, parseZnodePath } from '../../coordinators/znodes.ts'
+import { parseZnodePath, znodeAuthOption } from '../../coordinators/znodes.ts'
 import { ZnodeCopier } from '../../migration/copy-znodes.ts'
 import { throwIfItemsSkipped } from '../../migration/skipped-items.ts'
-import { requiredString, stringOptionWithDefault } from '../../options/option-kinds.ts'
+import { requiredStringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { printToStderr } from '../../output/print.ts'
 import { ProgressIndicator } from '../../records/progress.ts'
-import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../../target/connect-coordinators.ts'
 
 export const copyZnodeCommand = defineCommand({
   command: 'copy <from> [path]',
   describe: 'Copy znodes from another ensemble, such as Apache ZooKeeper, to the coordinators',
   positionals: {
-    from: requiredString('Members of the other ensemble, such as old1:2181,old2:2181'),
+    from: requiredStringOption('Members of the other ensemble, such as old1:2181,old2:2181'),
     path: stringOptionWithDefault('/', 'Path of the znode to copy, with all below it'),
   },
-  options: { ...authOption, ...ensembleOptions },
+  options: { ...znodeAuthOption, ...coordinatorConnectionOptions },
   examples: {
     '$0 znode copy old1:2181,old2:2181': 'everything',
     '$0 znode copy old1:2181 /app --auth digest:ann:secret': 'a part, which only ann may read',
@@ -28,8 +31,8 @@ export const copyZnodeCommand = defineCommand({
     const path = parseZnodePath(args.path)
     const other = { coordinator: args.from, timeout: args.timeout, auth: args.auth, endless: true }
     const progress = new ProgressIndicator('copying', null)
-    const { ephemerals, leftOut } = await withEnsemble(other, (from) =>
-      withEnsemble({ ...args, endless: true }, async (to) => {
+    const { ephemerals, leftOut } = await withDiscoveredCoordinatorSession(other, (from) =>
+      withDiscoveredCoordinatorSession({ ...args, endless: true }, async (to) => {
         const copy = new ZnodeCopier(from, to, () => progress.addRecords(1))
         await copy.all(path)
         return copy

@@ -8,14 +8,14 @@ import {
   parseZnodePath,
   pathPositional,
   statToJson,
-  syncUnlessLocal,
-  znodeOptions,
+  syncUnlessLocalRead,
+  znodeCommandOptions,
   znodeToJson,
 } from '../../coordinators/znodes.ts'
 import { flagOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { escapeForTerminal } from '../../output/bytes-as-text.ts'
 import { BufferedLineWriter, printJson, printToStdout, reportFailure } from '../../output/print.ts'
-import { withEnsemble } from '../../target/connect-coordinators.ts'
+import { withDiscoveredCoordinatorSession } from '../../target/connect-coordinators.ts'
 
 export const lsZnodeCommand = defineCommand({
   command: 'ls [path]',
@@ -26,7 +26,7 @@ export const lsZnodeCommand = defineCommand({
   options: {
     recursive: { ...flagOption('Also list everything below, with full paths'), alias: 'R' },
     ...localReadOption,
-    ...znodeOptions,
+    ...znodeCommandOptions,
   },
   examples: {
     '$0 znode ls /catenary/servers': 'the servers that are alive',
@@ -34,8 +34,8 @@ export const lsZnodeCommand = defineCommand({
   },
   handler: async (args) => {
     const path = parseZnodePath(args.path)
-    return withEnsemble(args, async (client) => {
-      await syncUnlessLocal(client, args.local, path)
+    return withDiscoveredCoordinatorSession(args, async (client) => {
+      await syncUnlessLocalRead(client, args.local, path)
       const lines = new BufferedLineWriter()
       const list = args.recursive
         ? listDescendants(client, path)
@@ -50,15 +50,15 @@ export const getZnodeCommand = defineCommand({
   command: 'get <path>',
   describe: 'Print the data of a znode',
   positionals: pathPositional,
-  options: { ...localReadOption, ...znodeOptions },
+  options: { ...localReadOption, ...znodeCommandOptions },
   examples: {
     '$0 znode get /catenary/chains/c0': 'the configuration of a chain',
     '$0 znode get /catenary/cluster --json': 'with its Stat',
   },
   handler: async (args) => {
     const path = parseZnodePath(args.path)
-    return withEnsemble(args, async (client) => {
-      await syncUnlessLocal(client, args.local, path)
+    return withDiscoveredCoordinatorSession(args, async (client) => {
+      await syncUnlessLocalRead(client, args.local, path)
       const znode = await client.getData(path)
       if (args.json) printJson(znodeToJson(path, znode))
       else printToStdout(escapeForTerminal(znode.data))
@@ -70,15 +70,15 @@ export const statZnodeCommand = defineCommand({
   command: 'stat <path>',
   describe: 'Show versions, times and owner of a znode; status 1 if there is none',
   positionals: pathPositional,
-  options: { ...localReadOption, ...znodeOptions },
+  options: { ...localReadOption, ...znodeCommandOptions },
   examples: {
     '$0 znode stat /catenary/servers/n1': 'whose session it is, and when it last renewed',
     '$0 znode stat /catenary/chains/c0 --json': 'dataVersion: for znode set --version',
   },
   handler: async (args) => {
     const path = parseZnodePath(args.path)
-    return withEnsemble(args, async (client) => {
-      await syncUnlessLocal(client, args.local, path)
+    return withDiscoveredCoordinatorSession(args, async (client) => {
+      await syncUnlessLocalRead(client, args.local, path)
       const stat = await client.exists(path)
       if (stat === null) return reportFailure(`there is no znode ${path}`)
       if (args.json) printJson({ path, ...statToJson(stat) })

@@ -5,15 +5,15 @@ import {
   childPath,
   localReadOption,
   parseZnodePath,
-  syncUnlessLocal,
-  znodeOptions,
+  syncUnlessLocalRead,
+  znodeCommandOptions,
   znodeToJson,
 } from '../../coordinators/znodes.ts'
 import { stringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { parseWholeNumber } from '../../options/parse-values.ts'
 import { escapeToOneLine } from '../../output/bytes-as-text.ts'
 import { BufferedLineWriter } from '../../output/print.ts'
-import { withEnsemble } from '../../target/connect-coordinators.ts'
+import { withDiscoveredCoordinatorSession } from '../../target/connect-coordinators.ts'
 
 export const treeZnodeCommand = defineCommand({
   command: 'tree [path]',
@@ -25,7 +25,7 @@ export const treeZnodeCommand = defineCommand({
     depth: { ...stringOption('Number of levels to show'), defaultDescription: 'all' },
     width: stringOptionWithDefault('60', 'Characters of data to show of each; 0 shows none'),
     ...localReadOption,
-    ...znodeOptions,
+    ...znodeCommandOptions,
   },
   examples: {
     '$0 znode tree /catenary': 'the whole cluster at a glance; * marks what goes with its session',
@@ -36,13 +36,13 @@ export const treeZnodeCommand = defineCommand({
     const depth =
       args.depth === undefined ? Number.POSITIVE_INFINITY : parseWholeNumber(args.depth, '--depth', 0)
     const width = parseWholeNumber(args.width, '--width', 0)
-    return withEnsemble(args, async (client) => {
-      await syncUnlessLocal(client, args.local, path)
+    return withDiscoveredCoordinatorSession(args, async (client) => {
+      await syncUnlessLocalRead(client, args.local, path)
       const lines = new BufferedLineWriter()
       for await (const branch of walkZnodeTree(client, path, depth)) {
         const { znode } = branch
         await lines.line(
-          args.json ? JSON.stringify(znodeToJson(branch.path, znode)) : formatTreeLine(branch, width),
+          args.json ? JSON.stringify(znodeToJson(branch.path, znode)) : formatZnodeTreeLine(branch, width),
         )
       }
       await lines.flush()
@@ -78,7 +78,7 @@ export async function* walkZnodeTree(
 }
 
 /** One line of the tree: `│  └─ n1*  {"server":"n1"...` */
-export function formatTreeLine({ path, znode, last }: Branch, width: number): string {
+export function formatZnodeTreeLine({ path, znode, last }: Branch, width: number): string {
   const stems = last.slice(0, -1).map((isLast) => (isLast ? '   ' : '│  '))
   const fork = last.length === 0 ? '' : last.at(-1) ? '└─ ' : '├─ '
   const name = last.length === 0 ? path : path.slice(path.lastIndexOf('/') + 1)

@@ -1,11 +1,11 @@
 import type { CoordinatorClient, WatchEvent, Znode } from '../../../client/coordinator/client.ts'
 import { defineCommand } from '../../command.ts'
-import { parseZnodePath, pathPositional, znodeOptions } from '../../coordinators/znodes.ts'
+import { parseZnodePath, pathPositional, znodeCommandOptions } from '../../coordinators/znodes.ts'
 import { flagOption } from '../../options/option-kinds.ts'
 import { escapeToOneLine } from '../../output/bytes-as-text.ts'
 import { printJson, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
 import { bytesToJsonField } from '../../records/json-records.ts'
-import { withEnsemble } from '../../target/connect-coordinators.ts'
+import { withDiscoveredCoordinatorSession } from '../../target/connect-coordinators.ts'
 
 export const watchZnodeCommand = defineCommand({
   command: 'watch <path>',
@@ -13,7 +13,7 @@ export const watchZnodeCommand = defineCommand({
   positionals: pathPositional,
   options: {
     recursive: { ...flagOption('Also show changes below it, at any depth'), alias: 'R' },
-    ...znodeOptions,
+    ...znodeCommandOptions,
   },
   examples: {
     '$0 znode watch /catenary/chains/c0': 'every new configuration of a chain',
@@ -25,7 +25,9 @@ export const watchZnodeCommand = defineCommand({
   handler: async (args) => {
     const path = parseZnodePath(args.path)
     const follow = args.recursive ? watchBelow : watch
-    return withEnsemble({ ...args, endless: true }, (client) => follow(client, path, args.json))
+    return withDiscoveredCoordinatorSession({ ...args, endless: true }, (client) =>
+      follow(client, path, args.json),
+    )
   },
 })
 
@@ -41,8 +43,8 @@ async function watch(client: CoordinatorClient, path: string, json: boolean): Pr
     if (json) printJson({ time, path, ...eventJson(event) })
     else printToStdout(`${time}  ${path}  ${eventText(event)}`)
   }
-  const data = new DataChangeDescriber()
-  const children = new ChildrenChangeDescriber()
+  const data = new ZnodeDataChangeDescriber()
+  const children = new ZnodeChildrenChangeDescriber()
   const stops = [
     client.watchData(path, (znode) => data.next(znode).forEach(tell)),
     client.watchChildren(path, (names) => children.next(names).forEach(tell)),
@@ -91,7 +93,7 @@ async function watchBelow(client: CoordinatorClient, path: string, json: boolean
 }
 
 /** Describes the changes of a znode's data between two reads. */
-export class DataChangeDescriber {
+export class ZnodeDataChangeDescriber {
   #last: Znode | null | undefined
 
   next(znode: Znode | null): ZnodeEvent[] {
@@ -106,7 +108,7 @@ export class DataChangeDescriber {
 }
 
 /** Describes the changes of a znode's children between two reads. */
-export class ChildrenChangeDescriber {
+export class ZnodeChildrenChangeDescriber {
   #last: readonly string[] | null = null
 
   next(names: readonly string[] | null): ZnodeEvent[] {

@@ -7,7 +7,7 @@
 import { connect, type Socket } from 'node:net'
 import { parseHostPort } from '../../../protocol/address.ts'
 import { relaySocketPath } from '../../links/relay-dialing.ts'
-import type { CompletionCallback, SingleRequestOperation } from '../target.ts'
+import type { LoadOperationCallback, SingleRequestOperation } from '../target.ts'
 import { ByteQueue } from './byte-queue.ts'
 
 const RECONNECT_MS = 100
@@ -65,11 +65,11 @@ export class StoreProtocolError extends Error {
 
 interface Waiting {
   readonly operation: SingleRequestOperation
-  readonly done: CompletionCallback
+  readonly done: LoadOperationCallback
   readonly beganTick: number
 }
 
-export class ForeignStoreConnection implements DriverConnection {
+export class ThirdPartyStoreConnection implements DriverConnection {
   readonly endpoint: string
   readonly out = new ByteQueue()
   /** Why the connection was last lost, or null if it never was. */
@@ -121,7 +121,7 @@ export class ForeignStoreConnection implements DriverConnection {
   }
 
   /** Submits an operation. Call it only while the connection is open. */
-  submit(operation: SingleRequestOperation, done: CompletionCallback): void {
+  submit(operation: SingleRequestOperation, done: LoadOperationCallback): void {
     const call = this.#calls++
     this.#waiting.set(call, { operation, done, beganTick: this.#tick })
     this.#driver?.request(call, operation)

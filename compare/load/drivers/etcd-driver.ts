@@ -9,12 +9,12 @@ import { type DriverConnection, type StoreProtocolDriver, StoreProtocolError } f
 import {
   encodeGrpcHeaders,
   encodeUint32,
-  FRAME_BYTES_DEFAULT,
   FRAME_FLAGS,
   FRAME_HEADER_BYTES,
   FRAME_TYPES,
-  SETTING_IDS,
-  WINDOW_BYTES_DEFAULT,
+  HTTP2_MAX_FRAME_BYTES_DEFAULT,
+  HTTP2_SETTING_IDS,
+  HTTP2_WINDOW_BYTES_DEFAULT,
   writeConnectionPreface,
   writeHttp2Frame,
   writeWindowUpdate,
@@ -48,9 +48,9 @@ export class EtcdDriver implements StoreProtocolDriver {
   /** The ids of the HTTP/2 streams on which a response has begun to arrive. */
   readonly #answered = new Set<number>()
   #unsent: Unsent[] = []
-  #window = WINDOW_BYTES_DEFAULT
-  #streamWindow = WINDOW_BYTES_DEFAULT
-  #frameBytes = FRAME_BYTES_DEFAULT
+  #window = HTTP2_WINDOW_BYTES_DEFAULT
+  #streamWindow = HTTP2_WINDOW_BYTES_DEFAULT
+  #frameBytes = HTTP2_MAX_FRAME_BYTES_DEFAULT
   #receivedBytes = 0
 
   constructor(
@@ -196,8 +196,8 @@ export class EtcdDriver implements StoreProtocolDriver {
   #onSettings(settings: Buffer): void {
     for (let at = 0; at + 6 <= settings.length; at += 6) {
       const [name, value] = [settings.readUInt16BE(at), settings.readUInt32BE(at + 2)]
-      if (name === SETTING_IDS.maxFrame) this.#frameBytes = value
-      if (name !== SETTING_IDS.initialWindow) continue
+      if (name === HTTP2_SETTING_IDS.maxFrame) this.#frameBytes = value
+      if (name !== HTTP2_SETTING_IDS.initialWindow) continue
       // A new initial window size also applies to streams that are already open (RFC 9113 §6.9.2).
       for (const request of this.#unsent) request.window += value - this.#streamWindow
       this.#streamWindow = value

@@ -15,12 +15,12 @@ export const FRAME_TYPES = {
 } as const
 
 export const FRAME_FLAGS = { endStream: 1, ack: 1, endHeaders: 4 } as const
-export const SETTING_IDS = { enablePush: 2, initialWindow: 4, maxFrame: 5 } as const
+export const HTTP2_SETTING_IDS = { enablePush: 2, initialWindow: 4, maxFrame: 5 } as const
 
 export const FRAME_HEADER_BYTES = 9
 /** HTTP/2's default sizes, which apply until the two sides have agreed on other values. */
-export const FRAME_BYTES_DEFAULT = 16_384
-export const WINDOW_BYTES_DEFAULT = 65_535
+export const HTTP2_MAX_FRAME_BYTES_DEFAULT = 16_384
+export const HTTP2_WINDOW_BYTES_DEFAULT = 65_535
 /** The largest flow-control window that HTTP/2 allows. */
 const WINDOW_MAX = 0x7fff_ffff
 
@@ -31,11 +31,11 @@ const WINDOW_MAX = 0x7fff_ffff
 export function writeConnectionPreface(out: ByteQueue): void {
   out.text('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
   const settings = Buffer.alloc(12)
-  settings.writeUInt16BE(SETTING_IDS.enablePush, 0)
-  settings.writeUInt16BE(SETTING_IDS.initialWindow, 6)
+  settings.writeUInt16BE(HTTP2_SETTING_IDS.enablePush, 0)
+  settings.writeUInt16BE(HTTP2_SETTING_IDS.initialWindow, 6)
   settings.writeUInt32BE(WINDOW_MAX, 8)
   writeHttp2Frame(out, FRAME_TYPES.settings, 0, 0, settings)
-  writeWindowUpdate(out, WINDOW_MAX - WINDOW_BYTES_DEFAULT)
+  writeWindowUpdate(out, WINDOW_MAX - HTTP2_WINDOW_BYTES_DEFAULT)
 }
 
 export function writeHttp2Frame(

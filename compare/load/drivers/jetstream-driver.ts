@@ -40,7 +40,7 @@ export class JetStreamDriver implements StoreProtocolDriver {
 
   request(call: number, operation: SingleRequestOperation): void {
     const { out } = this.#wire
-    const token = keyToSubjectToken(operation.key)
+    const token = keyToNatsSubjectToken(operation.key)
     if (!('value' in operation))
       return out.text(`PUB ${this.#getPrefix}${token} ${this.#inbox}${call} 0\r\n\r\n`)
     out.text(`PUB ${this.#putPrefix}${token} ${this.#inbox}${call} ${operation.value.length}\r\n`)
@@ -100,7 +100,7 @@ const PLAIN = /^[\w/-]+$/
  * Encodes a key as one token of a NATS subject. Forbidden characters and `=` are escaped as `=` and two
  * hexadecimal digits.
  */
-export function keyToSubjectToken(key: string): string {
+export function keyToNatsSubjectToken(key: string): string {
   if (PLAIN.test(key)) return key
   return key.replace(/[^\w/-]/g, (char) => `=${char.charCodeAt(0).toString(16).padStart(2, '0')}`)
 }

@@ -1,8 +1,8 @@
 /** Connects the load generator to a third-party store, and chooses the connection for each operation. */
 import { randomBytes } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { CompletionCallback, ForeignStoreSpec, LoadTarget } from '../target.ts'
-import { type DriverConnection, ForeignStoreConnection, type StoreProtocolDriver } from './connection.ts'
+import type { LoadOperationCallback, LoadTarget, ThirdPartyLoadTargetSpec } from '../target.ts'
+import { type DriverConnection, type StoreProtocolDriver, ThirdPartyStoreConnection } from './connection.ts'
 import { EtcdDriver } from './etcd-driver.ts'
 import { JetStreamDriver } from './jetstream-driver.ts'
 import { RedisDriver } from './redis-driver.ts'
@@ -18,23 +18,23 @@ const POLL_MS = 5
 const WRITERS_WITH_WAIT = 64
 
 /** Returns the connection for the next operation, or undefined if none is available. */
-type Chooser = () => ForeignStoreConnection | undefined
+type Chooser = () => ThirdPartyStoreConnection | undefined
 
 interface Connections {
-  readonly all: readonly ForeignStoreConnection[]
+  readonly all: readonly ThirdPartyStoreConnection[]
   readonly reader: Chooser
   readonly writer: Chooser
 }
 
 /** @throws if a connection fails before it first becomes ready. All connections are then closed. */
-export async function openForeignStoreTarget(
-  spec: ForeignStoreSpec,
+export async function openThirdPartyLoadTarget(
+  spec: ThirdPartyLoadTargetSpec,
   options: { readonly retries: boolean },
 ): Promise<LoadTarget> {
   const via = spec.kind === 'redis' ? spec.via : undefined
   const { all, reader, writer } = connectionsTo(
     spec,
-    (endpoint, driverOf) => new ForeignStoreConnection(endpoint, { ...options, via }, driverOf),
+    (endpoint, driverOf) => new ThirdPartyStoreConnection(endpoint, { ...options, via }, driverOf),
   )
   const close = async () => {
     for (const connection of all) connection.close()
@@ -60,14 +60,14 @@ export async function openForeignStoreTarget(
   }
 }
 
-const refuse = (done: CompletionCallback, error: string) => void setTimeout(done, REFUSAL_MS, error)
+const refuse = (done: LoadOperationCallback, error: string) => void setTimeout(done, REFUSAL_MS, error)
 
 function connectionsTo(
-  spec: ForeignStoreSpec,
+  spec: ThirdPartyLoadTargetSpec,
   dial: (
     endpoint: string,
     driverOf: (wire: DriverConnection) => StoreProtocolDriver,
-  ) => ForeignStoreConnection,
+  ) => ThirdPartyStoreConnection,
 ): Connections {
   switch (spec.kind) {
     // Open one connection to each etcd server. etcd's own benchmark spreads its clients in the same way.
@@ -105,7 +105,7 @@ function connectionsTo(
       const driverOf = (wire: DriverConnection) => new RedisDriver(wire, wait)
       const writers = Array.from({ length: WRITERS_WITH_WAIT }, () => dial(endpoint, driverOf))
       const next = roundRobin(writers)
-      let last: ForeignStoreConnection | undefined
+      let last: ThirdPartyStoreConnection | undefined
       const writer = () => {
         if (!(last?.isOpen && last.isCollecting))
           last = writers.find(({ isOpen, pending }) => isOpen && pending === 0) ?? next()
@@ -117,7 +117,7 @@ function connectionsTo(
 }
 
 /** Chooses round-robin among the connections that are up. */
-function roundRobin(connections: readonly ForeignStoreConnection[]): Chooser {
+function roundRobin(connections: readonly ThirdPartyStoreConnection[]): Chooser {
   let next = 0
   return () => {
     for (let tried = 0; tried < connections.length; tried++) {

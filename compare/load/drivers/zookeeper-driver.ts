@@ -1,7 +1,7 @@
 /** One ZooKeeper session. Requests are buffered for one event-loop iteration; replies come in order. */
 import { OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
 import type { ZkRequest } from '../../../protocol/zookeeper/ops.ts'
-import { XIDS } from '../../../protocol/zookeeper/ops.ts'
+import { RESERVED_XIDS } from '../../../protocol/zookeeper/ops.ts'
 import { encodeConnectRequest, encodeRequest } from '../../../protocol/zookeeper/packets.ts'
 import type { SingleRequestOperation } from '../target.ts'
 import { type DriverConnection, type StoreProtocolDriver, StoreProtocolError } from './connection.ts'
@@ -30,7 +30,7 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
   }
 
   begin(): void {
-    this.#wire.out.put(newSessionRequest(SESSION_TIMEOUT_MS))
+    this.#wire.out.put(encodeNewSessionRequest(SESSION_TIMEOUT_MS))
     this.#send(XID_ASIDE, { type: 'create', path: PARENT, data: new Uint8Array(0), acl: OPEN_ACL, flags: 0 })
   }
 
@@ -62,7 +62,7 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
 
   /** Pings the session, much more often than its timeout requires. */
   onTick(): void {
-    this.#send(XIDS.ping, { type: 'ping' })
+    this.#send(RESERVED_XIDS.ping, { type: 'ping' })
   }
 
   #onReply(xid: number, err: number): void {
@@ -93,7 +93,7 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
 }
 
 /** The first packet of a connection, which requests a new session. */
-export const newSessionRequest = (timeoutMs: number): Uint8Array =>
+export const encodeNewSessionRequest = (timeoutMs: number): Uint8Array =>
   encodeConnectRequest({
     protocolVersion: 0,
     lastZxidSeen: 0,

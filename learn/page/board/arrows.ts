@@ -10,7 +10,7 @@ const LONGEST_MS = 30_000
  * The arrows of the space-time diagram: one for each message, except routine ones such as heartbeats. In a
  * long run the oldest arrows are dropped.
  */
-export class MessageArrowLog {
+export class SpaceTimeArrowLog {
   #arrows: MessageArrowView[] = []
   #forgotten = 0
   /**

@@ -1,19 +1,25 @@
-import { type TimedAction, type VisitorAction, validateAction } from './action.ts'
-import { type RecordedFrame, RecordedFrames } from './frames.ts'
+import { type TimedVisitorAction, type VisitorAction, validateVisitorAction } from './action.ts'
+import { type TimeSliderFrame, TimeSliderFrameStore } from './frames.ts'
 import type { BoardOptions } from './options.ts'
-import { BoardSimulation, type YieldToBrowser } from './run.ts'
+import { ForwardOnlySimulationRun, type YieldToBrowser } from './run.ts'
 import { serializeScenario } from './scenario-text.ts'
 import { decodeShareLink, encodeShareLink, type RunRecording } from './share-link.ts'
 import {
-  ACTIONS_MAX,
-  checkActions,
-  checkOptions,
   isValidationFailure,
-  RUN_MS_MAX,
+  parseBoardOptions,
+  parseTimedVisitorActions,
+  RUN_DURATION_MS_MAX,
   type ValidationFailure,
+  VISITOR_ACTIONS_PER_RUN_MAX,
 } from './validate.ts'
-import type { BoardTimeline, BoardVerdict, BoardView, MessageArrowView, TimelineMarkKind } from './view.ts'
-import { BoardViewBuilder } from './view-builder.ts'
+import type {
+  MessageArrowView,
+  SimulatedClusterView,
+  SimulationCheckerVerdict,
+  SimulationTimeline,
+  TimelineMarkKind,
+} from './view.ts'
+import { SimulatedClusterViewBuilder } from './view-builder.ts'
 
 /**
  * Events that `runUntil` can wait for. `violation` includes a history that is not linearizable. `answer`
@@ -39,14 +45,14 @@ const STEP_AT_MOST_MS = 60_000
  * await board.runFor(500)
  * board.view.clients[0]?.operations // put x=5: ok
  */
-export class SimulationBoard {
+export class InteractiveSimulation {
   readonly options: BoardOptions
-  #run: BoardSimulation
-  #looker: BoardViewBuilder
-  #frames = new RecordedFrames()
-  #actions: TimedAction[] = []
+  #run: ForwardOnlySimulationRun
+  #looker: SimulatedClusterViewBuilder
+  #frames = new TimeSliderFrameStore()
+  #actions: TimedVisitorAction[] = []
   /** The past moment that is displayed after a call of `seek`, or null if the present is displayed. */
-  #shown: RecordedFrame | null = null
+  #shown: TimeSliderFrame | null = null
   /** Serializes calls: a second call waits until the first has finished. */
   #busy: Promise<unknown> = Promise.resolve()
   readonly #breathe: YieldToBrowser | null
@@ -60,8 +66,8 @@ export class SimulationBoard {
   private constructor(options: BoardOptions, breathe: YieldToBrowser | null) {
     this.options = options
     this.#breathe = breathe
-    this.#run = new BoardSimulation(options, breathe)
-    this.#looker = new BoardViewBuilder(this.#run)
+    this.#run = new ForwardOnlySimulationRun(options, breathe)
+    this.#looker = new SimulatedClusterViewBuilder(this.#run)
   }
 
   /**
@@ -72,23 +78,23 @@ export class SimulationBoard {
    * the next animation frame.
    * @param told - true for a scenario of the tutorial. The run then starts with `quiet` set, and the
    * linearizability result is stored for each recorded moment.
-   * @throws {RangeError} the options or actions are invalid. `checkOptions` and `fromLink` report this
+   * @throws {RangeError} the options or actions are invalid. `parseBoardOptions` and `fromLink` report this
    * without throwing.
    */
   static async open(
     said: Partial<BoardOptions>,
-    actions: readonly TimedAction[] = [],
+    actions: readonly TimedVisitorAction[] = [],
     {
       untilMs = 0,
       breathe = null,
       told = false,
     }: { readonly untilMs?: number; readonly told?: boolean; readonly breathe?: YieldToBrowser | null } = {},
-  ): Promise<SimulationBoard> {
-    const options = checkOptions(said)
+  ): Promise<InteractiveSimulation> {
+    const options = parseBoardOptions(said)
     if (isValidationFailure(options)) throw new RangeError(options.error)
-    const checked = checkActions(actions)
+    const checked = parseTimedVisitorActions(actions)
     if (isValidationFailure(checked)) throw new RangeError(checked.error)
-    const board = new SimulationBoard(options, breathe)
+    const board = new InteractiveSimulation(options, breathe)
     board.#told = told
     board.quiet = told
     await board.#replay(checked, untilMs)
@@ -101,7 +107,7 @@ export class SimulationBoard {
 
   // The state that the page displays.
 
-  get actions(): readonly TimedAction[] {
+  get actions(): readonly TimedVisitorAction[] {
     return this.#actions
   }
 
@@ -109,7 +115,7 @@ export class SimulationBoard {
    * The view of the present, or of the moment that `seek` shows. It is the same object as long as nothing has
    * happened.
    */
-  get view(): BoardView {
+  get view(): SimulatedClusterView {
     return this.#shown?.view ?? this.#looker.look()
   }
 
@@ -121,7 +127,7 @@ export class SimulationBoard {
     return this.#shown === null
   }
 
-  get history(): BoardTimeline {
+  get history(): SimulationTimeline {
     return { spanMs: this.#run.atMs, marks: this.#run.marks }
   }
 
@@ -129,7 +135,7 @@ export class SimulationBoard {
    * The linearizability checker's result for the whole run so far. In a guided run (a scenario of the
    * tutorial), it is the result at the displayed moment.
    */
-  get verdict(): BoardVerdict {
+  get verdict(): SimulationCheckerVerdict {
     return this.#shown?.verdict ?? this.#run.verdict
   }
 
@@ -159,7 +165,7 @@ export class SimulationBoard {
    *
    * @returns false if nothing happened within `atMostMs`.
    */
-  async recordNext(script: TimedAction[], atMostMs: number): Promise<boolean> {
+  async recordNext(script: TimedVisitorAction[], atMostMs: number): Promise<boolean> {
     const run = this.#run
     const dueUs = () => Math.round(1000 * ((script[0]?.atMs ?? Infinity) - run.atMs))
     let happened = await run.step(false, Math.min(1000 * atMostMs, dueUs()))
@@ -194,7 +200,7 @@ export class SimulationBoard {
   runFor(virtualMs: number): Promise<void> {
     return this.#alone(async () => {
       const { nowUs } = this.#run.cluster.scheduler
-      const ms = Math.min(virtualMs, RUN_MS_MAX - this.#run.atMs)
+      const ms = Math.min(virtualMs, RUN_DURATION_MS_MAX - this.#run.atMs)
       if (ms > 0) await this.#advance(Math.round(nowUs + ms * 1000), () => false)
     })
   }
@@ -210,7 +216,7 @@ export class SimulationBoard {
       const seen = run.marks.at(-1) ?? null
       const wanted: readonly TimelineMarkKind[] =
         what === 'violation' ? ['violation', 'not-linearizable'] : what === 'answer' ? [] : [what]
-      const ms = Math.max(0, Math.min(atMostMs, RUN_MS_MAX - run.atMs))
+      const ms = Math.max(0, Math.min(atMostMs, RUN_DURATION_MS_MAX - run.atMs))
       found = await this.#advance(Math.round(run.cluster.scheduler.nowUs + ms * 1000), () => {
         if (what === 'answer') return run.answers > answers
         for (let i = run.marks.length - 1; i >= 0 && run.marks[i] !== seen; i--)
@@ -227,9 +233,10 @@ export class SimulationBoard {
    */
   act(action: VisitorAction): string | null {
     if (!this.isLive) return 'This moment is in the past. Continue from here first.'
-    if (this.#actions.length >= ACTIONS_MAX) return `This run has ${ACTIONS_MAX} actions, which is the limit.`
+    if (this.#actions.length >= VISITOR_ACTIONS_PER_RUN_MAX)
+      return `This run has ${VISITOR_ACTIONS_PER_RUN_MAX} actions, which is the limit.`
     const run = this.#run
-    const refusal = validateAction(action) ?? run.act(action)
+    const refusal = validateVisitorAction(action) ?? run.act(action)
     if (refusal !== null) return refusal
     this.#actions.push({ atMs: run.atMs, after: run.events, action })
     this.#recordDue = true
@@ -259,10 +266,10 @@ export class SimulationBoard {
         const frames = this.#frames
         // Do not record views for the time slider during the replay, because the original run has recorded
         // them.
-        this.#frames = new RecordedFrames({ records: false })
-        this.#run = new BoardSimulation(this.options, this.#breathe)
+        this.#frames = new TimeSliderFrameStore({ records: false })
+        this.#run = new ForwardOnlySimulationRun(this.options, this.#breathe)
         this.quiet = this.#told
-        this.#looker = new BoardViewBuilder(this.#run)
+        this.#looker = new SimulatedClusterViewBuilder(this.#run)
         this.#actions = []
         await this.#replay(actions, 0)
         await this.#reach(atMs, events)
@@ -295,7 +302,7 @@ export class SimulationBoard {
 
   // Private parts.
 
-  async #replay(actions: readonly TimedAction[], untilMs: number): Promise<void> {
+  async #replay(actions: readonly TimedVisitorAction[], untilMs: number): Promise<void> {
     await this.#run.boot()
     this.#record()
     for (const timed of actions) {

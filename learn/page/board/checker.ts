@@ -1,9 +1,9 @@
 import { checkLinearizability } from '../../../sim/checker/check.ts'
 import { keyValueModel } from '../../../sim/checker/models/key-value.ts'
-import type { HistoryEvent, Operation } from '../../../sim/checker/operations.ts'
-import type { PartitionVerdict } from '../../../sim/checker/verdict.ts'
+import type { HistoryEvent, HistoryOperation } from '../../../sim/checker/operations.ts'
+import type { HistoryPartitionVerdict } from '../../../sim/checker/verdict.ts'
 import { eventsToOperations } from '../../../sim/client/history.ts'
-import type { BoardVerdict, ViolationView } from './view.ts'
+import type { InvariantViolationView, SimulationCheckerVerdict } from './view.ts'
 
 /**
  * The maximum number of states that the linearizability checker explores in one check of one key's history.
@@ -17,9 +17,9 @@ export class IncrementalHistoryChecker {
    * The cached linearizability result of each key. `mark` holds the key's numbers of started and finished
    * operations at the time of the check. If they are unchanged, the cached result is still valid.
    */
-  readonly #parts = new Map<string, { readonly mark: string; readonly part: PartitionVerdict }>()
+  readonly #parts = new Map<string, { readonly mark: string; readonly part: HistoryPartitionVerdict }>()
   #checked = -1
-  #verdict: BoardVerdict = {
+  #verdict: SimulationCheckerVerdict = {
     conclusion: 'linearizable',
     operations: 0,
     reason: null,
@@ -35,7 +35,7 @@ export class IncrementalHistoryChecker {
    * Returns whether the history is linearizable so far, together with the violated invariants. It returns the
    * same object as long as nothing has changed.
    */
-  verdict(violations: readonly ViolationView[], startUs: number): BoardVerdict {
+  verdict(violations: readonly InvariantViolationView[], startUs: number): SimulationCheckerVerdict {
     if (this.#checked !== this.#events.length) {
       this.#checked = this.#events.length
       this.#verdict = { ...this.#check(eventsToOperations(this.#events), startUs), violations }
@@ -43,7 +43,10 @@ export class IncrementalHistoryChecker {
     return this.#verdict
   }
 
-  #check(operations: readonly Operation[], startUs: number): Omit<BoardVerdict, 'violations'> {
+  #check(
+    operations: readonly HistoryOperation[],
+    startUs: number,
+  ): Omit<SimulationCheckerVerdict, 'violations'> {
     const parts = keyValueModel.partition(operations).map((part) => this.#partOf(part.name, part.operations))
     const wrong = parts.find(({ conclusion }) => conclusion === 'not-linearizable')
     const unknown = parts.find(({ conclusion }) => conclusion === 'unknown')
@@ -56,7 +59,7 @@ export class IncrementalHistoryChecker {
     }
   }
 
-  #partOf(name: string, operations: readonly Operation[]): PartitionVerdict {
+  #partOf(name: string, operations: readonly HistoryOperation[]): HistoryPartitionVerdict {
     const ended = operations.filter((operation) => operation.return !== Number.POSITIVE_INFINITY).length
     const mark = `${operations.length} ${ended}`
     const known = this.#parts.get(name)
@@ -72,7 +75,7 @@ export class IncrementalHistoryChecker {
 
 const WHO_AND_WHEN = /\(process ([^,()]+), (from )?([\d.]+)(?: to ([\d.]+))?\)/g
 
-function culpritsOf({ reason, smallest }: PartitionVerdict): readonly number[] {
+function culpritsOf({ reason, smallest }: HistoryPartitionVerdict): readonly number[] {
   const mentions = [...(reason ?? '').matchAll(WHO_AND_WHEN)]
   const all = smallest ?? []
   const named = all.filter(({ process, call }) =>

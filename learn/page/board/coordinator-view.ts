@@ -1,46 +1,46 @@
 /** Builds the view of the coordinators and their znode tree. */
 import { asLogIndex } from '../../../coordinator/raft/ids.ts'
-import type { Raft } from '../../../coordinator/raft/state.ts'
+import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
 import { raftStatus } from '../../../coordinator/raft/state.ts'
 import type { ZnodeTree } from '../../../coordinator/znodes/tree.ts'
-import { PATHS } from '../../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
 import type { SimCluster } from '../../../sim/cluster.ts'
 import type { SimCoordinator } from '../../../sim/coordinator/sim-coordinator.ts'
 import type { SimProcess } from '../../../sim/kernel/process.ts'
 import { describeRaftCommand } from './message-descriptions.ts'
-import { processView } from './server-view.ts'
-import { bytesText, truncateForDisplay } from './value-text.ts'
+import { buildProcessView } from './server-view.ts'
+import { bytesToDisplayText, truncateForDisplay } from './value-text.ts'
 import {
-  type ConfigView,
+  type ChainConfigView,
+  type CoordinatorSessionView,
   type CoordinatorView,
-  LOG_SHOWN_MAX,
+  type CoordinatorWatchCountView,
+  LOG_ENTRIES_SHOWN_MAX,
   type RaftEntryView,
-  type RaftView,
-  type SessionView,
-  type WatchView,
+  type RaftStateView,
   ZNODES_SHOWN_MAX,
   type ZnodeView,
 } from './view.ts'
 
 const DATA_MAX = 400
 
-export function coordinatorView(
+export function buildCoordinatorView(
   coordinator: SimCoordinator,
   process: SimProcess,
   manages: boolean,
 ): CoordinatorView {
   const { raft } = coordinator
-  return { ...processView(process), raft: raft === null ? null : raftView(raft), manages }
+  return { ...buildProcessView(process), raft: raft === null ? null : raftView(raft), manages }
 }
 
-function raftView(raft: Raft): RaftView {
+function raftView(raft: RaftNodeState): RaftStateView {
   const { role, term, leader, last, commit } = raftStatus(raft)
   const votes = 'grants' in raft.role ? [...raft.role.grants].sort() : []
   return { role, term, votedFor: raft.votedFor, leader, votes, last, commit, log: slotsOf(raft) }
 }
 
-function slotsOf({ log, commit }: Raft): RaftEntryView[] {
-  const from = Math.max(log.base.lastIndex + 1, log.last - LOG_SHOWN_MAX + 1)
+function slotsOf({ log, commit }: RaftNodeState): RaftEntryView[] {
+  const from = Math.max(log.base.lastIndex + 1, log.last - LOG_ENTRIES_SHOWN_MAX + 1)
   if (from > log.last) return []
   return log.slice(asLogIndex(from), log.last).map(({ index, term, command }) => ({
     index,
@@ -76,7 +76,7 @@ export function newestZnodeTree(cluster: SimCluster): ZnodeTree | null {
   return newest
 }
 
-export function znodeViews(tree: ZnodeTree): ZnodeView[] {
+export function buildZnodeViews(tree: ZnodeTree): ZnodeView[] {
   const views: ZnodeView[] = []
   for (const path of [...tree.nodes.keys()].sort().slice(0, ZNODES_SHOWN_MAX)) {
     const node = tree.nodes.get(path)
@@ -90,11 +90,11 @@ export function znodeViews(tree: ZnodeTree): ZnodeView[] {
   return views
 }
 
-export const sessionViews = (tree: ZnodeTree): SessionView[] =>
+export const buildSessionViews = (tree: ZnodeTree): CoordinatorSessionView[] =>
   [...tree.sessions.values()].map(({ id, timeoutMs, owner, ephemerals }) => {
     const paths = [...ephemerals].sort()
-    const server = paths.find((path) => path.startsWith(`${PATHS.servers}/`))
-    const manager = paths.find((path) => path.startsWith(`${PATHS.manager}/`))
+    const server = paths.find((path) => path.startsWith(`${CLUSTER_ZNODE_PATHS.servers}/`))
+    const manager = paths.find((path) => path.startsWith(`${CLUSTER_ZNODE_PATHS.manager}/`))
     return {
       id: id.toString(16),
       timeoutMs,
@@ -105,14 +105,14 @@ export const sessionViews = (tree: ZnodeTree): SessionView[] =>
   })
 
 const managerOf = (tree: ZnodeTree, path: string): string | null =>
-  bytesText(tree.nodes.get(path)?.data ?? null)
+  bytesToDisplayText(tree.nodes.get(path)?.data ?? null)
 
-export const watchViews = (cluster: SimCluster): WatchView[] =>
+export const buildWatchCountViews = (cluster: SimCluster): CoordinatorWatchCountView[] =>
   cluster.coordinators.flatMap(({ name, member }) =>
     member === null ? [] : [{ coordinator: name, count: member.watches.count }],
   )
 
-export const configViews = (cluster: SimCluster): ConfigView[] =>
+export const buildChainConfigViews = (cluster: SimCluster): ChainConfigView[] =>
   cluster.chains.flatMap((chain) => {
     const config = cluster.config(chain)
     if (config === null) return []

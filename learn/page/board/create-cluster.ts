@@ -2,17 +2,17 @@
 
 import type { ReplicaEvent } from '../../../chain/events.ts'
 import { ChainHost } from '../../../replication/chain/host.ts'
-import type { HostOptions } from '../../../server/hosting/replica-host.ts'
+import type { ReplicaHostOptions } from '../../../server/hosting/replica-host.ts'
 import { stepWithBrokenRule } from '../../../sim/broken/broken-replica.ts'
-import type { BrokenReplica, BrokenRule } from '../../../sim/broken/rule.ts'
-import { BROKEN_RULES } from '../../../sim/broken/rules.ts'
+import type { BreakableRule, BrokenReplicaBehaviour } from '../../../sim/broken/rule.ts'
+import { ALL_BREAKABLE_RULES } from '../../../sim/broken/rules.ts'
 import { SimCluster } from '../../../sim/cluster.ts'
-import type { ClusterShape } from '../../../sim/cluster-shape.ts'
+import type { SimClusterSpec } from '../../../sim/cluster-shape.ts'
 import type { SimEnvironment } from '../../../sim/faults/plan.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
-import type { SimHostFactory } from '../../../sim/replica-group-observer.ts'
+import type { SimReplicaHostFactory } from '../../../sim/replica-group-observer.ts'
 import type { SimulationFailure } from '../../../sim/result.ts'
-import { BOARD_LEASE_MS, type BoardOptions } from './options.ts'
+import { type BoardOptions, SLOW_MOTION_LEASE_MS } from './options.ts'
 
 /**
  * The link latency, in ms, for which the heartbeat and election timeouts are tuned. With slower links, the
@@ -29,7 +29,7 @@ export function createBoardCluster(
   options: BoardOptions,
   onFailure: (failure: SimulationFailure) => void,
 ): SimCluster {
-  const broken: BrokenRule | null = options.mutant === null ? null : BROKEN_RULES[options.mutant]
+  const broken: BreakableRule | null = options.mutant === null ? null : ALL_BREAKABLE_RULES[options.mutant]
   const tailReadsOnly = options.replication === 'chain'
   return new SimCluster({
     shape: shapeOf(options),
@@ -42,15 +42,18 @@ export function createBoardCluster(
 
 /** Creates replica hosts in which the given rule is switched off. */
 const brokenHosts =
-  (broken: BrokenReplica, tailReadsOnly: boolean): SimHostFactory =>
+  (broken: BrokenReplicaBehaviour, tailReadsOnly: boolean): SimReplicaHostFactory =>
   () =>
   (options) =>
     new BrokenHost({ ...options, tailReadsOnly }, broken)
 
 class BrokenHost extends ChainHost {
-  readonly #broken: BrokenReplica
+  readonly #broken: BrokenReplicaBehaviour
 
-  constructor(options: HostOptions & { readonly tailReadsOnly?: boolean }, broken: BrokenReplica) {
+  constructor(
+    options: ReplicaHostOptions & { readonly tailReadsOnly?: boolean },
+    broken: BrokenReplicaBehaviour,
+  ) {
     super(options)
     this.#broken = broken
   }
@@ -62,7 +65,7 @@ class BrokenHost extends ChainHost {
 
 const paceOf = ({ latencyMs }: BoardOptions): number => Math.max(PACE, latencyMs / (USUAL_LATENCY_MS / PACE))
 
-function shapeOf(options: BoardOptions): Partial<ClusterShape> {
+function shapeOf(options: BoardOptions): Partial<SimClusterSpec> {
   const { coordinators, servers, chains, replicationFactor, clients, durability, replication } = options
   const { sessionTimeoutMs, snapshotEntries } = options
   return {
@@ -74,7 +77,7 @@ function shapeOf(options: BoardOptions): Partial<ClusterShape> {
     durability,
     replication,
     sessionTimeoutMs,
-    steadyLeaseMs: BOARD_LEASE_MS,
+    steadyLeaseMs: SLOW_MOTION_LEASE_MS,
     snapshotEntries,
     serversMax: servers + SPARES_MAX,
     thinkMs: [200, 1500],

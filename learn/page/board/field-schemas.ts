@@ -4,20 +4,20 @@
  */
 import * as v from 'valibot'
 
-export const number = (from: number, to: number) =>
+export const numberInRangeSchema = (from: number, to: number) =>
   v.message(v.pipe(v.number(), v.minValue(from), v.maxValue(to)), `must be a number from ${from} to ${to}`)
 
-export const whole = (from: number, to: number) =>
+export const integerInRangeSchema = (from: number, to: number) =>
   v.message(
     v.pipe(v.number(), v.integer(), v.minValue(from), v.maxValue(to)),
     `must be a whole number from ${from} to ${to}`,
   )
 
-export const matching = (pattern: RegExp, message: string) =>
+export const stringMatchingSchema = (pattern: RegExp, message: string) =>
   v.pipe(v.string(message), v.regex(pattern, message))
 
 /** @returns a sentence about the first field that does not fit the schema, or null if the input fits. */
-export function firstError(schema: v.GenericSchema, input: unknown): string | null {
+export function describeFirstSchemaError(schema: v.GenericSchema, input: unknown): string | null {
   const [issue] = v.safeParse(schema, input, { abortEarly: true, message: defaultMessage }).issues ?? []
   if (issue === undefined) return null
   const names = issue.path?.map(({ key }) => String(key).slice(0, 40)) ?? []

@@ -1,16 +1,16 @@
-import type { BoardVerdict, BoardView } from './view.ts'
+import type { SimulatedClusterView, SimulationCheckerVerdict } from './view.ts'
 
 /**
  * One recorded moment of a run: what the page displays, and how many of the visitor's actions came before it.
  */
-export interface RecordedFrame {
-  readonly view: BoardView
+export interface TimeSliderFrame {
+  readonly view: SimulatedClusterView
   readonly actions: number
   /**
    * The linearizability checker's result at that moment. It is recorded only for the scenarios of the
    * tutorial.
    */
-  readonly verdict?: BoardVerdict | null
+  readonly verdict?: SimulationCheckerVerdict | null
 }
 
 const EVERY_MS = 100
@@ -20,10 +20,10 @@ const FRAMES_MAX = 8_000
  * Recorded views for the time slider: one for every tenth of a second, and one for each action. Whenever
  * there are too many, every second frame is dropped.
  */
-export class RecordedFrames {
+export class TimeSliderFrameStore {
   /** False if the frames will not be needed, and are therefore not recorded. */
   readonly records: boolean
-  #frames: RecordedFrame[] = []
+  #frames: TimeSliderFrame[] = []
   #everyMs = EVERY_MS
   #dueMs = 0
 
@@ -31,7 +31,7 @@ export class RecordedFrames {
     this.records = records
   }
 
-  get last(): RecordedFrame | null {
+  get last(): TimeSliderFrame | null {
     return this.#frames.at(-1) ?? null
   }
 
@@ -43,7 +43,7 @@ export class RecordedFrames {
     return this.records && atMs >= this.#dueMs
   }
 
-  add(frame: RecordedFrame): void {
+  add(frame: TimeSliderFrame): void {
     const last = this.last
     if (last?.view === frame.view && last.actions === frame.actions) return
     this.#frames.push(frame)
@@ -54,13 +54,13 @@ export class RecordedFrames {
   }
 
   /** Discards the frames after this one. */
-  cutAfter(frame: RecordedFrame): void {
+  cutAfter(frame: TimeSliderFrame): void {
     this.#frames = this.#frames.slice(0, this.#frames.indexOf(frame) + 1)
     this.#dueMs = frame.view.atMs + this.#everyMs
   }
 
   /** The newest frame that is not after this moment, or the first one. */
-  at(atMs: number): RecordedFrame | null {
+  at(atMs: number): TimeSliderFrame | null {
     let [low, high] = [0, this.#frames.length - 1]
     while (low < high) {
       const middle = (low + high + 1) >> 1

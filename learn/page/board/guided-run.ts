@@ -1,19 +1,19 @@
 /**
- * A guided run (`GuidedRun`) is a simulated scenario of the tutorial. It pauses at chosen moments (stops),
+ * A guided run (`RecordedTutorialRun`) is a simulated scenario of the tutorial. It pauses at chosen moments (stops),
  * and shows a sentence at each. The whole run is recorded before it is displayed, so playing, stepping and
  * seeking cannot change it.
  */
-import type { TimedAction } from './action.ts'
-import { SimulationBoard } from './board.ts'
+import type { TimedVisitorAction } from './action.ts'
+import { InteractiveSimulation } from './board.ts'
 import type { BoardOptions } from './options.ts'
 import type { YieldToBrowser } from './run.ts'
-import { isAboutCoordinators, type TutorialStop } from './stop.ts'
+import { highlightsCoordinators, type TutorialPausePoint } from './stop.ts'
 
-export interface GuidedRunScript {
-  /** Overrides of `DEFAULT_BOARD_OPTIONS`, as passed to `SimulationBoard.open`. */
+export interface TutorialRunScript {
+  /** Overrides of `DEFAULT_BOARD_OPTIONS`, as passed to `InteractiveSimulation.open`. */
   readonly options: Partial<BoardOptions>
   /** The actions in the order of their times. */
-  readonly actions: readonly TimedAction[]
+  readonly actions: readonly TimedVisitorAction[]
   /** The simulated time from which the run is displayed. */
   readonly fromMs: number
   /**
@@ -22,13 +22,13 @@ export interface GuidedRunScript {
    */
   readonly untilMs: number
   /** The five to eight moments at which playback pauses and shows a sentence, in order. */
-  readonly stops: readonly TutorialStop[]
+  readonly stops: readonly TutorialPausePoint[]
 }
 
-export interface GuidedRun {
+export interface RecordedTutorialRun {
   /** The simulated cluster. It has already run up to the last moment at which playback pauses. */
-  readonly board: SimulationBoard
-  readonly stops: readonly (TutorialStop & { readonly atMs: number })[]
+  readonly board: InteractiveSimulation
+  readonly stops: readonly (TutorialPausePoint & { readonly atMs: number })[]
   /** The times at which something happens that the reader can see. They include the times of all `stops`. */
   readonly eventsMs: readonly number[]
 }
@@ -43,17 +43,17 @@ const EVENT_MS_MAX = 900
 const STOP_MS_MAX = 6000
 
 /** @throws {Error} the run never reaches the state that a stop describes. */
-export async function recordGuidedRun(
-  { options, actions, fromMs, untilMs, stops }: GuidedRunScript,
+export async function recordTutorialRun(
+  { options, actions, fromMs, untilMs, stops }: TutorialRunScript,
   breathe: YieldToBrowser | null = null,
-): Promise<GuidedRun> {
+): Promise<RecordedTutorialRun> {
   const before = actions.filter(({ atMs }) => atMs <= fromMs)
   const script = actions.slice(before.length)
-  const board = await SimulationBoard.open(options, before, { untilMs: fromMs, told: true, breathe })
-  const found: GuidedRun['stops'][number][] = []
+  const board = await InteractiveSimulation.open(options, before, { untilMs: fromMs, told: true, breathe })
+  const found: RecordedTutorialRun['stops'][number][] = []
   const eventsMs = new Set<number>()
   for (const stop of stops) {
-    board.quiet = !isAboutCoordinators(stop)
+    board.quiet = !highlightsCoordinators(stop)
     while (board.view.atMs === found.at(-1)?.atMs || !stop.when(board.view, board.verdict)) {
       if (board.view.atMs >= untilMs) throw new Error(`The run never reaches this stop: ${stop.say}`)
       if (await board.recordNext(script, LOOK_EVERY_MS)) eventsMs.add(board.view.atMs)
@@ -66,7 +66,7 @@ export async function recordGuidedRun(
 }
 
 /** Returns the index of the last pause (stop) at or before `nowMs`, or 0 if there is none. */
-export const stopIndexAt = (stops: readonly { readonly atMs: number }[], nowMs: number): number =>
+export const lastPauseIndexAtTime = (stops: readonly { readonly atMs: number }[], nowMs: number): number =>
   Math.max(
     0,
     stops.findLastIndex(({ atMs }) => atMs <= nowMs),
@@ -78,7 +78,7 @@ export const stopIndexAt = (stops: readonly { readonly atMs: number }[], nowMs: 
  * seconds.
  */
 export function advancePlaybackTime(
-  run: GuidedRun,
+  run: RecordedTutorialRun,
   { nowMs, realMs, speed }: { readonly nowMs: number; readonly realMs: number; readonly speed: number },
 ): number {
   const fromMs = run.stops.findLast(({ atMs }) => atMs <= nowMs)?.atMs ?? 0

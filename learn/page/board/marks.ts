@@ -8,7 +8,7 @@ export type TimelineMarkListener = (kind: TimelineMarkKind, text: string) => voi
  * The process whose state has changed. `by` is `disk` if the cause was its disk, rather than a timer or a
  * message.
  */
-export interface ChangedProcess {
+export interface ProcessStateChange {
   readonly who: string
   readonly by: 'server' | 'disk' | 'coordinator'
 }
@@ -36,8 +36,8 @@ export class NotableEventDetector {
   }
 
   /** @returns the process that has changed since the last call, or null if none has. */
-  look(): ChangedProcess | null {
-    let changed: ChangedProcess | null = null
+  look(): ProcessStateChange | null {
+    let changed: ProcessStateChange | null = null
     for (const coordinator of this.#cluster.coordinators) {
       const { name, raft } = coordinator
       this.#alive(name)

@@ -1,14 +1,17 @@
 /** Creates the label of a message in flight, and describes its content. */
 
-import type { CoordinatorMessage, CoordinatorPayload } from '../../../coordinator/process/peer-messages.ts'
+import type {
+  CoordinatorMessage,
+  CoordinatorMessageBatch,
+} from '../../../coordinator/process/peer-messages.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
-import { decodeCommand } from '../../../coordinator/znodes/command.ts'
+import { decodeZnodeCommand } from '../../../coordinator/znodes/command.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
-import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import type { MessageBatch } from '../../../protocol/codec/batch.ts'
-import { isChainMessage, isProbe } from '../../../protocol/peer-messages.ts'
+import { isChainMessage, isHealthProbeOrReply } from '../../../protocol/peer-messages.ts'
 import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.ts'
-import { describeLogEntry, formatOnOneLine } from './value-text.ts'
+import { describeChainLogEntry, formatOnOneLine } from './value-text.ts'
 import type { MessageFieldView, ProtocolLayer } from './view.ts'
 import { describeZooKeeperMessage, zookeeperMessageFields } from './zookeeper-descriptions.ts'
 
@@ -34,7 +37,7 @@ export class MessageDescriber {
     const { from, to, listener, payload } = parcel
     if (listener === 'client') return { plane: 'zookeeper', ...describeZooKeeperMessage(parcel) }
     if (listener === 'peer') {
-      const words = (payload as CoordinatorPayload).messages.map((message) =>
+      const words = (payload as CoordinatorMessageBatch).messages.map((message) =>
         this.#peerWords(`${from}>${to}`, message),
       )
       return joined('raft', words)
@@ -42,7 +45,7 @@ export class MessageDescriber {
     const batch = payload as MessageBatch
     if (batch.type === 'chain') {
       const words = batch.items.flatMap(({ chain, message }): Words[] => {
-        if (isProbe(message)) return [{ kind: message.type, label: message.type, routine: true }]
+        if (isHealthProbeOrReply(message)) return [{ kind: message.type, label: message.type, routine: true }]
         return isChainMessage(message) ? [this.#chainWords(`${from}>${to}/${chain}`, message)] : []
       })
       return joined('chain', words)
@@ -116,7 +119,7 @@ type Words = Omit<MessageDescription, 'plane'>
 
 const words = (kind: string, label: string): Words => ({ kind, label, routine: false })
 
-function clientWords(message: ClientMessage | ServerMessage): Words {
+function clientWords(message: ClientToServerMessage | ServerToClientMessage): Words {
   const { type } = message
   if (type === 'write' || type === 'read') {
     const { command } = message
@@ -143,7 +146,7 @@ function joined(plane: ProtocolLayer, all: readonly Words[]): MessageDescription
 export function describeRaftCommand(command: Uint8Array | null): string {
   if (command === null) return 'no-op'
   try {
-    const { op } = decodeCommand(command)
+    const { op } = decodeZnodeCommand(command)
     return 'path' in op ? `${op.type} ${op.path}` : op.type
   } catch {
     return 'members'
@@ -152,7 +155,7 @@ export function describeRaftCommand(command: Uint8Array | null): string {
 
 // Returns the fields of a message for the inspector.
 
-export function messageFieldViews({
+export function buildMessageFieldViews({
   listener,
   payload,
   ...parcel
@@ -160,7 +163,7 @@ export function messageFieldViews({
   if (listener === 'client') return zookeeperMessageFields({ listener, payload, ...parcel })
   const messages: readonly object[] =
     listener === 'peer'
-      ? (payload as CoordinatorPayload).messages.map((message) =>
+      ? (payload as CoordinatorMessageBatch).messages.map((message) =>
           message.type === 'raft' ? message.message : message,
         )
       : (payload as MessageBatch).type === 'chain'
@@ -178,7 +181,9 @@ const fields = (message: object, before: string): MessageFieldView[] =>
     value:
       name === 'entries' && Array.isArray(value)
         ? value
-            .map((entry) => ('seq' in entry ? describeLogEntry(entry) : describeRaftCommand(entry.command)))
+            .map((entry) =>
+              'seq' in entry ? describeChainLogEntry(entry) : describeRaftCommand(entry.command),
+            )
             .join(', ')
         : formatOnOneLine(value),
   }))

@@ -1,4 +1,4 @@
-import { BROKEN_RULES, type BrokenRuleName } from '../../../sim/broken/rules.ts'
+import { ALL_BREAKABLE_RULES, type BreakableRuleName } from '../../../sim/broken/rules.ts'
 
 interface Demonstration {
   /** Describes what the code does when this protocol rule is switched off. */
@@ -71,16 +71,16 @@ const DEMONSTRATIONS = {
       'Cut the leader off while clients still write to it, pause it, wait for another leader, crash that one, and let the old one come back.',
     paper: 'Raft §5.4.1',
   },
-} as const satisfies Partial<Readonly<Record<BrokenRuleName, Demonstration>>>
+} as const satisfies Partial<Readonly<Record<BreakableRuleName, Demonstration>>>
 
 export type MutantName = keyof typeof DEMONSTRATIONS
 
 export const MUTANT_NAMES = Object.keys(DEMONSTRATIONS) as readonly MutantName[]
 
-export const isMutant = (name: unknown): name is MutantName =>
+export const isMutantName = (name: unknown): name is MutantName =>
   typeof name === 'string' && Object.hasOwn(DEMONSTRATIONS, name)
 
-export const mutantDemonstration = (name: MutantName): Demonstration & { readonly rule: string } => ({
+export const getMutantDemoScenario = (name: MutantName): Demonstration & { readonly rule: string } => ({
   ...DEMONSTRATIONS[name],
-  rule: BROKEN_RULES[name].rule,
+  rule: ALL_BREAKABLE_RULES[name].rule,
 })

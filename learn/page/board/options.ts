@@ -1,26 +1,26 @@
 /** The options of a run on the page. */
 import * as v from 'valibot'
-import type { Parsed } from '../../../protocol/json.ts'
-import { number, whole } from './field-schemas.ts'
-import { isMutant, type MutantName } from './mutants.ts'
+import type { SchemaOutput } from '../../../protocol/json.ts'
+import { integerInRangeSchema, numberInRangeSchema } from './field-schemas.ts'
+import { isMutantName, type MutantName } from './mutants.ts'
 
-export const BOARD_OPTION_SCHEMAS = v.strictObject({
+export const SIMULATION_OPTIONS_SCHEMA = v.strictObject({
   /** The seed of all random numbers. */
-  seed: whole(0, 2 ** 32 - 1),
-  servers: whole(1, 7),
+  seed: integerInRangeSchema(0, 2 ** 32 - 1),
+  servers: integerInRangeSchema(1, 7),
   coordinators: v.picklist([1, 3, 5]),
   /** The number of clients. They are named `client-1`, `client-2` and so on. */
-  clients: whole(1, 8),
-  chains: whole(1, 3),
+  clients: integerInRangeSchema(1, 8),
+  chains: integerInRangeSchema(1, 3),
   /** Wanted number of members of each chain, at most `servers`. The other servers are spares. */
-  replicationFactor: whole(1, 7),
+  replicationFactor: integerInRangeSchema(1, 7),
   /** `chain`: strong reads go to the tail only (van Renesse and Schneider). */
   replication: v.picklist(['craq', 'chain']),
-  sessionTimeoutMs: whole(500, 60_000),
+  sessionTimeoutMs: integerInRangeSchema(500, 60_000),
   /** The mean one-way latency. Each message takes between 0.5 and 1.5 times this value. */
-  latencyMs: number(0.1, 200),
+  latencyMs: numberInRangeSchema(0.1, 200),
   /** Time that a disk takes to make a record durable. */
-  fsyncMs: number(0.05, 500),
+  fsyncMs: numberInRangeSchema(0.05, 500),
   /** With `memory`, writes do not wait for the disk, so a power cut can lose them. */
   durability: v.picklist(['sync', 'interval', 'memory']),
   /** If true, clients generate requests automatically. */
@@ -31,12 +31,12 @@ export const BOARD_OPTION_SCHEMAS = v.strictObject({
    */
   exactlyOnce: v.boolean(),
   /** A coordinator takes a snapshot after this many entries. */
-  snapshotEntries: whole(20, 100_000),
+  snapshotEntries: integerInRangeSchema(20, 100_000),
   /** The protocol rule that is switched off. */
-  mutant: v.nullable(v.custom<MutantName>(isMutant, 'is no rule that can be left out')),
+  mutant: v.nullable(v.custom<MutantName>(isMutantName, 'is no rule that can be left out')),
 })
 
-export type BoardOptions = Parsed<typeof BOARD_OPTION_SCHEMAS>
+export type BoardOptions = SchemaOutput<typeof SIMULATION_OPTIONS_SCHEMA>
 
 export const DEFAULT_BOARD_OPTIONS: BoardOptions = {
   seed: 1,
@@ -60,4 +60,4 @@ export const DEFAULT_BOARD_OPTIONS: BoardOptions = {
  * The length of a lease on the board, which runs in slow motion. A real lease is much shorter, and a real
  * server has one only while it has readers.
  */
-export const BOARD_LEASE_MS = 2000
+export const SLOW_MOTION_LEASE_MS = 2000

@@ -1,19 +1,19 @@
 /** Carries out the visitor's actions. */
 import type { Key } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
-import { rangesContain, slotOfKey } from '../../../protocol/slots.ts'
+import { rangesContainSlot, slotOfKey } from '../../../protocol/slots.ts'
 import type { SimCluster } from '../../../sim/cluster.ts'
-import type { MessageFault } from '../../../sim/kernel/in-flight-message.ts'
+import type { InFlightMessageAction } from '../../../sim/kernel/in-flight-message.ts'
 import type { SimProcess } from '../../../sim/kernel/process.ts'
 import type { VisitorAction } from './action.ts'
 import { describeVisitorAction } from './action-text.ts'
-import type { VisitorClient } from './visitor-client.ts'
+import type { VisitorControlledClient } from './visitor-client.ts'
 import type { VisitorCoordinatorSession } from './visitor-session.ts'
 
 /** The parts of a run that actions can affect. */
 interface Reach {
   readonly cluster: SimCluster
-  readonly visitors: ReadonlyMap<string, VisitorClient>
+  readonly visitors: ReadonlyMap<string, VisitorControlledClient>
   readonly session: VisitorCoordinatorSession
   /** Starts a client, or restarts it as a new incarnation. */
   startClient(name: string): void
@@ -85,7 +85,7 @@ export function performVisitorAction(reach: Reach, action: VisitorAction): strin
 
 function moveSlot(cluster: SimCluster, slot: number): string | null {
   const { chains } = cluster
-  const owner = chains.findIndex((chain) => rangesContain(cluster.config(chain)?.slots ?? [], slot))
+  const owner = chains.findIndex((chain) => rangesContainSlot(cluster.config(chain)?.slots ?? [], slot))
   const to = chains[(owner + 1) % chains.length]
   if (to === undefined || chains.length === 1) return 'a slot can move only in a run with several chains'
   cluster.operator.moveSlots(to, [[slot, slot]])
@@ -175,7 +175,7 @@ function changeMessage(
   cluster: SimCluster,
   action: Extract<VisitorAction, { type: 'message' }>,
 ): string | null {
-  const fault: MessageFault =
+  const fault: InFlightMessageAction =
     action.do === 'delay' ? { type: 'delay', byUs: (action.byMs ?? DELAY_MS) * 1000 } : { type: action.do }
   // A byte stream such as TCP cannot skip a message, so dropping one breaks the connection.
   if (fault.type === 'drop' && isOfStream(cluster, action.id))

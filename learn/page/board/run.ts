@@ -1,31 +1,34 @@
-import type { CoordinatorMessage, CoordinatorPayload } from '../../../coordinator/process/peer-messages.ts'
-import type { BrokenRule } from '../../../sim/broken/rule.ts'
-import { BROKEN_RULES } from '../../../sim/broken/rules.ts'
+import type {
+  CoordinatorMessage,
+  CoordinatorMessageBatch,
+} from '../../../coordinator/process/peer-messages.ts'
+import type { BreakableRule } from '../../../sim/broken/rule.ts'
+import { ALL_BREAKABLE_RULES } from '../../../sim/broken/rules.ts'
 import type { SimCluster } from '../../../sim/cluster.ts'
-import { PEER_LISTENER } from '../../../sim/coordinator/sim-coordinator.ts'
+import { RAFT_PEER_LISTENER_NAME } from '../../../sim/coordinator/sim-coordinator.ts'
 import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.ts'
 import { SimProcess } from '../../../sim/kernel/process.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import type { SimulationFailure } from '../../../sim/result.ts'
 import type { VisitorAction } from './action.ts'
 import { describeVisitorAction } from './action-text.ts'
-import { MessageArrowLog } from './arrows.ts'
+import { SpaceTimeArrowLog } from './arrows.ts'
 import { findHandlerCaption, TIMER_HANDLER_CAPTIONS } from './captions.ts'
 import { IncrementalHistoryChecker } from './checker.ts'
 import { createBoardCluster } from './create-cluster.ts'
-import { type ChangedProcess, NotableEventDetector } from './marks.ts'
+import { NotableEventDetector, type ProcessStateChange } from './marks.ts'
 import { MessageDescriber, type MessageDescription } from './message-descriptions.ts'
 import type { BoardOptions } from './options.ts'
 import { performVisitorAction } from './perform.ts'
 import {
-  type BoardVerdict,
-  type CaptionView,
+  type HandlerCaptionView,
+  type InvariantViolationView,
   isCoordinatorMessage,
+  type SimulationCheckerVerdict,
   type TimelineMarkKind,
   type TimelineMarkView,
-  type ViolationView,
 } from './view.ts'
-import { VisitorClient } from './visitor-client.ts'
+import { VisitorControlledClient } from './visitor-client.ts'
 import { VisitorCoordinatorSession } from './visitor-session.ts'
 
 /**
@@ -56,14 +59,14 @@ const ANSWERS = 50
  * One simulated run, which only moves forward in time. It is deterministic: the same options, and the same
  * actions between the same events, give the same run on every machine.
  */
-export class BoardSimulation {
+export class ForwardOnlySimulationRun {
   readonly options: BoardOptions
   readonly cluster: SimCluster
-  readonly arrows = new MessageArrowLog()
+  readonly arrows = new SpaceTimeArrowLog()
   /** Each change creates a new array, so that `===` detects the change. */
   marks: readonly TimelineMarkView[] = []
-  violations: readonly ViolationView[] = []
-  readonly visitors = new Map<string, VisitorClient>()
+  violations: readonly InvariantViolationView[] = []
+  readonly visitors = new Map<string, VisitorControlledClient>()
   readonly session: VisitorCoordinatorSession
   readonly checker: IncrementalHistoryChecker
   /** Descriptions of the messages in flight, by message id. */
@@ -73,7 +76,7 @@ export class BoardSimulation {
   startCount = 0
   actions = 0
   answers = 0
-  caption: CaptionView | null = null
+  caption: HandlerCaptionView | null = null
   /** If true, stepping does not stop at events of the coordinators, and no caption describes them. */
   quiet = false
   readonly #breathe: YieldToBrowser | null
@@ -102,7 +105,7 @@ export class BoardSimulation {
     for (const client of this.cluster.clients)
       this.visitors.set(
         client.process.name,
-        new VisitorClient({
+        new VisitorControlledClient({
           client,
           network: this.cluster.network,
           history: this.cluster.history,
@@ -137,7 +140,7 @@ export class BoardSimulation {
     return this.cluster.trace.hash
   }
 
-  get verdict(): BoardVerdict {
+  get verdict(): SimulationCheckerVerdict {
     return this.checker.verdict(this.violations, this.startUs)
   }
 
@@ -247,7 +250,7 @@ export class BoardSimulation {
     }
   }
 
-  #notice(changed: ChangedProcess | null, handled: Handled | null): void {
+  #notice(changed: ProcessStateChange | null, handled: Handled | null): void {
     if (handled !== null && (changed !== null || !handled.words.routine)) this.caption = captionOf(handled)
     else if (changed !== null) this.caption = captionOfChange(changed)
     else return
@@ -267,7 +270,7 @@ export class BoardSimulation {
     this.words.delete(parcel.id)
     this.arrows.received(parcel.id, this.atMs)
     this.#handled = { parcel, words }
-    return parcel.listener === PEER_LISTENER ? this.#heardByMember(parcel) : parcel.payload
+    return parcel.listener === RAFT_PEER_LISTENER_NAME ? this.#heardByMember(parcel) : parcel.payload
   }
 
   /**
@@ -276,11 +279,11 @@ export class BoardSimulation {
    */
   #heardByMember({ to, payload }: InFlightMessageView): unknown {
     const { mutant } = this.options
-    const broken: BrokenRule | null = mutant === null ? null : BROKEN_RULES[mutant]
+    const broken: BreakableRule | null = mutant === null ? null : ALL_BREAKABLE_RULES[mutant]
     const raft = this.cluster.coordinators.find(({ name }) => name === to)?.member?.raft
     const hears = broken?.raft?.hears
     if (hears === undefined || raft === undefined) return payload
-    const { messages, ...rest } = payload as CoordinatorPayload
+    const { messages, ...rest } = payload as CoordinatorMessageBatch
     const heard = (one: CoordinatorMessage) =>
       one.type === 'raft' ? { ...one, message: hears(raft, one.message) } : one
     return { ...rest, messages: messages.map(heard) }
@@ -325,14 +328,14 @@ export class BoardSimulation {
   }
 }
 
-function captionOf({ parcel: { from, to }, words: { plane, kind, label } }: Handled): CaptionView {
+function captionOf({ parcel: { from, to }, words: { plane, kind, label } }: Handled): HandlerCaptionView {
   return {
     text: `${to} handles ${label} from ${from}`,
     ...(findHandlerCaption(plane, kind) ?? TIMER_HANDLER_CAPTIONS.server),
   }
 }
 
-function captionOfChange({ who, by }: ChangedProcess): CaptionView {
+function captionOfChange({ who, by }: ProcessStateChange): HandlerCaptionView {
   const text = by === 'disk' ? `the disk of ${who} is done` : `${who} is woken by a timer`
   return { text, ...TIMER_HANDLER_CAPTIONS[by] }
 }

@@ -5,17 +5,17 @@
 
 import { type BoardOptions, DEFAULT_BOARD_OPTIONS } from './options.ts'
 import type { RunRecording } from './share-link.ts'
-import type { BoardVerdict } from './view.ts'
+import type { SimulationCheckerVerdict } from './view.ts'
 
 export const SCENARIO_TEXT_HEADER = 'catenary scenario 1'
 
 /** Returns the names of the violated invariants in order. A violation without a name is called `bug`. */
-export const violatedInvariantNames = ({ violations }: BoardVerdict): readonly string[] =>
+export const violatedInvariantNames = ({ violations }: SimulationCheckerVerdict): readonly string[] =>
   violations.map(({ invariant }) => invariant ?? 'bug')
 
 export function serializeScenario(
   { options, actions, untilMs }: RunRecording,
-  seen: { readonly verdict: BoardVerdict; readonly hash: string },
+  seen: { readonly verdict: SimulationCheckerVerdict; readonly hash: string },
 ): string {
   const said = Object.entries(options).filter(
     ([name, value]) => name === 'seed' || DEFAULT_BOARD_OPTIONS[name as keyof BoardOptions] !== value,

@@ -1,45 +1,45 @@
 /** Builds the view of the data servers. */
 
-import { newestHandover } from '../../../chain/slots/slot-owner.ts'
-import { isJoiner, localDurableSeq, type Replica, selfMember } from '../../../chain/state.ts'
+import { newestSlotHandover } from '../../../chain/slots/slot-owner.ts'
+import { isJoiner, localDurableSeq, ownMemberRecord, type Replica } from '../../../chain/state.ts'
 import { memberIndex } from '../../../protocol/chain-config.ts'
 import { isReservedKey } from '../../../protocol/collections.ts'
 import { asSeq, type Key } from '../../../protocol/ids.ts'
-import { rangesContain, slotOfKey } from '../../../protocol/slots.ts'
-import { DRIFT_BOUND } from '../../../protocol/timers.ts'
+import { rangesContainSlot, slotOfKey } from '../../../protocol/slots.ts'
+import { CLOCK_DRIFT_FRACTION_MAX } from '../../../protocol/timers.ts'
 import type { SimProcess } from '../../../sim/kernel/process.ts'
 import type { SimDataServer } from '../../../sim/server/sim-data-server.ts'
-import { BOARD_LEASE_MS } from './options.ts'
-import { bytesText, describeLogEntry } from './value-text.ts'
+import { SLOW_MOTION_LEASE_MS } from './options.ts'
+import { bytesToDisplayText, describeChainLogEntry } from './value-text.ts'
 import {
-  type ChainEntryView,
+  type ChainLogEntryView,
   KEYS_SHOWN_MAX,
+  type KeyVersionView,
   type KeyView,
   type LeaseView,
-  LOG_SHOWN_MAX,
+  LOG_ENTRIES_SHOWN_MAX,
   type ProcessView,
   type ReplicaRole,
   type ReplicaView,
   type ServerView,
-  type VersionView,
 } from './view.ts'
 
 /**
  * The part of a lease that a server uses. The rest is a margin for clock drift (docs/architecture/leases.md).
  */
-const USED_LEASE_MS = BOARD_LEASE_MS * (1 - DRIFT_BOUND)
+const USED_LEASE_MS = SLOW_MOTION_LEASE_MS * (1 - CLOCK_DRIFT_FRACTION_MAX)
 
-export function processView(process: SimProcess): ProcessView {
+export function buildProcessView(process: SimProcess): ProcessView {
   const { name, alive, paused, clockRate, costUs } = process
   const state = !alive ? 'crashed' : paused ? 'paused' : 'up'
   return { name, state, clockRate, slowMs: costUs / 1000 }
 }
 
 /** @param startUs - the virtual time that the page displays as 0. */
-export function serverView(server: SimDataServer, startUs: number): ServerView {
+export function buildServerView(server: SimDataServer, startUs: number): ServerView {
   const replicas = [...(server.replicas?.values() ?? [])]
   return {
-    ...processView(server.process),
+    ...buildProcessView(server.process),
     replicas: replicas.map(replicaView),
     lease: leaseView(server.process, replicas, { lengthMs: USED_LEASE_MS, startUs }),
   }
@@ -64,7 +64,7 @@ function replicaView(replica: Replica): ReplicaView {
     role: roleOf(replica),
     epoch: config?.epoch ?? 0,
     serving,
-    leaving: selfMember(replica)?.leaving ?? false,
+    leaving: ownMemberRecord(replica)?.leaving ?? false,
     last: log.last,
     durable: localDurableSeq(replica),
     commit: log.commit.seq,
@@ -79,20 +79,20 @@ function roleOf(replica: Replica): ReplicaRole {
   const { config, self } = replica
   if (config === null) return 'outside'
   if (isJoiner(replica)) return 'joining'
-  if (selfMember(replica) === null) return memberIndex(config, self) >= 0 ? 'outside' : 'removed'
+  if (ownMemberRecord(replica) === null) return memberIndex(config, self) >= 0 ? 'outside' : 'removed'
   const position = memberIndex(config, self)
   if (config.members.length === 1) return 'only'
   if (position === 0) return 'head'
   return position === config.members.length - 1 ? 'tail' : 'middle'
 }
 
-function logOf({ log }: Replica): ChainEntryView[] {
-  const views: ChainEntryView[] = []
-  for (let seq = Math.max(log.base.seq + 1, log.last - LOG_SHOWN_MAX + 1); seq <= log.last; seq++) {
+function logOf({ log }: Replica): ChainLogEntryView[] {
+  const views: ChainLogEntryView[] = []
+  for (let seq = Math.max(log.base.seq + 1, log.last - LOG_ENTRIES_SHOWN_MAX + 1); seq <= log.last; seq++) {
     const entry = log.entryAt(asSeq(seq))
     if (entry === null) continue
     const state = seq > log.commit.seq ? 'dirty' : 'clean'
-    views.push({ seq, epoch: entry.epoch, text: describeLogEntry(entry), state })
+    views.push({ seq, epoch: entry.epoch, text: describeChainLogEntry(entry), state })
   }
   return views
 }
@@ -113,21 +113,25 @@ function keysOf(replica: Replica): KeyView[] {
     .filter((key) => !isReservedKey(key))
     .sort()
     .map((key) => {
-      const versions: VersionView[] = (log.dirtyVersions(key) ?? [])
+      const versions: KeyVersionView[] = (log.dirtyVersions(key) ?? [])
         .map(
-          ({ version, write }): VersionView => ({ version, value: bytesText(write.value), state: 'dirty' }),
+          ({ version, write }): KeyVersionView => ({
+            version,
+            value: bytesToDisplayText(write.value),
+            state: 'dirty',
+          }),
         )
         .reverse()
       const clean = store.get(key)
       if (clean !== null)
-        versions.push({ version: clean.version, value: bytesText(clean.value), state: 'clean' })
+        versions.push({ version: clean.version, value: bytesToDisplayText(clean.value), state: 'clean' })
       return { key, versions, ...slotView(replica, slotOfKey(key)) }
     })
 }
 
 function slotView(replica: Replica, slot: number): Pick<KeyView, 'slot'> {
   const { config, chain } = replica
-  if (rangesContain(newestHandover(replica)?.slots ?? [], slot)) return { slot: 'given up' }
-  if (config === null || rangesContain(config.slots, slot)) return {}
+  if (rangesContainSlot(newestSlotHandover(replica)?.slots ?? [], slot)) return { slot: 'given up' }
+  if (config === null || rangesContainSlot(config.slots, slot)) return {}
   return { slot: config.moving?.to === chain ? 'copy' : 'given up' }
 }

@@ -1,19 +1,19 @@
 /** Encodes a run for a URL: its options, its actions, and the time that it had reached. */
-import type { TimedAction } from './action.ts'
+import type { TimedVisitorAction } from './action.ts'
 import { decodeBase64UrlJson, encodeBase64UrlJson } from './base64url.ts'
 import { type BoardOptions, DEFAULT_BOARD_OPTIONS } from './options.ts'
 import {
-  checkActions,
-  checkEndTime,
-  checkOptions,
   isValidationFailure,
+  parseBoardOptions,
+  parseTimedVisitorActions,
   type ValidationFailure,
+  validateRunEndTime,
 } from './validate.ts'
 
 /** Everything that is needed to replay a run. A shared link or a scenario text contains it. */
 export interface RunRecording {
   readonly options: BoardOptions
-  readonly actions: readonly TimedAction[]
+  readonly actions: readonly TimedVisitorAction[]
   /** Virtual time that the run had reached. */
   readonly untilMs: number
 }
@@ -53,20 +53,20 @@ export function decodeShareLink(text: string): RunRecording | ValidationFailure 
   const data = decodeBase64UrlJson(payload)
   if (!Array.isArray(data) || data.length !== 3)
     return { error: 'This link is damaged: a part of it may be missing. Copy it again, whole.' }
-  return checkRecording(data[0], timed(data[1]), typeof data[2] === 'number' ? data[2] / 1000 : data[2])
+  return validateRunRecording(data[0], timed(data[1]), typeof data[2] === 'number' ? data[2] / 1000 : data[2])
 }
 
 /** Checks the content of a link or a scenario after it was parsed. */
-export function checkRecording(
+export function validateRunRecording(
   said: unknown,
   rows: unknown,
   untilMs: unknown,
 ): RunRecording | ValidationFailure {
-  const options = checkOptions(said)
+  const options = parseBoardOptions(said)
   if (isValidationFailure(options)) return { error: `This run cannot be shown: ${options.error}.` }
-  const actions = checkActions(rows)
+  const actions = parseTimedVisitorActions(rows)
   if (isValidationFailure(actions)) return { error: `This run cannot be shown: ${actions.error}.` }
-  const wrong = checkEndTime(untilMs)
+  const wrong = validateRunEndTime(untilMs)
   if (wrong !== null) return { error: `This run cannot be shown: ${wrong}.` }
   return { options, actions, untilMs: untilMs as number }
 }

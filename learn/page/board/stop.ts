@@ -1,14 +1,14 @@
-import type { BoardVerdict, BoardView } from './view.ts'
+import type { SimulatedClusterView, SimulationCheckerVerdict } from './view.ts'
 
 /** A predicate on one moment of a run. */
-export type ViewPredicate = (view: BoardView, verdict: BoardVerdict) => boolean
+export type ClusterViewPredicate = (view: SimulatedClusterView, verdict: SimulationCheckerVerdict) => boolean
 
 /**
  * A stop is a point at which a scenario of the tutorial pauses and shows a sentence. It is defined by a
  * condition on the cluster's state and not by a time. So it stays valid when a code change shifts the events
  * a little.
  */
-export interface TutorialStop {
+export interface TutorialPausePoint {
   /** The sentence for the reader, in plain words. */
   readonly say: string
   /**
@@ -18,13 +18,13 @@ export interface TutorialStop {
    */
   readonly look: readonly string[]
   /** The run pauses at the first moment after the previous stop at which this predicate is true. */
-  readonly when: ViewPredicate
+  readonly when: ClusterViewPredicate
   /**
    * Further conditions that must hold for the sentence `say` to be true.
    * test/learn/page/chapters/stops.test.ts checks them when the scenario pauses here.
    */
-  readonly claims: readonly ViewPredicate[]
+  readonly claims: readonly ClusterViewPredicate[]
 }
 
-export const isAboutCoordinators = (stop: TutorialStop | undefined): boolean =>
+export const highlightsCoordinators = (stop: TutorialPausePoint | undefined): boolean =>
   stop?.look.includes('coordinators') === true

@@ -1,42 +1,42 @@
 /** Builds the data that the page displays (the view) from the present state of the simulated cluster. */
 import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.ts'
 import {
-  configViews,
-  coordinatorView,
+  buildChainConfigViews,
+  buildCoordinatorView,
+  buildSessionViews,
+  buildWatchCountViews,
+  buildZnodeViews,
   newestZnodeTree,
-  sessionViews,
-  watchViews,
-  znodeViews,
 } from './coordinator-view.ts'
-import { messageFieldViews } from './message-descriptions.ts'
-import type { BoardSimulation } from './run.ts'
-import { processView, serverView } from './server-view.ts'
+import { buildMessageFieldViews } from './message-descriptions.ts'
+import type { ForwardOnlySimulationRun } from './run.ts'
+import { buildProcessView, buildServerView } from './server-view.ts'
 import { reuseUnchangedParts } from './structural-sharing.ts'
 import {
-  type BoardView,
   type ClientView,
   type CoordinatorView,
   MESSAGES_SHOWN_MAX,
   type MessageView,
   OPERATIONS_SHOWN_MAX,
+  type SimulatedClusterView,
 } from './view.ts'
-import { workloadOperationViews } from './workload-view.ts'
+import { buildWorkloadOperationViews } from './workload-view.ts'
 
 const ANSWERS_SHOWN_MAX = 20
 
 /** Builds the views of one run. Each view shares all unchanged parts with the previous view. */
-export class BoardViewBuilder {
-  readonly #run: BoardSimulation
-  #view: BoardView | null = null
+export class SimulatedClusterViewBuilder {
+  readonly #run: ForwardOnlySimulationRun
+  #view: SimulatedClusterView | null = null
   #messages = new Map<number, MessageView>()
   #zxid = -1
   #actions = -1
 
-  constructor(run: BoardSimulation) {
+  constructor(run: ForwardOnlySimulationRun) {
     this.#run = run
   }
 
-  look(): BoardView {
+  look(): SimulatedClusterView {
     const run = this.#run
     const before = this.#view
     const { atMs, events, actions } = run
@@ -45,18 +45,18 @@ export class BoardViewBuilder {
     this.#actions = actions
     const { cluster } = run
     const messages = this.#lookAtMessages()
-    const next: BoardView = {
+    const next: SimulatedClusterView = {
       atMs,
       events,
-      servers: cluster.servers.map((server) => serverView(server, run.startUs)),
+      servers: cluster.servers.map((server) => buildServerView(server, run.startUs)),
       coordinators: this.#coordinators(),
       clients: this.#clients(),
-      configs: configViews(cluster),
+      configs: buildChainConfigViews(cluster),
       messages: messages.shown,
       messagesHidden: messages.hidden,
       links: cluster.network.faults(),
       ...this.#lookAtTree(before),
-      watches: watchViews(cluster),
+      watches: buildWatchCountViews(cluster),
       answers: run.session.answers.slice(-ANSWERS_SHOWN_MAX),
       caption: run.caption,
     }
@@ -70,7 +70,7 @@ export class BoardViewBuilder {
       const process = cluster.process(coordinator.name)
       if (process === null) return []
       const manages = cluster.managers.get(coordinator.name)?.status().leads === true
-      return [coordinatorView(coordinator, process, manages)]
+      return [buildCoordinatorView(coordinator, process, manages)]
     })
   }
 
@@ -79,10 +79,10 @@ export class BoardViewBuilder {
     return [...run.visitors.values()].map(({ client, operations }) => {
       const own = operations.slice(-OPERATIONS_SHOWN_MAX)
       const { process } = client
-      if (!run.options.workload) return { ...processView(process), operations: own }
-      const drawn = workloadOperationViews(run.cluster.history.events, process.name, run.startUs)
+      if (!run.options.workload) return { ...buildProcessView(process), operations: own }
+      const drawn = buildWorkloadOperationViews(run.cluster.history.events, process.name, run.startUs)
       const all = [...drawn, ...own].sort((a, b) => a.calledMs - b.calledMs)
-      return { ...processView(process), operations: all.slice(-OPERATIONS_SHOWN_MAX) }
+      return { ...buildProcessView(process), operations: all.slice(-OPERATIONS_SHOWN_MAX) }
     })
   }
 
@@ -90,13 +90,13 @@ export class BoardViewBuilder {
    * Builds the view of the coordinators' znode tree. The tree is large and seldom changes, so the previous
    * view of it is reused if possible.
    */
-  #lookAtTree(before: BoardView | null): Pick<BoardView, 'znodes' | 'sessions'> {
+  #lookAtTree(before: SimulatedClusterView | null): Pick<SimulatedClusterView, 'znodes' | 'sessions'> {
     const tree = newestZnodeTree(this.#run.cluster)
     if (tree === null) return { znodes: before?.znodes ?? [], sessions: before?.sessions ?? [] }
     if (before !== null && tree.zxid === this.#zxid)
       return { znodes: before.znodes, sessions: before.sessions }
     this.#zxid = tree.zxid
-    return { znodes: znodeViews(tree), sessions: sessionViews(tree) }
+    return { znodes: buildZnodeViews(tree), sessions: buildSessionViews(tree) }
   }
 
   #lookAtMessages(): { shown: MessageView[]; hidden: number } {
@@ -129,7 +129,7 @@ export class BoardViewBuilder {
       plane: told?.plane ?? 'chain',
       label: told?.label ?? 'message',
       kind: told?.kind ?? 'message',
-      fields: messageFieldViews(parcel),
+      fields: buildMessageFieldViews(parcel),
       sentMs: (parcel.sentUs - startUs) / 1000,
       dueMs,
       held,

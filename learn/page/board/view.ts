@@ -7,7 +7,7 @@
  * The state of the whole simulated cluster at one moment, as the page displays it. Times are in virtual
  * milliseconds since the run began. Names are those of processes (`n1`, `coordinator-1`, `client-1`).
  */
-export interface BoardView {
+export interface SimulatedClusterView {
   readonly atMs: number
   /** Number of events of the simulator so far. */
   readonly events: number
@@ -17,19 +17,19 @@ export interface BoardView {
   /**
    * Newest configuration of each chain that the coordinators have committed. Chains without one are absent.
    */
-  readonly configs: readonly ConfigView[]
+  readonly configs: readonly ChainConfigView[]
   /** The messages in flight, oldest first: at most `MESSAGES_SHOWN_MAX`. `messagesHidden` counts the rest. */
   readonly messages: readonly MessageView[]
   readonly messagesHidden: number
   readonly links: readonly LinkFaultView[]
   /** The znodes of the coordinator with the highest applied index, sorted by path. */
   readonly znodes: readonly ZnodeView[]
-  readonly sessions: readonly SessionView[]
-  readonly watches: readonly WatchView[]
+  readonly sessions: readonly CoordinatorSessionView[]
+  readonly watches: readonly CoordinatorWatchCountView[]
   /** The visitor's requests to the coordinators with the answers, and fired watches. The newest is last. */
-  readonly answers: readonly ZnodeAnswerView[]
+  readonly answers: readonly ZnodeOperationResultView[]
   /** The event that ran last. */
-  readonly caption: CaptionView | null
+  readonly caption: HandlerCaptionView | null
 }
 
 /** `silent`: a process on another machine that does not answer. Nothing more is known of it. */
@@ -86,8 +86,8 @@ export interface ReplicaView {
   readonly last: number
   readonly durable: number
   readonly commit: number
-  /** The newest entries of its log, oldest first: at most `LOG_SHOWN_MAX`. */
-  readonly log: readonly ChainEntryView[]
+  /** The newest entries of its log, oldest first: at most `LOG_ENTRIES_SHOWN_MAX`. */
+  readonly log: readonly ChainLogEntryView[]
   /** Keys in byte order: at most `KEYS_SHOWN_MAX`. */
   readonly keys: readonly KeyView[]
   /**
@@ -98,7 +98,7 @@ export interface ReplicaView {
   readonly query: 'version' | 'barrier' | null
 }
 
-export interface ChainEntryView {
+export interface ChainLogEntryView {
   readonly seq: number
   readonly epoch: number
   /** A description such as `x=5`, `delete x` or `session`. */
@@ -114,10 +114,10 @@ export interface KeyView {
   readonly slot?: 'copy' | 'given up'
   readonly key: string
   /** Versions, newest first: dirty ones, and the clean one last. */
-  readonly versions: readonly VersionView[]
+  readonly versions: readonly KeyVersionView[]
 }
 
-export interface VersionView {
+export interface KeyVersionView {
   readonly version: number
   /** Null for a deletion. */
   readonly value: string | null
@@ -128,12 +128,12 @@ export type RaftRole = 'leader' | 'follower' | 'candidate' | 'pre-candidate'
 
 export interface CoordinatorView extends ProcessView {
   /** Null while the coordinator is down. */
-  readonly raft: RaftView | null
+  readonly raft: RaftStateView | null
   /** True if this coordinator was elected as the chain manager, which writes the chains' configurations. */
   readonly manages: boolean
 }
 
-export interface RaftView {
+export interface RaftStateView {
   readonly role: RaftRole
   readonly term: number
   readonly votedFor: string | null
@@ -143,7 +143,7 @@ export interface RaftView {
   readonly votes: readonly string[]
   readonly last: number
   readonly commit: number
-  /** The newest entries, oldest first: at most `LOG_SHOWN_MAX`. */
+  /** The newest entries, oldest first: at most `LOG_ENTRIES_SHOWN_MAX`. */
   readonly log: readonly RaftEntryView[]
 }
 
@@ -155,7 +155,7 @@ export interface RaftEntryView {
   readonly committed: boolean
 }
 
-export interface ConfigView {
+export interface ChainConfigView {
   readonly chain: string
   readonly epoch: number
   /** The head comes first. */
@@ -169,10 +169,10 @@ export interface ConfigView {
 
 export interface ClientView extends ProcessView {
   /** Operations, newest last: at most `OPERATIONS_SHOWN_MAX`. */
-  readonly operations: readonly OperationView[]
+  readonly operations: readonly ClientOperationView[]
 }
 
-export interface OperationView {
+export interface ClientOperationView {
   /** The id by which the linearizability checker's results refer to this operation. */
   readonly id: number
   /** A description such as `put x=5` or `get x at n2`. */
@@ -243,12 +243,12 @@ export interface ZnodeView {
   readonly dataVersion: number
   readonly mzxid: number
   /**
-   * The session that owns this ephemeral znode, as in `SessionView.id`. Null if the znode is not ephemeral.
+   * The session that owns this ephemeral znode, as in `CoordinatorSessionView.id`. Null if the znode is not ephemeral.
    */
   readonly owner: string | null
 }
 
-export interface SessionView {
+export interface CoordinatorSessionView {
   readonly id: string
   readonly timeoutMs: number
   /** The coordinator to which the session is connected. */
@@ -258,19 +258,19 @@ export interface SessionView {
   readonly who: string | null
 }
 
-export interface WatchView {
+export interface CoordinatorWatchCountView {
   readonly coordinator: string
   readonly count: number
 }
 
-export interface ZnodeAnswerView {
+export interface ZnodeOperationResultView {
   readonly text: string
   readonly calledMs: number
   readonly returnedMs: number | null
   readonly answer: string | null
 }
 
-export interface CaptionView {
+export interface HandlerCaptionView {
   /** A sentence such as `n2 handles append 7..9 from n1`. */
   readonly text: string
   /** The function that ran, and its file in the repository. */
@@ -312,14 +312,14 @@ export interface TimelineMarkView {
   readonly text: string
 }
 
-export interface BoardTimeline {
+export interface SimulationTimeline {
   /** Length of the run so far. `seek` can show any moment of it. */
   readonly spanMs: number
   readonly marks: readonly TimelineMarkView[]
 }
 
 /** The checker's verdict on the clients' history so far. */
-export interface BoardVerdict {
+export interface SimulationCheckerVerdict {
   readonly conclusion: 'linearizable' | 'not-linearizable' | 'unknown'
   readonly operations: number
   /** The explanation of a negative verdict, or null if the history is correct. */
@@ -330,10 +330,10 @@ export interface BoardVerdict {
    */
   readonly culprits: readonly number[]
   /** The violated invariants of the protocol, oldest first. */
-  readonly violations: readonly ViolationView[]
+  readonly violations: readonly InvariantViolationView[]
 }
 
-export interface ViolationView {
+export interface InvariantViolationView {
   readonly atMs: number
   /** The invariant's name in docs/INVARIANTS.md, or null for any other bug. */
   readonly invariant: string | null
@@ -341,7 +341,7 @@ export interface ViolationView {
 }
 
 export const MESSAGES_SHOWN_MAX = 400
-export const LOG_SHOWN_MAX = 24
+export const LOG_ENTRIES_SHOWN_MAX = 24
 export const KEYS_SHOWN_MAX = 24
 export const OPERATIONS_SHOWN_MAX = 50
 export const ZNODES_SHOWN_MAX = 200

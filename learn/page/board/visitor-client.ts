@@ -1,5 +1,5 @@
 import type { OperationResult } from '../../../client/core/events.ts'
-import type { ServerMessage } from '../../../protocol/client-messages.ts'
+import type { ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import type { MessageBatch } from '../../../protocol/codec/batch.ts'
 import type { Consistency, ReadCommand, WriteCommand } from '../../../protocol/commands.ts'
 import { asMillis, asSeq, type ChainId, type Key } from '../../../protocol/ids.ts'
@@ -8,13 +8,13 @@ import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
 import type { HistoryRecorder } from '../../../sim/client/history.ts'
 import { toCheckerOutput } from '../../../sim/client/kv-operations.ts'
 import type { SimClient } from '../../../sim/client/sim-client.ts'
-import type { Link } from '../../../sim/kernel/connection.ts'
+import type { SimConnectionEndpoint } from '../../../sim/kernel/connection.ts'
 import type { Network } from '../../../sim/kernel/network.ts'
-import { STORE_LISTENER } from '../../../sim/server/sim-data-server.ts'
+import { DATA_SERVER_LISTENER_NAME } from '../../../sim/server/sim-data-server.ts'
 import type { ClientOperation } from './action.ts'
 import { describeClientOperation } from './action-text.ts'
-import { bytesText, truncateForDisplay } from './value-text.ts'
-import type { OperationView } from './view.ts'
+import { bytesToDisplayText, truncateForDisplay } from './value-text.ts'
+import type { ClientOperationView } from './view.ts'
 
 /** The timeout of an operation. Until then the client retries whenever that is useful. */
 const TIMEOUT_MS = 10_000
@@ -30,18 +30,18 @@ interface Asked {
  * A client that the visitor controls. It runs the real client's core. A read at a chosen replica uses a
  * separate connection to that server, and is never retried.
  */
-export class VisitorClient {
+export class VisitorControlledClient {
   readonly client: SimClient
-  readonly operations: OperationView[] = []
+  readonly operations: ClientOperationView[] = []
   readonly #network: Network
   readonly #history: HistoryRecorder
   readonly #onAnswer: (told: boolean) => void
   readonly #nowMs: () => number
   readonly #weakNumber: () => number
   #indexById = new Map<number, number>()
-  #lines = new Map<string, Link>()
+  #lines = new Map<string, SimConnectionEndpoint>()
   /** The pending reads at a chosen server, by call id. */
-  #waiting = new Map<number, { readonly server: string; done(message: ServerMessage | null): void }>()
+  #waiting = new Map<number, { readonly server: string; done(message: ServerToClientMessage | null): void }>()
   #calls = 0
   #open = new Set<number>()
 
@@ -139,7 +139,7 @@ export class VisitorClient {
 
   #close(
     id: number,
-    state: OperationView['state'],
+    state: ClientOperationView['state'],
     answer: string,
     how: 'ok' | 'fail' | 'info',
     output: KvOutput = {},
@@ -189,14 +189,14 @@ export class VisitorClient {
     this.#lineTo(at).send({ type: 'client', messages: [message] } satisfies MessageBatch)
   }
 
-  #lineTo(server: string): Link {
+  #lineTo(server: string): SimConnectionEndpoint {
     const known = this.#lines.get(server)
     if (known !== undefined) return known
     const { process } = this.client
     const line = this.#network.dial(
       process,
       server,
-      STORE_LISTENER,
+      DATA_SERVER_LISTENER_NAME,
       {
         onReceive: (payload) => {
           const batch = payload as MessageBatch
@@ -272,7 +272,8 @@ function answerText(result: OperationResult): string {
   switch (result.type) {
     case 'values': {
       const [found = null] = result.values
-      const value = found === null ? 'nothing' : `${bytesText(found.value)} (version ${found.version})`
+      const value =
+        found === null ? 'nothing' : `${bytesToDisplayText(found.value)} (version ${found.version})`
       return result.committed ? value : `${value}, uncommitted`
     }
     case 'written':
@@ -280,7 +281,7 @@ function answerText(result: OperationResult): string {
         ? `version ${result.version}`
         : `${result.number} (version ${result.version})`
     case 'unmatched':
-      return `no: it is ${result.current === null ? 'absent' : bytesText(result.current.value)}`
+      return `no: it is ${result.current === null ? 'absent' : bytesToDisplayText(result.current.value)}`
     default:
       return result.type
   }

@@ -1,11 +1,11 @@
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
-import { simSession } from '../../../sim/control/sim-session.ts'
+import { openSimCoordinatorSession } from '../../../sim/control/sim-session.ts'
 import type { Network } from '../../../sim/kernel/network.ts'
 import type { SimProcess } from '../../../sim/kernel/process.ts'
 import type { ZnodeOperation } from './action.ts'
-import { bytesText, truncateForDisplay } from './value-text.ts'
-import type { ZnodeAnswerView } from './view.ts'
+import { bytesToDisplayText, truncateForDisplay } from './value-text.ts'
+import type { ZnodeOperationResultView } from './view.ts'
 
 interface Options {
   readonly process: SimProcess
@@ -19,7 +19,7 @@ interface Options {
  * The visitor's own session with the coordinators. It uses the real client, and opens at the first request.
  */
 export class VisitorCoordinatorSession {
-  readonly answers: ZnodeAnswerView[] = []
+  readonly answers: ZnodeOperationResultView[] = []
   readonly #options: Options
   #session: CoordinatorClient | null = null
 
@@ -49,7 +49,10 @@ export class VisitorCoordinatorSession {
     const { process, network, coordinators: servers, sessionTimeoutMs } = this.#options
     let session: CoordinatorClient | null = null
     const begin = () => {
-      session = simSession({ process, network }, { servers, sessionTimeoutMs, renewExpired: true })
+      session = openSimCoordinatorSession(
+        { process, network },
+        { servers, sessionTimeoutMs, renewExpired: true },
+      )
     }
     if (process.alive) process.run(begin)
     else process.start(begin)
@@ -77,7 +80,7 @@ export class VisitorCoordinatorSession {
         return 'synced'
       case 'get': {
         const { data, stat } = await session.getData(path, operation.watch === true ? this.#watch() : {})
-        return `${bytesText(data)} (version ${stat.version}, zxid ${stat.mzxid})`
+        return `${bytesToDisplayText(data)} (version ${stat.version}, zxid ${stat.mzxid})`
       }
     }
   }

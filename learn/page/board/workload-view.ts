@@ -1,18 +1,18 @@
 /** Builds the view of the newest operations of the workload's clients, from the history. */
 import type { HistoryEvent, KvInput, KvOutput } from '../../../sim/checker/operations.ts'
 import { truncateForDisplay } from './value-text.ts'
-import { OPERATIONS_SHOWN_MAX, type OperationView } from './view.ts'
+import { type ClientOperationView, OPERATIONS_SHOWN_MAX } from './view.ts'
 
 /** Only this many events at the end of the history are looked at. */
 const EVENTS_MAX = 600
 
-export function workloadOperationViews(
+export function buildWorkloadOperationViews(
   events: readonly HistoryEvent[],
   client: string,
   startUs: number,
-): OperationView[] {
+): ClientOperationView[] {
   const ends = new Map<number, HistoryEvent>()
-  const found: OperationView[] = []
+  const found: ClientOperationView[] = []
   for (let i = events.length - 1; i >= Math.max(0, events.length - EVENTS_MAX); i--) {
     const event = events[i]
     if (event === undefined || found.length >= OPERATIONS_SHOWN_MAX) break
@@ -26,7 +26,7 @@ function viewOf(
   { op, input, time }: Extract<HistoryEvent, { type: 'invoke' }>,
   end: HistoryEvent | undefined,
   startUs: number,
-): OperationView {
+): ClientOperationView {
   const { f, ...rest } = input as KvInput
   return {
     id: op,

@@ -1,5 +1,9 @@
 /** Describes packets of ZooKeeper's client protocol. */
-import { decodeNotification, decodeRequest, readReply } from '../../../protocol/zookeeper/packets.ts'
+import {
+  decodeRequest,
+  decodeWatchNotification,
+  splitReplyHeaderAndBody,
+} from '../../../protocol/zookeeper/packets.ts'
 import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.ts'
 import { formatOnOneLine } from './value-text.ts'
 import type { MessageFieldView } from './view.ts'
@@ -67,10 +71,10 @@ function requestWords(packet: Uint8Array): Words {
 function replyWords(packet: Uint8Array): Words {
   const view = new DataView(packet.buffer, packet.byteOffset, packet.byteLength)
   if (view.getInt32(0) === 0) return { kind: 'connected', label: 'connected', routine: false }
-  const { header, body: payload } = readReply(packet)
+  const { header, body: payload } = splitReplyHeaderAndBody(packet)
   if (header.xid === PING_XID) return { kind: 'pong', label: 'pong', routine: true }
   if (header.xid === NOTIFICATION_XID) {
-    const { type, path } = decodeNotification(payload)
+    const { type, path } = decodeWatchNotification(payload)
     return { kind: 'watch-event', label: `${EVENTS[type] ?? 'event'} ${path}`, routine: false }
   }
   return {
@@ -100,6 +104,6 @@ function packetFields(parcel: InFlightMessageView, packet: Uint8Array): MessageF
       decoded.type === 'request' ? { xid: decoded.xid, ...decoded.request } : decoded,
     ).map(([name, value]) => ({ name, value: formatOnOneLine(value) }))
   }
-  const { header } = readReply(packet)
+  const { header } = splitReplyHeaderAndBody(packet)
   return Object.entries(header).map(([name, value]) => ({ name, value: formatOnOneLine(value) }))
 }

@@ -1,4 +1,4 @@
-import { oneServerScene } from '../stage/one-server.ts'
+import { singleServerPowerLossScene } from '../stage/one-server.ts'
 import type { Chapter } from './chapter.ts'
 
 export const ONE_SERVER_CHAPTER: Chapter = {
@@ -24,7 +24,7 @@ export const ONE_SERVER_CHAPTER: Chapter = {
       title: 'In memory',
       watch: ['What does the server have when it answers the write, and what after the power cut?'],
       outcome: 'The acknowledged write is lost: the read finds nothing.',
-      frames: () => oneServerScene({ durable: false }),
+      frames: () => singleServerPowerLossScene({ durable: false }),
       expect: 'not-linearizable',
     },
     {
@@ -33,7 +33,7 @@ export const ONE_SERVER_CHAPTER: Chapter = {
       title: 'On a disk',
       watch: ['How long does the read wait?'],
       outcome: 'The read returns A, but only when the server is back.',
-      frames: () => oneServerScene({ durable: true }),
+      frames: () => singleServerPowerLossScene({ durable: true }),
       expect: 'linearizable',
     },
   ],

@@ -1,8 +1,15 @@
-import { twoWriteOrdersScene } from '../stage/two-orders.ts'
-import { getAt, putAt, SCENARIO_START_MS } from './actions.ts'
+import { divergentWriteOrderScene } from '../stage/two-orders.ts'
+import { SCENARIO_START_MS, scheduleGet, schedulePut } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { boardScenario } from './scene.ts'
-import { allHold, chainIs, isLinearizable, operationIs, replicasMatch, stopWhen } from './stop-conditions.ts'
+import { createSimulatedClusterScenario } from './scene.ts'
+import {
+  allConditionsHold,
+  chainHasMembers,
+  isLinearizable,
+  operationHasState,
+  pauseTutorialWhen,
+  replicasHaveFields,
+} from './stop-conditions.ts'
 
 export const CHAIN_REPLICATION_CHAPTER: Chapter = {
   id: '03-chain-replication',
@@ -28,10 +35,10 @@ export const CHAIN_REPLICATION_CHAPTER: Chapter = {
       title: 'Clients write to every copy',
       watch: ['In which order does each copy receive the two writes?'],
       outcome: 'One copy ends with A and the other one with B.',
-      frames: twoWriteOrdersScene,
+      frames: divergentWriteOrderScene,
       expect: 'not-linearizable',
     },
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'chain',
       title: 'A chain of three',
       watch: [
@@ -42,45 +49,45 @@ export const CHAIN_REPLICATION_CHAPTER: Chapter = {
       outcome: 'Both writes are answered, and both readers get the same value.',
       options: { replication: 'chain' },
       actions: [
-        putAt(0, 'client-1', 'x', 'A'),
-        putAt(0, 'client-2', 'x', 'B'),
-        getAt(1000, 'client-1', 'x'),
-        getAt(1000, 'client-2', 'x'),
+        schedulePut(0, 'client-1', 'x', 'A'),
+        schedulePut(0, 'client-2', 'x', 'B'),
+        scheduleGet(1000, 'client-1', 'x'),
+        scheduleGet(1000, 'client-2', 'x'),
       ],
       fromMs: SCENARIO_START_MS - 200,
       untilMs: SCENARIO_START_MS + 2000,
       stops: [
-        stopWhen(
+        pauseTutorialWhen(
           'Three servers form a chain. n1 is the head, n3 is the tail, and none of them has any data yet.',
           'n1 n3',
-          chainIs('n1 n2 n3'),
-          replicasMatch('n1 n2 n3', { last: 0 }),
+          chainHasMembers('n1 n2 n3'),
+          replicasHaveFields('n1 n2 n3', { last: 0 }),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Two clients write x at the same time, and both send their write to the head.',
           'client-1 client-2',
-          operationIs('put x=A', 'open'),
-          operationIs('put x=B', 'open'),
+          operationHasState('put x=A', 'open'),
+          operationHasState('put x=B', 'open'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The head has numbered the two writes in the order of their arrival. Every server will use this order.',
           'n1 n1>n2',
-          replicasMatch('n1', { last: 2 }),
-          replicasMatch('n1', { commit: 0 }),
+          replicasHaveFields('n1', { last: 2 }),
+          replicasHaveFields('n1', { commit: 0 }),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Both writes have reached the tail, so every server has them. The tail has committed them.',
           'n3 n3>n2',
-          replicasMatch('n3', { commit: 2 }),
-          replicasMatch('n1 n2 n3', { last: 2 }),
+          replicasHaveFields('n3', { commit: 2 }),
+          replicasHaveFields('n1 n2 n3', { last: 2 }),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The acknowledgements have travelled back, and the head has answered both clients.',
           'n1 client-1 client-2',
-          allHold(operationIs('put x=A', 'ok'), operationIs('put x=B', 'ok')),
-          replicasMatch('n1 n2 n3', { commit: 2 }),
+          allConditionsHold(operationHasState('put x=A', 'ok'), operationHasState('put x=B', 'ok')),
+          replicasHaveFields('n1 n2 n3', { commit: 2 }),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Both clients have read x at the tail. Both got version 2, the write that the head numbered last.',
           'n3 client-1 client-2',
           ({ clients }) => clients.every(({ operations }) => operations[1]?.answer?.includes('version 2')),

@@ -1,35 +1,42 @@
-import type { TimedAction } from '../board/action.ts'
-import type { TutorialStop } from '../board/stop.ts'
-import { COORDINATOR_NAMES, crashAt, getAt, putAt, SCENARIO_START_MS, slowLinkAt } from './actions.ts'
-import type { BoardScenario, Chapter } from './chapter.ts'
-import { boardScenario } from './scene.ts'
+import type { TimedVisitorAction } from '../board/action.ts'
+import type { TutorialPausePoint } from '../board/stop.ts'
 import {
-  chainIs,
-  hasVersions,
-  isDown,
+  COORDINATOR_NAMES,
+  SCENARIO_START_MS,
+  scheduleCrash,
+  scheduleGet,
+  scheduleLinkSlowdown,
+  schedulePut,
+} from './actions.ts'
+import type { Chapter, SimulatedClusterScenario } from './chapter.ts'
+import { createSimulatedClusterScenario } from './scene.ts'
+import {
+  chainHasMembers,
   isLinearizable,
   linkHasFault,
-  operationIs,
+  operationHasState,
+  operationLatencyInRange,
   operationReturned,
-  operationTookMs,
-  replicasMatch,
-  stopWhen,
+  pauseTutorialWhen,
+  processesAreDown,
+  replicasHaveFields,
+  replicasHaveKeyVersions,
 } from './stop-conditions.ts'
 
-const START = stopWhen(
+const START = pauseTutorialWhen(
   'x is A at all three servers. Client 1 is about to write x = B.',
   'n1 n2 n3',
-  hasVersions('n1 n2 n3', 'A clean'),
+  replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
 )
 
 const dies = (
   id: string,
   title: string,
-  fault: readonly TimedAction[],
+  fault: readonly TimedVisitorAction[],
   outcome: string,
-  stops: readonly TutorialStop[],
-): BoardScenario =>
-  boardScenario({
+  stops: readonly TutorialPausePoint[],
+): SimulatedClusterScenario =>
+  createSimulatedClusterScenario({
     id,
     title,
     watch: [
@@ -40,26 +47,26 @@ const dies = (
     outcome,
     options: { exactlyOnce: true },
     actions: [
-      putAt(0, 'client-1', 'x', 'A'),
+      schedulePut(0, 'client-1', 'x', 'A'),
       ...fault.filter(({ atMs }) => atMs < SCENARIO_START_MS + 1000),
-      putAt(1000, 'client-1', 'x', 'B'),
+      schedulePut(1000, 'client-1', 'x', 'B'),
       ...fault.filter(({ atMs }) => atMs >= SCENARIO_START_MS + 1000),
-      getAt(6000, 'client-2', 'x'),
+      scheduleGet(6000, 'client-2', 'x'),
     ],
     untilMs: SCENARIO_START_MS + 7000,
     stops: [
       START,
       ...stops,
-      stopWhen(
+      pauseTutorialWhen(
         'The shorter chain has committed the write, and client 1 has its answer.',
         'client-1',
-        operationIs('put x=B', 'ok'),
+        operationHasState('put x=B', 'ok'),
       ),
-      stopWhen(
+      pauseTutorialWhen(
         'Client 2 reads x and gets B. The failure has cost a few seconds, but no data.',
         'client-2',
         operationReturned('get x', 'B'),
-        operationTookMs('put x=B', [2000, 6000]),
+        operationLatencyInRange('put x=B', [2000, 6000]),
         isLinearizable,
       ),
     ],
@@ -69,16 +76,20 @@ const dies = (
  * The head n1 crashes while it is the only replica with the write. Its message to n2 could still arrive after
  * the crash, so that link is slow enough for the epoch to change first.
  */
-const HEAD = [slowLinkAt(900, 'n1', 'n2', 500), crashAt(1150, 'n1')]
+const HEAD = [scheduleLinkSlowdown(900, 'n1', 'n2', 500), scheduleCrash(1150, 'n1')]
 /** n1 and n2 have the write when n2 crashes. */
-const MIDDLE = [slowLinkAt(900, 'n2', 'n3', 500), crashAt(1150, 'n2')]
+const MIDDLE = [scheduleLinkSlowdown(900, 'n2', 'n3', 500), scheduleCrash(1150, 'n2')]
 /**
  * The tail n3 commits the write, returns it to a reader, and crashes. Its ack to n2 is on a slow link, and is
  * lost in the crash.
  */
-const TAIL = [slowLinkAt(900, 'n3', 'n2', 300), getAt(1100, 'client-2', 'x', 'n3'), crashAt(1250, 'n3')]
+const TAIL = [
+  scheduleLinkSlowdown(900, 'n3', 'n2', 300),
+  scheduleGet(1100, 'client-2', 'x', 'n3'),
+  scheduleCrash(1250, 'n3'),
+]
 
-export const MEMBERS_DIE_CHAPTER: Chapter = {
+export const REPLICA_FAILURES_CHAPTER: Chapter = {
   id: '04-members-die',
   number: 4,
   title: 'Head, middle or tail dies',
@@ -96,45 +107,45 @@ export const MEMBERS_DIE_CHAPTER: Chapter = {
       'A write needs every member, and nobody is left who could remove the middle server from the chain. No answer is wrong, but no write is answered.',
   },
   scenarios: [
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'nobody-decides',
       title: 'Nobody decides',
       watch: ['n2 stays a member.', 'The write gets no answer.'],
       outcome: 'The write is never answered, and n2 stays a member.',
       options: { exactlyOnce: true },
       actions: [
-        putAt(0, 'client-1', 'x', 'A'),
-        ...COORDINATOR_NAMES.map((coordinator) => crashAt(900, coordinator)),
-        crashAt(950, 'n2'),
-        putAt(1000, 'client-1', 'x', 'B'),
+        schedulePut(0, 'client-1', 'x', 'A'),
+        ...COORDINATOR_NAMES.map((coordinator) => scheduleCrash(900, coordinator)),
+        scheduleCrash(950, 'n2'),
+        schedulePut(1000, 'client-1', 'x', 'B'),
       ],
       untilMs: SCENARIO_START_MS + 9000,
       stops: [
         START,
-        stopWhen(
+        pauseTutorialWhen(
           'The middle server dies. The manager, which would remove it from the chain, is dead too.',
           'n2',
-          isDown('n2'),
-          isDown(COORDINATOR_NAMES.join(' ')),
+          processesAreDown('n2'),
+          processesAreDown(COORDINATOR_NAMES.join(' ')),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 1 sends its write to the head.',
           'client-1 client-1>n1',
-          operationIs('put x=B', 'open'),
-          hasVersions('n1', 'A clean'),
+          operationHasState('put x=B', 'open'),
+          replicasHaveKeyVersions('n1', 'A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The head has the write, but cannot pass it on. It may not skip n2 by its own decision.',
           'n1',
-          hasVersions('n1', 'B dirty, A clean'),
-          hasVersions('n3', 'A clean'),
+          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+          replicasHaveKeyVersions('n3', 'A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Seven seconds later, n2 is still a member, and the write still waits. No answer was wrong, but the chain is stuck.',
           'client-1 n2',
           ({ atMs }) => atMs >= SCENARIO_START_MS + 8000,
-          replicasMatch('n1 n3', { epoch: 1 }),
-          operationIs('put x=B', 'open'),
+          replicasHaveFields('n1 n3', { epoch: 1 }),
+          operationHasState('put x=B', 'open'),
           isLinearizable,
         ),
       ],
@@ -145,30 +156,30 @@ export const MEMBERS_DIE_CHAPTER: Chapter = {
       HEAD,
       'n2 becomes the head. The client tries again, the write happens once, and the reader gets B.',
       [
-        stopWhen(
+        pauseTutorialWhen(
           'The write has reached the head, and no other server has it yet.',
           'n1 n1>n2',
-          hasVersions('n1', 'B dirty, A clean'),
-          hasVersions('n2 n3', 'A clean'),
+          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+          replicasHaveKeyVersions('n2 n3', 'A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The head dies, and the write is lost with it. Client 1 has no answer, so no promise is broken.',
           'n1 client-1',
-          isDown('n1'),
-          hasVersions('n2 n3', 'A clean'),
-          operationIs('put x=B', 'open'),
+          processesAreDown('n1'),
+          replicasHaveKeyVersions('n2 n3', 'A clean'),
+          operationHasState('put x=B', 'open'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'After a wait that chapter 9 explains, n1 is removed from the chain, and n2 becomes the head.',
           'n2',
-          replicasMatch('n2', { role: 'head' }),
-          chainIs('n2 n3'),
+          replicasHaveFields('n2', { role: 'head' }),
+          chainHasMembers('n2 n3'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 1 has sent its write again, this time to the new head.',
           'client-1 n2',
-          hasVersions('n2', 'B dirty, A clean'),
-          operationIs('put x=B', 'open'),
+          replicasHaveKeyVersions('n2', 'B dirty, A clean'),
+          operationHasState('put x=B', 'open'),
         ),
       ],
     ),
@@ -178,30 +189,30 @@ export const MEMBERS_DIE_CHAPTER: Chapter = {
       MIDDLE,
       'n1 sends n3 what it lacks, the write is answered, and the reader gets B.',
       [
-        stopWhen(
+        pauseTutorialWhen(
           'The write has reached n1 and n2, but not the tail.',
           'n2 n2>n3',
-          hasVersions('n1 n2', 'B dirty, A clean'),
-          hasVersions('n3', 'A clean'),
+          replicasHaveKeyVersions('n1 n2', 'B dirty, A clean'),
+          replicasHaveKeyVersions('n3', 'A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The middle server dies. The head still keeps the write, because it has no acknowledgement for it.',
           'n1 n2',
-          isDown('n2'),
-          hasVersions('n1', 'B dirty, A clean'),
-          hasVersions('n3', 'A clean'),
+          processesAreDown('n2'),
+          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+          replicasHaveKeyVersions('n3', 'A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'After a wait that chapter 9 explains, n2 is removed from the chain. n1 and n3 are neighbours now.',
           'n1 n3',
-          replicasMatch('n1 n3', { epoch: 3 }),
-          chainIs('n1 n3'),
+          replicasHaveFields('n1 n3', { epoch: 3 }),
+          chainHasMembers('n1 n3'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'n1 has sent n3 the write that it lacked.',
           'n3',
-          hasVersions('n3', 'B dirty, A clean'),
-          operationIs('put x=B', 'open'),
+          replicasHaveKeyVersions('n3', 'B dirty, A clean'),
+          operationHasState('put x=B', 'open'),
         ),
       ],
     ),
@@ -211,30 +222,30 @@ export const MEMBERS_DIE_CHAPTER: Chapter = {
       TAIL,
       'n3 had committed the write and shown it to a reader, and no other server knew this. n2 becomes the tail and commits the write before it answers anything. The reader gets B again.',
       [
-        stopWhen(
+        pauseTutorialWhen(
           'The tail has committed B. Its acknowledgement is slow, so the other servers do not know this.',
           'n3 n3>n2',
-          hasVersions('n3', 'B clean'),
-          hasVersions('n1 n2', 'B dirty, A clean'),
+          replicasHaveKeyVersions('n3', 'B clean'),
+          replicasHaveKeyVersions('n1 n2', 'B dirty, A clean'),
           linkHasFault('n3>n2', 'slow'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 2 has read B at the tail. From now on, this value must not be lost.',
           'client-2 n3',
           operationReturned('get x at n3', 'B'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The tail dies. n1 and n2 have the write, but neither knows that it was committed.',
           'n1 n2',
-          isDown('n3'),
-          hasVersions('n1 n2', 'B dirty, A clean'),
+          processesAreDown('n3'),
+          replicasHaveKeyVersions('n1 n2', 'B dirty, A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'n3 is removed, and n2 becomes the tail. It commits every write that it has, so B is safe.',
           'n2',
-          replicasMatch('n2', { role: 'tail' }),
-          hasVersions('n2', 'B clean'),
-          chainIs('n1 n2'),
+          replicasHaveFields('n2', { role: 'tail' }),
+          replicasHaveKeyVersions('n2', 'B clean'),
+          chainHasMembers('n1 n2'),
         ),
       ],
     ),

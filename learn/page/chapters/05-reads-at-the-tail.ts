@@ -1,29 +1,29 @@
-import { getAt, putAt, SCENARIO_START_MS, slowLinkAt } from './actions.ts'
+import { SCENARIO_START_MS, scheduleGet, scheduleLinkSlowdown, schedulePut } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { boardScenario } from './scene.ts'
+import { createSimulatedClusterScenario } from './scene.ts'
 import {
-  hasVersions,
+  checkerBlamesOperations,
   isLinearizable,
   linkHasFault,
-  operationIs,
+  operationHasState,
   operationReturned,
-  operationsContradict,
-  stopWhen,
+  pauseTutorialWhen,
+  replicasHaveKeyVersions,
 } from './stop-conditions.ts'
 
 const story = [
-  putAt(0, 'client-1', 'x', 'A'),
-  slowLinkAt(900, 'n1', 'n2', 50),
-  putAt(1000, 'client-1', 'x', 'B'),
-  getAt(1200, 'client-2', 'x', 'n1'),
-  getAt(1400, 'client-2', 'x', 'n3'),
+  schedulePut(0, 'client-1', 'x', 'A'),
+  scheduleLinkSlowdown(900, 'n1', 'n2', 50),
+  schedulePut(1000, 'client-1', 'x', 'B'),
+  scheduleGet(1200, 'client-2', 'x', 'n1'),
+  scheduleGet(1400, 'client-2', 'x', 'n3'),
 ]
 
-const SLOW_WRITE = stopWhen(
+const SLOW_WRITE = pauseTutorialWhen(
   'Client 1 writes x = B. The head has it, but the link to n2 is slow, so the write is not committed.',
   'n1 n1>n2',
-  hasVersions('n1', 'B dirty, A clean'),
-  hasVersions('n2 n3', 'A clean'),
+  replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+  replicasHaveKeyVersions('n2 n3', 'A clean'),
   linkHasFault('n1>n2', 'slow'),
 )
 
@@ -40,7 +40,7 @@ export const READS_AT_THE_TAIL_CHAPTER: Chapter = {
       'The head has B, and the tail does not have it yet. The later read returns the older value. A single server could never give these answers.',
   },
   scenarios: [
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'newest',
       title: 'Read anywhere, newest value',
       watch: ['The dirty version at the head.', 'The two reads, and the verdict of the checker.'],
@@ -50,33 +50,33 @@ export const READS_AT_THE_TAIL_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 4000,
       expect: { verdict: 'not-linearizable' },
       stops: [
-        stopWhen(
+        pauseTutorialWhen(
           'x is A everywhere. In this run, every server answers a read with the newest value that it has.',
           'n1 n2 n3',
-          hasVersions('n1 n2 n3', 'A clean'),
+          replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
         ),
         SLOW_WRITE,
-        stopWhen(
+        pauseTutorialWhen(
           'Client 2 has read x at the head, and got the uncommitted B.',
           'client-2 n1',
           operationReturned('get x at n1', 'B'),
-          hasVersions('n3', 'A clean'),
+          replicasHaveKeyVersions('n3', 'A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Now client 2 asks the tail, which has not received the write yet.',
           'client-2 n3',
-          operationIs('get x at n3', 'open'),
-          hasVersions('n3', 'A clean'),
+          operationHasState('get x at n3', 'open'),
+          replicasHaveKeyVersions('n3', 'A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The tail answers A. Client 2 has read B and then A, which a single server would never allow.',
           'client-2',
           operationReturned('get x at n3', 'A'),
-          operationsContradict('get x at n1', 'get x at n3'),
+          checkerBlamesOperations('get x at n1', 'get x at n3'),
         ),
       ],
     }),
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'tail',
       title: 'Read at the tail',
       watch: ['The head refuses the read.', 'The tail answers A while the write is on its way.'],
@@ -85,35 +85,35 @@ export const READS_AT_THE_TAIL_CHAPTER: Chapter = {
       actions: story,
       untilMs: SCENARIO_START_MS + 4000,
       stops: [
-        stopWhen(
+        pauseTutorialWhen(
           'x is A everywhere. In this run, only the tail answers reads.',
           'n3',
-          hasVersions('n1 n2 n3', 'A clean'),
+          replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
         ),
         SLOW_WRITE,
-        stopWhen(
+        pauseTutorialWhen(
           'Client 2 has asked the head, and the head has refused. No client has seen the uncommitted B.',
           'client-2 n1',
-          operationIs('get x at n1', 'failed'),
+          operationHasState('get x at n1', 'failed'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The tail answers A. This is correct, because the write is still open.',
           'client-2 n3',
           operationReturned('get x at n3', 'A'),
-          operationIs('put x=B', 'open'),
+          operationHasState('put x=B', 'open'),
           isLinearizable,
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The tail commits B. At this one moment, x changes for all readers.',
           'n3',
-          hasVersions('n3', 'B clean'),
-          operationIs('put x=B', 'open'),
+          replicasHaveKeyVersions('n3', 'B clean'),
+          operationHasState('put x=B', 'open'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 1 has its answer. No reader saw B too early, and none will see A again.',
           'client-1',
-          operationIs('put x=B', 'ok'),
-          hasVersions('n1 n2 n3', 'B clean'),
+          operationHasState('put x=B', 'ok'),
+          replicasHaveKeyVersions('n1 n2 n3', 'B clean'),
           isLinearizable,
         ),
       ],

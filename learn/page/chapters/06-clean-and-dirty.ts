@@ -1,16 +1,16 @@
-import { getAt, putAt, SCENARIO_START_MS, slowLinkAt } from './actions.ts'
+import { SCENARIO_START_MS, scheduleGet, scheduleLinkSlowdown, schedulePut } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { boardScenario } from './scene.ts'
+import { createSimulatedClusterScenario } from './scene.ts'
 import {
-  hasVersions,
-  isInFlight,
   isLinearizable,
   linkHasFault,
-  operationIs,
+  messageIsInFlight,
+  operationHasState,
+  operationLatencyInRange,
   operationReturned,
-  operationTookMs,
-  replicasMatch,
-  stopWhen,
+  pauseTutorialWhen,
+  replicasHaveFields,
+  replicasHaveKeyVersions,
 } from './stop-conditions.ts'
 
 export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
@@ -28,46 +28,46 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
       'y is clean, so the middle server knows that no newer version is committed. x is dirty, so it has to ask the tail which version is committed.',
   },
   scenarios: [
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'refused',
       title: 'Chain replication: ask the middle',
       watch: ['What does the middle server have, and what does it answer?'],
       outcome: 'The middle server has the committed value, and refuses to answer.',
       options: { replication: 'chain' },
-      actions: [putAt(0, 'client-1', 'y', 'A'), getAt(1000, 'client-2', 'y', 'n2')],
+      actions: [schedulePut(0, 'client-1', 'y', 'A'), scheduleGet(1000, 'client-2', 'y', 'n2')],
       fromMs: SCENARIO_START_MS - 200,
       untilMs: SCENARIO_START_MS + 2000,
       stops: [
-        stopWhen(
+        pauseTutorialWhen(
           'This is plain chain replication, in which only the tail answers reads. Client 1 writes y = A.',
           'client-1',
-          operationIs('put y=A', 'open'),
+          operationHasState('put y=A', 'open'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The write has reached n2. It is dirty there (orange): n2 does not know whether it is committed.',
           'n2',
-          hasVersions('n2', 'A dirty', 'y'),
+          replicasHaveKeyVersions('n2', 'A dirty', 'y'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The acknowledgement of the tail has reached n2. Now y is clean there (blue): n2 knows that it is committed.',
           'n2',
-          hasVersions('n2', 'A clean', 'y'),
-          hasVersions('n3', 'A clean', 'y'),
+          replicasHaveKeyVersions('n2', 'A clean', 'y'),
+          replicasHaveKeyVersions('n3', 'A clean', 'y'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 2 asks n2 for y. n2 has exactly the value that the tail would return.',
           'client-2 n2',
-          operationIs('get y at n2', 'open'),
-          hasVersions('n1 n2 n3', 'A clean', 'y'),
+          operationHasState('get y at n2', 'open'),
+          replicasHaveKeyVersions('n1 n2 n3', 'A clean', 'y'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'n2 refuses, because it is not the tail. Three servers have the value, but one must answer all reads.',
           'client-2 n2',
-          operationIs('get y at n2', 'failed'),
+          operationHasState('get y at n2', 'failed'),
         ),
       ],
     }),
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'craq',
       title: 'CRAQ: clean and dirty reads',
       watch: [
@@ -76,54 +76,54 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
       ],
       outcome: 'The read of y is answered at once. The read of x waits for one version query to the tail.',
       actions: [
-        putAt(0, 'client-1', 'x', 'A'),
-        putAt(0, 'client-2', 'y', 'A'),
-        slowLinkAt(900, 'n3', 'n2', 14),
-        putAt(1000, 'client-1', 'x', 'B'),
-        getAt(1070, 'client-2', 'y', 'n2'),
-        getAt(1140, 'client-2', 'x', 'n2'),
+        schedulePut(0, 'client-1', 'x', 'A'),
+        schedulePut(0, 'client-2', 'y', 'A'),
+        scheduleLinkSlowdown(900, 'n3', 'n2', 14),
+        schedulePut(1000, 'client-1', 'x', 'B'),
+        scheduleGet(1070, 'client-2', 'y', 'n2'),
+        scheduleGet(1140, 'client-2', 'x', 'n2'),
       ],
       untilMs: SCENARIO_START_MS + 3000,
       stops: [
-        stopWhen(
+        pauseTutorialWhen(
           'In CRAQ, every server answers reads. x and y are A, and clean everywhere. The versions v1 and v2 count the writes of all keys.',
           'n1 n2 n3',
-          hasVersions('n1 n2 n3', 'A clean'),
-          hasVersions('n1 n2 n3', 'A clean', 'y'),
+          replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
+          replicasHaveKeyVersions('n1 n2 n3', 'A clean', 'y'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 1 writes x = B. Now n2 has two versions of x: the value B (v3) is dirty, and the value A is clean.',
           'n2',
-          hasVersions('n2', 'B dirty, A clean'),
+          replicasHaveKeyVersions('n2', 'B dirty, A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The tail has committed x = B as version 3, but its acknowledgement is slow. At n2, x is still dirty.',
           'n3 n3>n2',
-          hasVersions('n3', 'B clean'),
-          hasVersions('n2', 'B dirty, A clean'),
+          replicasHaveKeyVersions('n3', 'B clean'),
+          replicasHaveKeyVersions('n2', 'B dirty, A clean'),
           linkHasFault('n3>n2', 'slow'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 2 has read y at n2. Because y is clean, n2 answered at once and asked no other server.',
           'client-2 n2',
           operationReturned('get y at n2', 'A'),
-          hasVersions('n2', 'B dirty, A clean'),
-          operationTookMs('get y at n2', [0, 150]),
+          replicasHaveKeyVersions('n2', 'B dirty, A clean'),
+          operationLatencyInRange('get y at n2', [0, 150]),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 2 reads x at n2. Because x is dirty, the read waits, and n2 asks the tail which version is committed.',
           'n2 n2>n3',
-          isInFlight('n2>n3', 'version-query'),
-          replicasMatch('n2', { waitingReads: 1 }),
-          hasVersions('n2', 'B dirty, A clean'),
+          messageIsInFlight('n2>n3', 'version-query'),
+          replicasHaveFields('n2', { waitingReads: 1 }),
+          replicasHaveKeyVersions('n2', 'B dirty, A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The tail replies only that version 3 is committed. n2 already has its value, which is B.',
           'n3 n3>n2',
-          isInFlight('n3>n2', 'version-reply 3'),
-          operationIs('get x at n2', 'open'),
+          messageIsInFlight('n3>n2', 'version-reply 3'),
+          operationHasState('get x at n2', 'open'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'n2 has answered B, the committed value. Only the read of the dirty key needed the tail.',
           'client-2 n2',
           operationReturned('get x at n2', 'B'),

@@ -1,43 +1,43 @@
-import { getAt, putAt, SCENARIO_START_MS, slowLinkAt } from './actions.ts'
+import { SCENARIO_START_MS, scheduleGet, scheduleLinkSlowdown, schedulePut } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { boardScenario } from './scene.ts'
+import { createSimulatedClusterScenario } from './scene.ts'
 import {
-  hasVersions,
-  isInFlight,
+  checkerBlamesOperations,
   isLinearizable,
   linkHasFault,
-  operationIs,
+  messageIsInFlight,
+  operationHasState,
   operationReturned,
-  operationsContradict,
-  replicasMatch,
-  stopWhen,
+  pauseTutorialWhen,
+  replicasHaveFields,
+  replicasHaveKeyVersions,
 } from './stop-conditions.ts'
 
 const story = [
-  putAt(0, 'client-1', 'x', 'A'),
-  slowLinkAt(900, 'n2', 'n1', 50),
-  putAt(1000, 'client-1', 'x', 'B'),
-  getAt(1300, 'client-2', 'x', 'n3'),
-  getAt(1500, 'client-2', 'x', 'n1'),
+  schedulePut(0, 'client-1', 'x', 'A'),
+  scheduleLinkSlowdown(900, 'n2', 'n1', 50),
+  schedulePut(1000, 'client-1', 'x', 'B'),
+  scheduleGet(1300, 'client-2', 'x', 'n3'),
+  scheduleGet(1500, 'client-2', 'x', 'n1'),
 ]
 
 /** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
 const BEGINNING = [
-  stopWhen(
+  pauseTutorialWhen(
     'Client 1 writes x = B. The head now has two versions: B is dirty, and A is clean.',
     'n1',
-    hasVersions('n1', 'B dirty, A clean'),
-    operationIs('put x=B', 'open'),
+    replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+    operationHasState('put x=B', 'open'),
   ),
-  stopWhen(
+  pauseTutorialWhen(
     'n3 has committed B. The head does not know it yet, because the acknowledgement is on a link that is 50 times slower.',
     'n3 n2>n1',
-    isInFlight('n2>n1', 'ack 2'),
-    hasVersions('n3', 'B clean'),
-    hasVersions('n1', 'B dirty, A clean'),
+    messageIsInFlight('n2>n1', 'ack 2'),
+    replicasHaveKeyVersions('n3', 'B clean'),
+    replicasHaveKeyVersions('n1', 'B dirty, A clean'),
     linkHasFault('n2>n1', 'slow'),
   ),
-  stopWhen(
+  pauseTutorialWhen(
     'Client 2 has read x at the tail, and got B.',
     'client-2 n3',
     operationReturned('get x at n3', 'B'),
@@ -59,7 +59,7 @@ export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
       'The head does not know that B is committed. The value A is committed, too, but it is old, and a client has already seen the newer one.',
   },
   scenarios: [
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'old-clean',
       title: 'Answer the old clean value',
       watch: ['At the head, A is clean and B is dirty.', 'The order of the two reads.'],
@@ -69,28 +69,28 @@ export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 4000,
       expect: { verdict: 'not-linearizable' },
       stops: [
-        stopWhen(
+        pauseTutorialWhen(
           'x is A everywhere. In this run, a server never asks the tail: it answers with its newest clean value.',
           'n1 n2 n3',
-          hasVersions('n1 n2 n3', 'A clean'),
+          replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
         ),
         ...BEGINNING,
-        stopWhen(
+        pauseTutorialWhen(
           'Now client 2 asks the head, where the newest clean value is still A.',
           'client-2 n1',
-          operationIs('get x at n1', 'open'),
-          hasVersions('n1', 'B dirty, A clean'),
+          operationHasState('get x at n1', 'open'),
+          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The head answers A. Both values were committed, but client 2 has read the old one after the new one.',
           'client-2 n1',
           operationReturned('get x at n1', 'A'),
-          operationsContradict('get x at n3', 'get x at n1'),
-          hasVersions('n1', 'B dirty, A clean'),
+          checkerBlamesOperations('get x at n3', 'get x at n1'),
+          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
         ),
       ],
     }),
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'ask',
       title: 'Ask the tail',
       watch: ['The version query from the head, and its reply.'],
@@ -98,25 +98,25 @@ export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
       actions: story,
       untilMs: SCENARIO_START_MS + 4000,
       stops: [
-        stopWhen(
+        pauseTutorialWhen(
           'The same story begins again. This time, a server with a dirty version asks the tail before it answers.',
           'n1 n2 n3',
-          hasVersions('n1 n2 n3', 'A clean'),
+          replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
         ),
         ...BEGINNING,
-        stopWhen(
+        pauseTutorialWhen(
           'Now client 2 asks the head. x is dirty there, so the read waits, and the head sends the tail a version query.',
           'n1 n1>n3',
-          isInFlight('n1>n3', 'version-query'),
-          replicasMatch('n1', { waitingReads: 1 }),
-          hasVersions('n1', 'B dirty, A clean'),
+          messageIsInFlight('n1>n3', 'version-query'),
+          replicasHaveFields('n1', { waitingReads: 1 }),
+          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The tail replies that version 2, which has the value B, is committed.',
           'n3 n3>n1',
-          isInFlight('n3>n1', 'version-reply 2'),
+          messageIsInFlight('n3>n1', 'version-reply 2'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The head answers B. The two reads agree, at the price of one version query to the tail.',
           'client-2 n1',
           operationReturned('get x at n1', 'B'),

@@ -1,21 +1,27 @@
-import type { ViewPredicate } from '../board/stop.ts'
-import { COORDINATOR_NAMES, cutLinkAt, putAt, SCENARIO_START_MS, slowLinkAt } from './actions.ts'
-import type { Chapter } from './chapter.ts'
-import { boardScenario } from './scene.ts'
+import type { ClusterViewPredicate } from '../board/stop.ts'
 import {
-  allHold,
-  chainIs,
-  hasLease,
-  hasVersions,
-  isDown,
-  isInFlight,
+  COORDINATOR_NAMES,
+  SCENARIO_START_MS,
+  scheduleLinkCut,
+  scheduleLinkSlowdown,
+  schedulePut,
+} from './actions.ts'
+import type { Chapter } from './chapter.ts'
+import { createSimulatedClusterScenario } from './scene.ts'
+import {
+  allConditionsHold,
+  chainHasMembers,
   isLinearizable,
   linkHasFault,
-  not,
-  operationIs,
-  operationTookMs,
-  replicasMatch,
-  stopWhen,
+  messageIsInFlight,
+  negateCondition,
+  operationHasState,
+  operationLatencyInRange,
+  pauseTutorialWhen,
+  processesAreDown,
+  replicasHaveFields,
+  replicasHaveKeyVersions,
+  serversHaveLease,
 } from './stop-conditions.ts'
 
 /**
@@ -23,30 +29,36 @@ import {
  * still believe that n1 is the head. The replies from n2, which would tell n1 otherwise, are slow.
  */
 const oldHead = [
-  putAt(0, 'client-2', 'x', 'A'),
-  slowLinkAt(800, 'n2', 'n1', 300),
-  ...COORDINATOR_NAMES.flatMap((each) => [cutLinkAt(900, 'n1', each), cutLinkAt(900, 'client-2', each)]),
-  putAt(6000, 'client-2', 'x', 'B'),
+  schedulePut(0, 'client-2', 'x', 'A'),
+  scheduleLinkSlowdown(800, 'n2', 'n1', 300),
+  ...COORDINATOR_NAMES.flatMap((each) => [
+    scheduleLinkCut(900, 'n1', each),
+    scheduleLinkCut(900, 'client-2', each),
+  ]),
+  schedulePut(6000, 'client-2', 'x', 'B'),
 ]
 
 /** Both links of n2 become slow in both directions. No message is lost. */
 const slowMember = [
-  putAt(0, 'client-1', 'x', 'A'),
-  ...['n1', 'n3'].flatMap((other) => [slowLinkAt(900, other, 'n2', 10), slowLinkAt(900, 'n2', other, 10)]),
-  putAt(1500, 'client-1', 'x', 'B'),
-  putAt(8000, 'client-1', 'x', 'C'),
+  schedulePut(0, 'client-1', 'x', 'A'),
+  ...['n1', 'n3'].flatMap((other) => [
+    scheduleLinkSlowdown(900, other, 'n2', 10),
+    scheduleLinkSlowdown(900, 'n2', other, 10),
+  ]),
+  schedulePut(1500, 'client-1', 'x', 'B'),
+  schedulePut(8000, 'client-1', 'x', 'C'),
 ]
 
 /** True if the coordinators store a matching text at this path below `/catenary`. */
 const stored =
-  (wanted: string, pattern: RegExp): ViewPredicate =>
+  (wanted: string, pattern: RegExp): ClusterViewPredicate =>
   ({ znodes }) =>
     znodes.some(({ path, data }) => path === `/catenary/${wanted}` && pattern.test(data))
 
 /** Matches a health report in which a round trip to n2 takes 200 to 999 ms. */
 const SLOW_TO_N2 = /"n2":\{[^}]*"roundTripMs":[2-9]\d\d,/
 
-export const WHO_DECIDES_CHAPTER: Chapter = {
+export const WHO_DECIDES_MEMBERSHIP_CHAPTER: Chapter = {
   id: '08-who-decides',
   number: 8,
   title: 'Who decides? The manager, and epochs',
@@ -64,60 +76,60 @@ export const WHO_DECIDES_CHAPTER: Chapter = {
       'The neighbours report that their link does not work, and the manager removes one of them. It does not matter which one was at fault.',
   },
   scenarios: [
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'broken-link',
       title: 'A broken link inside the chain',
       watch: ['All servers are alive.', 'Which server is missing in the new epoch?'],
       outcome: 'The new epoch has one member less, and the write is answered.',
       options: { exactlyOnce: true },
       actions: [
-        putAt(0, 'client-1', 'x', 'A'),
-        cutLinkAt(900, 'n1', 'n2'),
-        putAt(4000, 'client-1', 'x', 'B'),
+        schedulePut(0, 'client-1', 'x', 'A'),
+        scheduleLinkCut(900, 'n1', 'n2'),
+        schedulePut(4000, 'client-1', 'x', 'B'),
       ],
       untilMs: SCENARIO_START_MS + 12_000,
       stops: [
-        stopWhen(
+        pauseTutorialWhen(
           'Three coordinators stand above the chain. One of them is the manager, which decides who is a member.',
           'coordinators',
           ({ coordinators }) => coordinators.filter(({ manages }) => manages).length === 1,
-          chainIs('n1 n2 n3'),
+          chainHasMembers('n1 n2 n3'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The link between n1 and n2 breaks. Both servers are alive, and both still reach the coordinators.',
           'n1 n2',
           linkHasFault('n1>n2', 'cut'),
           linkHasFault('n2>n1', 'cut'),
-          hasLease('n1 n2 n3'),
+          serversHaveLease('n1 n2 n3'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 1 writes x = B. The write reaches the head, and cannot go further.',
           'n1 client-1',
-          hasVersions('n1', 'B dirty, A clean'),
-          hasVersions('n2 n3', 'A clean'),
+          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+          replicasHaveKeyVersions('n2 n3', 'A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The broken link was reported to the manager. It removes n2, although n2 is healthy.',
           'coordinators n2',
-          chainIs('n1 n3'),
-          hasLease('n2'),
+          chainHasMembers('n1 n3'),
+          serversHaveLease('n2'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Each decision has a number, its epoch. n1 and n3 have learnt of epoch 3 (e3), in which they are neighbours.',
           'n1 n3',
-          replicasMatch('n1 n3', { epoch: 3 }),
-          chainIs('n1 n3'),
+          replicasHaveFields('n1 n3', { epoch: 3 }),
+          chainHasMembers('n1 n3'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The write has passed through the shorter chain, and client 1 has its answer.',
           'client-1',
-          operationIs('put x=B', 'ok'),
-          hasVersions('n1 n3', 'B clean'),
+          operationHasState('put x=B', 'ok'),
+          replicasHaveKeyVersions('n1 n3', 'B clean'),
           isLinearizable,
         ),
       ],
     }),
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'old-head',
       title: 'The message of an old head',
       watch: [
@@ -130,54 +142,54 @@ export const WHO_DECIDES_CHAPTER: Chapter = {
       actions: oldHead,
       untilMs: SCENARIO_START_MS + 16_000,
       stops: [
-        stopWhen(
+        pauseTutorialWhen(
           'n1 is the head in epoch 1 (e1). Now n1 and client 2 lose their links to the coordinators.',
           'n1 client-2',
           linkHasFault('n1>coordinator-1', 'cut'),
           linkHasFault('client-2>coordinator-1', 'cut'),
-          replicasMatch('n1', { role: 'head', epoch: 1 }),
+          replicasHaveFields('n1', { role: 'head', epoch: 1 }),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The coordinators have heard nothing from n1 for some seconds, so the manager removes it.',
           'coordinators n1',
-          chainIs('n2 n3'),
-          not(isDown('n1')),
+          chainHasMembers('n2 n3'),
+          negateCondition(processesAreDown('n1')),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Now two servers believe that they are the head: n1 in epoch 1, and n2 in epoch 3.',
           'n1 n2',
-          replicasMatch('n2', { role: 'head', epoch: 3 }),
-          replicasMatch('n1', { role: 'head', epoch: 1 }),
+          replicasHaveFields('n2', { role: 'head', epoch: 3 }),
+          replicasHaveFields('n1', { role: 'head', epoch: 1 }),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 2 writes x = B at the old head, which passes the write on with epoch 1.',
           'n1 n1>n2',
-          hasVersions('n1', 'B dirty, A clean'),
-          isInFlight('n1>n2', 'append'),
-          replicasMatch('n1', { epoch: 1 }),
+          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+          messageIsInFlight('n1>n2', 'append'),
+          replicasHaveFields('n1', { epoch: 1 }),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'n2 has refused the message, because its epoch is old. So the old head cannot commit anything.',
           'n2',
-          not(isInFlight('n1>n2', 'append')),
-          hasVersions('n2 n3', 'A clean'),
-          operationIs('put x=B', 'open'),
+          negateCondition(messageIsInFlight('n1>n2', 'append')),
+          replicasHaveKeyVersions('n2 n3', 'A clean'),
+          operationHasState('put x=B', 'open'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 2 got no answer from n1, and has tried n2. The real chain has committed the write.',
           'client-2 n2',
-          operationIs('put x=B', 'ok'),
-          hasVersions('n2 n3', 'B clean'),
+          operationHasState('put x=B', 'ok'),
+          replicasHaveKeyVersions('n2 n3', 'B clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'At last the news of epoch 3 reaches n1, and n1 knows that it was removed.',
           'n1',
-          replicasMatch('n1', { role: 'removed', epoch: 3 }),
+          replicasHaveFields('n1', { role: 'removed', epoch: 3 }),
           isLinearizable,
         ),
       ],
     }),
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'slow-member',
       title: 'A slow member, and what the manager does about it',
       watch: ['How long does a write take with n2, and how long without it?'],
@@ -185,47 +197,47 @@ export const WHO_DECIDES_CHAPTER: Chapter = {
       actions: slowMember,
       untilMs: SCENARIO_START_MS + 9000,
       stops: [
-        stopWhen(
+        pauseTutorialWhen(
           'The links between n2 and its neighbours become ten times slower. No server is dead, and no message is lost.',
           'n2',
           linkHasFault('n1>n2', 'slow'),
           linkHasFault('n2>n3', 'slow'),
-          operationTookMs('put x=A', [0, 200]),
+          operationLatencyInRange('put x=A', [0, 200]),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Writing A took less than 0.2 seconds. Writing B took more than 0.5 seconds, because no write can skip n2.',
           'client-1 n2',
-          operationIs('put x=B', 'ok'),
-          operationTookMs('put x=A', [0, 200]),
-          operationTookMs('put x=B', [500, 1500]),
+          operationHasState('put x=B', 'ok'),
+          operationLatencyInRange('put x=A', [0, 200]),
+          operationLatencyInRange('put x=B', [500, 1500]),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The servers measure their links with small test messages. n1 and n3 have reported that n2 answers slowly.',
           'n1 n3',
-          allHold(stored('health/n1', SLOW_TO_N2), stored('health/n3', SLOW_TO_N2)),
-          replicasMatch('n1 n2 n3', { epoch: 1 }),
+          allConditionsHold(stored('health/n1', SLOW_TO_N2), stored('health/n3', SLOW_TO_N2)),
+          replicasHaveFields('n1 n2 n3', { epoch: 1 }),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The delay has lasted for seconds, and the chain would be much faster without n2. So the manager marks n2 as leaving.',
           'n2',
-          replicasMatch('n2', { leaving: true }),
+          replicasHaveFields('n2', { leaving: true }),
           ({ atMs }) => atMs >= SCENARIO_START_MS + 2900,
-          chainIs('n1 n2 n3'),
+          chainHasMembers('n1 n2 n3'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The manager has removed n2. It may join again after ten seconds at the earliest, if its links are fast by then.',
           'n1 n3',
-          replicasMatch('n1 n3', { epoch: 3 }),
-          chainIs('n1 n3'),
+          replicasHaveFields('n1 n3', { epoch: 3 }),
+          chainHasMembers('n1 n3'),
           stored('probations', /"server":"n2","cause":"slow".*"lengthMs":10000/),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Writing C took less than 0.2 seconds. The price is that only two servers have this value.',
           'client-1',
-          operationIs('put x=C', 'ok'),
-          operationTookMs('put x=C', [0, 200]),
-          hasVersions('n1 n3', 'C clean'),
-          not(hasVersions('n2', 'C clean')),
+          operationHasState('put x=C', 'ok'),
+          operationLatencyInRange('put x=C', [0, 200]),
+          replicasHaveKeyVersions('n1 n3', 'C clean'),
+          negateCondition(replicasHaveKeyVersions('n2', 'C clean')),
           isLinearizable,
         ),
       ],

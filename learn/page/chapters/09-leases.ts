@@ -1,44 +1,44 @@
-import { COORDINATOR_NAMES, cutLinkAt, getAt, putAt, SCENARIO_START_MS } from './actions.ts'
+import { COORDINATOR_NAMES, SCENARIO_START_MS, scheduleGet, scheduleLinkCut, schedulePut } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { boardScenario } from './scene.ts'
+import { createSimulatedClusterScenario } from './scene.ts'
 import {
-  chainIs,
-  hasLease,
-  hasVersions,
-  isInFlight,
+  chainHasMembers,
+  checkerBlamesOperations,
   isLinearizable,
   linkHasFault,
-  not,
-  operationIs,
+  messageIsInFlight,
+  negateCondition,
+  operationHasState,
   operationReturned,
-  operationsContradict,
-  replicasMatch,
-  stopWhen,
+  pauseTutorialWhen,
+  replicasHaveFields,
+  replicasHaveKeyVersions,
+  serversHaveLease,
   violatesInvariant,
 } from './stop-conditions.ts'
 
 /** n2 is cut off from all processes except client-2. */
 const story = [
-  putAt(0, 'client-1', 'x', 'A'),
-  ...['n1', 'n3', 'client-1', ...COORDINATOR_NAMES].map((other) => cutLinkAt(1000, 'n2', other)),
-  putAt(6000, 'client-1', 'x', 'B'),
-  getAt(7000, 'client-2', 'x', 'n2'),
+  schedulePut(0, 'client-1', 'x', 'A'),
+  ...['n1', 'n3', 'client-1', ...COORDINATOR_NAMES].map((other) => scheduleLinkCut(1000, 'n2', other)),
+  schedulePut(6000, 'client-1', 'x', 'B'),
+  scheduleGet(7000, 'client-2', 'x', 'n2'),
 ]
 
-const CUT_OFF = stopWhen(
+const CUT_OFF = pauseTutorialWhen(
   'n2 is cut off from the other servers and from the coordinators. Only client 2 still reaches it.',
   'n2',
   linkHasFault('n2>n1', 'cut'),
   linkHasFault('n2>n3', 'cut'),
   linkHasFault('n2>coordinator-1', 'cut'),
-  not(linkHasFault('client-2>n2', 'cut')),
+  negateCondition(linkHasFault('client-2>n2', 'cut')),
 )
-const WRITTEN = stopWhen(
+const WRITTEN = pauseTutorialWhen(
   'Client 1 has written x = B through n1 and n3. At n2, the old value A still looks clean.',
   'client-1 n2',
-  operationIs('put x=B', 'ok'),
-  hasVersions('n1 n3', 'B clean'),
-  hasVersions('n2', 'A clean'),
+  operationHasState('put x=B', 'ok'),
+  replicasHaveKeyVersions('n1 n3', 'B clean'),
+  replicasHaveKeyVersions('n2', 'A clean'),
 )
 
 export const LEASES_CHAPTER: Chapter = {
@@ -55,7 +55,7 @@ export const LEASES_CHAPTER: Chapter = {
       'x = A is clean at n2, and n2 cannot know that there is a newer version. The epoch does not help, because the read needs no other server.',
   },
   scenarios: [
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'no-lease',
       title: 'No lease',
       watch: ['The new epoch, which n2 does not know.', 'The read at n2.'],
@@ -65,35 +65,35 @@ export const LEASES_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 18_000,
       expect: { verdict: 'not-linearizable', violations: ['ReadUnderLease'] },
       stops: [
-        stopWhen(
+        pauseTutorialWhen(
           'x is A everywhere. In this run, a server answers the read of a clean key without checking its lease.',
           'n1 n2 n3',
-          hasVersions('n1 n2 n3', 'A clean'),
+          replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
         ),
         CUT_OFF,
-        stopWhen(
+        pauseTutorialWhen(
           'The manager removes the silent n2. No message can tell n2, so it believes that it is still the middle.',
           'coordinators n2',
-          chainIs('n1 n3'),
-          replicasMatch('n2', { role: 'middle', epoch: 1 }),
+          chainHasMembers('n1 n3'),
+          replicasHaveFields('n2', { role: 'middle', epoch: 1 }),
         ),
         WRITTEN,
-        stopWhen(
+        pauseTutorialWhen(
           'Client 2 reads x at n2. The key is clean, so n2 answers by itself, although it is no longer a member.',
           'n2 n2>client-2',
           violatesInvariant('ReadUnderLease'),
-          operationIs('get x at n2', 'open'),
-          hasVersions('n2', 'A clean'),
+          operationHasState('get x at n2', 'open'),
+          replicasHaveKeyVersions('n2', 'A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 2 gets A, although the write of B had ended before its read began.',
           'client-1 client-2',
           operationReturned('get x at n2', 'A'),
-          operationsContradict('put x=B', 'get x at n2'),
+          checkerBlamesOperations('put x=B', 'get x at n2'),
         ),
       ],
     }),
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'lease',
       title: 'With leases',
       watch: ['The ring around n2 shows its lease, which ends before the new epoch begins.'],
@@ -101,37 +101,37 @@ export const LEASES_CHAPTER: Chapter = {
       actions: story,
       untilMs: SCENARIO_START_MS + 18_000,
       stops: [
-        stopWhen(
+        pauseTutorialWhen(
           'The green ring of a server is its lease. It may answer reads by itself only while the lease lasts.',
           'n1 n2 n3',
-          hasLease('n1 n2 n3'),
+          serversHaveLease('n1 n2 n3'),
         ),
         CUT_OFF,
-        stopWhen(
+        pauseTutorialWhen(
           'n2 could not renew its lease, and the lease has ended. n2 knows this from its own clock.',
           'n2',
-          not(hasLease('n2')),
-          chainIs('n1 n2 n3'),
-          hasLease('n1 n3'),
+          negateCondition(serversHaveLease('n2')),
+          chainHasMembers('n1 n2 n3'),
+          serversHaveLease('n1 n3'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The manager removes n2 only now, after the end of the lease.',
           'coordinators n2',
-          chainIs('n1 n3'),
-          not(hasLease('n2')),
+          chainHasMembers('n1 n3'),
+          negateCondition(serversHaveLease('n2')),
         ),
         WRITTEN,
-        stopWhen(
+        pauseTutorialWhen(
           'Client 2 reads x at n2. Without a lease, n2 must ask the chain first. Its request, the barrier, cannot get through.',
           'n2 client-2',
-          replicasMatch('n2', { waitingReads: 1 }),
-          isInFlight('n2>n1', 'barrier'),
+          replicasHaveFields('n2', { waitingReads: 1 }),
+          messageIsInFlight('n2>n1', 'barrier'),
           linkHasFault('n2>n1', 'cut'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The read ends without an answer. Client 2 may try another server, and it has never seen the old value.',
           'client-2',
-          operationIs('get x at n2', 'failed'),
+          operationHasState('get x at n2', 'failed'),
           isLinearizable,
         ),
       ],

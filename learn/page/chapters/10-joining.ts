@@ -1,24 +1,24 @@
 import {
   COORDINATOR_NAMES,
-  crashAt,
-  getAt,
-  putAt,
-  restartAt,
   SCENARIO_START_MS,
-  slowLinkAt,
+  scheduleCrash,
+  scheduleGet,
+  scheduleLinkSlowdown,
+  schedulePut,
+  scheduleRestart,
 } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { boardScenario } from './scene.ts'
+import { createSimulatedClusterScenario } from './scene.ts'
 import {
-  chainIs,
-  hasVersions,
-  isDown,
+  chainHasMembers,
+  checkerBlamesOperations,
   isLinearizable,
-  operationIs,
+  operationHasState,
   operationReturned,
-  operationsContradict,
-  replicasMatch,
-  stopWhen,
+  pauseTutorialWhen,
+  processesAreDown,
+  replicasHaveFields,
+  replicasHaveKeyVersions,
   violatesInvariant,
 } from './stop-conditions.ts'
 
@@ -27,46 +27,46 @@ import {
  * later. The links between n2 and n3 are slow too.
  */
 const story = [
-  putAt(0, 'client-1', 'x', 'A'),
-  crashAt(1000, 'n3'),
-  putAt(8000, 'client-1', 'x', 'B'),
-  restartAt(10_000, 'n3'),
-  slowLinkAt(10_000, 'n2', 'n3', 20),
+  schedulePut(0, 'client-1', 'x', 'A'),
+  scheduleCrash(1000, 'n3'),
+  schedulePut(8000, 'client-1', 'x', 'B'),
+  scheduleRestart(10_000, 'n3'),
+  scheduleLinkSlowdown(10_000, 'n2', 'n3', 20),
   ...COORDINATOR_NAMES.flatMap((each) => [
-    slowLinkAt(11_320, each, 'n1', 75),
-    slowLinkAt(11_320, each, 'n2', 75),
+    scheduleLinkSlowdown(11_320, each, 'n1', 75),
+    scheduleLinkSlowdown(11_320, each, 'n2', 75),
   ]),
-  slowLinkAt(11_720, 'n3', 'n2', 75),
-  putAt(12_370, 'client-1', 'x', 'C'),
-  getAt(12_620, 'client-2', 'x', 'n3'),
-  getAt(18_000, 'client-2', 'x', 'n3'),
+  scheduleLinkSlowdown(11_720, 'n3', 'n2', 75),
+  schedulePut(12_370, 'client-1', 'x', 'C'),
+  scheduleGet(12_620, 'client-2', 'x', 'n3'),
+  scheduleGet(18_000, 'client-2', 'x', 'n3'),
 ]
 
 /** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
 const BEGINNING = [
-  stopWhen(
+  pauseTutorialWhen(
     'n3 has died and was removed. Since then, n1 and n2 have committed x = B without it.',
     'n3',
-    operationIs('put x=B', 'ok'),
-    isDown('n3'),
-    chainIs('n1 n2'),
-    hasVersions('n1 n2', 'B clean'),
+    operationHasState('put x=B', 'ok'),
+    processesAreDown('n3'),
+    chainHasMembers('n1 n2'),
+    replicasHaveKeyVersions('n1 n2', 'B clean'),
   ),
-  stopWhen(
+  pauseTutorialWhen(
     'n3 is back, with the old value A. The manager lets it join behind the tail.',
     'coordinators n3',
-    replicasMatch('n3', { role: 'joining' }),
-    hasVersions('n3', 'A clean'),
+    replicasHaveFields('n3', { role: 'joining' }),
+    replicasHaveKeyVersions('n3', 'A clean'),
   ),
-  stopWhen(
+  pauseTutorialWhen(
     'n3 has copied from n2 what it had missed.',
     'n2 n3',
-    hasVersions('n3', 'B clean'),
-    replicasMatch('n3', { role: 'joining' }),
+    replicasHaveKeyVersions('n3', 'B clean'),
+    replicasHaveFields('n3', { role: 'joining' }),
   ),
 ]
 
-export const JOINING_CHAPTER: Chapter = {
+export const JOINING_A_CHAIN_CHAPTER: Chapter = {
   id: '10-joining',
   number: 10,
   title: 'Joining, the handoff, and the flag serving',
@@ -79,7 +79,7 @@ export const JOINING_CHAPTER: Chapter = {
       'n1 and n2 obey the configuration that they know, so they correctly commit without n3. But n3 believes that it is the tail, and that no write can commit without it.',
   },
   scenarios: [
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'no-handoff',
       title: 'No handoff',
       watch: [
@@ -94,35 +94,35 @@ export const JOINING_CHAPTER: Chapter = {
       expect: { verdict: 'not-linearizable', violations: ['UpdatePropagation'] },
       stops: [
         ...BEGINNING,
-        stopWhen(
+        pauseTutorialWhen(
           'Epoch 5 makes n3 the tail, and in this run it serves at once. n2 is still in epoch 4, in which n2 is the tail.',
           'n2 n3',
-          replicasMatch('n3', { role: 'tail', epoch: 5, serving: true }),
-          replicasMatch('n2', { role: 'tail', epoch: 4 }),
+          replicasHaveFields('n3', { role: 'tail', epoch: 5, serving: true }),
+          replicasHaveFields('n2', { role: 'tail', epoch: 4 }),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 1 writes x = C, and n2 commits it without n3.',
           'n2 n3',
-          hasVersions('n2', 'C clean'),
-          hasVersions('n3', 'B clean'),
+          replicasHaveKeyVersions('n2', 'C clean'),
+          replicasHaveKeyVersions('n3', 'B clean'),
           violatesInvariant('UpdatePropagation'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 1 has its answer. Now client 2 reads x at n3, where B is clean.',
           'client-2 n3',
-          operationIs('get x at n3', 'open'),
-          operationIs('put x=C', 'ok'),
-          hasVersions('n3', 'B clean'),
+          operationHasState('get x at n3', 'open'),
+          operationHasState('put x=C', 'ok'),
+          replicasHaveKeyVersions('n3', 'B clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'n3 answers B, although the write of C had ended before the read began.',
           'client-1 client-2',
           operationReturned('get x at n3', 'B'),
-          operationsContradict('put x=C', 'get x at n3'),
+          checkerBlamesOperations('put x=C', 'get x at n3'),
         ),
       ],
     }),
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'handoff',
       title: 'With the handoff',
       watch: [
@@ -135,33 +135,33 @@ export const JOINING_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 20_000,
       stops: [
         ...BEGINNING,
-        stopWhen(
+        pauseTutorialWhen(
           'Epoch 5 makes n3 the tail, but it does not serve yet. It waits for n2, which is still in epoch 4.',
           'n2 n3',
-          replicasMatch('n3', { role: 'tail', epoch: 5, serving: false }),
-          replicasMatch('n2', { epoch: 4 }),
+          replicasHaveFields('n3', { role: 'tail', epoch: 5, serving: false }),
+          replicasHaveFields('n2', { epoch: 4 }),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 1 has written x = C, and n2 has committed it without n3.',
           'client-1 n2',
-          operationIs('put x=C', 'ok'),
-          hasVersions('n2', 'C clean'),
-          hasVersions('n3', 'B clean'),
+          operationHasState('put x=C', 'ok'),
+          replicasHaveKeyVersions('n2', 'C clean'),
+          replicasHaveKeyVersions('n3', 'B clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 2 has asked n3 for x. n3 has refused, so its old value does no harm.',
           'client-2 n3',
-          operationIs('get x at n3', 'failed'),
-          hasVersions('n3', 'B clean'),
+          operationHasState('get x at n3', 'failed'),
+          replicasHaveKeyVersions('n3', 'B clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'n2 has learnt of epoch 5, and has handed over all that it committed. Only now does n3 serve.',
           'n2 n3',
-          replicasMatch('n3', { serving: true }),
-          hasVersions('n3', 'C clean'),
-          replicasMatch('n2', { role: 'middle', epoch: 5 }),
+          replicasHaveFields('n3', { serving: true }),
+          replicasHaveKeyVersions('n3', 'C clean'),
+          replicasHaveFields('n2', { role: 'middle', epoch: 5 }),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 2 asks n3 again, and gets C.',
           'client-2 n3',
           operationReturned('get x at n3', 'C'),

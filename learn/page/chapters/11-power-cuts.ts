@@ -1,15 +1,22 @@
-import { actionAt, COORDINATOR_NAMES, getAt, putAt, restartAt, SCENARIO_START_MS } from './actions.ts'
-import type { Chapter } from './chapter.ts'
-import { boardScenario } from './scene.ts'
 import {
-  hasVersions,
-  isDown,
+  COORDINATOR_NAMES,
+  SCENARIO_START_MS,
+  scheduleAction,
+  scheduleGet,
+  schedulePut,
+  scheduleRestart,
+} from './actions.ts'
+import type { Chapter } from './chapter.ts'
+import { createSimulatedClusterScenario } from './scene.ts'
+import {
+  checkerBlamesOperations,
   isLinearizable,
-  operationIs,
+  operationHasState,
   operationReturned,
-  operationsContradict,
-  replicasMatch,
-  stopWhen,
+  pauseTutorialWhen,
+  processesAreDown,
+  replicasHaveFields,
+  replicasHaveKeyVersions,
   violatesInvariant,
 } from './stop-conditions.ts'
 
@@ -20,12 +27,12 @@ const SLOW_DISKS = { fsyncMs: 200, sessionTimeoutMs: 2000 }
  * The second write comes more than five seconds after the first, which a store has then written to its disk.
  */
 const story = [
-  putAt(0, 'client-1', 'x', 'A'),
-  putAt(6000, 'client-1', 'x', 'B'),
-  actionAt(6150, { type: 'blackout' }),
-  ...COORDINATOR_NAMES.map((coordinator) => restartAt(7000, coordinator)),
-  ...['n1', 'n2', 'n3'].map((server) => restartAt(7000, server)),
-  getAt(13_000, 'client-2', 'x'),
+  schedulePut(0, 'client-1', 'x', 'A'),
+  schedulePut(6000, 'client-1', 'x', 'B'),
+  scheduleAction(6150, { type: 'blackout' }),
+  ...COORDINATOR_NAMES.map((coordinator) => scheduleRestart(7000, coordinator)),
+  ...['n1', 'n2', 'n3'].map((server) => scheduleRestart(7000, server)),
+  scheduleGet(13_000, 'client-2', 'x'),
 ]
 
 export const POWER_CUTS_CHAPTER: Chapter = {
@@ -46,7 +53,7 @@ export const POWER_CUTS_CHAPTER: Chapter = {
       'All three servers have lost their memory. Copies only help against failures that come one by one.',
   },
   scenarios: [
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'memory',
       title: 'In memory only',
       watch: ['When does the client get its answer, and when does the power fail?'],
@@ -57,39 +64,39 @@ export const POWER_CUTS_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 16_000,
       expect: { verdict: 'not-linearizable' },
       stops: [
-        stopWhen(
+        pauseTutorialWhen(
           'x is A everywhere. In this run, a write does not wait for any disk.',
           'n1 n2 n3',
-          hasVersions('n1 n2 n3', 'A clean'),
+          replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 1 has written x = B, and has its answer. All three servers have the value in their memory.',
           'client-1',
-          operationIs('put x=B', 'ok'),
-          hasVersions('n1 n2 n3', 'B clean'),
+          operationHasState('put x=B', 'ok'),
+          replicasHaveKeyVersions('n1 n2 n3', 'B clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The power fails for all machines at once.',
           'n1 n2 n3',
-          isDown('n1 n2 n3'),
-          isDown(COORDINATOR_NAMES.join(' ')),
+          processesAreDown('n1 n2 n3'),
+          processesAreDown(COORDINATOR_NAMES.join(' ')),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The servers start again with what their disks hold. None of them has B.',
           'n1 n2 n3',
-          replicasMatch('n1 n2 n3', { serving: false }),
+          replicasHaveFields('n1 n2 n3', { serving: false }),
           ({ servers }) => servers.every(({ replicas }) => replicas.every(({ last }) => last < 2)),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The chain starts again with one server, and client 2 reads A. An acknowledged write is lost.',
           'client-1 client-2',
           operationReturned('get x', 'A'),
-          operationsContradict('put x=B', 'get x'),
+          checkerBlamesOperations('put x=B', 'get x'),
           ({ configs }) => configs[0]?.members.length === 1,
         ),
       ],
     }),
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'before-disk',
       title: 'Acknowledge before the disk',
       watch: [
@@ -98,44 +105,44 @@ export const POWER_CUTS_CHAPTER: Chapter = {
       ],
       outcome: 'The observer reports a broken rule, AckAfterDurable, although no server has failed.',
       options: { fsyncMs: 400, mutant: 'ack-before-durable' },
-      actions: [putAt(0, 'client-1', 'x', 'A')],
+      actions: [schedulePut(0, 'client-1', 'x', 'A')],
       fromMs: SCENARIO_START_MS - 100,
       untilMs: SCENARIO_START_MS + 2000,
       expect: { verdict: 'linearizable', violations: ['AckAfterDurable'] },
       stops: [
-        stopWhen(
+        pauseTutorialWhen(
           'The disks are slow, and in this run the tail does not wait for them. Client 1 writes x = A.',
           'client-1',
-          operationIs('put x=A', 'open'),
+          operationHasState('put x=A', 'open'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Every server has the write in its memory (last 1), and none has it on its disk (durable 0).',
           'n1 n2 n3',
-          replicasMatch('n3', { last: 1 }),
-          replicasMatch('n1 n2 n3', { last: 1, durable: 0 }),
+          replicasHaveFields('n3', { last: 1 }),
+          replicasHaveFields('n1 n2 n3', { last: 1, durable: 0 }),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The tail commits the write too early: commit is 1, while durable is still 0.',
           'n3',
-          replicasMatch('n3', { commit: 1 }),
-          replicasMatch('n3', { durable: 0 }),
+          replicasHaveFields('n3', { commit: 1 }),
+          replicasHaveFields('n3', { durable: 0 }),
           violatesInvariant('AckAfterDurable'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 1 has its answer. A power cut at this moment would lose an acknowledged write.',
           'client-1',
-          operationIs('put x=A', 'ok'),
-          replicasMatch('n1 n2 n3', { durable: 0 }),
+          operationHasState('put x=A', 'ok'),
+          replicasHaveFields('n1 n2 n3', { durable: 0 }),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The disks have caught up. No client has noticed the mistake, but only because the power stayed on.',
           'n1 n2 n3',
-          replicasMatch('n1 n2 n3', { durable: 1 }),
+          replicasHaveFields('n1 n2 n3', { durable: 1 }),
           isLinearizable,
         ),
       ],
     }),
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'after-disk',
       title: 'Acknowledge after the disk',
       watch: ['The mark last moves first, then durable, then commit.', 'The chain starts again by itself.'],
@@ -145,31 +152,31 @@ export const POWER_CUTS_CHAPTER: Chapter = {
       fromMs: SCENARIO_START_MS + 5900,
       untilMs: SCENARIO_START_MS + 16_000,
       stops: [
-        stopWhen(
+        pauseTutorialWhen(
           'x is A on every disk. In this run, the tail commits a write only when all disks have it.',
           'n1 n2 n3',
-          hasVersions('n1 n2 n3', 'A clean'),
-          replicasMatch('n1 n2 n3', { durable: 1 }),
+          replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
+          replicasHaveFields('n1 n2 n3', { durable: 1 }),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 1 writes x = B. Every server has it in its memory (last 2), but the tail waits for the disks (durable 1).',
           'n3',
-          hasVersions('n1 n2 n3', 'B dirty, A clean'),
-          replicasMatch('n1 n2 n3', { last: 2, durable: 1 }),
+          replicasHaveKeyVersions('n1 n2 n3', 'B dirty, A clean'),
+          replicasHaveFields('n1 n2 n3', { last: 2, durable: 1 }),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The power fails for all machines. Client 1 gets no ok, so it knows that its write may be lost.',
           'client-1',
-          operationIs('put x=B', 'unknown'),
-          isDown('n1 n2 n3'),
+          operationHasState('put x=B', 'unknown'),
+          processesAreDown('n1 n2 n3'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The servers start again with what their disks hold. All have the acknowledged A, and none has B.',
           'n1 n2 n3',
-          replicasMatch('n1 n2 n3', { serving: false }),
-          replicasMatch('n1 n2 n3', { last: 1 }),
+          replicasHaveFields('n1 n2 n3', { serving: false }),
+          replicasHaveFields('n1 n2 n3', { last: 1 }),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The chain starts again with one server, and client 2 reads A. This is correct: B was never acknowledged.',
           'client-2',
           operationReturned('get x', 'A'),

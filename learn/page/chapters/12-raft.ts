@@ -1,13 +1,13 @@
-import { electionFramesPerCandidate } from '../raft-board/elections.ts'
+import { simulateElectionPerCandidate } from '../raft-board/elections.ts'
 import {
-  fastLogBackupScene,
+  fastLogBacktrackingScene,
   firstElectionScene,
   forgottenVoteScene,
   lateSnapshotScene,
   longestLogMustNotWinScene,
 } from '../raft-board/scenes.ts'
 import type { Chapter } from './chapter.ts'
-import { slideshowScenario } from './scene.ts'
+import { createSlideshowScenario } from './scene.ts'
 
 const LOGS = { S1: '5 6 7', S2: '5 8', S3: '5 8' }
 
@@ -31,21 +31,21 @@ export const RAFT_CHAPTER: Chapter = {
       'The leader of term 8 stored its own entry on two of three disks, so that entry is committed. A new leader must have it. Members make sure of this by comparing last terms before they vote (Raft §5.4.1).',
   },
   scenarios: [
-    slideshowScenario(
+    createSlideshowScenario(
       'first-election',
       'Timers, heartbeats and a first election',
       'S2 times out first, and leads term 1. When its heartbeats stop, S1 is elected in term 2.',
       firstElectionScene,
       ['Whose timer runs out first?', 'What sets a timer back?'],
     ),
-    slideshowScenario(
+    createSlideshowScenario(
       'longest',
       'The longest log wins',
       'S1 is elected without the committed entry. S3 stops instead of deleting it (LeaderCompleteness).',
       () => longestLogMustNotWinScene({ longestLogWins: true }),
       ['S3 votes for S1.', 'Which entry would S3 have to delete?'],
     ),
-    slideshowScenario(
+    createSlideshowScenario(
       'last-term',
       'The higher last term wins',
       'S1 gets no vote. S3 is elected, and S1 deletes entries 6 and 7.',
@@ -53,51 +53,51 @@ export const RAFT_CHAPTER: Chapter = {
       ['What does S3 answer to S1?', 'The log of S1 at the end.'],
     ),
     {
-      ...slideshowScenario(
+      ...createSlideshowScenario(
         'your-logs',
         'Your own logs: who can win?',
         'With the logs 5 6 7, 5 8 and 5 8, only S2 and S3 can be elected.',
-        () => electionFramesPerCandidate(LOGS),
+        () => simulateElectionPerCandidate(LOGS),
         ['Write other terms, and predict the result before you look.'],
       ),
-      logs: { initial: LOGS, frames: electionFramesPerCandidate },
+      logs: { initial: LOGS, frames: simulateElectionPerCandidate },
     },
-    slideshowScenario(
+    createSlideshowScenario(
       'backup-lacks',
       'Fast backup: the leader lacks XTerm',
       'After one refusal, the leader continues from XIndex, which is 2.',
-      () => fastLogBackupScene('leader-lacks-term'),
+      () => fastLogBacktrackingScene('leader-lacks-term'),
       REFUSAL,
     ),
-    slideshowScenario(
+    createSlideshowScenario(
       'backup-has',
       'Fast backup: the leader has XTerm',
       'After one refusal, the leader continues after its last entry of term 4, from index 2.',
-      () => fastLogBackupScene('leader-has-term'),
+      () => fastLogBacktrackingScene('leader-has-term'),
       REFUSAL,
     ),
-    slideshowScenario(
+    createSlideshowScenario(
       'backup-short',
       'Fast backup: the log is too short',
       'After one refusal, the leader continues after XLen, from index 2.',
-      () => fastLogBackupScene('log-too-short'),
+      () => fastLogBacktrackingScene('log-too-short'),
       REFUSAL,
     ),
-    slideshowScenario(
+    createSlideshowScenario(
       'forgotten',
       'A forgotten vote',
       'Term 1 has two leaders. One of them stops when they meet (ElectionSafety).',
       () => forgottenVoteScene({ forgetful: true }),
       ['For which candidates does S2 vote in term 1, before and after its restart?'],
     ),
-    slideshowScenario(
+    createSlideshowScenario(
       'kept',
       'A vote on the disk',
       'Term 1 has one leader. S3 is elected in term 2.',
       () => forgottenVoteScene({ forgetful: false }),
       ['What does S2 know after its restart?'],
     ),
-    slideshowScenario(
+    createSlideshowScenario(
       'snapshot',
       'A late snapshot',
       'S3 takes the snapshot. A copy of it that arrives later changes nothing.',

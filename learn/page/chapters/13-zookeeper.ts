@@ -1,6 +1,6 @@
-import { counterScene } from '../znode-stage/counter.ts'
+import { znodeCounterScene } from '../znode-stage/counter.ts'
 import { lockWithHerdEffectScene, lockWithoutHerdEffectScene } from '../znode-stage/locks.ts'
-import { movedWatchScene } from '../znode-stage/moved-watch.ts'
+import { watchAfterReconnectScene } from '../znode-stage/moved-watch.ts'
 import {
   readyZnodeRecreatedScene,
   readyZnodeUnwatchedScene,
@@ -8,7 +8,7 @@ import {
 } from '../znode-stage/ready-file.ts'
 import { staleReadsScene } from '../znode-stage/stale-reads.ts'
 import type { Chapter } from './chapter.ts'
-import { slideshowScenario } from './scene.ts'
+import { createSlideshowScenario } from './scene.ts'
 
 export const ZOOKEEPER_CHAPTER: Chapter = {
   id: '13-zookeeper',
@@ -28,56 +28,56 @@ export const ZOOKEEPER_CHAPTER: Chapter = {
       'The member to which a client is connected answers its reads, from the changes that it has applied. A sync before the read brings the member up to date.',
   },
   scenarios: [
-    slideshowScenario(
+    createSlideshowScenario(
       'stale',
       'A stale read, and sync',
       'Bob reads 1. Ann moves to his member, and has to wait until it has her changes. After a sync, Bob reads 2.',
       staleReadsScene,
       ['The zxid of each member.'],
     ),
-    slideshowScenario(
+    createSlideshowScenario(
       'counter',
       'Two clients add 1',
       'One write is refused and repeated, and both additions count.',
-      counterScene,
+      znodeCounterScene,
       ['The version of /n, and the version in each write.'],
     ),
-    slideshowScenario(
+    createSlideshowScenario(
       'no-watch',
       'Without a watch',
       'The reader gets the old /a and the new /b.',
       readyZnodeUnwatchedScene,
       ['When does the reader check /ready?'],
     ),
-    slideshowScenario(
+    createSlideshowScenario(
       'ready-deleted',
       '/ready is deleted while the reader reads',
       'The event arrives before any new value. The reader starts again, and gets both new values.',
       readyZnodeWatchedScene,
       ['When does the event arrive, and what has the reader seen before it?'],
     ),
-    slideshowScenario(
+    createSlideshowScenario(
       'ready-back',
       '/ready comes back',
       'The reader waits for the new /ready, and then gets both new values.',
       readyZnodeRecreatedScene,
       ['What has Z2 applied when the reader gets the event?'],
     ),
-    slideshowScenario(
+    createSlideshowScenario(
       'moved-watch',
       'A watch changes servers',
       'The watch is lost with the connection. The client sets it again, and gets the event that it has missed.',
-      movedWatchScene,
+      watchAfterReconnectScene,
       ['Which member knows the watch?'],
     ),
-    slideshowScenario(
+    createSlideshowScenario(
       'herd',
       'A lock with a herd',
       'There are six wake-ups, and only three of them lead to the lock.',
       () => lockWithHerdEffectScene().frames,
       ['How many clients wake up each time the lock is released?'],
     ),
-    slideshowScenario(
+    createSlideshowScenario(
       'no-herd',
       'A lock without the herd',
       'There are three wake-ups, and the clients get the lock in order.',

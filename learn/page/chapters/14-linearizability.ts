@@ -1,17 +1,17 @@
 import { quorumReadsScene } from '../stage/write-back.ts'
-import type { OperationBar } from './bars.ts'
-import type { Chapter, HistoryScenario } from './chapter.ts'
-import { slideshowScenario } from './scene.ts'
+import type { OperationTimeBar } from './bars.ts'
+import type { Chapter, DraggableHistoryScenario } from './chapter.ts'
+import { createSlideshowScenario } from './scene.ts'
 
 /** One operation, drawn as a bar as in MIT 6.824's lecture on linearizability. */
-type Row = readonly [client: string, kind: OperationBar['kind'], value: number, from: number, to: number]
+type Row = readonly [client: string, kind: OperationTimeBar['kind'], value: number, from: number, to: number]
 
 const history = (
   number: number,
-  expect: HistoryScenario['expect'],
+  expect: DraggableHistoryScenario['expect'],
   outcome: string,
   rows: readonly Row[],
-): HistoryScenario => ({
+): DraggableHistoryScenario => ({
   kind: 'history',
   id: `history-${number}`,
   title: `History ${number}`,
@@ -65,7 +65,7 @@ export const LINEARIZABILITY_CHAPTER: Chapter = {
       ['R2', 'read', 2, 16, 22],
     ]),
     {
-      ...slideshowScenario(
+      ...createSlideshowScenario(
         'no-write-back',
         'A quorum without write-back, and its stale read',
         'Not linearizable: Bob reads the new value, and then the old one.',
@@ -75,7 +75,7 @@ export const LINEARIZABILITY_CHAPTER: Chapter = {
       expect: 'not-linearizable',
     },
     {
-      ...slideshowScenario(
+      ...createSlideshowScenario(
         'write-back',
         'A quorum with write-back',
         'Linearizable: the first read stores the new value at a quorum, so the second one finds it.',

@@ -1,56 +1,56 @@
-import { RACE_SCENARIOS } from '../race/races.ts'
-import { actionAt, putAt, SCENARIO_START_MS } from './actions.ts'
-import type { BoardScenario, Chapter } from './chapter.ts'
-import { boardScenario } from './scene.ts'
+import { PROTOCOL_RACE_SCENARIOS } from '../race/races.ts'
+import { SCENARIO_START_MS, scheduleAction, schedulePut } from './actions.ts'
+import type { Chapter, SimulatedClusterScenario } from './chapter.ts'
+import { createSimulatedClusterScenario } from './scene.ts'
 import {
-  hasVersions,
-  isInFlight,
-  operationIs,
-  operationTookMs,
-  replicasMatch,
-  stopWhen,
+  messageIsInFlight,
+  operationHasState,
+  operationLatencyInRange,
+  pauseTutorialWhen,
+  replicasHaveFields,
+  replicasHaveKeyVersions,
 } from './stop-conditions.ts'
 
-const chainOf = (servers: number, id: string, title: string, outcome: string): BoardScenario =>
-  boardScenario({
+const chainOf = (servers: number, id: string, title: string, outcome: string): SimulatedClusterScenario =>
+  createSimulatedClusterScenario({
     id,
     title,
     watch: ['The write travels down the chain and back, one step after another.'],
     outcome,
     options: { servers, replicationFactor: servers },
-    actions: [putAt(-1500, 'client-1', 'x', 'A'), putAt(0, 'client-1', 'x', 'B')],
+    actions: [schedulePut(-1500, 'client-1', 'x', 'A'), schedulePut(0, 'client-1', 'x', 'B')],
     fromMs: SCENARIO_START_MS - 100,
     untilMs: SCENARIO_START_MS + 1000,
     stops: [
-      stopWhen(
+      pauseTutorialWhen(
         `This chain has ${servers} servers, and a message takes about 20 ms. Client 1 writes x = B.`,
         'client-1 client-1>n1',
-        operationIs('put x=B', 'open'),
-        replicasMatch(`n${servers}`, { role: 'tail' }),
+        operationHasState('put x=B', 'open'),
+        replicasHaveFields(`n${servers}`, { role: 'tail' }),
       ),
-      stopWhen(
+      pauseTutorialWhen(
         'After one message, the write is at the head.',
         'n1',
-        hasVersions('n1', 'B dirty, A clean'),
-        hasVersions('n2', 'A clean'),
+        replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+        replicasHaveKeyVersions('n2', 'A clean'),
       ),
-      stopWhen(
+      pauseTutorialWhen(
         `After ${servers} messages, the tail commits. In the original paper it answers the client now, with message ${servers + 1}.`,
         `n${servers}`,
-        hasVersions(`n${servers}`, 'B clean'),
-        hasVersions('n1', 'B dirty, A clean'),
+        replicasHaveKeyVersions(`n${servers}`, 'B clean'),
+        replicasHaveKeyVersions('n1', 'B dirty, A clean'),
       ),
-      stopWhen(
+      pauseTutorialWhen(
         `In CRAQ and in this store, the head answers. The acknowledgement has needed ${servers - 1} more messages to reach it.`,
         'n1 n1>client-1',
-        hasVersions('n1', 'B clean'),
-        operationIs('put x=B', 'open'),
+        replicasHaveKeyVersions('n1', 'B clean'),
+        operationHasState('put x=B', 'open'),
       ),
-      stopWhen(
+      pauseTutorialWhen(
         `Client 1 has its answer after ${2 * servers} messages in a row, or about ${40 * servers} ms.`,
         'client-1',
-        operationIs('put x=B', 'ok'),
-        operationTookMs('put x=B', [30 * servers, 54 * servers]),
+        operationHasState('put x=B', 'ok'),
+        operationLatencyInRange('put x=B', [30 * servers, 54 * servers]),
       ),
     ],
   })
@@ -74,48 +74,48 @@ export const CHAIN_OR_QUORUM_CHAPTER: Chapter = {
       'A chain waits for every member. A quorum waits only for the fastest majority, unless the slow one is the leader.',
   },
   scenarios: [
-    ...RACE_SCENARIOS,
-    boardScenario({
+    ...PROTOCOL_RACE_SCENARIOS,
+    createSimulatedClusterScenario({
       id: 'slow-member',
       title: 'One slow member',
       watch: ['Where does the write wait?'],
       outcome: 'The write takes longer than half a second.',
       actions: [
-        putAt(-1500, 'client-1', 'x', 'A'),
-        actionAt(-500, { type: 'slow', node: 'n2', costMs: 40 }),
-        putAt(0, 'client-1', 'x', 'B'),
+        schedulePut(-1500, 'client-1', 'x', 'A'),
+        scheduleAction(-500, { type: 'slow', node: 'n2', costMs: 40 }),
+        schedulePut(0, 'client-1', 'x', 'B'),
       ],
       fromMs: SCENARIO_START_MS - 200,
       untilMs: SCENARIO_START_MS + 6000,
       stops: [
-        stopWhen(
+        pauseTutorialWhen(
           'n2 is alive but slow: it needs 40 ms for each message.',
           'n2',
           ({ servers }) => servers[1]?.slowMs === 40,
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 1 writes x = B. The head has the write at once, and passes it to n2.',
           'n1 n1>n2',
-          hasVersions('n1', 'B dirty, A clean'),
-          isInFlight('n1>n2', 'append'),
+          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+          messageIsInFlight('n1>n2', 'append'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'n2 has handled the write at last. The healthy n3 had to wait, because no write can skip a member.',
           'n2 n3',
-          hasVersions('n2', 'B dirty, A clean'),
-          hasVersions('n3', 'A clean'),
+          replicasHaveKeyVersions('n2', 'B dirty, A clean'),
+          replicasHaveKeyVersions('n3', 'A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The tail has committed B. The acknowledgement must pass through the slow n2, too.',
           'n2 n3>n2',
-          hasVersions('n3', 'B clean'),
-          isInFlight('n3>n2', 'ack'),
+          replicasHaveKeyVersions('n3', 'B clean'),
+          messageIsInFlight('n3>n2', 'ack'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The write took more than half a second, because messages queue at n2. A majority of n1 and n3 would not have waited for n2.',
           'client-1',
-          operationIs('put x=B', 'ok'),
-          operationTookMs('put x=B', [500, 1000]),
+          operationHasState('put x=B', 'ok'),
+          operationLatencyInRange('put x=B', [500, 1000]),
         ),
       ],
     }),

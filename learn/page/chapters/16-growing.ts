@@ -1,20 +1,26 @@
-import type { ViewPredicate } from '../board/stop.ts'
+import type { ClusterViewPredicate } from '../board/stop.ts'
 import type { KeyView } from '../board/view.ts'
-import { actionAt, getAt, putAt, SCENARIO_START_MS, slowLinkAt } from './actions.ts'
-import type { Chapter } from './chapter.ts'
-import { boardScenario } from './scene.ts'
 import {
-  allHold,
-  chainIs,
-  hasVersions,
-  isInFlight,
+  SCENARIO_START_MS,
+  scheduleAction,
+  scheduleGet,
+  scheduleLinkSlowdown,
+  schedulePut,
+} from './actions.ts'
+import type { Chapter } from './chapter.ts'
+import { createSimulatedClusterScenario } from './scene.ts'
+import {
+  allConditionsHold,
+  chainHasMembers,
+  checkerBlamesOperations,
   isLinearizable,
   linkHasFault,
-  operationIs,
+  messageIsInFlight,
+  operationHasState,
   operationReturned,
-  operationsContradict,
+  pauseTutorialWhen,
+  replicasHaveKeyVersions,
   replicasSatisfy,
-  stopWhen,
   violatesInvariant,
 } from './stop-conditions.ts'
 
@@ -26,36 +32,36 @@ const TWO_CHAINS = { servers: 4, chains: 2, replicationFactor: 2 }
  * uncommitted at n3 when x=B arrives. The last page is slow too, so x=B commits before the move ends.
  */
 const story = [
-  putAt(0, 'client-1', 'x', 'A'),
-  actionAt(1000, { type: 'move-slot', key: 'x' }),
-  slowLinkAt(1000, 'n3', 'n4', 30),
-  putAt(2200, 'client-1', 'x', 'B'),
-  slowLinkAt(2200, 'n3', 'n1', 35),
-  getAt(6000, 'client-2', 'x'),
+  schedulePut(0, 'client-1', 'x', 'A'),
+  scheduleAction(1000, { type: 'move-slot', key: 'x' }),
+  scheduleLinkSlowdown(1000, 'n3', 'n4', 30),
+  schedulePut(2200, 'client-1', 'x', 'B'),
+  scheduleLinkSlowdown(2200, 'n3', 'n1', 35),
+  scheduleGet(6000, 'client-2', 'x'),
 ]
 
-const slotIs = (names: string, wanted: KeyView['slot'] | 'owned'): ViewPredicate =>
+const slotIs = (names: string, wanted: KeyView['slot'] | 'owned'): ClusterViewPredicate =>
   replicasSatisfy(names, ({ keys }) => keys.some(({ slot = 'owned' }) => slot === wanted))
 
 /** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
 const BEGINNING = [
-  stopWhen(
+  pauseTutorialWhen(
     'Keys are grouped into slots. The slot of x belongs to chain c1, and the operator wants to move it to chain c0.',
     'n3 n4',
     slotIs('n3 n4', 'owned'),
-    chainIs('n1 n2'),
-    chainIs('n3 n4'),
+    chainHasMembers('n1 n2'),
+    chainHasMembers('n3 n4'),
     replicasSatisfy('n3 n4', ({ chain }) => chain === 'c1'),
-    hasVersions('n1 n2', ''),
+    replicasHaveKeyVersions('n1 n2', ''),
   ),
-  stopWhen(
+  pauseTutorialWhen(
     'c0 copies x = A from c1, and shows the copy to no client. c1 still serves x.',
     'n1',
     slotIs('n1', 'copy'),
-    hasVersions('n1', 'A dirty'),
+    replicasHaveKeyVersions('n1', 'A dirty'),
     slotIs('n3 n4', 'owned'),
   ),
-  stopWhen(
+  pauseTutorialWhen(
     'The copy is up to date, so the manager lets n3 append an entry that gives the slot up. It travels slowly to n4.',
     'n3',
     slotIs('n3', 'given up'),
@@ -63,7 +69,7 @@ const BEGINNING = [
   ),
 ]
 
-export const GROWING_CHAPTER: Chapter = {
+export const GROWING_THE_CLUSTER_CHAPTER: Chapter = {
   id: '16-growing',
   number: 16,
   title: 'Growing: a slot moves',
@@ -80,7 +86,7 @@ export const GROWING_CHAPTER: Chapter = {
       'The new chain copies the log only up to that entry. The write comes after it, and the old chain deletes its keys after the move.',
   },
   scenarios: [
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'keeps-writing',
       title: 'The old chain keeps writing',
       watch: ['Which servers ever have x = B?'],
@@ -91,41 +97,41 @@ export const GROWING_CHAPTER: Chapter = {
       expect: { verdict: 'not-linearizable', violations: ['OneOwner'] },
       stops: [
         ...BEGINNING,
-        stopWhen(
+        pauseTutorialWhen(
           'In this run, a rule is left out: n3 accepts x = B, although it has given the slot up.',
           'n3 client-1',
-          hasVersions('n3', 'B dirty, A clean'),
+          replicasHaveKeyVersions('n3', 'B dirty, A clean'),
           slotIs('n3', 'given up'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The entry that gives the slot up has committed, so n3 tells c0 that the copy is complete. But B is not in it.',
           'n3 n3>n1',
-          isInFlight('n3>n1', 'last page'),
-          hasVersions('n1 n2', 'A clean'),
-          hasVersions('n3', 'B dirty, A clean'),
+          messageIsInFlight('n3>n1', 'last page'),
+          replicasHaveKeyVersions('n1 n2', 'A clean'),
+          replicasHaveKeyVersions('n3', 'B dirty, A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The manager gives the slot to c0, although the two chains have different values of x.',
           'n1 n4',
           violatesInvariant('OneOwner'),
-          hasVersions('n1 n2', 'A clean'),
-          hasVersions('n4', 'B clean'),
+          replicasHaveKeyVersions('n1 n2', 'A clean'),
+          replicasHaveKeyVersions('n4', 'B clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'c1 has answered the write with ok, and has then deleted x. Now no server can return B.',
           'client-1 n3 n4',
-          allHold(operationIs('put x=B', 'ok'), hasVersions('n3 n4', '')),
-          hasVersions('n1 n2', 'A clean'),
+          allConditionsHold(operationHasState('put x=B', 'ok'), replicasHaveKeyVersions('n3 n4', '')),
+          replicasHaveKeyVersions('n1 n2', 'A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 2 reads x, and gets A. An acknowledged write is lost, although no server has failed.',
           'client-1 client-2',
           operationReturned('get x', 'A'),
-          operationsContradict('put x=B', 'get x'),
+          checkerBlamesOperations('put x=B', 'get x'),
         ),
       ],
     }),
-    boardScenario({
+    createSimulatedClusterScenario({
       id: 'waits',
       title: 'The write waits for the move',
       watch: ['Which chain commits x = B?'],
@@ -135,30 +141,30 @@ export const GROWING_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 7000,
       stops: [
         ...BEGINNING,
-        stopWhen(
+        pauseTutorialWhen(
           'This time, n3 lets the write of B wait. So it is right when it tells c0 that the copy is complete.',
           'client-1 n3 n3>n1',
-          isInFlight('n3>n1', 'last page'),
-          operationIs('put x=B', 'open'),
-          hasVersions('n1 n2 n3 n4', 'A clean'),
+          messageIsInFlight('n3>n1', 'last page'),
+          operationHasState('put x=B', 'open'),
+          replicasHaveKeyVersions('n1 n2 n3 n4', 'A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'The manager has given the slot to c0. Client 1 is still waiting.',
           'n1',
           slotIs('n1', 'owned'),
-          operationIs('put x=B', 'open'),
+          operationHasState('put x=B', 'open'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'n3 has refused the write, and client 1 has sent it to the new owner.',
           'client-1 n1',
-          hasVersions('n1', 'B dirty, A clean'),
+          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
         ),
-        stopWhen(
+        pauseTutorialWhen(
           'Client 2 reads B from c0, and c1 has deleted x. The move has delayed one write, and has lost nothing.',
           'client-2',
           operationReturned('get x', 'B'),
-          hasVersions('n3 n4', ''),
-          operationIs('put x=B', 'ok'),
+          replicasHaveKeyVersions('n3 n4', ''),
+          operationHasState('put x=B', 'ok'),
           isLinearizable,
         ),
       ],

@@ -1,8 +1,8 @@
 /** The history of one register as bars on a time axis, and the checker's verdict on it. */
 import { checkLinearizability } from '../../../sim/checker/check.ts'
-import type { Operation } from '../../../sim/checker/operations.ts'
+import type { HistoryOperation } from '../../../sim/checker/operations.ts'
 
-export interface OperationBar {
+export interface OperationTimeBar {
   readonly client: string
   readonly kind: 'read' | 'write'
   /** The value that is written, or that the read returns. */
@@ -19,7 +19,7 @@ export const TIME_AXIS_STEP = 0.5
 const LENGTH_MIN = 3
 
 /** Moves a bar or one of its ends, within the limits of the time axis and the minimum length of a bar. */
-export function dragBar(bar: OperationBar, grip: BarDragHandle, by: number): OperationBar {
+export function dragOperationBar(bar: OperationTimeBar, grip: BarDragHandle, by: number): OperationTimeBar {
   const slack = bar.to - bar.from - LENGTH_MIN
   const least = grip === 'to' ? -slack : -bar.from
   const most = grip === 'from' ? slack : TIME_AXIS_END - bar.to
@@ -27,9 +27,10 @@ export function dragBar(bar: OperationBar, grip: BarDragHandle, by: number): Ope
   return { ...bar, from: bar.from + (grip === 'to' ? 0 : shift), to: bar.to + (grip === 'from' ? 0 : shift) }
 }
 
-export const barLabel = ({ kind, value }: OperationBar): string => `${kind === 'read' ? 'R' : 'W'}x${value}`
+export const formatOperationBarLabel = ({ kind, value }: OperationTimeBar): string =>
+  `${kind === 'read' ? 'R' : 'W'}x${value}`
 
-export const barsToOperations = (bars: readonly OperationBar[]): Operation[] =>
+export const barsToCheckerOperations = (bars: readonly OperationTimeBar[]): HistoryOperation[] =>
   bars.map(({ client, kind, value, from, to }, id) => ({
     id,
     process: client,
@@ -39,7 +40,7 @@ export const barsToOperations = (bars: readonly OperationBar[]): Operation[] =>
     return: to,
   }))
 
-export interface BarHistoryVerdict {
+export interface OperationBarsVerdict {
   readonly isLinearizable: boolean
   readonly why: string
   /** Indexes of the bars that contradict each other. */
@@ -48,8 +49,8 @@ export interface BarHistoryVerdict {
   readonly points: readonly { readonly index: number; readonly at: number }[]
 }
 
-export function checkBarsLinearizable(bars: readonly OperationBar[]): BarHistoryVerdict {
-  const [part] = checkLinearizability(barsToOperations(bars), { model: 'register' }).parts
+export function checkBarsLinearizable(bars: readonly OperationTimeBar[]): OperationBarsVerdict {
+  const [part] = checkLinearizability(barsToCheckerOperations(bars), { model: 'register' }).parts
   if (part !== undefined && part.conclusion !== 'linearizable') {
     const why = (part.reason ?? '').replaceAll('(process ', '(')
     return { isLinearizable: false, why, culprits: (part.smallest ?? []).map(({ id }) => id), points: [] }
@@ -61,6 +62,6 @@ export function checkBarsLinearizable(bars: readonly OperationBar[]): BarHistory
     const latest = Math.min(...ordered.slice(position).map(({ to }) => to))
     return { index, at: earliest + ((latest - earliest) * (position + 1)) / (order.length + 1) }
   })
-  const why = `a single copy gives these answers in the order ${ordered.map(barLabel).join(', ')}`
+  const why = `a single copy gives these answers in the order ${ordered.map(formatOperationBarLabel).join(', ')}`
   return { isLinearizable: true, why, culprits: [], points }
 }

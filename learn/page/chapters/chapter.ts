@@ -6,10 +6,10 @@
  * There are four kinds of scenario: a simulated cluster (board), precomputed pictures (stage), a history of
  * operations that the reader can edit, and a side-by-side run of several protocols (race).
  */
-import type { GuidedRunScript } from '../board/guided-run.ts'
-import type { RaceConditions, RaceProtocolName } from '../race/conditions.ts'
-import type { StageFrame } from '../stage/frame.ts'
-import type { OperationBar } from './bars.ts'
+import type { TutorialRunScript } from '../board/guided-run.ts'
+import type { ProtocolRaceSettings, RaceProtocolName } from '../race/conditions.ts'
+import type { SlideshowFrame } from '../stage/frame.ts'
+import type { OperationTimeBar } from './bars.ts'
 
 export interface Chapter {
   /** The file's name without `.md`: `03-chain-replication`. Part of links to the page; never changes. */
@@ -20,7 +20,7 @@ export interface Chapter {
   readonly summary: string
   readonly question: QuizQuestion
   /** The scenarios in the order in which to run them. Never empty. */
-  readonly scenarios: readonly Scenario[]
+  readonly scenarios: readonly ChapterScenario[]
 }
 
 /** A quiz question, which the reader answers before the scenario runs. */
@@ -35,7 +35,11 @@ export interface QuizQuestion {
   readonly because: string
 }
 
-export type Scenario = BoardScenario | SlideshowScenario | HistoryScenario | RaceScenario
+export type ChapterScenario =
+  | SimulatedClusterScenario
+  | SlideshowScenario
+  | DraggableHistoryScenario
+  | ProtocolRaceScenario
 
 interface Named {
   /** Unique within the chapter. It is part of URLs, so it must never change. */
@@ -49,10 +53,10 @@ interface Named {
 }
 
 /**
- * A scenario that runs the real protocol code in a simulated cluster (a `SimulationBoard`). To show the
+ * A scenario that runs the real protocol code in a simulated cluster (a `InteractiveSimulation`). To show the
  * failure that a protocol rule prevents, `options.mutant` switches that rule off.
  */
-export interface BoardScenario extends Named, GuidedRunScript {
+export interface SimulatedClusterScenario extends Named, TutorialRunScript {
   readonly kind: 'board'
   readonly expect: {
     readonly verdict: 'linearizable' | 'not-linearizable'
@@ -66,7 +70,7 @@ export interface BoardScenario extends Named, GuidedRunScript {
 /** A scenario of precomputed frames, which are the same every time. */
 export interface SlideshowScenario extends Named {
   readonly kind: 'stage'
-  frames(): readonly StageFrame[]
+  frames(): readonly SlideshowFrame[]
   /**
    * The verdict of the checker on the clients' operations; null where no client does anything.
    */
@@ -81,27 +85,27 @@ export interface SlideshowScenario extends Named {
 export interface EditableRaftLogs {
   readonly initial: Readonly<Record<string, string>>
   /** @throws {RangeError} the logs are impossible in Raft. The message is written for the reader. */
-  frames(logs: Readonly<Record<string, string>>): readonly StageFrame[]
+  frames(logs: Readonly<Record<string, string>>): readonly SlideshowFrame[]
 }
 
 /**
  * A history of client operations. The reader drags them along a time axis, and sim/checker checks whether the
  * history is linearizable.
  */
-export interface HistoryScenario extends Named {
+export interface DraggableHistoryScenario extends Named {
   readonly kind: 'history'
-  readonly bars: readonly OperationBar[]
+  readonly bars: readonly OperationTimeBar[]
   readonly expect: 'linearizable' | 'not-linearizable'
 }
 
 /** Several protocols side by side, under conditions that the reader may change. */
-export interface RaceScenario extends Named {
+export interface ProtocolRaceScenario extends Named {
   readonly kind: 'race'
-  readonly conditions: RaceConditions
-  readonly stops: readonly RaceStop[]
+  readonly conditions: ProtocolRaceSettings
+  readonly stops: readonly ProtocolRacePausePoint[]
 }
 
-export interface RaceStop {
+export interface ProtocolRacePausePoint {
   readonly atMs: number
   readonly text: string
   /** The protocols to highlight during this pause of the playback. */

@@ -1,10 +1,10 @@
 /**
  * The guide as one sequence of slides, and the URL fragment of each slide: `7`, `7/old-clean/4`, `7/answer`.
  */
-import type { Chapter, Scenario } from './chapter.ts'
+import type { Chapter, ChapterScenario } from './chapter.ts'
 import { CHAPTERS } from './chapters.ts'
 
-export type Slide = 'question' | Scenario | 'answer'
+export type Slide = 'question' | ChapterScenario | 'answer'
 
 export interface GuidePosition {
   readonly chapter: Chapter
@@ -46,14 +46,14 @@ export function adjacentSlidePosition({ chapter, slide }: GuidePosition, by: -1 
   return all[all.findIndex((each) => each.chapter === chapter && each.slide === slide) + by] ?? null
 }
 
-export function formatGuideAddress({ chapter, slide, stop, changes }: GuidePosition): string {
+export function formatGuideUrlFragment({ chapter, slide, stop, changes }: GuidePosition): string {
   if (slide === 'question') return String(chapter.number)
   const path = `${chapter.number}/${idOf(slide)}${stop > 0 && Number.isFinite(stop) ? `/${stop + 1}` : ''}`
   return changes ? `${path}?${changes}` : path
 }
 
 /** @returns the position in the guide, or an error message if the address is invalid. */
-export function parseGuideAddress(address: string): GuidePosition | string {
+export function parseGuideUrlFragment(address: string): GuidePosition | string {
   const [path = '', changes] = address.split('?')
   const [first, name, number] = path.toLowerCase().split('/')
   const chapter = CHAPTERS.find(({ id, number }) => number === Number(first) || id === first)

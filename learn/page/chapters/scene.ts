@@ -1,8 +1,8 @@
 import { SCENARIO_START_MS } from './actions.ts'
-import type { BoardScenario, SlideshowScenario } from './chapter.ts'
+import type { SimulatedClusterScenario, SlideshowScenario } from './chapter.ts'
 
 /** Creates a scenario that is a series of precomputed pictures. It is not checked for linearizability. */
-export const slideshowScenario = (
+export const createSlideshowScenario = (
   id: string,
   title: string,
   outcome: string,
@@ -24,9 +24,9 @@ type Usual = 'options' | 'fromMs' | 'expect'
  * Creates a scenario that runs in a simulated cluster. By default it uses the default options, and is
  * expected to be linearizable. By default the display also skips the first 800 ms of the scenario's actions.
  */
-export const boardScenario = (
-  scenario: Omit<BoardScenario, 'kind' | Usual> & Partial<Pick<BoardScenario, Usual>>,
-): BoardScenario => ({
+export const createSimulatedClusterScenario = (
+  scenario: Omit<SimulatedClusterScenario, 'kind' | Usual> & Partial<Pick<SimulatedClusterScenario, Usual>>,
+): SimulatedClusterScenario => ({
   kind: 'board',
   options: {},
   fromMs: SCENARIO_START_MS + 800,

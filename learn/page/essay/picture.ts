@@ -1,41 +1,47 @@
 /** Reduces the view of a simulated cluster to the few things that a figure of the essay shows. */
-import type { BoardView, LeaseView, MessageView, OperationView, VersionView } from '../board/view.ts'
+import type {
+  ClientOperationView,
+  KeyVersionView,
+  LeaseView,
+  MessageView,
+  SimulatedClusterView,
+} from '../board/view.ts'
 
-export interface EssayPicture {
-  readonly servers: readonly ServerPicture[]
+export interface EssayFigureState {
+  readonly servers: readonly EssayFigureServer[]
   /** The members of the chain as the coordinator has decided them, head first. */
   readonly members: readonly string[]
-  readonly messages: readonly MessagePicture[]
+  readonly messages: readonly EssayFigureMessage[]
   /** The operations of each client since the story began. */
-  readonly operations: Readonly<Record<string, readonly OperationPicture[]>>
+  readonly operations: Readonly<Record<string, readonly EssayFigureOperation[]>>
   /** The links that are cut, each as its sender and its receiver. */
   readonly cut: readonly (readonly [string, string])[]
 }
 
-export interface ServerPicture {
+export interface EssayFigureServer {
   readonly name: string
   /** The role that the server believes it has, or `dead`. */
   readonly role: string
   /** The versions of the one key, oldest first. */
-  readonly versions: readonly VersionView[]
+  readonly versions: readonly KeyVersionView[]
   readonly lease: LeaseView | null
 }
 
-export type PictureMessageKind = 'write' | 'ack' | 'query' | 'read'
+export type EssayFigureMessageKind = 'write' | 'ack' | 'query' | 'read'
 
-export interface MessagePicture extends Pick<MessageView, 'id' | 'from' | 'to' | 'sentMs' | 'dueMs'> {
-  readonly sort: PictureMessageKind
+export interface EssayFigureMessage extends Pick<MessageView, 'id' | 'from' | 'to' | 'sentMs' | 'dueMs'> {
+  readonly sort: EssayFigureMessageKind
   /** A value, or one sign. */
   readonly sign: string
 }
 
-export interface OperationPicture extends Pick<OperationView, 'id' | 'state'> {
+export interface EssayFigureOperation extends Pick<ClientOperationView, 'id' | 'state'> {
   /** The value that is written, or that was read. It is null while a read has no answer. */
   readonly value: string | null
 }
 
 /** Every run of the essay begins like this. A figure shows it while its run is recorded. */
-export const INITIAL_PICTURE: EssayPicture = {
+export const INITIAL_ESSAY_FIGURE_STATE: EssayFigureState = {
   servers: ['head', 'middle', 'tail'].map((role, i) => ({
     name: `n${i + 1}`,
     role,
@@ -52,10 +58,10 @@ export const INITIAL_PICTURE: EssayPicture = {
  * @param story.end - the last view of the run. It has the answers of the reads, which their replies carry.
  * @param story.fromMs - earlier operations only prepare the run, and are left out.
  */
-export function viewToEssayPicture(
-  view: BoardView,
-  story: { readonly end: BoardView; readonly fromMs: number },
-): EssayPicture {
+export function viewToEssayFigureState(
+  view: SimulatedClusterView,
+  story: { readonly end: SimulatedClusterView; readonly fromMs: number },
+): EssayFigureState {
   const operations = view.clients.map(({ name, operations }) => [
     name,
     operations
@@ -80,13 +86,16 @@ export function viewToEssayPicture(
   }
 }
 
-function valueIn({ text, state, answer }: OperationView): string | null {
+function valueIn({ text, state, answer }: ClientOperationView): string | null {
   if (text.startsWith('put')) return text.at(-1) ?? null
   return state === 'ok' ? (answer?.[0] ?? null) : null
 }
 
 /** Returns null for a message that the essay does not introduce. */
-function shownAs(message: MessageView, end: BoardView): Pick<MessagePicture, 'sort' | 'sign'> | null {
+function shownAs(
+  message: MessageView,
+  end: SimulatedClusterView,
+): Pick<EssayFigureMessage, 'sort' | 'sign'> | null {
   const { kind, fields, from, to, sentMs } = message
   const valueAt = (client: string) => {
     const { operations = [] } = end.clients.find(({ name }) => name === client) ?? {}

@@ -1,12 +1,12 @@
 /** The races of the essay. test/learn/page/chapters/essay.test.ts checks each verdict against its numbers. */
-import { LOAD_START_MS, type RaceConditions, type RaceProtocolName } from '../race/conditions.ts'
-import { RACE_SCENARIOS } from '../race/races.ts'
+import { LOAD_START_MS, type ProtocolRaceSettings, type RaceProtocolName } from '../race/conditions.ts'
+import { PROTOCOL_RACE_SCENARIOS } from '../race/races.ts'
 
 /** One of the loads that a reader can try in a figure. */
-export interface LoadFigureChoice {
+export interface WorkloadChoice {
   /** The label of its button. */
   readonly title: string
-  readonly conditions: RaceConditions
+  readonly conditions: ProtocolRaceSettings
   /** The kind of request whose time the figure shows. */
   readonly shows: 'read' | 'write'
   readonly verdict: string
@@ -15,8 +15,8 @@ export interface LoadFigureChoice {
 /** The essay shows this part of a race. */
 export const SHOWN_TIME_RANGE_MS = { from: LOAD_START_MS, until: LOAD_START_MS + 700 } as const
 
-function conditionsOf(race: string, changes: Partial<RaceConditions>): RaceConditions {
-  const found = RACE_SCENARIOS.find(({ id }) => id === race)
+function conditionsOf(race: string, changes: Partial<ProtocolRaceSettings>): ProtocolRaceSettings {
+  const found = PROTOCOL_RACE_SCENARIOS.find(({ id }) => id === race)
   if (found === undefined) throw new RangeError(`there is no race ${race}`)
   return { ...found.conditions, ...changes }
 }
@@ -24,7 +24,7 @@ function conditionsOf(race: string, changes: Partial<RaceConditions>): RaceCondi
 const reads = (rate: number, protocols: readonly RaceProtocolName[]) =>
   conditionsOf('reads', { rate, protocols, readPercent: 100 })
 
-export const BOTTLENECK_LOADS: readonly LoadFigureChoice[] = [
+export const BOTTLENECK_WORKLOAD_CHOICES: readonly WorkloadChoice[] = [
   {
     title: '100 reads a second',
     conditions: reads(100, ['chain']),
@@ -41,7 +41,7 @@ export const BOTTLENECK_LOADS: readonly LoadFigureChoice[] = [
 
 const RIVALS = ['craq', 'raft-lease'] as const
 
-export const CRAQ_VERSUS_RAFT_LOADS: readonly LoadFigureChoice[] = [
+export const CRAQ_VERSUS_RAFT_WORKLOADS: readonly WorkloadChoice[] = [
   {
     title: '500 reads a second',
     conditions: reads(500, RIVALS),

@@ -2,34 +2,41 @@
  * The told runs of the essay "CRAQ in five minutes". Each begins with the value A at all three servers.
  * test/learn/page/chapters/essay.test.ts checks each sentence against the run.
  */
-import type { TimedAction } from '../board/action.ts'
-import type { GuidedRunScript } from '../board/guided-run.ts'
+import type { TimedVisitorAction } from '../board/action.ts'
+import type { TutorialRunScript } from '../board/guided-run.ts'
 import type { BoardOptions } from '../board/options.ts'
-import type { TutorialStop } from '../board/stop.ts'
-import { crashAt, cutLinkAt, getAt, putAt, SCENARIO_START_MS, slowLinkAt } from '../chapters/actions.ts'
+import type { TutorialPausePoint } from '../board/stop.ts'
 import {
-  chainIs,
-  hasLease,
-  hasVersions,
-  isDown,
-  isInFlight,
+  SCENARIO_START_MS,
+  scheduleCrash,
+  scheduleGet,
+  scheduleLinkCut,
+  scheduleLinkSlowdown,
+  schedulePut,
+} from '../chapters/actions.ts'
+import {
+  chainHasMembers,
+  checkerBlamesOperations,
   isLinearizable,
-  not,
-  operationIs,
+  messageIsInFlight,
+  negateCondition,
+  operationHasState,
   operationReturned,
-  operationsContradict,
-  replicasMatch,
-  stopWhen,
+  pauseTutorialWhen,
+  processesAreDown,
+  replicasHaveFields,
+  replicasHaveKeyVersions,
+  serversHaveLease,
 } from '../chapters/stop-conditions.ts'
 
 /** One of the things that a reader can try in a figure. */
-export interface EssayScenario extends GuidedRunScript {
+export interface EssayScenario extends TutorialRunScript {
   /** The label of its button. */
   readonly title: string
 }
 
-export const WRITING_CLIENT = 'client-1'
-export const READING_CLIENT = 'client-2'
+export const WRITING_CLIENT_NAME = 'client-1'
+export const READING_CLIENT_NAME = 'client-2'
 const SERVERS = ['n1', 'n2', 'n3']
 
 /**
@@ -37,17 +44,19 @@ const SERVERS = ['n1', 'n2', 'n3']
  */
 const STORY_MS = 500 - SCENARIO_START_MS
 const PREPARATION = [
-  putAt(STORY_MS - 500, WRITING_CLIENT, 'x', 'A'),
-  ...SERVERS.map((server) => getAt(STORY_MS - 500, READING_CLIENT, 'y', server)),
+  schedulePut(STORY_MS - 500, WRITING_CLIENT_NAME, 'x', 'A'),
+  ...SERVERS.map((server) => scheduleGet(STORY_MS - 500, READING_CLIENT_NAME, 'y', server)),
 ]
-const WRITE = putAt(STORY_MS, WRITING_CLIENT, 'x', 'B')
-const read = (afterMs: number, server: string) => getAt(STORY_MS + afterMs, READING_CLIENT, 'x', server)
-const slow = (from: string, to: string, factor: number) => slowLinkAt(STORY_MS - 100, from, to, factor)
+const WRITE = schedulePut(STORY_MS, WRITING_CLIENT_NAME, 'x', 'B')
+const read = (afterMs: number, server: string) =>
+  scheduleGet(STORY_MS + afterMs, READING_CLIENT_NAME, 'x', server)
+const slow = (from: string, to: string, factor: number) =>
+  scheduleLinkSlowdown(STORY_MS - 100, from, to, factor)
 
 function trial(
   title: string,
-  story: readonly TimedAction[],
-  stops: readonly TutorialStop[],
+  story: readonly TimedVisitorAction[],
+  stops: readonly TutorialPausePoint[],
   options: Partial<BoardOptions> = {},
 ): EssayScenario {
   return {
@@ -61,20 +70,20 @@ function trial(
   }
 }
 
-const begin = (say: string) => stopWhen(say, '', hasVersions('n1 n2 n3', 'A clean'))
-const WRITTEN = operationIs('put x=B', 'ok')
+const begin = (say: string) => pauseTutorialWhen(say, '', replicasHaveKeyVersions('n1 n2 n3', 'A clean'))
+const WRITTEN = operationHasState('put x=B', 'ok')
 
-export const OPENING_SCENARIO = trial(
+export const OPENING_FIGURE_SCENARIO = trial(
   'One write and one dirty read',
   [slow('n2', 'n1', 9), WRITE, read(75, 'n1')],
   [
     begin('Every server holds A.'),
-    stopWhen(
+    pauseTutorialWhen(
       'The head is not sure about B, so it asks the tail.',
       'n1',
-      isInFlight('n1>n3', 'version-query'),
+      messageIsInFlight('n1>n3', 'version-query'),
     ),
-    stopWhen('The reader has B.', '', WRITTEN, operationReturned('get x at n1', 'B')),
+    pauseTutorialWhen('The reader has B.', '', WRITTEN, operationReturned('get x at n1', 'B')),
   ],
 )
 
@@ -84,21 +93,25 @@ export const CHAIN_SCENARIOS = [
     [WRITE, read(220, 'n3')],
     [
       begin('All three servers hold the value A.'),
-      stopWhen(
+      pauseTutorialWhen(
         'The head has B, and passes it on.',
         'n1',
-        hasVersions('n1', 'B dirty, A clean'),
-        hasVersions('n2', 'A clean'),
+        replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+        replicasHaveKeyVersions('n2', 'A clean'),
       ),
-      stopWhen(
+      pauseTutorialWhen(
         'B has reached the tail, so every server has it. B is committed.',
         'n3',
-        hasVersions('n3', 'B clean'),
+        replicasHaveKeyVersions('n3', 'B clean'),
       ),
-      stopWhen('The acknowledgement has travelled back. The write is done.', WRITING_CLIENT, WRITTEN),
-      stopWhen(
+      pauseTutorialWhen(
+        'The acknowledgement has travelled back. The write is done.',
+        WRITING_CLIENT_NAME,
+        WRITTEN,
+      ),
+      pauseTutorialWhen(
         'The reader asks the tail, and gets B.',
-        READING_CLIENT,
+        READING_CLIENT_NAME,
         operationReturned('get x at n3', 'B'),
       ),
     ],
@@ -108,12 +121,12 @@ export const CHAIN_SCENARIOS = [
 
 const UNDER_WAY = [
   begin('A is clean everywhere. The link to the tail is slow today.'),
-  stopWhen(
+  pauseTutorialWhen(
     'B is dirty at the head and the middle. It has not reached the tail.',
     'n1 n2',
-    hasVersions('n2', 'B dirty, A clean'),
-    hasVersions('n1', 'B dirty, A clean'),
-    hasVersions('n3', 'A clean'),
+    replicasHaveKeyVersions('n2', 'B dirty, A clean'),
+    replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+    replicasHaveKeyVersions('n3', 'A clean'),
   ),
 ]
 
@@ -123,9 +136,9 @@ export const CLEAN_AND_DIRTY_SCENARIOS = [
     [read(0, 'n1')],
     [
       begin('A is clean everywhere. The reader asks the head.'),
-      stopWhen(
+      pauseTutorialWhen(
         'The head answers A by itself. The tail has had no work.',
-        READING_CLIENT,
+        READING_CLIENT_NAME,
         operationReturned('get x at n1', 'A'),
       ),
     ],
@@ -135,19 +148,23 @@ export const CLEAN_AND_DIRTY_SCENARIOS = [
     [slow('n2', 'n3', 20), WRITE, read(70, 'n1')],
     [
       ...UNDER_WAY,
-      stopWhen(
+      pauseTutorialWhen(
         'The read finds a dirty value, so the head asks the tail. What will the reader get?',
         'n1',
-        isInFlight('n1>n3', 'version-query'),
+        messageIsInFlight('n1>n3', 'version-query'),
       ),
-      stopWhen(
+      pauseTutorialWhen(
         'The reader gets A, because the tail has not committed B. The write is not done, so that is correct.',
-        READING_CLIENT,
+        READING_CLIENT_NAME,
         operationReturned('get x at n1', 'A'),
-        hasVersions('n3', 'A clean'),
-        operationIs('put x=B', 'open'),
+        replicasHaveKeyVersions('n3', 'A clean'),
+        operationHasState('put x=B', 'open'),
       ),
-      stopWhen('B has reached the tail. Its acknowledgement has made B clean everywhere.', '', WRITTEN),
+      pauseTutorialWhen(
+        'B has reached the tail. Its acknowledgement has made B clean everywhere.',
+        '',
+        WRITTEN,
+      ),
     ],
   ),
 ]
@@ -155,30 +172,30 @@ export const CLEAN_AND_DIRTY_SCENARIOS = [
 const SLOW_ACK = [slow('n2', 'n1', 40), WRITE, read(110, 'n3'), read(190, 'n1')]
 const SEEN_AT_TAIL = [
   begin('A is clean everywhere. The link back to the head is slow today.'),
-  stopWhen(
+  pauseTutorialWhen(
     'The tail has committed B, and the reader has seen it there. The head does not know yet.',
-    `n3 ${READING_CLIENT}`,
+    `n3 ${READING_CLIENT_NAME}`,
     operationReturned('get x at n3', 'B'),
-    hasVersions('n1', 'B dirty, A clean'),
+    replicasHaveKeyVersions('n1', 'B dirty, A clean'),
   ),
 ]
 
-export const WRONG_ANSWER_SCENARIOS = [
+export const INCORRECT_READ_SCENARIOS = [
   trial(
     'The dirty value',
     [slow('n2', 'n3', 40), WRITE, read(70, 'n1'), read(150, 'n3')],
     [
       ...UNDER_WAY,
-      stopWhen(
+      pauseTutorialWhen(
         'The head answers with its dirty value, B.',
-        `n1 ${READING_CLIENT}`,
+        `n1 ${READING_CLIENT_NAME}`,
         operationReturned('get x at n1', 'B'),
       ),
-      stopWhen(
+      pauseTutorialWhen(
         'Wrong: the next read, at the tail, gets A. The reader has gone back in time.',
-        READING_CLIENT,
+        READING_CLIENT_NAME,
         operationReturned('get x at n3', 'A'),
-        operationsContradict('get x at n1', 'get x at n3'),
+        checkerBlamesOperations('get x at n1', 'get x at n3'),
       ),
     ],
     { mutant: 'dirty-reads' },
@@ -188,25 +205,25 @@ export const WRONG_ANSWER_SCENARIOS = [
     SLOW_ACK,
     [
       ...SEEN_AT_TAIL,
-      stopWhen(
+      pauseTutorialWhen(
         'Wrong: the head answers with its clean value, A. The reader has gone back in time.',
-        READING_CLIENT,
+        READING_CLIENT_NAME,
         operationReturned('get x at n1', 'A'),
-        operationsContradict('get x at n3', 'get x at n1'),
+        checkerBlamesOperations('get x at n3', 'get x at n1'),
       ),
     ],
     { mutant: 'old-clean-value' },
   ),
   trial('Ask the tail', SLOW_ACK, [
     ...SEEN_AT_TAIL,
-    stopWhen(
+    pauseTutorialWhen(
       'The next read goes to the head, which asks the tail.',
       'n1',
-      isInFlight('n1>n3', 'version-query'),
+      messageIsInFlight('n1>n3', 'version-query'),
     ),
-    stopWhen(
+    pauseTutorialWhen(
       'Right: the reader gets B again.',
-      READING_CLIENT,
+      READING_CLIENT_NAME,
       operationReturned('get x at n1', 'B'),
       isLinearizable,
     ),
@@ -217,26 +234,26 @@ function death(role: string, server: string, repair: string): EssayScenario {
   const others = SERVERS.filter((other) => other !== server).join(' ')
   return trial(
     `Kill the ${role}`,
-    [crashAt(STORY_MS, server), putAt(STORY_MS + 150, WRITING_CLIENT, 'x', 'B')],
+    [scheduleCrash(STORY_MS, server), schedulePut(STORY_MS + 150, WRITING_CLIENT_NAME, 'x', 'B')],
     [
       begin('The chain is whole.'),
-      stopWhen(
+      pauseTutorialWhen(
         `The ${role} is dead, so the write of B has to wait.`,
         server,
-        operationIs('put x=B', 'open'),
-        isDown(server),
+        operationHasState('put x=B', 'open'),
+        processesAreDown(server),
       ),
-      stopWhen(
+      pauseTutorialWhen(
         `The coordinator removes it. ${repair}`,
         'coordinator-1',
-        chainIs(others),
-        operationIs('put x=B', 'open'),
+        chainHasMembers(others),
+        operationHasState('put x=B', 'open'),
       ),
-      stopWhen(
+      pauseTutorialWhen(
         'The write is done, and both servers have B.',
-        WRITING_CLIENT,
+        WRITING_CLIENT_NAME,
         WRITTEN,
-        hasVersions(others, 'B clean'),
+        replicasHaveKeyVersions(others, 'B clean'),
       ),
     ],
     { exactlyOnce: true }, // lets the writer repeat a write that it has sent to a dead head
@@ -250,15 +267,17 @@ export const DEAD_MEMBER_SCENARIOS = [
 ]
 
 const CUT_OFF = [
-  ...['n1', 'n3', WRITING_CLIENT, 'coordinator-1'].map((other) => cutLinkAt(STORY_MS, 'n2', other)),
-  putAt(STORY_MS + 5000, WRITING_CLIENT, 'x', 'B'),
+  ...['n1', 'n3', WRITING_CLIENT_NAME, 'coordinator-1'].map((other) =>
+    scheduleLinkCut(STORY_MS, 'n2', other),
+  ),
+  schedulePut(STORY_MS + 5000, WRITING_CLIENT_NAME, 'x', 'B'),
   read(6000, 'n2'),
 ]
-const LEFT_BEHIND = stopWhen(
+const LEFT_BEHIND = pauseTutorialWhen(
   'B is written without the middle. There, the old value A still looks clean.',
   'n2',
   WRITTEN,
-  hasVersions('n2', 'A clean'),
+  replicasHaveKeyVersions('n2', 'A clean'),
 )
 
 export const REMOVED_MEMBER_SCENARIOS = [
@@ -267,36 +286,40 @@ export const REMOVED_MEMBER_SCENARIOS = [
     CUT_OFF,
     [
       begin('The middle is about to lose all its links, except the one to the reader.'),
-      stopWhen(
+      pauseTutorialWhen(
         'The coordinator removes the silent middle. No message can tell it so.',
         'n2 coordinator-1',
-        chainIs('n1 n3'),
-        replicasMatch('n2', { role: 'middle' }),
+        chainHasMembers('n1 n3'),
+        replicasHaveFields('n2', { role: 'middle' }),
       ),
       LEFT_BEHIND,
-      stopWhen(
+      pauseTutorialWhen(
         'Wrong: the removed server answers A, although the write of B was done.',
-        READING_CLIENT,
+        READING_CLIENT_NAME,
         operationReturned('get x at n2', 'A'),
-        operationsContradict('put x=B', 'get x at n2'),
+        checkerBlamesOperations('put x=B', 'get x at n2'),
       ),
     ],
     { mutant: 'no-lease-check' },
   ),
   trial('With a lease', CUT_OFF, [
     begin('The bar of each server is its lease. The middle is about to lose its links.'),
-    stopWhen(
+    pauseTutorialWhen(
       'The middle could not renew its lease, and it has ended.',
       'n2',
-      not(hasLease('n2')),
-      chainIs('n1 n2 n3'),
+      negateCondition(serversHaveLease('n2')),
+      chainHasMembers('n1 n2 n3'),
     ),
-    stopWhen('Only now does the coordinator remove the middle.', 'n2 coordinator-1', chainIs('n1 n3')),
+    pauseTutorialWhen(
+      'Only now does the coordinator remove the middle.',
+      'n2 coordinator-1',
+      chainHasMembers('n1 n3'),
+    ),
     LEFT_BEHIND,
-    stopWhen(
+    pauseTutorialWhen(
       'Right: without its lease, the removed server gives no answer. The reader can ask another one.',
-      READING_CLIENT,
-      operationIs('get x at n2', 'failed'),
+      READING_CLIENT_NAME,
+      operationHasState('get x at n2', 'failed'),
       isLinearizable,
     ),
   ]),

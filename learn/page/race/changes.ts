@@ -2,7 +2,12 @@
  * Encodes the settings that a visitor has changed in a race (a side-by-side run of several protocols) as a
  * part of the URL: `replicas=5&crash=first@1200`.
  */
-import { RACE_MS, RACE_PROTOCOL_NAMES, type RaceConditions, REPLICA_POSITIONS } from './conditions.ts'
+import {
+  type ProtocolRaceSettings,
+  RACE_BASE_DURATION_MS,
+  RACE_PROTOCOL_NAMES,
+  REPLICA_POSITIONS,
+} from './conditions.ts'
 
 export const RACE_SETTING_SLIDERS = [
   { name: 'replicas', label: 'Replicas', unit: '', min: 3, max: 7, step: 1 },
@@ -13,15 +18,21 @@ export const RACE_SETTING_SLIDERS = [
   { name: 'distanceMs', label: 'Sites', unit: ' ms apart', min: 0, max: 100, step: 10 },
 ] as const
 
-export const LANES_MIN = 2
-export const LANES_MAX = 4
+export const COMPARED_PROTOCOLS_MIN = 2
+export const COMPARED_PROTOCOLS_MAX = 4
 
-const fieldsOf = ({ crash, ...others }: RaceConditions): string[] => [
+const fieldsOf = ({ crash, ...others }: ProtocolRaceSettings): string[] => [
   ...Object.entries(others).map(([name, value]) => `${name}=${value}`),
   `crash=${crash === null ? 'none' : `${crash.position}@${crash.atMs}`}`,
 ]
 
-export function encodeConditionChanges({ from, to }: { from: RaceConditions; to: RaceConditions }): string {
+export function encodeRaceSettingChanges({
+  from,
+  to,
+}: {
+  from: ProtocolRaceSettings
+  to: ProtocolRaceSettings
+}): string {
   const before = fieldsOf(from)
   return fieldsOf(to)
     .filter((field) => !before.includes(field))
@@ -29,11 +40,14 @@ export function encodeConditionChanges({ from, to }: { from: RaceConditions; to:
 }
 
 /** Applies changes. Those that are unknown or out of range are ignored. */
-export function applyConditionChanges(conditions: RaceConditions, changes: string): RaceConditions {
+export function applyRaceSettingChanges(
+  conditions: ProtocolRaceSettings,
+  changes: string,
+): ProtocolRaceSettings {
   return Object.assign({}, conditions, ...changes.split('&').map(changeOf))
 }
 
-function changeOf(field: string): Partial<RaceConditions> {
+function changeOf(field: string): Partial<ProtocolRaceSettings> {
   const [name = '', value = ''] = field.split('=')
   const [where, when] = value.split('@')
   const position = REPLICA_POSITIONS.find((each) => each === where)
@@ -42,10 +56,17 @@ function changeOf(field: string): Partial<RaceConditions> {
   if (range !== undefined) return isWithin(value, range) ? { [name]: Number(value) } : {}
   if (name === 'slow' && position !== undefined) return { slow: position }
   if (name === 'crash' && value === 'none') return { crash: null }
-  if (name === 'crash' && position !== undefined && isWithin(when ?? '', { min: 0, max: RACE_MS }))
+  if (
+    name === 'crash' &&
+    position !== undefined &&
+    isWithin(when ?? '', { min: 0, max: RACE_BASE_DURATION_MS })
+  )
     return { crash: { position, atMs: Number(when) } }
-  const protocols = RACE_PROTOCOL_NAMES.filter((each) => value.split(',').includes(each)).slice(0, LANES_MAX)
-  return name === 'protocols' && protocols.length >= LANES_MIN ? { protocols } : {}
+  const protocols = RACE_PROTOCOL_NAMES.filter((each) => value.split(',').includes(each)).slice(
+    0,
+    COMPARED_PROTOCOLS_MAX,
+  )
+  return name === 'protocols' && protocols.length >= COMPARED_PROTOCOLS_MIN ? { protocols } : {}
 }
 
 const isWithin = (text: string, { min, max }: { min: number; max: number }): boolean =>

@@ -29,7 +29,7 @@ export const RACE_PROTOCOL_NAMES = Object.keys(RACE_PROTOCOLS) as readonly RaceP
 export const REPLICA_POSITIONS = ['first', 'second', 'last'] as const
 export type ReplicaPosition = (typeof REPLICA_POSITIONS)[number]
 
-export interface RaceConditions {
+export interface ProtocolRaceSettings {
   readonly seed: number
   readonly protocols: readonly RaceProtocolName[]
   readonly replicas: number
@@ -47,7 +47,7 @@ export interface RaceConditions {
 }
 
 /** The machines, which are the same in all races. */
-export const MACHINE_TIMINGS = {
+export const SIMULATED_MACHINE_TIMINGS = {
   delayMs: healthy.delay,
   syncMs: healthy.costs.syncUs / 1000,
   messageMs: healthy.costs.messageUs / 1000,
@@ -62,24 +62,27 @@ export const WORKLOAD_KEYS = Array.from({ length: healthy.records }, (_, i) => `
  */
 const FIRST_READ_MS = 120
 export const LOAD_START_MS = 200
-export const RACE_MS = healthy.seconds * 1000
+export const RACE_BASE_DURATION_MS = healthy.seconds * 1000
 /** The simulation continues for at least this long after a crash, so that the recovery can be seen. */
 const RECOVERY_MS = 4000
 
-export const raceDurationMs = ({ crash }: RaceConditions): number =>
-  Math.max(RACE_MS, (crash?.atMs ?? 0) + RECOVERY_MS)
+export const raceDurationMs = ({ crash }: ProtocolRaceSettings): number =>
+  Math.max(RACE_BASE_DURATION_MS, (crash?.atMs ?? 0) + RECOVERY_MS)
 
-export const replicaIndexAtPosition = (position: ReplicaPosition, { replicas }: RaceConditions): number =>
-  ({ first: 0, second: 1, last: replicas - 1 })[position]
+export const replicaIndexAtPosition = (
+  position: ReplicaPosition,
+  { replicas }: ProtocolRaceSettings,
+): number => ({ first: 0, second: 1, last: replicas - 1 })[position]
 
 /**
  * Returns how many replicas are at site A, one of two data centres. Site A gets the first replicas, just
  * enough for a majority. This is the best placement for every protocol: a leader has its majority nearby, and
  * a chain crosses between the sites only once.
  */
-export const replicaCountAtSiteA = ({ replicas }: RaceConditions): number => Math.floor(replicas / 2) + 1
+export const replicaCountInMajoritySite = ({ replicas }: ProtocolRaceSettings): number =>
+  Math.floor(replicas / 2) + 1
 
-export interface RaceRequest {
+export interface RaceWorkloadRequest {
   readonly atMs: number
   /** Client 0 is at site A, and client 1 at site B. */
   readonly client: number
@@ -91,9 +94,9 @@ export interface RaceRequest {
  * Generates all requests in advance. Their times do not depend on the answers, so a slow protocol gets as
  * many requests as a fast one.
  */
-export function generateRaceRequests(conditions: RaceConditions): RaceRequest[] {
+export function generateRaceRequests(conditions: ProtocolRaceSettings): RaceWorkloadRequest[] {
   const rng = new Rng(conditions.seed).fork('requests')
-  const requests: RaceRequest[] = [
+  const requests: RaceWorkloadRequest[] = [
     { atMs: 0, client: 0, kind: 'write', key: 'k0' },
     { atMs: FIRST_READ_MS, client: 1, kind: 'read', key: 'k1' },
   ]

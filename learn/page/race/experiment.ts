@@ -2,33 +2,43 @@
  * Converts between the conditions of a race, which the page's controls change, and an experiment of
  * `catenary compare`. So both simulate the same machines.
  */
-import { type ExperimentDescription, parseDescription } from '../../../compare/description/description.ts'
+import {
+  type ExperimentDescription,
+  parseExperimentDescription,
+} from '../../../compare/description/description.ts'
 import { buildExperiment } from '../../../compare/description/experiment.ts'
-import { clientName, findLinkConditions, replicaName } from '../../../compare/description/network.ts'
+import {
+  clientNameAtIndex,
+  findLinkConditions,
+  replicaNameAtIndex,
+} from '../../../compare/description/network.ts'
 import healthy from '../../../compare/experiments/race/healthy.json' with { type: 'json' }
 import type { TestbedOptions } from '../../../compare/simulate/testbed.ts'
 import {
-  MACHINE_TIMINGS,
+  type ProtocolRaceSettings,
   RACE_PROTOCOL_NAMES,
-  type RaceConditions,
   type RaceProtocolName,
   type ReplicaPosition,
   raceDurationMs,
-  replicaCountAtSiteA,
+  replicaCountInMajoritySite,
   replicaIndexAtPosition,
+  SIMULATED_MACHINE_TIMINGS,
 } from './conditions.ts'
 
 /**
  * Reads a file of compare/experiments/race. @throws {RangeError} it is not one point with an offered rate.
  */
-export function toRaceConditions(description: ExperimentDescription): RaceConditions {
+export function experimentToRaceSettings(description: ExperimentDescription): ProtocolRaceSettings {
   const { seed, contenders, points } = buildExperiment(description)
   const [point] = points
   if (point?.loop.type !== 'open' || points.length > 1) throw new RangeError('a race has one offered rate')
   const { replicas, faults, network, workload } = point
   const slow = faults.find((fault) => fault.type === 'slow')
   const kill = faults.find((fault) => fault.type === 'kill')
-  const far = findLinkConditions(network, { from: replicaName(0), to: replicaName(replicas - 1) })
+  const far = findLinkConditions(network, {
+    from: replicaNameAtIndex(0),
+    to: replicaNameAtIndex(replicas - 1),
+  })
   return {
     seed,
     protocols: RACE_PROTOCOL_NAMES.filter((known) => contenders.some(({ name }) => name === known)),
@@ -38,7 +48,7 @@ export function toRaceConditions(description: ExperimentDescription): RaceCondit
     valueBytes: workload.valueBytes,
     slowness: slow?.times ?? 1,
     slow: positionAt(slow?.replica ?? 1),
-    distanceMs: far.delayMs - MACHINE_TIMINGS.delayMs,
+    distanceMs: far.delayMs - SIMULATED_MACHINE_TIMINGS.delayMs,
     crash: kill === undefined ? null : { position: positionAt(kill.replica), atMs: kill.atMs },
   }
 }
@@ -46,9 +56,9 @@ export function toRaceConditions(description: ExperimentDescription): RaceCondit
 const positionAt = (index: number): ReplicaPosition => (['first', 'second'] as const)[index] ?? 'last'
 
 /** Returns the machines and the network on which one protocol runs under these conditions. */
-export function raceTestbedOptions(
+export function raceSettingsToTestbedOptions(
   protocol: RaceProtocolName,
-  conditions: RaceConditions,
+  conditions: ProtocolRaceSettings,
 ): Omit<TestbedOptions, 'rng'> {
   const { contenders, points, costs } = buildExperiment({
     ...descriptionOf(conditions),
@@ -60,14 +70,15 @@ export function raceTestbedOptions(
   return { contender, point, costs }
 }
 
-function descriptionOf(conditions: RaceConditions): ExperimentDescription {
+function descriptionOf(conditions: ProtocolRaceSettings): ExperimentDescription {
   const { replicas, rate, readPercent, slowness, slow, distanceMs, crash } = conditions
-  const nameAt = (position: ReplicaPosition) => replicaName(replicaIndexAtPosition(position, conditions))
-  const atB = Array.from({ length: replicas }, (_, i) => replicaName(i)).slice(
-    replicaCountAtSiteA(conditions),
+  const nameAt = (position: ReplicaPosition) =>
+    replicaNameAtIndex(replicaIndexAtPosition(position, conditions))
+  const atB = Array.from({ length: replicas }, (_, i) => replicaNameAtIndex(i)).slice(
+    replicaCountInMajoritySite(conditions),
   )
   return {
-    ...parseDescription(healthy),
+    ...parseExperimentDescription(healthy),
     replicas,
     rate,
     reads: readPercent,
@@ -77,7 +88,7 @@ function descriptionOf(conditions: RaceConditions): ExperimentDescription {
     slow: slowness > 1 ? [`${nameAt(slow)}=${slowness}x`] : [],
     // A replica cannot turn slow at the moment of its death, so no crash is at 0 ms.
     kill: crash === null ? [] : [`${nameAt(crash.position)}@${Math.max(1, crash.atMs)}ms`],
-    site: distanceMs > 0 ? [`b=${[...atB, clientName(1)].join(',')}`] : [],
+    site: distanceMs > 0 ? [`b=${[...atB, clientNameAtIndex(1)].join(',')}`] : [],
     link: distanceMs > 0 ? [`b=${distanceMs}ms`] : [],
   }
 }

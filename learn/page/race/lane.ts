@@ -1,9 +1,9 @@
-import type { MachineWatcher } from '../../../compare/simulate/machines.ts'
-import { Testbed } from '../../../compare/simulate/testbed.ts'
+import type { SimulatedMachineListener } from '../../../compare/simulate/machines.ts'
+import { SimulatedTestbed } from '../../../compare/simulate/testbed.ts'
 import type { MessageBatch } from '../../../protocol/codec/batch.ts'
 import type { WriteCommand } from '../../../protocol/commands.ts'
 import type { Key } from '../../../protocol/ids.ts'
-import { isProbe } from '../../../protocol/peer-messages.ts'
+import { isHealthProbeOrReply } from '../../../protocol/peer-messages.ts'
 import { slotOfKey } from '../../../protocol/slots.ts'
 import { HistoryRecorder } from '../../../sim/client/history.ts'
 import { toCheckerOutput } from '../../../sim/client/kv-operations.ts'
@@ -12,23 +12,23 @@ import { Rng } from '../../../sim/kernel/rng.ts'
 import { toCommandAndCheckerInput } from '../board/visitor-client.ts'
 import {
   generateRaceRequests,
-  type RaceConditions,
+  type ProtocolRaceSettings,
   type RaceProtocolName,
-  type RaceRequest,
+  type RaceWorkloadRequest,
   raceDurationMs,
   WORKLOAD_KEYS,
 } from './conditions.ts'
-import { raceTestbedOptions } from './experiment.ts'
+import { raceSettingsToTestbedOptions } from './experiment.ts'
 import {
-  busyFractionsAt,
-  clientViewAt,
-  type DisplayedLane,
-  type LaneRecord,
-  type LaneTraffic,
-  type LaneView,
-  laneStatisticsAt,
   type MessagePurpose,
-  membersAt,
+  memberReplicasAtTime,
+  type ProtocolMembersAndMessages,
+  type ProtocolPanelDataSource,
+  type ProtocolPanelView,
+  type ProtocolRunRecord,
+  protocolStatisticsAtTime,
+  raceClientViewAtTime,
+  replicaBusyFractionsAtTime,
 } from './record.ts'
 
 const STEP_MS = 50
@@ -44,21 +44,21 @@ const WINDOW = 24
  * A lane is one protocol's part of a side-by-side comparison (a race). It holds a simulated cluster of real
  * servers and clients, and the record of its run.
  */
-export class ProtocolLane implements DisplayedLane {
+export class ProtocolRunSimulator implements ProtocolPanelDataSource {
   readonly protocol: RaceProtocolName
-  readonly conditions: RaceConditions
-  readonly record: LaneRecord
+  readonly conditions: ProtocolRaceSettings
+  readonly record: ProtocolRunRecord
   readonly history: HistoryRecorder
   /** The simulation has been recorded up to this time. The value is negative until the cluster is ready. */
   recordedMs = -1
-  readonly #testbed: Testbed
+  readonly #testbed: SimulatedTestbed
   /** When the race began on the simulator's clock, or null during the warm-up. */
   #startMs: number | null = null
   /** The names of the replicas and the clients, in the order in which the record numbers them. */
   #names: readonly string[] = []
-  readonly #windows = new Map<string, { open: number; readonly queue: RaceRequest[] }>()
+  readonly #windows = new Map<string, { open: number; readonly queue: RaceWorkloadRequest[] }>()
 
-  constructor(protocol: RaceProtocolName, conditions: RaceConditions) {
+  constructor(protocol: RaceProtocolName, conditions: ProtocolRaceSettings) {
     this.protocol = protocol
     this.conditions = conditions
     this.record = {
@@ -68,8 +68,8 @@ export class ProtocolLane implements DisplayedLane {
       work: [],
       lineups: [],
     }
-    this.#testbed = new Testbed({
-      ...raceTestbedOptions(protocol, conditions),
+    this.#testbed = new SimulatedTestbed({
+      ...raceSettingsToTestbedOptions(protocol, conditions),
       rng: new Rng(conditions.seed).fork('race'),
     })
     this.history = new HistoryRecorder(this.#testbed.cluster.scheduler)
@@ -93,20 +93,20 @@ export class ProtocolLane implements DisplayedLane {
     }
   }
 
-  trafficAt(nowMs: number): LaneTraffic {
+  trafficAt(nowMs: number): ProtocolMembersAndMessages {
     const flying = this.record.flights.filter(({ sentMs, arrivesMs }) => sentMs <= nowMs && nowMs < arrivesMs)
-    return { members: membersAt(this.record, nowMs), flying }
+    return { members: memberReplicasAtTime(this.record, nowMs), flying }
   }
 
-  viewAt(nowMs: number): LaneView {
+  viewAt(nowMs: number): ProtocolPanelView {
     const { record, conditions } = this
     return {
       ...this.trafficAt(nowMs),
-      figures: laneStatisticsAt(record, nowMs),
+      figures: protocolStatisticsAtTime(record, nowMs),
       busy: Array.from({ length: conditions.replicas }, (_, replica) =>
-        busyFractionsAt(record, { replica, nowMs }),
+        replicaBusyFractionsAtTime(record, { replica, nowMs }),
       ),
-      clients: [0, 1].map((client) => clientViewAt(record, { client, nowMs })),
+      clients: [0, 1].map((client) => raceClientViewAtTime(record, { client, nowMs })),
     }
   }
 
@@ -126,7 +126,7 @@ export class ProtocolLane implements DisplayedLane {
     }
   }
 
-  readonly #watcher: MachineWatcher = {
+  readonly #watcher: SimulatedMachineListener = {
     onMessage: ({ from, to, batch, leftUs, arrivesUs }) => {
       const purposes = purposesIn(batch, this.conditions)
       if (this.#startMs === null || purposes.length === 0) return
@@ -150,7 +150,7 @@ export class ProtocolLane implements DisplayedLane {
     },
   }
 
-  #ask(request: RaceRequest): void {
+  #ask(request: RaceWorkloadRequest): void {
     const name = `${request.client} ${request.kind}`
     const slots = this.#windows.get(name) ?? { open: 0, queue: [] }
     this.#windows.set(name, slots)
@@ -167,7 +167,7 @@ export class ProtocolLane implements DisplayedLane {
     })
   }
 
-  #submit(request: RaceRequest, onAnswer: () => void): void {
+  #submit(request: RaceWorkloadRequest, onAnswer: () => void): void {
     const { history } = this
     const { cluster, clients } = this.#testbed
     const { client, kind, key } = request
@@ -212,10 +212,10 @@ const CLIENT_PURPOSES: Readonly<Record<string, MessagePurpose>> = {
 }
 
 /** Returns the purpose of each message in a batch. Between replicas, a message with a value is a write. */
-function purposesIn(batch: MessageBatch, { valueBytes }: RaceConditions): MessagePurpose[] {
+function purposesIn(batch: MessageBatch, { valueBytes }: ProtocolRaceSettings): MessagePurpose[] {
   if (batch.type !== 'chain') return batch.messages.map(({ type }) => CLIENT_PURPOSES[type] ?? 'other')
   // Probes serve the manager, and are the same in all protocols. So they are not shown.
-  const items = batch.items.filter(({ message }) => !isProbe(message))
+  const items = batch.items.filter(({ message }) => !isHealthProbeOrReply(message))
   return items.map(({ message }) => {
     if (message.type === 'append') return message.entries.length > 0 ? 'write' : 'other'
     return message.type === 'encoded' && message.payload.length >= valueBytes ? 'write' : 'other'

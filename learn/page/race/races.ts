@@ -3,7 +3,7 @@
  * compare/experiments/race. test/learn/page/chapters/races.full.test.ts checks each sentence for the reader
  * against the simulated run.
  */
-import { parseDescription } from '../../../compare/description/description.ts'
+import { parseExperimentDescription } from '../../../compare/description/description.ts'
 import headDies from '../../../compare/experiments/race/head-dies.json' with { type: 'json' }
 import healthy from '../../../compare/experiments/race/healthy.json' with { type: 'json' }
 import reads from '../../../compare/experiments/race/reads.json' with { type: 'json' }
@@ -12,26 +12,32 @@ import slow from '../../../compare/experiments/race/slow.json' with { type: 'jso
 import tailDies from '../../../compare/experiments/race/tail-dies.json' with { type: 'json' }
 import twoSites from '../../../compare/experiments/race/two-sites.json' with { type: 'json' }
 import writes from '../../../compare/experiments/race/writes.json' with { type: 'json' }
-import type { RaceScenario, RaceStop } from '../chapters/chapter.ts'
+import type { ProtocolRacePausePoint, ProtocolRaceScenario } from '../chapters/chapter.ts'
 import {
   LOAD_START_MS,
-  RACE_MS,
-  type RaceConditions,
+  type ProtocolRaceSettings,
+  RACE_BASE_DURATION_MS,
   type RaceProtocolName,
   raceDurationMs,
 } from './conditions.ts'
-import { toRaceConditions } from './experiment.ts'
+import { experimentToRaceSettings } from './experiment.ts'
 
 /** At this time the lease of the replica that has crashed is not over yet. */
 const OUTAGE_MS = 1240
 
-const stop = (atMs: number, text: string, ...look: RaceProtocolName[]): RaceStop => ({ atMs, text, look })
+const stop = (atMs: number, text: string, ...look: RaceProtocolName[]): ProtocolRacePausePoint => ({
+  atMs,
+  text,
+  look,
+})
 
 /**
  * The pauses (stops) and their sentences for a run whose conditions the visitor has changed. The sentences
  * are general, because the outcome is not known in advance.
  */
-export const stopsForCustomRace = (conditions: RaceConditions): readonly RaceStop[] => [
+export const pausePointsForCustomRace = (
+  conditions: ProtocolRaceSettings,
+): readonly ProtocolRacePausePoint[] => [
   stop(0, 'This race runs under your own conditions. Which protocol will win?'),
   stop(
     raceDurationMs(conditions),
@@ -39,17 +45,21 @@ export const stopsForCustomRace = (conditions: RaceConditions): readonly RaceSto
   ),
 ]
 
-const race = (id: string, file: { readonly title: string }, stops: readonly RaceStop[]): RaceScenario => ({
+const race = (
+  id: string,
+  file: { readonly title: string },
+  stops: readonly ProtocolRacePausePoint[],
+): ProtocolRaceScenario => ({
   kind: 'race',
   id,
   title: file.title,
-  conditions: toRaceConditions(parseDescription(file)),
+  conditions: experimentToRaceSettings(parseExperimentDescription(file)),
   stops,
   watch: ['Predict the winner, and then press Play.', 'Move a slider, and the race runs again.'],
   outcome: stops.at(-1)?.text ?? '',
 })
 
-export const RACE_SCENARIOS: readonly RaceScenario[] = [
+export const PROTOCOL_RACE_SCENARIOS: readonly ProtocolRaceScenario[] = [
   race('healthy', healthy, [
     stop(0, 'Each protocol gets the same write, and every message takes 10 ms. Which one answers first?'),
     stop(
@@ -69,7 +79,7 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       'craq',
     ),
     stop(
-      RACE_MS,
+      RACE_BASE_DURATION_MS,
       'With three replicas and a light load, Raft and primary/backup win: a write takes about 55 ms instead of 80. Reads take 23 ms everywhere.',
       'raft-lease',
       'primary-backup',
@@ -86,7 +96,7 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       'raft-lease',
     ),
     stop(
-      RACE_MS,
+      RACE_BASE_DURATION_MS,
       'If a follower is slow, Raft wins: its writes still take about 55 ms, and all others take nearly twice as long as before. A slow leader slows Raft, too.',
       'raft-lease',
     ),
@@ -103,7 +113,7 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       'raft-lease',
     ),
     stop(
-      RACE_MS,
+      RACE_BASE_DURATION_MS,
       'At 360 requests a second and 1000 bytes, CRAQ wins the reads with 23 ms, because every replica answers alone. At 300 bytes, all keep up.',
       'craq',
     ),
@@ -114,7 +124,7 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       'With five replicas, a single write takes more than twice as long in a chain. Who wins at 72 writes a second?',
     ),
     stop(
-      RACE_MS,
+      RACE_BASE_DURATION_MS,
       'At 80 requests a second and 1000 bytes, the chains win: a leader has no time to send each value four times. At 60, or at 300 bytes, Raft wins.',
       'chain',
       'craq',
@@ -132,7 +142,7 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       'craq',
     ),
     stop(
-      RACE_MS,
+      RACE_BASE_DURATION_MS,
       'If the head or leader crashes, all write again after less than half a second. The chains have answered reads all the time, as their tail is alive.',
       'chain',
       'craq',
@@ -149,7 +159,7 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       'raft-lease',
     ),
     stop(
-      RACE_MS,
+      RACE_BASE_DURATION_MS,
       'If a follower crashes, Raft wins, because its leader and a majority are alive. The others could not write until the dead replica was removed.',
       'raft-lease',
     ),
@@ -160,7 +170,7 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       'The last replica and one client are at site B, which is 40 ms further away. Who writes fastest, and who reads fastest?',
     ),
     stop(
-      RACE_MS,
+      RACE_BASE_DURATION_MS,
       'With its leader and a majority at site A, Raft wins the writes. With most keys clean, CRAQ wins the reads: only it takes 23 ms at both sites.',
       'craq',
       'raft-lease',
@@ -178,7 +188,7 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       'hermes',
     ),
     stop(
-      RACE_MS,
+      RACE_BASE_DURATION_MS,
       'Under a light load, Hermes and the primary read as fast as CRAQ, and write faster. A read of ABD takes twice as long, as it asks a majority.',
       'primary-backup-local',
       'hermes',

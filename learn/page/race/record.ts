@@ -1,5 +1,5 @@
 /** The record of one protocol's run, and the statistics that are computed from it for any moment. */
-import type { RaceConditions, RaceProtocolName, RaceRequest } from './conditions.ts'
+import type { ProtocolRaceSettings, RaceProtocolName, RaceWorkloadRequest } from './conditions.ts'
 
 /** The purpose of a message: a client's read, a value that is written, or the rest of the protocol. */
 export const MESSAGE_PURPOSES = ['read', 'write', 'other'] as const
@@ -19,7 +19,7 @@ export interface MessageBatchInFlight {
 }
 
 export interface AnsweredRequest {
-  readonly request: RaceRequest
+  readonly request: RaceWorkloadRequest
   readonly atMs: number
   readonly tookMs: number
 }
@@ -31,8 +31,8 @@ interface Work {
   readonly untilMs: number
 }
 
-export interface LaneRecord {
-  readonly requests: readonly RaceRequest[]
+export interface ProtocolRunRecord {
+  readonly requests: readonly RaceWorkloadRequest[]
   readonly flights: MessageBatchInFlight[]
   readonly answers: AnsweredRequest[]
   readonly work: Work[]
@@ -41,16 +41,16 @@ export interface LaneRecord {
 }
 
 /** Latencies in ms. Each is null until the first answer has arrived. */
-export interface LaneLatencies {
+export interface ProtocolRunLatencies {
   readonly median: number | null
   readonly p99: number | null
   readonly medianAtA: number | null
   readonly medianAtB: number | null
 }
 
-export interface LaneStatistics {
-  readonly read: LaneLatencies
-  readonly write: LaneLatencies
+export interface ProtocolRunStatistics {
+  readonly read: ProtocolRunLatencies
+  readonly write: ProtocolRunLatencies
   /** Requests that have no answer yet. */
   readonly waiting: number
   /**
@@ -64,18 +64,18 @@ export interface LaneStatistics {
  * The part of one protocol's picture that is redrawn in every animation frame: its members and the messages
  * in flight.
  */
-export interface LaneTraffic {
+export interface ProtocolMembersAndMessages {
   readonly members: readonly number[]
   readonly flying: readonly MessageBatchInFlight[]
 }
 
 /** Everything that the page shows for one protocol at one moment, except its latency chart. */
-export interface LaneView extends LaneTraffic {
-  readonly figures: LaneStatistics
+export interface ProtocolPanelView extends ProtocolMembersAndMessages {
+  readonly figures: ProtocolRunStatistics
   readonly busy: readonly Readonly<Record<MessagePurpose, number>>[]
   /** The newest answer of each client, or null if the client has not sent a request yet. */
   readonly clients: readonly (
-    | { readonly kind: RaceRequest['kind']; readonly tookMs: number }
+    | { readonly kind: RaceWorkloadRequest['kind']; readonly tookMs: number }
     | 'waits'
     | null
   )[]
@@ -85,27 +85,30 @@ export interface LaneView extends LaneTraffic {
  * One protocol's panel (lane) in a side-by-side comparison. Its data comes either from a running simulation
  * or from a precomputed still picture.
  */
-export interface DisplayedLane {
+export interface ProtocolPanelDataSource {
   readonly protocol: RaceProtocolName
-  readonly conditions: RaceConditions
+  readonly conditions: ProtocolRaceSettings
   readonly recordedMs: number
-  readonly record: Pick<LaneRecord, 'answers'>
-  trafficAt(nowMs: number): LaneTraffic
-  viewAt(nowMs: number): LaneView
+  readonly record: Pick<ProtocolRunRecord, 'answers'>
+  trafficAt(nowMs: number): ProtocolMembersAndMessages
+  viewAt(nowMs: number): ProtocolPanelView
 }
 
 const BUSY_WINDOW_MS = 1000
 /** A client whose last answer is older than this is shown as waiting. */
 const SILENCE_MS = 600
 
-export function laneStatisticsAt({ requests, answers, flights }: LaneRecord, nowMs: number): LaneStatistics {
+export function protocolStatisticsAtTime(
+  { requests, answers, flights }: ProtocolRunRecord,
+  nowMs: number,
+): ProtocolRunStatistics {
   const given = answers.filter(({ atMs }) => atMs <= nowMs)
   const messages = flights.reduce((sum, flight) => sum + (flight.sentMs <= nowMs ? flight.messages : 0), 0)
   const answered = new Set(given.map(({ request }) => request))
   const open = requests
     .filter((request) => request.atMs < nowMs && !answered.has(request))
     .map((request) => ({ request, atMs: nowMs, tookMs: nowMs - request.atMs }))
-  const latency = (kind: RaceRequest['kind']) => {
+  const latency = (kind: RaceWorkloadRequest['kind']) => {
     const known = given.filter(({ request }) => request.kind === kind)
     const longestMs = known.length === 0 ? Infinity : Math.max(...known.map(({ tookMs }) => tookMs))
     // Include an unanswered request in the latencies once it has waited longer than the slowest answered
@@ -121,7 +124,7 @@ export function laneStatisticsAt({ requests, answers, flights }: LaneRecord, now
   }
 }
 
-function latencyOf(answers: AnsweredRequest[]): LaneLatencies {
+function latencyOf(answers: AnsweredRequest[]): ProtocolRunLatencies {
   answers.sort((a, b) => a.tookMs - b.tookMs)
   const rank = (some: readonly AnsweredRequest[], share: number) =>
     some[Math.ceil(some.length * share) - 1]?.tookMs ?? null
@@ -135,8 +138,8 @@ function latencyOf(answers: AnsweredRequest[]): LaneLatencies {
 }
 
 /** Returns the fraction of the last `windowMs` that a replica spent on each kind of message. */
-export function busyFractionsAt(
-  record: LaneRecord,
+export function replicaBusyFractionsAtTime(
+  record: ProtocolRunRecord,
   at: { replica: number; nowMs: number },
   windowMs = BUSY_WINDOW_MS,
 ): Record<MessagePurpose, number> {
@@ -149,13 +152,13 @@ export function busyFractionsAt(
   return busy
 }
 
-export const membersAt = ({ lineups }: LaneRecord, nowMs: number): readonly number[] =>
+export const memberReplicasAtTime = ({ lineups }: ProtocolRunRecord, nowMs: number): readonly number[] =>
   lineups.findLast(({ atMs }) => atMs <= nowMs)?.members ?? []
 
-export function clientViewAt(
-  { answers, requests }: LaneRecord,
+export function raceClientViewAtTime(
+  { answers, requests }: ProtocolRunRecord,
   { client, nowMs }: { client: number; nowMs: number },
-): LaneView['clients'][number] {
+): ProtocolPanelView['clients'][number] {
   const given = answers.filter(({ request, atMs }) => request.client === client && atMs <= nowMs)
   const asked = requests.filter((request) => request.client === client && request.atMs < nowMs)
   const last = given.at(-1)

@@ -6,14 +6,14 @@
  * The folder stills/ has a file for each race, with a line for each protocol.
  * test/learn/page/chapters/races.full.test.ts writes the files, and fails if they differ from the simulation.
  */
-import type { RaceScenario } from '../chapters/chapter.ts'
+import type { ProtocolRaceScenario } from '../chapters/chapter.ts'
 import { generateRaceRequests, type RaceProtocolName } from './conditions.ts'
-import type { DisplayedLane, LaneView } from './record.ts'
+import type { ProtocolPanelDataSource, ProtocolPanelView } from './record.ts'
 
-export interface PrecomputedLaneViews {
+export interface PrecomputedProtocolPanels {
   readonly protocol: RaceProtocolName
   /** The picture for each moment at which playback pauses. */
-  readonly views: readonly LaneView[]
+  readonly views: readonly ProtocolPanelView[]
   /** The latency of each request in ms, within 5 %, for the chart. Null for a request without an answer. */
   readonly timesMs: readonly (number | null)[]
 }
@@ -22,10 +22,13 @@ export interface PrecomputedLaneViews {
  * Parses a file of still pictures. Returns one picture for each protocol and each pause (stop) of the
  * playback. A picture's `recordedMs` is the time of its pause.
  */
-export function decodePrecomputedLanes({ conditions, stops }: RaceScenario, text: string): DisplayedLane[] {
+export function decodePrecomputedProtocolPanels(
+  { conditions, stops }: ProtocolRaceScenario,
+  text: string,
+): ProtocolPanelDataSource[] {
   const requests = generateRaceRequests(conditions)
   return (text.match(/.+/g) ?? []).flatMap((line) => {
-    const { protocol, views, timesMs } = JSON.parse(line) as PrecomputedLaneViews
+    const { protocol, views, timesMs } = JSON.parse(line) as PrecomputedProtocolPanels
     const answers = requests
       .flatMap((request, i) => {
         const tookMs = timesMs[i] ?? null

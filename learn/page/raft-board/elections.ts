@@ -1,5 +1,5 @@
 /** Shows which servers can win an election with the logs that the reader has entered. */
-import type { StageFrame } from '../stage/frame.ts'
+import type { SlideshowFrame } from '../stage/frame.ts'
 import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
 
 const SERVERS = [2, 7] as const
@@ -12,7 +12,9 @@ const TERM_MAX = 99
  * @param texts - for each server, the terms in its log, such as `5 6 7`.
  * @throws {RangeError} such logs are impossible in Raft. The message is written for the reader.
  */
-export function electionFramesPerCandidate(texts: Readonly<Record<string, string>>): readonly StageFrame[] {
+export function simulateElectionPerCandidate(
+  texts: Readonly<Record<string, string>>,
+): readonly SlideshowFrame[] {
   const logs = Object.fromEntries(Object.entries(texts).map(([id, text]) => [id, termsOf(id, text)]))
   checkMatching(logs)
   const start = new ScriptedRaftCluster({ logs })

@@ -2,11 +2,11 @@
  * The Raft runs of chapter 12. Each function returns a picture for each stop.
  * test/learn/page/chapters/raft-stops.test.ts holds every sentence to the state of the cores.
  */
-import type { StageFrame } from '../stage/frame.ts'
+import type { SlideshowFrame } from '../stage/frame.ts'
 import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
 
 /** Shows Raft's ordinary life: timers, a first election, heartbeats, a command, and a second election. */
-export function firstElectionScene(): readonly StageFrame[] {
+export function firstElectionScene(): readonly SlideshowFrame[] {
   const board = new ScriptedRaftCluster({
     logs: { S1: [], S2: [], S3: [] },
     timeouts: { S1: 15, S2: 12, S3: 18 },
@@ -63,7 +63,7 @@ export function longestLogMustNotWinScene({
   longestLogWins,
 }: {
   readonly longestLogWins: boolean
-}): readonly StageFrame[] {
+}): readonly SlideshowFrame[] {
   const board = new ScriptedRaftCluster({ logs: { S1: [5, 6, 7], S2: [5], S3: [5] }, longestLogWins })
   board.crash('S1')
   board.draw('S1 led terms 5, 6 and 7, and has crashed. Only its entry of term 5 reached the others.')
@@ -128,7 +128,7 @@ const BACKUPS = {
 } as const
 
 /** Shows how S2, a leader with the log 4 6 6, finds the index where the log of S1 begins to differ. */
-export function fastLogBackupScene(which: keyof typeof BACKUPS): readonly StageFrame[] {
+export function fastLogBacktrackingScene(which: keyof typeof BACKUPS): readonly SlideshowFrame[] {
   const { log, refusal, conclusion } = BACKUPS[which]
   const board = new ScriptedRaftCluster({ logs: { S1: log, S2: [4, 6, 6], S3: [4, 6, 6] } })
   board.crash('S1')
@@ -154,7 +154,11 @@ export function fastLogBackupScene(which: keyof typeof BACKUPS): readonly StageF
 }
 
 /** S2 votes for S1, restarts, and is asked again in the same term. */
-export function forgottenVoteScene({ forgetful }: { readonly forgetful: boolean }): readonly StageFrame[] {
+export function forgottenVoteScene({
+  forgetful,
+}: {
+  readonly forgetful: boolean
+}): readonly SlideshowFrame[] {
   const board = new ScriptedRaftCluster({ logs: { S1: [], S2: [], S3: [] } })
   board.cut('S1', 'S3')
   board.stand('S1')
@@ -207,7 +211,7 @@ export function forgottenVoteScene({ forgetful }: { readonly forgetful: boolean 
  * A follower returns after the leader has compacted the entries that the follower needs, so it gets a
  * snapshot. Later an old duplicate of that snapshot arrives.
  */
-export function lateSnapshotScene(): readonly StageFrame[] {
+export function lateSnapshotScene(): readonly SlideshowFrame[] {
   const board = new ScriptedRaftCluster({ logs: { S1: [1, 1], S2: [1, 1], S3: [1] } })
   board.crash('S3')
   board.draw('S3 is down, and has only the first entry.')

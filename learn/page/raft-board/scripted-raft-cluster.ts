@@ -9,11 +9,17 @@ import type { RaftEvent } from '../../../coordinator/raft/events.ts'
 import { asLogIndex, asMemberId, asProposalId, asTerm } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
-import type { Raft } from '../../../coordinator/raft/state.ts'
+import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
-import { RAFT_RULES } from '../../../sim/broken/raft-rules.ts'
-import { EMPTY_DISK, type RaftEffects, RaftNode } from '../../../sim/raft-node.ts'
-import type { OptionalFrameParts, StageArrow, StageFrame, StageLogEntry, StageNode } from '../stage/frame.ts'
+import { BREAKABLE_RAFT_RULES } from '../../../sim/broken/raft-rules.ts'
+import { EMPTY_RAFT_DISK_CONTENT, type RaftEffectRecorder, RaftNode } from '../../../sim/raft-node.ts'
+import type {
+  OptionalFrameParts,
+  SlideshowFrame,
+  SlideshowLogEntry,
+  SlideshowMessageArrow,
+  SlideshowNode,
+} from '../stage/frame.ts'
 import { type RaftMessageInFlight, raftMessageFields, raftMessageLabel } from './labels.ts'
 
 interface RaftBoardSetup {
@@ -38,16 +44,16 @@ const WAVES_MAX = 60
 const bytesOf = (text: string) => new TextEncoder().encode(text)
 
 export class ScriptedRaftCluster {
-  readonly frames: StageFrame[] = []
+  readonly frames: SlideshowFrame[] = []
   /** The invariant that has stopped a server's Raft code, by server. */
   readonly #violations = new Map<string, string>()
   readonly #servers = new Map<string, RaftNode>()
   readonly #cut = new Set<string>()
   #inFlight: RaftMessageInFlight[] = []
-  #before = new Map<string, readonly StageLogEntry[]>()
+  #before = new Map<string, readonly SlideshowLogEntry[]>()
   #proposals = 0
   /** The messages of the next picture. */
-  readonly #arrows: StageArrow[] = []
+  readonly #arrows: SlideshowMessageArrow[] = []
   readonly #showsTimers: boolean
 
   constructor({ logs, timeouts, longestLogWins = false }: RaftBoardSetup) {
@@ -60,12 +66,12 @@ export class ScriptedRaftCluster {
         limits: LIMITS,
         rng: drawing(timeouts?.[id]),
         disk: {
-          ...EMPTY_DISK,
+          ...EMPTY_RAFT_DISK_CONTENT,
           hardState: { term: asTerm(known), votedFor: null },
           entries: entriesOf(terms),
         },
         send: (to, message) => this.#inFlight.push({ from: id, to, message }),
-        ...(longestLogWins ? { broken: RAFT_RULES['longest-log'].raft } : {}),
+        ...(longestLogWins ? { broken: BREAKABLE_RAFT_RULES['longest-log'].raft } : {}),
       })
       this.#servers.set(id, server)
     }
@@ -79,7 +85,7 @@ export class ScriptedRaftCluster {
     return server
   }
 
-  raft(id: string): Raft {
+  raft(id: string): RaftNodeState {
     return this.#server(id).raft
   }
 
@@ -190,7 +196,7 @@ export class ScriptedRaftCluster {
     for (const id of this.#servers.keys()) this.#before.set(id, this.#slots(id))
   }
 
-  #deliver({ from, to, message }: RaftMessageInFlight): StageArrow {
+  #deliver({ from, to, message }: RaftMessageInFlight): SlideshowMessageArrow {
     const drawn = { from, to, label: raftMessageLabel(message), fields: raftMessageFields(message) }
     if (!this.#server(to).up || this.#cut.has(`${from} ${to}`)) return { ...drawn, outcome: 'lost' }
     this.#step(to, { type: 'message', from: asMemberId(from), message })
@@ -200,7 +206,7 @@ export class ScriptedRaftCluster {
   /** Passes an event to a server, followed by the completions of the disk writes that it causes. */
   #step(id: string, event: RaftEvent): void {
     const server = this.#server(id)
-    const finish = (effects: RaftEffects) => {
+    const finish = (effects: RaftEffectRecorder) => {
       for (const wanted of effects.of('read-snapshot')) finish(server.readSnapshot(wanted))
       if (server.pending.length > 0) finish(server.sync())
     }
@@ -213,7 +219,7 @@ export class ScriptedRaftCluster {
     }
   }
 
-  #slots(id: string): readonly StageLogEntry[] {
+  #slots(id: string): readonly SlideshowLogEntry[] {
     const { log, commit } = this.raft(id)
     const covered = Array.from({ length: log.base.lastIndex }, (_, i) => ({
       index: i + 1,
@@ -222,19 +228,19 @@ export class ScriptedRaftCluster {
     }))
     const held = log
       .slice(asLogIndex(log.base.lastIndex + 1), log.last)
-      .map(({ index, term }): StageLogEntry => {
+      .map(({ index, term }): SlideshowLogEntry => {
         return { index, text: `${term}`, mark: index <= commit ? 'committed' : 'plain' }
       })
     return [...covered, ...held]
   }
 
-  #node(id: string): StageNode {
+  #node(id: string): SlideshowNode {
     const { up, raft } = this.#server(id)
     const before = this.#before.get(id) ?? []
     const now = this.#slots(id)
-    const isThere = (slot: StageLogEntry) =>
+    const isThere = (slot: SlideshowLogEntry) =>
       now.some(({ index, text, mark }) => index === slot.index && (text === slot.text || mark === 'snapshot'))
-    const wasThere = (slot: StageLogEntry) =>
+    const wasThere = (slot: SlideshowLogEntry) =>
       before.some(({ index, text }) => index === slot.index && text === slot.text)
     const slots = now.map((slot) =>
       slot.mark === 'plain' && !wasThere(slot) ? { ...slot, mark: 'new' as const } : slot,

@@ -2,15 +2,15 @@
 import { chmod, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { escapeHtml } from '../../../sim/checker/explain/text.ts'
-import type { Chapter, Scenario } from '../chapters/chapter.ts'
+import type { Chapter, ChapterScenario } from '../chapters/chapter.ts'
 import { CHAPTERS } from '../chapters/chapters.ts'
-import { formatGuideAddress } from '../chapters/position.ts'
+import { formatGuideUrlFragment } from '../chapters/position.ts'
 import { builtPageDirectory } from './page-files.ts'
-import { renderBoardPictures } from './pictures/board.ts'
-import { renderHistoryPictures } from './pictures/history.ts'
+import { renderTutorialRunPictures } from './pictures/board.ts'
+import { renderOperationHistoryPictures } from './pictures/history.ts'
 import { type CaptionedPicture, htmlSpan } from './pictures/parts.ts'
 import { renderRacePictures } from './pictures/race.ts'
-import { renderStagePicture } from './pictures/stage.ts'
+import { renderSlideshowFramePicture } from './pictures/stage.ts'
 
 /** The files of docs/guide as HTML, by their names on the site. learn/page/guide-text.ts builds them. */
 type Texts = Readonly<Record<string, { readonly title: string; readonly html: string }>>
@@ -99,7 +99,7 @@ async function runsOf(chapter: Chapter, stills: Stills): Promise<string> {
     const stops = (await stopsOf(slide, stills)).map(
       ({ say, picture }) => `<li>${escapeHtml(say)}<figure>${picture}</figure></li>\n`,
     )
-    const link = `<a href="../index.html#${formatGuideAddress({ chapter, slide, stop: 0 })}">Run it.</a>`
+    const link = `<a href="../index.html#${formatGuideUrlFragment({ chapter, slide, stop: 0 })}">Run it.</a>`
     html += `<details class="run" id="${slide.id}" open><summary>${escapeHtml(slide.title)}</summary>
 <ol>${stops.join('')}</ol><p>${escapeHtml(slide.outcome)} ${link}</p></details>\n`
   }
@@ -107,9 +107,9 @@ async function runsOf(chapter: Chapter, stills: Stills): Promise<string> {
   return `<h2>The runs</h2>\n<p class="legend">${legend.join(' ')}</p>\n${html}`
 }
 
-async function stopsOf(scenario: Scenario, stills: Stills): Promise<readonly CaptionedPicture[]> {
-  if (scenario.kind === 'stage') return scenario.frames().map(renderStagePicture)
+async function stopsOf(scenario: ChapterScenario, stills: Stills): Promise<readonly CaptionedPicture[]> {
+  if (scenario.kind === 'stage') return scenario.frames().map(renderSlideshowFramePicture)
   if (scenario.kind === 'race') return renderRacePictures(scenario, stills[scenario.id] ?? '')
-  if (scenario.kind === 'history') return renderHistoryPictures(scenario.bars)
-  return renderBoardPictures(scenario)
+  if (scenario.kind === 'history') return renderOperationHistoryPictures(scenario.bars)
+  return renderTutorialRunPictures(scenario)
 }

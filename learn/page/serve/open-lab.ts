@@ -3,8 +3,12 @@ import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ClusterChangeLine, LiveEvent, LiveHealth } from '../../live/snapshot.ts'
-import { type ClientAddresses, ClusterWatch, type ClusterWatchOptions } from '../../live/watch-cluster.ts'
+import type { ClusterChangeLogLine, LiveHealthReport, LiveStreamEvent } from '../../live/snapshot.ts'
+import {
+  type ClientListenerAddresses,
+  ClusterStatusPoller,
+  type ClusterStatusPollerOptions,
+} from '../../live/watch-cluster.ts'
 import { builtPageDirectory, type PageFileResponse, servePageFile } from './page-files.ts'
 
 /** Controls for the cluster processes that the page's web server has started itself. */
@@ -19,10 +23,10 @@ interface Controls {
 export interface LabServerOptions {
   /** The port to listen on. 0 picks a free port. */
   readonly port: number
-  readonly watch?: ClusterWatchOptions
+  readonly watch?: ClusterStatusPollerOptions
   readonly controls?: Controls
   /** Runs the checks of `catenary health`. It is called only while a viewer has the health page open. */
-  readonly health?: (addresses: ClientAddresses) => Promise<LiveHealth>
+  readonly health?: (addresses: ClientListenerAddresses) => Promise<LiveHealthReport>
   /** Handles the requests of the board that displays a student's replicas. */
   readonly student?: (body: unknown) => Promise<unknown>
   /** The directory of the built page. Default: the build's output directory. */
@@ -57,17 +61,17 @@ export async function startLabServer(options: LabServerOptions): Promise<Running
 class LabServer implements RunningLabServer {
   readonly #options: LabServerOptions
   readonly #token = randomBytes(16).toString('hex')
-  readonly #watch: ClusterWatch | null
+  readonly #watch: ClusterStatusPoller | null
   readonly #server: Server
   readonly #viewers = new Set<ServerResponse>()
   readonly #closing = new AbortController()
   #looking: Promise<void> = Promise.resolve()
   /** The health check in progress. All viewers share it. */
-  #health: Promise<LiveHealth> | null = null
+  #health: Promise<LiveHealthReport> | null = null
 
   constructor(options: LabServerOptions) {
     this.#options = options
-    this.#watch = options.watch === undefined ? null : new ClusterWatch(options.watch)
+    this.#watch = options.watch === undefined ? null : new ClusterStatusPoller(options.watch)
     this.#server = createServer((request, response) => void this.#answer(request, response))
     this.#server.headersTimeout = 5_000
     this.#server.requestTimeout = 10_000
@@ -102,7 +106,7 @@ class LabServer implements RunningLabServer {
     await this.#watch?.close()
   }
 
-  async #lookOn(watch: ClusterWatch): Promise<void> {
+  async #lookOn(watch: ClusterStatusPoller): Promise<void> {
     const { signal } = this.#closing
     const everyMs = this.#options.everyMs ?? EVERY_MS
     while (!signal.aborted) {
@@ -113,7 +117,7 @@ class LabServer implements RunningLabServer {
     }
   }
 
-  #tell(viewer: ServerResponse, story: readonly ClusterChangeLine[]): void {
+  #tell(viewer: ServerResponse, story: readonly ClusterChangeLogLine[]): void {
     if (viewer.writableLength > BEHIND_BYTES_MAX) {
       viewer.destroy()
       return
@@ -121,7 +125,7 @@ class LabServer implements RunningLabServer {
     const snapshot = this.#watch?.last ?? null
     if (this.#watch !== null && snapshot === null) return
     const { controls } = this.#options
-    const event: LiveEvent =
+    const event: LiveStreamEvent =
       snapshot === null
         ? { type: 'alone' }
         : {

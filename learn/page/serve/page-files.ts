@@ -1,7 +1,7 @@
 /** Serves the files of the built page, and no other file on this machine. */
 import { readdir, readFile } from 'node:fs/promises'
 import { extname, join } from 'node:path'
-import { packageFile } from '../../../launcher/package-file.ts'
+import { resolvePackageFilePath } from '../../../launcher/package-file.ts'
 
 export interface PageFileResponse {
   readonly status: number
@@ -39,4 +39,4 @@ export async function servePageFile(directory: string, path: string): Promise<Pa
 }
 
 /** Returns the path of the built page. */
-export const builtPageDirectory = (): string => packageFile('dist/page')
+export const builtPageDirectory = (): string => resolvePackageFilePath('dist/page')

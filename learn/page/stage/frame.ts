@@ -4,28 +4,28 @@ import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
  * One picture of a precomputed scenario: machines in a row, their state, the messages between them, and a
  * caption. It is plain data, which the page draws.
  */
-export interface StageFrame {
+export interface SlideshowFrame {
   readonly caption: string
   /** A citation such as `Raft §5.4.1`, or null if no paper applies. */
   readonly cites: string | null
   /** The nodes from left to right. Every frame of a scenario has the same ids. */
-  readonly nodes: readonly StageNode[]
-  readonly arrows: readonly StageArrow[]
+  readonly nodes: readonly SlideshowNode[]
+  readonly arrows: readonly SlideshowMessageArrow[]
   /** Whether the frame shows a failure (`bad`), its fix (`good`), or neither. */
-  readonly tone: StageTone
+  readonly tone: GoodBadOrPlainTone
   /**
    * The client operations so far, for the space-time diagram below the picture. Empty if the scenario has no
    * clients.
    */
-  readonly operations: readonly StageOperation[]
+  readonly operations: readonly SlideshowClientOperation[]
 }
 
 /** The optional parts of a frame. Default: no arrows, a plain tone, and no citation. */
-export type OptionalFrameParts = Partial<Pick<StageFrame, 'arrows' | 'tone' | 'cites'>>
+export type OptionalFrameParts = Partial<Pick<SlideshowFrame, 'arrows' | 'tone' | 'cites'>>
 
-export type StageTone = 'plain' | 'good' | 'bad'
+export type GoodBadOrPlainTone = 'plain' | 'good' | 'bad'
 
-export interface StageNode {
+export interface SlideshowNode {
   readonly id: string
   /** A label such as `leader`, `primary` or `client`. */
   readonly role: string
@@ -33,14 +33,14 @@ export interface StageNode {
   /** The Raft term, or null in scenarios without Raft. */
   readonly term: number | null
   /** The entries of the node's log, oldest first. Empty if it has no log. */
-  readonly slots: readonly StageLogEntry[]
+  readonly slots: readonly SlideshowLogEntry[]
   /** The log entries that the node discarded in this picture. They are drawn struck out. */
-  readonly dropped: readonly StageLogEntry[]
+  readonly dropped: readonly SlideshowLogEntry[]
   /** Lines of text that describe the node's state, such as `x = 2`. */
   readonly notes: readonly string[]
 }
 
-export interface StageLogEntry {
+export interface SlideshowLogEntry {
   /** The log index of the entry, counted from 1. */
   readonly index: number
   readonly text: string
@@ -48,7 +48,7 @@ export interface StageLogEntry {
   readonly mark: 'plain' | 'committed' | 'new' | 'snapshot'
 }
 
-export interface StageArrow {
+export interface SlideshowMessageArrow {
   readonly from: string
   readonly to: string
   readonly label: string
@@ -61,7 +61,7 @@ export interface StageArrow {
  * An operation that is called in frame `from` and answered in frame `to` (counted from 0). `to` and `output`
  * are null while it has no answer.
  */
-export interface StageOperation {
+export interface SlideshowClientOperation {
   readonly client: string
   /** A description such as `put x = 1` or `get x`. */
   readonly text: string
@@ -77,7 +77,9 @@ export interface StageOperation {
  *
  * @returns the round of each message, counted from 0.
  */
-export function assignMessageRounds(arrows: readonly Pick<StageArrow, 'from' | 'to'>[]): readonly number[] {
+export function assignCausalRoundsToMessages(
+  arrows: readonly Pick<SlideshowMessageArrow, 'from' | 'to'>[],
+): readonly number[] {
   const free = new Map<string, number>()
   return arrows.map(({ from, to }) => {
     const round = free.get(from) ?? 0

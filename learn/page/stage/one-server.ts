@@ -1,6 +1,6 @@
 /** One server with one value, in memory or on a disk: chapter 1. */
-import type { StageFrame } from './frame.ts'
-import { createStageArrow, createStageNode, SceneBuilder } from './scene-builder.ts'
+import type { SlideshowFrame } from './frame.ts'
+import { createSlideshowArrow, createSlideshowNode, SlideshowBuilder } from './scene-builder.ts'
 
 interface OneServer {
   readonly durable: boolean
@@ -14,15 +14,19 @@ const notesOf = ({ x, disk, durable }: OneServer): readonly string[] => [
 ]
 
 /** A client writes, the server loses power, and the client reads. */
-export function oneServerScene({ durable }: { readonly durable: boolean }): readonly StageFrame[] {
+export function singleServerPowerLossScene({
+  durable,
+}: {
+  readonly durable: boolean
+}): readonly SlideshowFrame[] {
   const server: OneServer = { durable, x: null, disk: null }
-  const story = new SceneBuilder([
-    createStageNode('client', 'client'),
-    createStageNode('server', 'server', notesOf(server)),
+  const story = new SlideshowBuilder([
+    createSlideshowNode('client', 'client'),
+    createSlideshowNode('server', 'server', notesOf(server)),
   ])
   story.draw('There is one server and one client. The data has no other copy.')
   const put = story.call('client', 'put x = A', { f: 'put', key: 'x', value: 'A' })
-  story.draw('The client writes.', { arrows: [createStageArrow('client', 'server', 'put x = A')] })
+  story.draw('The client writes.', { arrows: [createSlideshowArrow('client', 'server', 'put x = A')] })
   server.x = 'A'
   if (durable) server.disk = 'A'
   story.change('server', { notes: notesOf(server) })
@@ -32,7 +36,7 @@ export function oneServerScene({ durable }: { readonly durable: boolean }): read
       ? 'The server writes to its disk, waits until the data is safe there, and only then answers.'
       : 'The server keeps the value in memory, and answers.',
     {
-      arrows: [createStageArrow('server', 'client', 'ok')],
+      arrows: [createSlideshowArrow('server', 'client', 'ok')],
     },
   )
   server.x = null
@@ -40,7 +44,7 @@ export function oneServerScene({ durable }: { readonly durable: boolean }): read
   story.draw('The power fails. The content of the memory is lost.', { tone: 'bad' })
   const lost = story.call('client', 'get x', { f: 'get', key: 'x' })
   story.draw('The client reads, and gets no answer. With a single server, one failure stops the service.', {
-    arrows: [createStageArrow('client', 'server', 'get x', 'lost')],
+    arrows: [createSlideshowArrow('client', 'server', 'get x', 'lost')],
     tone: 'bad',
   })
   server.x = server.disk
@@ -57,7 +61,10 @@ export function oneServerScene({ durable }: { readonly durable: boolean }): read
       ? 'The client tries again, and finds its write. It had to wait until the server was back.'
       : 'The client tries again, and finds nothing, although its write was acknowledged.',
     {
-      arrows: [createStageArrow('client', 'server', 'get x'), createStageArrow('server', 'client', found)],
+      arrows: [
+        createSlideshowArrow('client', 'server', 'get x'),
+        createSlideshowArrow('server', 'client', found),
+      ],
       tone: durable ? 'good' : 'bad',
     },
   )

@@ -1,8 +1,18 @@
 import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
-import type { OptionalFrameParts, StageArrow, StageFrame, StageNode, StageOperation } from './frame.ts'
+import type {
+  OptionalFrameParts,
+  SlideshowClientOperation,
+  SlideshowFrame,
+  SlideshowMessageArrow,
+  SlideshowNode,
+} from './frame.ts'
 
 /** Creates a node in its initial state. */
-export const createStageNode = (id: string, role: string, notes: readonly string[] = []): StageNode => ({
+export const createSlideshowNode = (
+  id: string,
+  role: string,
+  notes: readonly string[] = [],
+): SlideshowNode => ({
   id,
   role,
   state: 'up',
@@ -12,12 +22,12 @@ export const createStageNode = (id: string, role: string, notes: readonly string
   notes,
 })
 
-export const createStageArrow = (
+export const createSlideshowArrow = (
   from: string,
   to: string,
   label: string,
-  outcome: StageArrow['outcome'] = 'delivered',
-): StageArrow => ({ from, to, label, fields: [], outcome })
+  outcome: SlideshowMessageArrow['outcome'] = 'delivered',
+): SlideshowMessageArrow => ({ from, to, label, fields: [], outcome })
 
 /** Formats the result of a read, to be appended to the text of the operation. */
 const readText = (output: KvOutput): string =>
@@ -27,16 +37,16 @@ const readText = (output: KvOutput): string =>
  * Builds the pictures (frames) of a scenario one after another. Each picture shows the state changes, client
  * calls and answers since the previous one.
  */
-export class SceneBuilder {
-  readonly frames: StageFrame[] = []
-  readonly #nodes = new Map<string, StageNode>()
-  readonly #operations: StageOperation[] = []
+export class SlideshowBuilder {
+  readonly frames: SlideshowFrame[] = []
+  readonly #nodes = new Map<string, SlideshowNode>()
+  readonly #operations: SlideshowClientOperation[] = []
 
-  constructor(nodes: readonly StageNode[]) {
+  constructor(nodes: readonly SlideshowNode[]) {
     for (const node of nodes) this.#nodes.set(node.id, node)
   }
 
-  change(id: string, part: Partial<Omit<StageNode, 'id'>>): void {
+  change(id: string, part: Partial<Omit<SlideshowNode, 'id'>>): void {
     const node = this.#nodes.get(id)
     if (node === undefined) throw new RangeError(`no ${id} on this stage`)
     this.#nodes.set(id, { ...node, ...part })

@@ -3,18 +3,18 @@
  * backup decides alone that the primary is dead. In the second, a manager decides, and the primary
  * acknowledges only writes that its backup has.
  */
-import type { StageFrame } from './frame.ts'
-import { createStageArrow, createStageNode, SceneBuilder } from './scene-builder.ts'
+import type { SlideshowFrame } from './frame.ts'
+import { createSlideshowArrow, createSlideshowNode, SlideshowBuilder } from './scene-builder.ts'
 
 const note = (x: string) => [`x = ${x}`]
 
-function begin(third: boolean): SceneBuilder {
-  const story = new SceneBuilder([
-    createStageNode('Ann', 'client'),
-    ...(third ? [createStageNode('manager', 'manager', ['1: primary n1, backup n2'])] : []),
-    createStageNode('n1', 'primary', ['no x']),
-    createStageNode('n2', 'backup', ['no x']),
-    createStageNode('Bob', 'client'),
+function begin(third: boolean): SlideshowBuilder {
+  const story = new SlideshowBuilder([
+    createSlideshowNode('Ann', 'client'),
+    ...(third ? [createSlideshowNode('manager', 'manager', ['1: primary n1, backup n2'])] : []),
+    createSlideshowNode('n1', 'primary', ['no x']),
+    createSlideshowNode('n2', 'backup', ['no x']),
+    createSlideshowNode('Bob', 'client'),
   ])
   story.draw(
     'n1 is the primary, and sends every write to its backup n2. Ann can reach n1, and Bob can reach n2. x has no value yet.',
@@ -24,26 +24,26 @@ function begin(third: boolean): SceneBuilder {
   )
   const first = story.call('Ann', 'put x = A', { f: 'put', key: 'x', value: 'A' })
   story.draw('Ann writes.', {
-    arrows: [createStageArrow('Ann', 'n1', 'put x = A'), createStageArrow('n1', 'n2', 'x = A')],
+    arrows: [createSlideshowArrow('Ann', 'n1', 'put x = A'), createSlideshowArrow('n1', 'n2', 'x = A')],
   })
   story.change('n1', { notes: note('A') })
   story.change('n2', { notes: note('A') })
   story.answer(first, {})
   story.draw('n2 has the write, and confirms it. n1 answers Ann.', {
-    arrows: [createStageArrow('n2', 'n1', 'ok'), createStageArrow('n1', 'Ann', 'ok')],
+    arrows: [createSlideshowArrow('n2', 'n1', 'ok'), createSlideshowArrow('n1', 'Ann', 'ok')],
   })
   return story
 }
 
 /** Each server decides alone, and assumes that the other one is dead because it is silent. */
-export function splitBrainScene(): readonly StageFrame[] {
+export function splitBrainScene(): readonly SlideshowFrame[] {
   const story = begin(false)
   story.draw(
     'The link between n1 and n2 breaks. Both are alive, but neither can tell a dead server from a broken link.',
     {
       arrows: [
-        createStageArrow('n1', 'n2', 'heartbeat', 'lost'),
-        createStageArrow('n2', 'n1', 'heartbeat', 'lost'),
+        createSlideshowArrow('n1', 'n2', 'heartbeat', 'lost'),
+        createSlideshowArrow('n2', 'n1', 'heartbeat', 'lost'),
       ],
       tone: 'bad',
     },
@@ -57,18 +57,18 @@ export function splitBrainScene(): readonly StageFrame[] {
   )
   const put = story.call('Ann', 'put x = B', { f: 'put', key: 'x', value: 'B' })
   story.change('n1', { notes: note('B') })
-  story.draw('Ann writes to n1.', { arrows: [createStageArrow('Ann', 'n1', 'put x = B')] })
+  story.draw('Ann writes to n1.', { arrows: [createSlideshowArrow('Ann', 'n1', 'put x = B')] })
   story.answer(put, {})
   story.draw('n1 answers at once, because it believes that it has no backup.', {
-    arrows: [createStageArrow('n1', 'Ann', 'ok')],
+    arrows: [createSlideshowArrow('n1', 'Ann', 'ok')],
   })
   const get = story.call('Bob', 'get x', { f: 'get', key: 'x' })
-  story.draw('Bob asks n2, which is a primary now.', { arrows: [createStageArrow('Bob', 'n2', 'get x')] })
+  story.draw('Bob asks n2, which is a primary now.', { arrows: [createSlideshowArrow('Bob', 'n2', 'get x')] })
   story.answer(get, { found: { value: 'A' } })
   story.draw(
     'Bob gets A, after Ann was told that B is written. Two primaries have different data. This is a split brain.',
     {
-      arrows: [createStageArrow('n2', 'Bob', 'x = A')],
+      arrows: [createSlideshowArrow('n2', 'Bob', 'x = A')],
       tone: 'bad',
     },
   )
@@ -76,44 +76,47 @@ export function splitBrainScene(): readonly StageFrame[] {
 }
 
 /** A third party, the manager, decides which server is the primary. */
-export function managerPicksPrimaryScene(): readonly StageFrame[] {
+export function managerPicksPrimaryScene(): readonly SlideshowFrame[] {
   const story = begin(true)
   story.draw('The link between n1 and n2 breaks. Both can still reach the manager.', {
     arrows: [
-      createStageArrow('n1', 'n2', 'heartbeat', 'lost'),
-      createStageArrow('n1', 'manager', 'alive'),
-      createStageArrow('n2', 'manager', 'alive'),
+      createSlideshowArrow('n1', 'n2', 'heartbeat', 'lost'),
+      createSlideshowArrow('n1', 'manager', 'alive'),
+      createSlideshowArrow('n2', 'manager', 'alive'),
     ],
   })
   const put = story.call('Ann', 'put x = B', { f: 'put', key: 'x', value: 'B' })
   story.change('n1', { notes: ['x = A', 'waits for n2: x = B'] })
   story.draw('Ann writes to n1. n1 may not answer before its backup has the write.', {
-    arrows: [createStageArrow('Ann', 'n1', 'put x = B'), createStageArrow('n1', 'n2', 'x = B', 'lost')],
+    arrows: [
+      createSlideshowArrow('Ann', 'n1', 'put x = B'),
+      createSlideshowArrow('n1', 'n2', 'x = B', 'lost'),
+    ],
   })
   const get = story.call('Bob', 'get x', { f: 'get', key: 'x' })
   story.draw('Bob asks n2. n2 is a backup, so it refuses, whatever it believes about n1.', {
-    arrows: [createStageArrow('Bob', 'n2', 'get x', 'refused')],
+    arrows: [createSlideshowArrow('Bob', 'n2', 'get x', 'refused')],
   })
   story.change('manager', { notes: ['1: primary n1, backup n2', '2: primary n1'] })
   story.change('n2', { role: 'removed' })
   story.draw('Both report the broken link. The manager decides: configuration 2 contains only n1.', {
     arrows: [
-      createStageArrow('n1', 'manager', 'n2 is silent'),
-      createStageArrow('manager', 'n1', '2: n1'),
-      createStageArrow('manager', 'n2', '2: n1'),
+      createSlideshowArrow('n1', 'manager', 'n2 is silent'),
+      createSlideshowArrow('manager', 'n1', '2: n1'),
+      createSlideshowArrow('manager', 'n2', '2: n1'),
     ],
     cites: 'CR §3',
   })
   story.change('n1', { notes: note('B') })
   story.answer(put, {})
   story.draw('Now n1 may answer alone, because configuration 2 has no backup to wait for.', {
-    arrows: [createStageArrow('n1', 'Ann', 'ok')],
+    arrows: [createSlideshowArrow('n1', 'Ann', 'ok')],
     tone: 'good',
   })
-  story.draw('Bob asks n1.', { arrows: [createStageArrow('Bob', 'n1', 'get x')] })
+  story.draw('Bob asks n1.', { arrows: [createSlideshowArrow('Bob', 'n1', 'get x')] })
   story.answer(get, { found: { value: 'B' } })
   story.draw('He waited longer, and got the correct value.', {
-    arrows: [createStageArrow('n1', 'Bob', 'x = B')],
+    arrows: [createSlideshowArrow('n1', 'Bob', 'x = B')],
     tone: 'good',
   })
   return story.frames

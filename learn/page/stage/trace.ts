@@ -1,8 +1,8 @@
 /** Converts a run of a student's replicas (learn/grade) to frames for the page, and to a text for a URL. */
 
 import { decodeBase64UrlJson, encodeBase64UrlJson } from '../board/base64url.ts'
-import type { StageArrow, StageFrame, StageNode } from './frame.ts'
-import { createStageNode } from './scene-builder.ts'
+import type { SlideshowFrame, SlideshowMessageArrow, SlideshowNode } from './frame.ts'
+import { createSlideshowNode } from './scene-builder.ts'
 
 interface RunTrace {
   /** A title such as `lab 3, failures`. */
@@ -21,7 +21,7 @@ const TEXT_MAX = 2_000
 /**
  * Returns `1.` followed by base64url of JSON. If the run is too long for a URL, only its last steps are kept.
  */
-export function encodeTrace({ title, failure, steps }: RunTrace): string {
+export function encodeRunTraceForUrl({ title, failure, steps }: RunTrace): string {
   const kept = steps.slice(-STEPS_MAX).map((step) => step.slice(0, TEXT_MAX))
   for (;;) {
     const text = `${VERSION}.${encodeBase64UrlJson([title, failure.slice(0, TEXT_MAX), kept])}`
@@ -30,8 +30,8 @@ export function encodeTrace({ title, failure, steps }: RunTrace): string {
   }
 }
 
-/** Decodes the result of `encodeTrace`. It accepts any text and never throws. */
-export function decodeTrace(text: string): RunTrace | { readonly error: string } {
+/** Decodes the result of `encodeRunTraceForUrl`. It accepts any text and never throws. */
+export function decodeRunTraceFromUrl(text: string): RunTrace | { readonly error: string } {
   const damaged = {
     error: 'This link to a run is damaged: a part of it may be missing. Grade the file again, with --link.',
   }
@@ -47,7 +47,7 @@ export function decodeTrace(text: string): RunTrace | { readonly error: string }
 /**
  * Patterns that extract the sender and the receiver from a step's text. Steps that match none get no arrow.
  */
-const SAYINGS: readonly { readonly form: RegExp; readonly outcome: StageArrow['outcome'] }[] = [
+const SAYINGS: readonly { readonly form: RegExp; readonly outcome: SlideshowMessageArrow['outcome'] }[] = [
   { form: /^(?<from>\S+) asks (?<to>\S+): (?<label>.*)$/s, outcome: 'delivered' },
   { form: /^(?<from>\S+) -> (?<to>\S+): (?<label>.*)$/s, outcome: 'delivered' },
   { form: /^\s+(?<from>\S+) answers #(?<request>\d+)(?<label>.*)$/s, outcome: 'delivered' },
@@ -57,13 +57,13 @@ const ABOUT_ONE = /^\s*(?<node>\S+?):? (?:learns|reports|crashes|prints|nextInde
 const LABEL_MAX = 40
 
 /** Returns one frame for each step, from the beginning of the run to its failure. */
-export function traceToFrames({ failure, steps }: RunTrace): readonly StageFrame[] {
+export function runTraceToSlideshowFrames({ failure, steps }: RunTrace): readonly SlideshowFrame[] {
   const askers = new Map<string, string>()
   const arrows = steps.map((step) => arrowOf(step, askers))
   const names = namesIn(steps, arrows)
   const notes = new Map<string, string>()
   const down = new Set<string>()
-  const frames = steps.map((step, i): StageFrame => {
+  const frames = steps.map((step, i): SlideshowFrame => {
     const about = ABOUT_ONE.exec(step)?.groups?.['node']
     if (about !== undefined && names.includes(about)) {
       notes.set(about, step.trim().slice(about.length).replace(/^:? /, ''))
@@ -83,7 +83,7 @@ export function traceToFrames({ failure, steps }: RunTrace): readonly StageFrame
   return [...frames, { caption: failure, cites: null, nodes, arrows: [], tone: 'bad', operations: [] }]
 }
 
-function arrowOf(step: string, askers: Map<string, string>): StageArrow | null {
+function arrowOf(step: string, askers: Map<string, string>): SlideshowMessageArrow | null {
   for (const { form, outcome } of SAYINGS) {
     const groups = form.exec(step)?.groups
     if (groups === undefined) continue
@@ -126,7 +126,10 @@ const wordsOf = (fields: readonly (readonly [string, unknown])[]): string[] =>
     })
 
 /** Clients first, then servers, by name. */
-function namesIn(steps: readonly string[], arrows: readonly (StageArrow | null)[]): readonly string[] {
+function namesIn(
+  steps: readonly string[],
+  arrows: readonly (SlideshowMessageArrow | null)[],
+): readonly string[] {
   const names = new Set<string>()
   for (const arrow of arrows) if (arrow !== null) for (const name of [arrow.from, arrow.to]) names.add(name)
   for (const step of steps) {
@@ -138,7 +141,7 @@ function namesIn(steps: readonly string[], arrows: readonly (StageArrow | null)[
 
 const isServer = (name: string) => /^n\d+$/.test(name) || name === 'follower'
 
-function nodeOf(id: string, isDown: boolean, note: string | undefined): StageNode {
+function nodeOf(id: string, isDown: boolean, note: string | undefined): SlideshowNode {
   const role = id === 'leader' || id === 'follower' ? id : isServer(id) ? 'replica' : 'client'
-  return { ...createStageNode(id, role, note === undefined ? [] : [note]), state: isDown ? 'down' : 'up' }
+  return { ...createSlideshowNode(id, role, note === undefined ? [] : [note]), state: isDown ? 'down' : 'up' }
 }

@@ -1,6 +1,6 @@
 /** The scene of chapter 3 in which clients write directly to two copies. */
-import type { StageFrame } from './frame.ts'
-import { createStageArrow, createStageNode, SceneBuilder } from './scene-builder.ts'
+import type { SlideshowFrame } from './frame.ts'
+import { createSlideshowArrow, createSlideshowNode, SlideshowBuilder } from './scene-builder.ts'
 
 const COPIES = ['n1', 'n2'] as const
 type Copy = (typeof COPIES)[number]
@@ -16,12 +16,12 @@ const ARRIVALS: readonly { readonly copy: Copy; readonly from: string; readonly 
   { copy: 'n2', from: 'Ann', value: 'A' },
 ]
 
-export function twoWriteOrdersScene(): readonly StageFrame[] {
+export function divergentWriteOrderScene(): readonly SlideshowFrame[] {
   const x: Record<Copy, string> = { n1: '', n2: '' }
-  const story = new SceneBuilder([
-    createStageNode('Ann', 'client'),
-    ...COPIES.map((copy) => createStageNode(copy, 'copy', ['no x'])),
-    createStageNode('Bob', 'client'),
+  const story = new SlideshowBuilder([
+    createSlideshowNode('Ann', 'client'),
+    ...COPIES.map((copy) => createSlideshowNode(copy, 'copy', ['no x'])),
+    createSlideshowNode('Bob', 'client'),
   ])
   story.draw('There are two copies of x. Clients write to both, and wait for both answers.')
   const puts = {
@@ -33,7 +33,7 @@ export function twoWriteOrdersScene(): readonly StageFrame[] {
     x[copy] = value
     story.change(copy, { notes: [`x = ${value}`] })
     story.draw(`${copy} gets ${value} from ${from}.`, {
-      arrows: [createStageArrow(from, copy, `x = ${value}`)],
+      arrows: [createSlideshowArrow(from, copy, `x = ${value}`)],
     })
   }
   story.answer(puts.Ann, {})
@@ -51,9 +51,11 @@ export function twoWriteOrdersScene(): readonly StageFrame[] {
     ['Bob', 'n1'],
   ] as const) {
     const get = story.call(reader, `get x at ${copy}`, { f: 'get', key: 'x' })
-    story.draw(`${reader} reads at ${copy}.`, { arrows: [createStageArrow(reader, copy, 'get x')] })
+    story.draw(`${reader} reads at ${copy}.`, { arrows: [createSlideshowArrow(reader, copy, 'get x')] })
     story.answer(get, { found: { value: x[copy] } })
-    story.draw(`${reader} gets ${x[copy]}.`, { arrows: [createStageArrow(copy, reader, `x = ${x[copy]}`)] })
+    story.draw(`${reader} gets ${x[copy]}.`, {
+      arrows: [createSlideshowArrow(copy, reader, `x = ${x[copy]}`)],
+    })
   }
   story.draw(
     'Ann sees B and then A. Bob sees A and then B. No server has failed, but the copies stay different for ever.',

@@ -1,13 +1,13 @@
 import { checkLinearizability } from '../../../sim/checker/check.ts'
-import type { Operation } from '../../../sim/checker/operations.ts'
-import type { Verdict } from '../../../sim/checker/verdict.ts'
-import type { StageFrame } from './frame.ts'
+import type { HistoryOperation } from '../../../sim/checker/operations.ts'
+import type { LinearizabilityVerdict } from '../../../sim/checker/verdict.ts'
+import type { SlideshowFrame } from './frame.ts'
 
 /**
  * Converts the clients' calls and answers in an animated scenario into operations for the linearizability
  * checker. The number of the animation frame serves as the time.
  */
-function operationsOf(frames: readonly StageFrame[]): readonly Operation[] {
+function operationsOf(frames: readonly SlideshowFrame[]): readonly HistoryOperation[] {
   return (frames.at(-1)?.operations ?? []).map(({ client, input, output, from, to }, id) => ({
     id,
     process: client,
@@ -22,7 +22,7 @@ function operationsOf(frames: readonly StageFrame[]): readonly Operation[] {
  * Checks the clients' history in an animated scenario for linearizability. Returns null if it has no client
  * operations.
  */
-export function checkSceneLinearizable(frames: readonly StageFrame[]): Verdict | null {
+export function checkSceneLinearizable(frames: readonly SlideshowFrame[]): LinearizabilityVerdict | null {
   const operations = operationsOf(frames)
   return operations.length === 0 ? null : checkLinearizability(operations, { model: 'key-value' })
 }

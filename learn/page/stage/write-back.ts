@@ -7,17 +7,17 @@ import { asKey, asRequestId } from '../../../protocol/ids.ts'
 import type { AbdMessage } from '../../../replication/abd/core/messages.ts'
 import { type AbdEvent, type AbdState, createAbd, type Outbox } from '../../../replication/abd/core/state.ts'
 import { step } from '../../../replication/abd/core/step.ts'
-import type { Register } from '../../../replication/leaderless/register.ts'
-import { Registers } from '../../../replication/leaderless/registers.ts'
-import type { OptionalFrameParts, StageArrow, StageFrame } from './frame.ts'
-import { createStageArrow, createStageNode, SceneBuilder } from './scene-builder.ts'
+import type { TaggedRegister } from '../../../replication/leaderless/register.ts'
+import { RegisterStore } from '../../../replication/leaderless/registers.ts'
+import type { OptionalFrameParts, SlideshowFrame, SlideshowMessageArrow } from './frame.ts'
+import { createSlideshowArrow, createSlideshowNode, SlideshowBuilder } from './scene-builder.ts'
 import { checkSceneLinearizable } from './verdict.ts'
 
 const NAMES = 'ABC'
 const KEY = asKey('x')
 
 const textOf = (value: Uint8Array | null | undefined) => (value ? new TextDecoder().decode(value) : 'nothing')
-const tagged = ({ value, tag }: Register) => `${textOf(value)}, tag ${tag.counter}`
+const tagged = ({ value, tag }: TaggedRegister) => `${textOf(value)}, tag ${tag.counter}`
 
 function labelOf(message: AbdMessage): string {
   if (message.type === 'answer') return `tag ${message.registers[0]?.tag.counter}`
@@ -26,21 +26,21 @@ function labelOf(message: AbdMessage): string {
 }
 
 class Quorum {
-  readonly story = new SceneBuilder([
-    createStageNode('Ann', 'client'),
-    ...[...NAMES].map((name) => createStageNode(name, 'replica')),
-    createStageNode('Bob', 'client'),
+  readonly story = new SlideshowBuilder([
+    createSlideshowNode('Ann', 'client'),
+    ...[...NAMES].map((name) => createSlideshowNode(name, 'replica')),
+    createSlideshowNode('Bob', 'client'),
   ])
   readonly #members: readonly AbdState[]
   /** The client of each request. The index is the id of the request, and of the story's operation. */
   readonly #clients: string[] = []
   #inFlight: { readonly from: number; readonly to: number; readonly message: AbdMessage }[] = []
-  #arrows: StageArrow[] = []
+  #arrows: SlideshowMessageArrow[] = []
 
   constructor(writesBack: boolean) {
     const options = { memberCount: NAMES.length, incarnation: 1, isFounder: true, writesBack }
     this.#members = [...NAMES].map((_, self) =>
-      createAbd({ ...options, self, registers: new Registers(new MemoryStore()) }),
+      createAbd({ ...options, self, registers: new RegisterStore(new MemoryStore()) }),
     )
   }
 
@@ -55,7 +55,7 @@ class Quorum {
       ),
     )
     this.#clients.push(client)
-    this.#arrows.push(createStageArrow(client, name, text))
+    this.#arrows.push(createSlideshowArrow(client, name, text))
     this.#step(
       NAMES.indexOf(name),
       value === undefined
@@ -65,12 +65,14 @@ class Quorum {
   }
 
   /** Delivers or loses the messages in flight, and then those that they cause, `waves` times in all. */
-  deliver(waves: number, outcome: StageArrow['outcome'] = 'delivered'): void {
+  deliver(waves: number, outcome: SlideshowMessageArrow['outcome'] = 'delivered'): void {
     for (let wave = 0; wave < waves; wave++)
       for (const { from, to, message } of this.#inFlight.splice(0)) {
         // Round 0 is a probe, which only measures the link.
         if (message.stamp.round > 0)
-          this.#arrows.push(createStageArrow(NAMES.charAt(from), NAMES.charAt(to), labelOf(message), outcome))
+          this.#arrows.push(
+            createSlideshowArrow(NAMES.charAt(from), NAMES.charAt(to), labelOf(message), outcome),
+          )
         if (outcome === 'delivered') this.#step(to, { type: 'message', from, message })
       }
   }
@@ -89,7 +91,9 @@ class Quorum {
       reply: (request, result) => {
         const value = result.type === 'values' ? textOf(result.values[0]?.value) : null
         this.story.answer(request, value === null ? {} : { found: { value } })
-        this.#arrows.push(createStageArrow(NAMES.charAt(from), this.#clients[request] ?? '', value ?? 'ok'))
+        this.#arrows.push(
+          createSlideshowArrow(NAMES.charAt(from), this.#clients[request] ?? '', value ?? 'ok'),
+        )
       },
       queuedBytes: () => 0,
     }
@@ -101,7 +105,11 @@ class Quorum {
 }
 
 /** A write reaches only A. Bob reads from A and B, and then from B and C. */
-export function quorumReadsScene({ writesBack }: { readonly writesBack: boolean }): readonly StageFrame[] {
+export function quorumReadsScene({
+  writesBack,
+}: {
+  readonly writesBack: boolean
+}): readonly SlideshowFrame[] {
   const quorum = new Quorum(writesBack)
   quorum.ask('Ann', 'A', 'old')
   quorum.deliver(2)

@@ -1,46 +1,52 @@
 import { Component, type ComponentChildren, type ErrorInfo } from 'preact'
 import { useLayoutEffect } from 'preact/hooks'
-import { Essay } from './essay/essay.tsx'
+import { CraqIntroEssay } from './essay/essay.tsx'
 import { HighlightedProcessesContext } from './figure/card.tsx'
 import { ChainSelector } from './figure/chain-choice.tsx'
 import { ClusterFigure } from './figure/figure.tsx'
 import { FONT_SIZE_PX, figureFontScale } from './figure/font-scale.ts'
 import { areChainsDisjoint } from './figure/geometry.ts'
-import { MessageLayer } from './figure/message-layer.tsx'
+import { InFlightMessagesLayer } from './figure/message-layer.tsx'
 import { filterViewForTutorial } from './figure/tutorial-filter.ts'
-import { Guide } from './guide/guide.tsx'
-import { HistoryView } from './guide/history-view.tsx'
+import { GuideSidebar } from './guide/guide.tsx'
+import { DraggableHistoryView } from './guide/history-view.tsx'
 import { LectureTopBar } from './guide/lecture-strip.tsx'
-import { BoardNarrationBar } from './guide/narration-bar.tsx'
+import { SimulationNarrationBar } from './guide/narration-bar.tsx'
 import { findChapter } from './guide/open-scenario.ts'
 import { Quiz } from './guide/quiz.tsx'
 import { SlideshowView } from './guide/stage-view.tsx'
-import { LiveView } from './live/live-view.tsx'
-import { CaptionBar } from './panels/caption-bar.tsx'
+import { LiveClusterDashboard } from './live/live-view.tsx'
+import { LastHandlerCaptionBar } from './panels/caption-bar.tsx'
 import { ClientOperationForm } from './panels/client-operation-form.tsx'
 import { NotableEventList } from './panels/notable-event-list.tsx'
-import { SetupDialog } from './panels/setup-dialog.tsx'
+import { NewSimulationDialog } from './panels/setup-dialog.tsx'
 import { ShareDialog } from './panels/share-dialog.tsx'
 import { KeyboardShortcutsDialog } from './panels/shortcuts-dialog.tsx'
-import { SourceDialog } from './panels/source-dialog.tsx'
+import { SourceCodeDialog } from './panels/source-dialog.tsx'
 import { SpaceTimeDiagram } from './panels/space-time.tsx'
-import { TimeBar } from './panels/time-bar.tsx'
+import { PlaybackControlBar } from './panels/time-bar.tsx'
 import { TopBar } from './panels/top-bar.tsx'
-import { VerdictBar } from './panels/verdict-bar.tsx'
+import { CheckerVerdictBar } from './panels/verdict-bar.tsx'
 import { ZnodesPanel } from './panels/znodes.tsx'
 import { Tabs } from './parts/tabs.tsx'
-import { RaceView } from './race/race-view.tsx'
-import { type Page, PageContext, showsBoard, usePage, useRedrawOnPageChange } from './run/page.ts'
+import { ProtocolRaceView } from './race/race-view.tsx'
+import {
+  type PageStore,
+  PageStoreContext,
+  showsSimulatedCluster,
+  usePageStore,
+  useRedrawOnPageChange,
+} from './run/page.ts'
 
 const DIALOGS = {
-  setup: SetupDialog,
+  setup: NewSimulationDialog,
   share: ShareDialog,
   keys: KeyboardShortcutsDialog,
-  source: SourceDialog,
+  source: SourceCodeDialog,
 } as const
 const TABS = { 'space-time': 'Space and time', znodes: 'Znodes and sessions', story: 'What happened' }
 
-export function App({ page }: { readonly page: Page }) {
+export function App({ page }: { readonly page: PageStore }) {
   useRedrawOnPageChange(page)
   const { lecture, embed, guideOpen, dialog, route } = page.state
   const inHall = embed || (lecture && route.type === 'board')
@@ -53,31 +59,31 @@ export function App({ page }: { readonly page: Page }) {
   if (route.type === 'essay')
     return (
       <Guarded>
-        <Essay />
+        <CraqIntroEssay />
       </Guarded>
     )
-  const board = showsBoard(page.state) && !page.runner.loading ? page.runner.board : null
+  const board = showsSimulatedCluster(page.state) && !page.runner.loading ? page.runner.board : null
   const view = board?.view ?? null
   const names = view === null ? '' : namesOf([...view.servers, ...view.coordinators, ...view.clients])
   const DialogNow = dialog === null ? null : DIALOGS[dialog]
   return (
-    <PageContext.Provider value={page}>
+    <PageStoreContext.Provider value={page}>
       <button type="button" class="skip" onClick={() => document.getElementById('board')?.focus()}>
         To the board
       </button>
       {!inHall && <TopBar state={page.state} names={names} mutant={board?.options.mutant ?? null} />}
       <div class={`page ${hasGuide ? 'with-guide' : ''}`}>
-        {hasGuide && <Guide state={page.state} />}
+        {hasGuide && <GuideSidebar state={page.state} />}
         <main id="board" tabIndex={-1}>
           <Guarded>
             {lecture && route.type === 'board' && <LectureTopBar />}
             {route.type === 'board' && <Notice />}
-            {route.type === 'live' ? <LiveView /> : <Middle />}
+            {route.type === 'live' ? <LiveClusterDashboard /> : <Middle />}
           </Guarded>
         </main>
       </div>
       {DialogNow !== null && <DialogNow onClose={() => page.set({ dialog: null })} />}
-    </PageContext.Provider>
+    </PageStoreContext.Provider>
   )
 }
 
@@ -85,7 +91,7 @@ const namesOf = (processes: readonly { readonly name: string }[]): string =>
   processes.map(({ name }) => name).join(' ')
 
 function Notice() {
-  const { runner } = usePage()
+  const { runner } = usePageStore()
   if (runner.error === null) return null
   return (
     <p class="notice" role="alert">
@@ -98,19 +104,19 @@ function Notice() {
 }
 
 function Middle() {
-  const { scenario, quiz, chapter: id } = usePage().state
+  const { scenario, quiz, chapter: id } = usePageStore().state
   const chapter = findChapter(id)
   if (quiz !== null && chapter !== null) return <Quiz chapter={chapter} />
   if (scenario?.kind === 'stage') return <SlideshowView key={scenario.id} scenario={scenario} />
-  if (scenario?.kind === 'race') return <RaceView key={scenario.id} scenario={scenario} />
-  if (scenario?.kind === 'history') return <HistoryView key={scenario.id} scenario={scenario} />
+  if (scenario?.kind === 'race') return <ProtocolRaceView key={scenario.id} scenario={scenario} />
+  if (scenario?.kind === 'history') return <DraggableHistoryView key={scenario.id} scenario={scenario} />
   return <Run />
 }
 
 const NOTHING: readonly string[] = []
 
 function Run() {
-  const page = usePage()
+  const page = usePageStore()
   const { runner, state } = page
   const { board, told } = runner
   if (board === null || runner.loading)
@@ -122,7 +128,7 @@ function Run() {
   const brief = inHall || state.scenario !== null
   return (
     <>
-      <BoardNarrationBar />
+      <SimulationNarrationBar />
       {!(brief && areChainsDisjoint(view.configs)) && <ChainSelector configs={view.configs} />}
       <HighlightedProcessesContext.Provider value={look}>
         <ClusterFigure
@@ -131,7 +137,7 @@ function Run() {
           culprits={verdict.culprits}
           brief={brief}
           over={(layout) => (
-            <MessageLayer
+            <InFlightMessagesLayer
               // Messages that are drawn close together get a single label, from the first of them in this
               // list. In the tutorial, put the newest message first, because the explanations refer to it.
               messages={told === null ? view.messages : view.messages.toReversed()}
@@ -143,8 +149,8 @@ function Run() {
           )}
         />
       </HighlightedProcessesContext.Provider>
-      <VerdictBar verdict={verdict} clients={view.clients} />
-      {(!inHall || state.scenario === null) && <TimeBar />}
+      <CheckerVerdictBar verdict={verdict} clients={view.clients} />
+      {(!inHall || state.scenario === null) && <PlaybackControlBar />}
       {!inHall && (
         <>
           <ClientOperationForm
@@ -152,7 +158,7 @@ function Run() {
             servers={namesOf(view.servers)}
             chosen={state.client}
           />
-          <CaptionBar caption={view.caption} />
+          <LastHandlerCaptionBar caption={view.caption} />
           <Tabs label="more" tabs={TABS} chosen={state.tab} onChoose={(tab) => page.set({ tab })} />
           <div class="tab" role="tabpanel">
             {state.tab === 'space-time' && <SpaceTimeDiagram view={view} verdict={verdict} />}

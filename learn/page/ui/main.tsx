@@ -2,7 +2,7 @@ import { render } from 'preact'
 import { App } from './app.tsx'
 import { syncPageWithUrl } from './run/address.ts'
 import { listenForShortcuts } from './run/keyboard.ts'
-import { Page } from './run/page.ts'
+import { PageStore } from './run/page.ts'
 import { followSystemTheme } from './run/theme.ts'
 import './style/base.css'
 import './style/figure.css'
@@ -13,7 +13,7 @@ import './style/told.css'
 
 const root = document.getElementById('app')
 if (root === null) throw new Error('the page has no root element for the app')
-const page = new Page()
+const page = new PageStore()
 page.set({ embed: new URLSearchParams(location.search).has('embed') })
 followSystemTheme(page)
 render(<App page={page} />, root)
@@ -25,7 +25,7 @@ void syncPageWithUrl(page).finally(() => performance.mark('interactive'))
 declare global {
   interface Window {
     /** Lets readers look at a run from the browser's console. */
-    catenary: Page
+    catenary: PageStore
   }
 }
 window.catenary = page

@@ -2,28 +2,28 @@
  * Two clients add 1 to a counter, each with a loop of `getData` and a `setData` that names the version that
  * it has read (ZooKeeper §2.2).
  */
-import type { StageFrame } from '../stage/frame.ts'
-import { type CoordinatorReply, REQUEST_BUILDERS, ScriptedEnsemble } from './scripted-ensemble.ts'
+import type { SlideshowFrame } from '../stage/frame.ts'
+import { type CoordinatorReply, ScriptedEnsemble, ZOOKEEPER_REQUEST_BUILDERS } from './scripted-ensemble.ts'
 
-export function counterScene(): readonly StageFrame[] {
+export function znodeCounterScene(): readonly SlideshowFrame[] {
   const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'], shows: 'versions' })
   const applyAll = () => {
     stage.apply('Z1')
     stage.apply('Z2')
   }
   const read = (client: string): CoordinatorReply | undefined => {
-    stage.ask(client, REQUEST_BUILDERS.get('/n'))
+    stage.ask(client, ZOOKEEPER_REQUEST_BUILDERS.get('/n'))
     return stage.takeReplies(client).at(-1)
   }
   const addOne = (client: string, reply: CoordinatorReply | undefined) => {
     if (reply?.response?.type !== 'getData') throw new Error(`${client} has not read /n`)
     const { data, stat } = reply.response
     const value = Number(new TextDecoder().decode(data ?? undefined))
-    stage.ask(client, REQUEST_BUILDERS.set('/n', String(value + 1), stat.version))
+    stage.ask(client, ZOOKEEPER_REQUEST_BUILDERS.set('/n', String(value + 1), stat.version))
     applyAll()
     stage.note(client, [stage.takeReplies(client).at(-1)?.isError ? 'starts again' : 'done'])
   }
-  stage.ask('Ann', REQUEST_BUILDERS.create('/n', '10'))
+  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/n', '10'))
   applyAll()
   stage.forgetArrows()
   stage.draw('Ann and Bob each want to add 1 to the counter /n, which is 10.')

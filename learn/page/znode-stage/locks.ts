@@ -2,8 +2,8 @@
  * Four clients compete for one lock. Either all of them watch the lock, or each watches the client before it
  * (ZooKeeper §2.4).
  */
-import type { StageFrame } from '../stage/frame.ts'
-import { type CoordinatorReply, REQUEST_BUILDERS, ScriptedEnsemble } from './scripted-ensemble.ts'
+import type { SlideshowFrame } from '../stage/frame.ts'
+import { type CoordinatorReply, ScriptedEnsemble, ZOOKEEPER_REQUEST_BUILDERS } from './scripted-ensemble.ts'
 
 const CLIENTS = ['Ann', 'Bob', 'Cy', 'Dan'] as const
 const CITES = 'ZooKeeper §2.4'
@@ -24,7 +24,7 @@ function told(
 }
 
 interface LockPlay {
-  readonly frames: readonly StageFrame[]
+  readonly frames: readonly SlideshowFrame[]
   /** The total number of watch events that were delivered before the last client got the lock. */
   readonly wakeUps: number
 }
@@ -37,7 +37,7 @@ export function lockWithHerdEffectScene(): LockPlay {
   const compete = () => {
     for (const client of waiting) {
       const hasLock =
-        told(stage, client, REQUEST_BUILDERS.create('/lock', '', 'ephemeral'))?.isError === false
+        told(stage, client, ZOOKEEPER_REQUEST_BUILDERS.create('/lock', '', 'ephemeral'))?.isError === false
       if (hasLock) holder = client
       stage.note(client, [hasLock ? 'has the lock' : 'has no lock'])
     }
@@ -45,12 +45,12 @@ export function lockWithHerdEffectScene(): LockPlay {
   }
   const watch = () => {
     for (const client of waiting) {
-      told(stage, client, REQUEST_BUILDERS.exists('/lock', true))
+      told(stage, client, ZOOKEEPER_REQUEST_BUILDERS.exists('/lock', true))
       stage.note(client, ['watches /lock'])
     }
   }
   const release = () => {
-    told(stage, holder, REQUEST_BUILDERS.remove('/lock'))
+    told(stage, holder, ZOOKEEPER_REQUEST_BUILDERS.remove('/lock'))
     stage.note(holder, ['done'])
     for (const client of waiting) if (stage.takeEvents(client).length > 0) stage.note(client, ['wakes up'])
   }
@@ -86,17 +86,21 @@ export function lockWithHerdEffectScene(): LockPlay {
  */
 export function lockWithoutHerdEffectScene(): LockPlay {
   const stage = open()
-  told(stage, 'Ann', REQUEST_BUILDERS.create('/lock'))
+  told(stage, 'Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/lock'))
   stage.forgetArrows()
   const paths = new Map<string, string>()
   for (const client of CLIENTS) {
-    const reply = told(stage, client, REQUEST_BUILDERS.create('/lock/n-', '', 'ephemeral-sequential'))
+    const reply = told(
+      stage,
+      client,
+      ZOOKEEPER_REQUEST_BUILDERS.create('/lock/n-', '', 'ephemeral-sequential'),
+    )
     if (reply?.response?.type === 'create') paths.set(client, reply.response.path)
   }
   stage.draw('Each client creates an ephemeral znode with a sequence number.', { cites: CITES })
   for (const [i, client] of CLIENTS.entries()) {
     const before = paths.get(CLIENTS[i - 1] ?? '')
-    if (before !== undefined) told(stage, client, REQUEST_BUILDERS.exists(before, true))
+    if (before !== undefined) told(stage, client, ZOOKEEPER_REQUEST_BUILDERS.exists(before, true))
     stage.note(client, [before === undefined ? 'has the lock' : `watches ${before}`])
   }
   stage.draw(
@@ -108,7 +112,7 @@ export function lockWithoutHerdEffectScene(): LockPlay {
   for (const [i, client] of CLIENTS.entries()) {
     const next = CLIENTS[i + 1]
     if (next === undefined) break
-    told(stage, client, REQUEST_BUILDERS.remove(paths.get(client) ?? ''))
+    told(stage, client, ZOOKEEPER_REQUEST_BUILDERS.remove(paths.get(client) ?? ''))
     const woken = CLIENTS.filter((each) => stage.takeEvents(each).length > 0)
     stage.note(client, ['done'])
     stage.note(next, ['has the lock'])

@@ -2,23 +2,23 @@
  * A client with a watch moves to another coordinator, and the znode changes meanwhile. Only the coordinator
  * to which a client is connected knows its watches (ZooKeeper §4.4).
  */
-import type { StageFrame } from '../stage/frame.ts'
-import { REQUEST_BUILDERS, ScriptedEnsemble } from './scripted-ensemble.ts'
+import type { SlideshowFrame } from '../stage/frame.ts'
+import { ScriptedEnsemble, ZOOKEEPER_REQUEST_BUILDERS } from './scripted-ensemble.ts'
 
-export function movedWatchScene(): readonly StageFrame[] {
+export function watchAfterReconnectScene(): readonly SlideshowFrame[] {
   const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'], shows: 'watches' })
   const applyAll = () => {
     stage.apply('Z1')
     stage.apply('Z2')
   }
-  stage.ask('Ann', REQUEST_BUILDERS.create('/x', 'old'))
+  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/x', 'old'))
   applyAll()
   stage.forgetArrows()
-  stage.ask('Bob', REQUEST_BUILDERS.get('/x', true))
+  stage.ask('Bob', ZOOKEEPER_REQUEST_BUILDERS.get('/x', true))
   stage.draw('Bob reads /x at Z2 and sets a watch, which only Z2 knows.', { cites: 'ZooKeeper §4.4' })
   stage.disconnect('Bob')
   stage.draw('His connection breaks, and Z2 forgets the watch.')
-  stage.ask('Ann', REQUEST_BUILDERS.set('/x', 'new'))
+  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.set('/x', 'new'))
   applyAll()
   stage.draw('Ann changes /x, and nobody tells Bob.', { tone: 'bad' })
   stage.move('Bob', 'Z1')
@@ -31,7 +31,7 @@ export function movedWatchScene(): readonly StageFrame[] {
       tone: 'good',
     },
   )
-  stage.ask('Bob', REQUEST_BUILDERS.get('/x', true))
+  stage.ask('Bob', ZOOKEEPER_REQUEST_BUILDERS.get('/x', true))
   stage.draw('A watch fires only once, so Bob sets a new one when he reads the new value.')
   return stage.frames
 }

@@ -2,8 +2,8 @@
  * ZooKeeper's example of a ready znode (ZooKeeper §2.3). A configuration consists of /a and /b, which must be
  * read together. A third znode, /ready, exists only while both are complete.
  */
-import type { StageFrame } from '../stage/frame.ts'
-import { REQUEST_BUILDERS, ScriptedEnsemble } from './scripted-ensemble.ts'
+import type { SlideshowFrame } from '../stage/frame.ts'
+import { ScriptedEnsemble, ZOOKEEPER_REQUEST_BUILDERS } from './scripted-ensemble.ts'
 
 const CITES = 'ZooKeeper §2.3'
 
@@ -14,9 +14,9 @@ const CITES = 'ZooKeeper §2.3'
 function begin(): ScriptedEnsemble {
   const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['writer', 'reader'] })
   for (const request of [
-    REQUEST_BUILDERS.create('/a', 'old'),
-    REQUEST_BUILDERS.create('/b', 'old'),
-    REQUEST_BUILDERS.create('/ready'),
+    ZOOKEEPER_REQUEST_BUILDERS.create('/a', 'old'),
+    ZOOKEEPER_REQUEST_BUILDERS.create('/b', 'old'),
+    ZOOKEEPER_REQUEST_BUILDERS.create('/ready'),
   ])
     stage.ask('writer', request)
   stage.apply('Z1')
@@ -33,10 +33,10 @@ function begin(): ScriptedEnsemble {
  */
 function rewrite(stage: ScriptedEnsemble): void {
   for (const request of [
-    REQUEST_BUILDERS.remove('/ready'),
-    REQUEST_BUILDERS.set('/a', 'new'),
-    REQUEST_BUILDERS.set('/b', 'new'),
-    REQUEST_BUILDERS.create('/ready'),
+    ZOOKEEPER_REQUEST_BUILDERS.remove('/ready'),
+    ZOOKEEPER_REQUEST_BUILDERS.set('/a', 'new'),
+    ZOOKEEPER_REQUEST_BUILDERS.set('/b', 'new'),
+    ZOOKEEPER_REQUEST_BUILDERS.create('/ready'),
   ])
     stage.ask('writer', request)
   stage.apply('Z1')
@@ -49,7 +49,7 @@ const found = (stage: ScriptedEnsemble): string => stage.takeReplies('reader').a
  * value of /a that was read.
  */
 function readAThenRewrite(stage: ScriptedEnsemble): string {
-  stage.ask('reader', REQUEST_BUILDERS.get('/a'))
+  stage.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/a'))
   const a = found(stage)
   stage.note('reader', [`a = ${a}`])
   stage.draw('It reads /a.')
@@ -61,15 +61,15 @@ function readAThenRewrite(stage: ScriptedEnsemble): string {
 }
 
 /** The reader looks for /ready first, but sets no watch. */
-export function readyZnodeUnwatchedScene(): readonly StageFrame[] {
+export function readyZnodeUnwatchedScene(): readonly SlideshowFrame[] {
   const stage = begin()
-  stage.ask('reader', REQUEST_BUILDERS.exists('/ready'))
+  stage.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready'))
   found(stage)
   stage.draw('The reader finds /ready. It sets no watch.', { cites: CITES })
   const a = readAThenRewrite(stage)
   stage.apply('Z2')
   stage.draw('Z2 applies all these changes.')
-  stage.ask('reader', REQUEST_BUILDERS.get('/b'))
+  stage.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/b'))
   const b = found(stage)
   stage.note('reader', [`a = ${a}`, `b = ${b}`])
   stage.draw(`It reads /b. It has a = ${a} and b = ${b}, which never belonged together.`, { tone: 'bad' })
@@ -80,9 +80,9 @@ export function readyZnodeUnwatchedScene(): readonly StageFrame[] {
  * First interleaving: /ready is deleted between the reader's steps. The reader receives the watch event
  * before it can see any new data.
  */
-export function readyZnodeWatchedScene(): readonly StageFrame[] {
+export function readyZnodeWatchedScene(): readonly SlideshowFrame[] {
   const stage = begin()
-  stage.ask('reader', REQUEST_BUILDERS.exists('/ready', true))
+  stage.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
   found(stage)
   stage.draw('The reader finds /ready, and sets a watch on it with the same request.', { cites: CITES })
   readAThenRewrite(stage)
@@ -101,14 +101,14 @@ export function readyZnodeWatchedScene(): readonly StageFrame[] {
  * The second possible order of events: the reader starts while /ready is deleted. Once it sees the new
  * /ready, it also sees everything that was written before /ready.
  */
-export function readyZnodeRecreatedScene(): readonly StageFrame[] {
+export function readyZnodeRecreatedScene(): readonly SlideshowFrame[] {
   const stage = begin()
   rewrite(stage)
   stage.apply('Z2', 1)
   stage.draw(
     'The writer deletes /ready, changes /a and /b, and creates /ready again. Z2 has only the deletion so far.',
   )
-  stage.ask('reader', REQUEST_BUILDERS.exists('/ready', true))
+  stage.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
   const looked = found(stage)
   stage.note('reader', ['waits'])
   stage.draw(`The reader looks for /ready (${looked}), sets a watch, and waits. It does not read /a or /b.`, {
@@ -122,13 +122,13 @@ export function readyZnodeRecreatedScene(): readonly StageFrame[] {
   return readAgain(stage)
 }
 
-function readAgain(stage: ScriptedEnsemble): readonly StageFrame[] {
-  stage.ask('reader', REQUEST_BUILDERS.exists('/ready', true))
+function readAgain(stage: ScriptedEnsemble): readonly SlideshowFrame[] {
+  stage.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
   found(stage)
   stage.draw('The reader looks for /ready and finds it.')
-  stage.ask('reader', REQUEST_BUILDERS.get('/a'))
+  stage.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/a'))
   const a = found(stage)
-  stage.ask('reader', REQUEST_BUILDERS.get('/b'))
+  stage.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/b'))
   const b = found(stage)
   stage.note('reader', [`a = ${a}`, `b = ${b}`])
   stage.draw(`It reads a = ${a} and b = ${b}. No event has arrived, so the two belong together.`, {

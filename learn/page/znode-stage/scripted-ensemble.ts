@@ -3,17 +3,22 @@
  * entry in the log is committed, but a member applies it only when the scene says so. So a member can lag
  * behind for as long as a chapter needs.
  */
-import { applyToTree } from '../../../coordinator/znodes/apply.ts'
+import { applyCommandToTree } from '../../../coordinator/znodes/apply.ts'
 import type { ZnodeCommand } from '../../../coordinator/znodes/command.ts'
-import { identitiesOfAddress } from '../../../coordinator/znodes/identities.ts'
+import { identitiesOfIpAddress } from '../../../coordinator/znodes/identities.ts'
 import type { RequestQueueOutbox } from '../../../coordinator/znodes/queue-events.ts'
 import { RequestQueue } from '../../../coordinator/znodes/request-queue.ts'
-import { newTree, type ZnodeTree } from '../../../coordinator/znodes/tree.ts'
+import { newTreeWithBuiltInZnodes, type ZnodeTree } from '../../../coordinator/znodes/tree.ts'
 import { WatchTable } from '../../../coordinator/znodes/watches.ts'
 import { zkErrorName } from '../../../protocol/zookeeper/errors.ts'
 import { WATCHER_TYPES, type ZkRequest, type ZkResponse } from '../../../protocol/zookeeper/ops.ts'
-import type { StageArrow, StageFrame, StageNode, StageTone } from '../stage/frame.ts'
-import { createStageArrow, createStageNode, SceneBuilder } from '../stage/scene-builder.ts'
+import type {
+  GoodBadOrPlainTone,
+  SlideshowFrame,
+  SlideshowMessageArrow,
+  SlideshowNode,
+} from '../stage/frame.ts'
+import { createSlideshowArrow, createSlideshowNode, SlideshowBuilder } from '../stage/scene-builder.ts'
 import { watchEventLabel, znodeRequestLabel, znodeResponseLabel } from './texts.ts'
 
 interface StageMember {
@@ -55,10 +60,10 @@ export class ScriptedEnsemble {
   readonly #members = new Map<string, StageMember>()
   readonly #clients = new Map<string, Client>()
   readonly #log: ZnodeCommand[] = []
-  readonly #story: SceneBuilder
+  readonly #story: SlideshowBuilder
   readonly #shows: StageOptions['shows']
   /** Arrows since the last frame. */
-  #arrows: StageArrow[] = []
+  #arrows: SlideshowMessageArrow[] = []
   readonly #replies = new Map<string, CoordinatorReply[]>()
   readonly #events = new Map<string, string[]>()
   /** The number of watch events delivered to all clients so far. */
@@ -67,15 +72,15 @@ export class ScriptedEnsemble {
   constructor(options: StageOptions) {
     this.#shows = options.shows
     const nodes = [
-      ...options.clients.map((name) => createStageNode(name, 'client')),
-      ...options.members.map((name, i) => createStageNode(name, i === 0 ? 'leader' : 'follower')),
+      ...options.clients.map((name) => createSlideshowNode(name, 'client')),
+      ...options.members.map((name, i) => createSlideshowNode(name, i === 0 ? 'leader' : 'follower')),
     ]
-    this.#story = new SceneBuilder(nodes)
+    this.#story = new SlideshowBuilder(nodes)
     for (const [i, name] of options.members.entries()) this.#addMember(name, i + 1)
     for (const [i, name] of options.clients.entries()) this.#openSession(name, i)
   }
 
-  get frames(): readonly StageFrame[] {
+  get frames(): readonly SlideshowFrame[] {
     return this.#story.frames
   }
 
@@ -85,7 +90,7 @@ export class ScriptedEnsemble {
    */
   ask(client: string, request: ZkRequest): void {
     const one = this.#client(client)
-    this.#arrows.push(createStageArrow(client, one.member.name, znodeRequestLabel(request)))
+    this.#arrows.push(createSlideshowArrow(client, one.member.name, znodeRequestLabel(request)))
     one.xid += 1
     one.member.queue.step({ type: 'request', connection: one.connection, xid: one.xid, request, bytes: 50 })
   }
@@ -97,7 +102,7 @@ export class ScriptedEnsemble {
       const zxid = member.tree.zxid + 1
       const command = this.#log[zxid - 1]
       if (command === undefined) return
-      const result = applyToTree(member.tree, zxid, { ...command, timeWallMs: zxid })
+      const result = applyCommandToTree(member.tree, zxid, { ...command, timeWallMs: zxid })
       member.queue.step({ type: 'applied', command, result })
     }
   }
@@ -117,9 +122,9 @@ export class ScriptedEnsemble {
       passwordMatches: true,
       timeoutMs: 10_000,
       lastZxidSeen: one.zxid,
-      identities: identitiesOfAddress('127.0.0.1'),
+      identities: identitiesOfIpAddress('127.0.0.1'),
     })
-    this.#arrows.push(createStageArrow(client, to, `go on from zxid ${one.zxid}`))
+    this.#arrows.push(createSlideshowArrow(client, to, `go on from zxid ${one.zxid}`))
     one.member = member
     one.connection = connection
   }
@@ -128,7 +133,7 @@ export class ScriptedEnsemble {
   disconnect(client: string): void {
     const { member, connection } = this.#client(client)
     member.queue.step({ type: 'connection-lost', connection })
-    this.#arrows.push(createStageArrow(client, member.name, 'connection', 'lost'))
+    this.#arrows.push(createSlideshowArrow(client, member.name, 'connection', 'lost'))
   }
 
   /** Sets the client's watch on a znode again, as a client library does after it has reconnected. */
@@ -153,7 +158,10 @@ export class ScriptedEnsemble {
 
   draw(
     caption: string,
-    { cites = null, tone = 'plain' }: { readonly cites?: string | null; readonly tone?: StageTone } = {},
+    {
+      cites = null,
+      tone = 'plain',
+    }: { readonly cites?: string | null; readonly tone?: GoodBadOrPlainTone } = {},
   ): void {
     for (const member of this.#members.values())
       this.#story.change(member.name, { notes: this.#notesOf(member) })
@@ -170,7 +178,7 @@ export class ScriptedEnsemble {
   }
 
   note(client: string, notes: readonly string[]): void {
-    this.#story.change(client, { notes } satisfies Partial<StageNode>)
+    this.#story.change(client, { notes } satisfies Partial<SlideshowNode>)
   }
 
   #client(name: string): Client {
@@ -186,7 +194,7 @@ export class ScriptedEnsemble {
   }
 
   #addMember(name: string, number: number): void {
-    const tree = newTree()
+    const tree = newTreeWithBuiltInZnodes()
     const watches = new WatchTable()
     const queue = new RequestQueue({ member: number, tree, watches, out: this.#outbox(name) })
     this.#members.set(name, { name, tree, watches, queue })
@@ -218,7 +226,7 @@ export class ScriptedEnsemble {
       passwordMatches: true,
       timeoutMs: 10_000,
       lastZxidSeen: 0,
-      identities: identitiesOfAddress('127.0.0.1'),
+      identities: identitiesOfIpAddress('127.0.0.1'),
     })
     for (const each of names) this.apply(each)
   }
@@ -230,7 +238,7 @@ export class ScriptedEnsemble {
       forward: (command) => void this.#log.push(command),
       // Every entry in the log is committed, so the read index is the end of the log.
       askReadIndex: (token) => {
-        this.#arrows.push(createStageArrow(member, [...this.#members.keys()][0] ?? '', 'sync'))
+        this.#arrows.push(createSlideshowArrow(member, [...this.#members.keys()][0] ?? '', 'sync'))
         this.apply(member)
         this.#member(member).queue.step({ type: 'read-index-reached', token })
       },
@@ -248,7 +256,7 @@ export class ScriptedEnsemble {
           ...(this.#replies.get(client.name) ?? []),
           { text, zxid, isError: err !== 0, response },
         ])
-        this.#arrows.push({ ...createStageArrow(member, client.name, text), fields: [`zxid: ${zxid}`] })
+        this.#arrows.push({ ...createSlideshowArrow(member, client.name, text), fields: [`zxid: ${zxid}`] })
       },
       notify: (connection, event) => {
         const client = clientOf(connection)
@@ -256,7 +264,7 @@ export class ScriptedEnsemble {
         const text = watchEventLabel(event)
         this.wakeUps += 1
         this.#events.set(client.name, [...(this.#events.get(client.name) ?? []), text])
-        this.#arrows.push(createStageArrow(member, client.name, `watch: ${text}`))
+        this.#arrows.push(createSlideshowArrow(member, client.name, `watch: ${text}`))
       },
       pause: () => {},
       resume: () => {},
@@ -266,7 +274,7 @@ export class ScriptedEnsemble {
 }
 
 /** Constructors for the requests that the scenes send. */
-export const REQUEST_BUILDERS = {
+export const ZOOKEEPER_REQUEST_BUILDERS = {
   create: (
     path: string,
     data = '',

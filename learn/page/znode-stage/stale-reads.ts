@@ -2,8 +2,8 @@
  * Shows that ZooKeeper's reads can be stale. A coordinator answers reads without asking the other
  * coordinators, from the log entries that it has applied so far (ZooKeeper §4.4).
  */
-import type { StageFrame } from '../stage/frame.ts'
-import { REQUEST_BUILDERS, ScriptedEnsemble } from './scripted-ensemble.ts'
+import type { SlideshowFrame } from '../stage/frame.ts'
+import { ScriptedEnsemble, ZOOKEEPER_REQUEST_BUILDERS } from './scripted-ensemble.ts'
 
 const last = (stage: ScriptedEnsemble, client: string) => {
   const reply = stage.takeReplies(client).at(-1)
@@ -14,18 +14,18 @@ const last = (stage: ScriptedEnsemble, client: string) => {
  * Ann writes at the leader. Bob reads at a follower that lags, until `sync` brings it up to date. Ann never
  * reads a state older than one that she has seen.
  */
-export function staleReadsScene(): readonly StageFrame[] {
+export function staleReadsScene(): readonly SlideshowFrame[] {
   const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'] })
-  stage.ask('Ann', REQUEST_BUILDERS.create('/x', '1'))
+  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/x', '1'))
   stage.apply('Z1')
   stage.apply('Z2')
   stage.forgetArrows()
   stage.draw('Ann is connected to the leader Z1, Bob to the follower Z2. /x is 1 at both.')
-  stage.ask('Ann', REQUEST_BUILDERS.set('/x', '2'))
+  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.set('/x', '2'))
   stage.apply('Z1')
   stage.takeReplies('Ann')
   stage.draw('Ann sets /x to 2. The change is committed, and she has her answer. Z2 has not applied it yet.')
-  stage.ask('Bob', REQUEST_BUILDERS.get('/x'))
+  stage.ask('Bob', ZOOKEEPER_REQUEST_BUILDERS.get('/x'))
   stage.draw(
     `Bob reads at Z2: ${last(stage, 'Bob')}. This value is old. ZooKeeper allows it, and only Z2 had to work for this read.`,
     {
@@ -38,7 +38,7 @@ export function staleReadsScene(): readonly StageFrame[] {
     'Ann moves to Z2. She has seen a higher zxid than Z2 has. So Z2 serves her only when it has applied that change, and she never sees 1 again.',
     { tone: 'good', cites: 'ZooKeeper §4.4' },
   )
-  stage.ask('Bob', REQUEST_BUILDERS.sync('/x'))
+  stage.ask('Bob', ZOOKEEPER_REQUEST_BUILDERS.sync('/x'))
   stage.takeReplies('Bob')
   stage.draw(
     'Bob sends a sync. Z2 answers when it has applied everything that was committed at the time of his request.',
@@ -46,7 +46,7 @@ export function staleReadsScene(): readonly StageFrame[] {
       cites: 'ZooKeeper §4.4',
     },
   )
-  stage.ask('Bob', REQUEST_BUILDERS.get('/x'))
+  stage.ask('Bob', ZOOKEEPER_REQUEST_BUILDERS.get('/x'))
   stage.draw(`Bob reads again: ${last(stage, 'Bob')}.`, { tone: 'good' })
   return stage.frames
 }

@@ -1,4 +1,4 @@
-import { EVENT_TYPES, type ZkRequest, type ZkResponse } from '../../../protocol/zookeeper/ops.ts'
+import { WATCH_EVENT_TYPES, type ZkRequest, type ZkResponse } from '../../../protocol/zookeeper/ops.ts'
 import type { WatcherEvent } from '../../../protocol/zookeeper/records.ts'
 
 const textOf = (bytes: Uint8Array | null) => (bytes === null ? '' : new TextDecoder().decode(bytes))
@@ -40,6 +40,6 @@ export function znodeResponseLabel(response: ZkResponse | null, withVersion: boo
 }
 
 export function watchEventLabel({ type, path }: WatcherEvent): string {
-  const what = Object.entries(EVENT_TYPES).find(([, number]) => number === type)?.[0] ?? 'changed'
+  const what = Object.entries(WATCH_EVENT_TYPES).find(([, number]) => number === type)?.[0] ?? 'changed'
   return `${path} ${what === 'dataChanged' ? 'changed' : what === 'childrenChanged' ? 'has other children' : what}`
 }

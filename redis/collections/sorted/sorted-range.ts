@@ -4,12 +4,12 @@
  */
 
 import type { ScoredMember } from '../../../protocol/sorted-set-layout.ts'
-import { parseIntegerArgument, toFloat } from '../../resp/numbers.ts'
+import { parseFloatOrNaN, parseIntegerArgument } from '../../resp/numbers.ts'
 import { ReplyError } from '../../resp/reply-error.ts'
-import type { Args } from '../../resp/request-reader.ts'
+import type { RespRequestArguments } from '../../resp/request-reader.ts'
 import type { RankRange, SortedSet } from './sorted-set.ts'
 
-export type RangeType = 'rank' | 'score' | 'name'
+export type SortedSetRangeType = 'rank' | 'score' | 'name'
 
 interface Bound<T> {
   readonly at: T
@@ -26,8 +26,8 @@ export type SortedSetRange =
 
 /** Parses a range from two arguments. @throws {ReplyError} they are not a valid range of this type. */
 export function parseRangeArguments(
-  args: Args,
-  type: RangeType,
+  args: RespRequestArguments,
+  type: SortedSetRangeType,
   { min, max }: { min: number; max: number },
 ): SortedSetRange {
   if (type === 'rank')
@@ -39,7 +39,7 @@ export function parseRangeArguments(
 function scoreBound(text: string): Bound<number> {
   const isOpen = text.startsWith('(')
   const number = isOpen ? text.slice(1) : text
-  const at = number === '' ? 0 : toFloat(number)
+  const at = number === '' ? 0 : parseFloatOrNaN(number)
   if (Number.isNaN(at)) throw new ReplyError('ERR min or max is not a float')
   return { at, isOpen }
 }
@@ -52,29 +52,29 @@ function nameBound(text: string, isMax: boolean): Bound<string | null> {
   return { at: text.slice(1), isOpen: text.startsWith('(') }
 }
 
-export interface RangePaging {
+export interface RangeDirectionAndLimit {
   readonly isReverse: boolean
   /** The number of members to skip, and the number to return after them. A negative count means all. */
   readonly offset: number
   readonly count: number
 }
 
-const WHOLE: RangePaging = { isReverse: false, offset: 0, count: -1 }
+const WHOLE: RangeDirectionAndLimit = { isReverse: false, offset: 0, count: -1 }
 
 /** The members that a request selects. */
-export interface RangeSelection extends RankRange {
+export interface SortedSetSelection extends RankRange {
   /** If present, only those members within the ranks are selected that pass this test. */
   readonly admits?: ((member: ScoredMember) => boolean) | undefined
 }
 
-const NOTHING: RangeSelection = { from: 0, to: 0 }
+const NOTHING: SortedSetSelection = { from: 0, to: 0 }
 
 /** Finds the members of a range. If `isReverse`, ranks and the offset count from the greatest member. */
-export function selectRange(
+export function selectSortedSetRange(
   zset: SortedSet,
   range: SortedSetRange,
   { isReverse, offset, count } = WHOLE,
-): RangeSelection {
+): SortedSetSelection {
   const { size } = zset
   if (range.type === 'rank') {
     const from = Math.max(0, range.first < 0 ? size + range.first : range.first)
@@ -92,7 +92,7 @@ export function selectRange(
 /** Returns the selected members, the greatest first if `isReverse`. */
 export function selectedMembers(
   zset: SortedSet,
-  selection: RangeSelection,
+  selection: SortedSetSelection,
   isReverse = false,
 ): readonly ScoredMember[] {
   const all = zset.slice(selection)
@@ -100,7 +100,7 @@ export function selectedMembers(
   return isReverse ? members.reverse() : members
 }
 
-const byScore = (zset: SortedSet, { min, max }: SortedSetRange & { type: 'score' }): RangeSelection => ({
+const byScore = (zset: SortedSet, { min, max }: SortedSetRange & { type: 'score' }): SortedSetSelection => ({
   from: zset.countBelow(min.at, min.isOpen ? null : ''),
   to: zset.countBelow(max.at, max.isOpen ? '' : null),
 })
@@ -113,7 +113,7 @@ export const LINEAR_SEARCH_MEMBERS_MAX = 128
  * name, and Redis leaves the result unspecified. This function then searches much as Redis does, but selects
  * no member outside the range.
  */
-function byName(zset: SortedSet, { min, max }: SortedSetRange & { type: 'name' }): RangeSelection {
+function byName(zset: SortedSet, { min, max }: SortedSetRange & { type: 'name' }): SortedSetSelection {
   if (min.at === null) return NOTHING
   // The names in the range are those from `least` up to `end`. The successor of a name has one more 0 byte.
   const least = min.isOpen ? `${min.at}\0` : min.at

@@ -7,18 +7,22 @@
  * parts of their members to be deleted in the background. Until then these parts are *stale*, so each score
  * part that is read has to be checked against the tree.
  */
-import type { StepBudget } from '../../../chain/background/budget.ts'
+import type { BackgroundStepBudget } from '../../../chain/background/budget.ts'
 import {
   type CollectionRoot,
-  MEMBER_KEY_LETTERS,
-  MEMBER_POSITION_BYTES,
-  PACKED_BYTES_MAX,
-  PACKED_MEMBERS_MAX,
+  MEMBER_KEY_TYPE_TAGS,
+  MEMBER_NAME_HASH_BYTES,
+  PACKED_COLLECTION_BYTES_MAX,
+  PACKED_COLLECTION_MEMBERS_MAX,
 } from '../../../protocol/collections.ts'
 import type { Key } from '../../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
-import type { PackedMember } from '../../../protocol/packed-members.ts'
-import { lostNode, nodeSuffix, type ScoredMember } from '../../../protocol/sorted-set-layout.ts'
+import type { PackedCollectionMember } from '../../../protocol/packed-members.ts'
+import {
+  type ScoredMember,
+  throwMissingTreeNode,
+  treeNodeKeySuffix,
+} from '../../../protocol/sorted-set-layout.ts'
 import type { ProgramKeyspace } from '../../programs/program-keyspace.ts'
 import { decodeLatin1, encodeLatin1 } from '../../resp/numbers.ts'
 import { ReplyError } from '../../resp/reply-error.ts'
@@ -30,11 +34,11 @@ import {
   findCollectionRoot,
   hashMemberName,
   memberKeySuffix,
-  memberPages,
+  scanCollectionMemberPages,
 } from '../parts.ts'
 import { hasPendingTrimCleanup, scheduleTrimCleanup } from '../trims.ts'
 import { CountedBTree, type TreeNodeSizeLimits, type TreeNodeStore } from './counted-tree.ts'
-import { decodeNodeIds, encodeNodeIds, TreeNode } from './tree-node.ts'
+import { decodeTreeNodeIds, encodeTreeNodeIds, TreeNode } from './tree-node.ts'
 
 /** A range of zero-based ranks. `to` is exclusive. */
 export interface RankRange {
@@ -42,7 +46,7 @@ export interface RankRange {
   readonly to: number
 }
 
-export interface ScannedMember extends PackedMember {
+export interface ScannedMember extends PackedCollectionMember {
   /** True if a trim has removed the member, so that a scan must not return it. */
   readonly isStale?: boolean
 }
@@ -54,7 +58,7 @@ export interface ScannedMember extends PackedMember {
 const LIMITS: TreeNodeSizeLimits = {
   leafBytesMax: 768,
   innerBytesMax: 1024,
-  onlyLeaf: { bytesMax: PACKED_BYTES_MAX, membersMax: PACKED_MEMBERS_MAX },
+  onlyLeaf: { bytesMax: PACKED_COLLECTION_BYTES_MAX, membersMax: PACKED_COLLECTION_MEMBERS_MAX },
 }
 
 /** A trim of more members than this leaves most of their score parts to the background. */
@@ -65,7 +69,7 @@ const COST_OF_DESCENT = 0.5
 const COST_OF_VISIT = 0.4
 
 /** The most bytes that follow the letter in the key of a node or of a trim's job. */
-export const NODE_ID_BYTES_MAX = 7
+export const TREE_NODE_ID_BYTES_MAX = 7
 
 /** Parses the value of a score part. The score is stored as text, so that watchers of the key can read it. */
 export const parseStoredScore = (value: Uint8Array): number => Number(decodeLatin1(value))
@@ -102,14 +106,14 @@ export class SortedSet {
     this.#tree =
       kept instanceof CountedBTree
         ? kept
-        : new CountedBTree(this.#nodes(), LIMITS, new TreeNode(root.body ?? lostNode()), lastId)
+        : new CountedBTree(this.#nodes(), LIMITS, new TreeNode(root.body ?? throwMissingTreeNode()), lastId)
   }
 
   #nodes(): TreeNodeStore {
     return {
-      read: (id) => this.#space.item(this.#parts.of(nodeSuffix(id)))?.value ?? lostNode(),
+      read: (id) => this.#space.item(this.#parts.of(treeNodeKeySuffix(id)))?.value ?? throwMissingTreeNode(),
       write: (id, bytes) => {
-        const part = this.#parts.of(nodeSuffix(id))
+        const part = this.#parts.of(treeNodeKeySuffix(id))
         return bytes === null ? this.#space.deleteItem(part) : this.#space.putItem(part, bytes)
       },
     }
@@ -119,7 +123,7 @@ export class SortedSet {
   checkName(name: string): void {
     // The keys of all other parts must fit, too.
     if (
-      this.#parts.prefix.length + 1 + Math.max(MEMBER_POSITION_BYTES + name.length, NODE_ID_BYTES_MAX) >
+      this.#parts.prefix.length + 1 + Math.max(MEMBER_NAME_HASH_BYTES + name.length, TREE_NODE_ID_BYTES_MAX) >
       KEY_BYTES_MAX
     )
       throw new ReplyError(ERR_MEMBER_NAME_TOO_LONG)
@@ -202,10 +206,10 @@ export class SortedSet {
       return yield* this.#byPosition()
         .map(memberOf)
         .filter((each) => each.position >= position)
-    const prefix = this.#parts.of(MEMBER_KEY_LETTERS.zset)
-    for (const page of memberPages(this.#space, prefix, { position, wanted, most: Infinity }))
+    const prefix = this.#parts.of(MEMBER_KEY_TYPE_TAGS.zset)
+    for (const page of scanCollectionMemberPages(this.#space, prefix, { position, wanted, most: Infinity }))
       for (const { key, value } of page) {
-        const name = key.slice(prefix.length + MEMBER_POSITION_BYTES)
+        const name = key.slice(prefix.length + MEMBER_NAME_HASH_BYTES)
         const isStale = this.#isStale({ name, score: parseStoredScore(value) })
         yield { name, value, position: hashMemberName(name), isStale }
       }
@@ -216,8 +220,8 @@ export class SortedSet {
    *
    * @param random - returns a number in [0, 1).
    */
-  draw(count: number, random: () => number, repeats = false): readonly PackedMember[] {
-    const drawn: PackedMember[] = []
+  draw(count: number, random: () => number, repeats = false): readonly PackedCollectionMember[] {
+    const drawn: PackedCollectionMember[] = []
     // This is a Fisher-Yates shuffle of the ranks. It stores only those that have changed their place.
     const moved = new Map<number, number>()
     for (let left = this.size; drawn.length < count && left > 0; ) {
@@ -298,7 +302,7 @@ export class SortedSet {
     this.delete(this.at(from).name)
     const { members, subtrees } = this.#tree.removeRanks(from, to - 1)
     for (const { name } of members) this.#record(name, null, true)
-    scheduleTrimCleanup(this.#space, this.#key, this.#root.born, encodeNodeIds(subtrees))
+    scheduleTrimCleanup(this.#space, this.#key, this.#root.born, encodeTreeNodeIds(subtrees))
     this.size = size
     this.#hasStale = true
   }
@@ -309,8 +313,8 @@ export class SortedSet {
    *
    * @returns the rest of the job, or null if it is done.
    */
-  cleanUp(job: Uint8Array, budget: StepBudget): Uint8Array | null {
-    const subtrees = decodeNodeIds(job)
+  cleanUp(job: Uint8Array, budget: BackgroundStepBudget): Uint8Array | null {
+    const subtrees = decodeTreeNodeIds(job)
     do {
       const node = this.#dismantleLast(subtrees)
       budget.spend(this.#parts.prefix.length + node.byteLength)
@@ -322,7 +326,7 @@ export class SortedSet {
       }
     } while (subtrees.length > 0 && !budget.isSpent)
     this.#tree.flush()
-    return subtrees.length === 0 ? null : encodeNodeIds(subtrees)
+    return subtrees.length === 0 ? null : encodeTreeNodeIds(subtrees)
   }
 
   /** Deletes the top node of the last subtree, and puts its children in its place. @returns that node. */
@@ -390,7 +394,7 @@ export class SortedSet {
   }
 
   #partOf(name: string): Key {
-    return this.#parts.of(MEMBER_KEY_LETTERS.zset + memberKeySuffix(name))
+    return this.#parts.of(MEMBER_KEY_TYPE_TAGS.zset + memberKeySuffix(name))
   }
 }
 
@@ -410,12 +414,16 @@ export const newSortedSet = (space: ProgramKeyspace, key: Key): SortedSet =>
  *
  * @throws {ReplyError} a name is too long.
  */
-export function putSortedSet(space: ProgramKeyspace, key: Key, members: readonly ScoredMember[]): void {
+export function replaceKeyWithSortedSet(
+  space: ProgramKeyspace,
+  key: Key,
+  members: readonly ScoredMember[],
+): void {
   space.delete(key)
   if (members.length > 0) newSortedSet(space, key).fill(members)
 }
 
-const memberOf = ({ name, score }: ScoredMember): PackedMember => ({
+const memberOf = ({ name, score }: ScoredMember): PackedCollectionMember => ({
   name,
   value: scoreValue(score),
   position: hashMemberName(name),

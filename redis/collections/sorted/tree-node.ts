@@ -3,12 +3,12 @@
  * so it is never decoded or encoded as a whole. protocol/sorted-set-layout.ts describes these bytes.
  */
 import {
-  encodeNodeId,
-  ID_BYTES,
-  NAME_AT,
+  encodeTreeNodeId,
+  MEMBER_NAME_OFFSET,
   SCORE_BYTES,
   type ScoredMember,
-  SIZE_BYTES,
+  SUBTREE_SIZE_BYTES,
+  TREE_NODE_ID_BYTES,
 } from '../../../protocol/sorted-set-layout.ts'
 import { decodeLatin1, encodeLatin1 } from '../../resp/numbers.ts'
 
@@ -40,7 +40,7 @@ export class TreeNode {
 
   constructor(bytes: Uint8Array) {
     this.height = bytes[0] ?? 0
-    this.#tailBytes = this.height === 0 ? 0 : ID_BYTES + SIZE_BYTES
+    this.#tailBytes = this.height === 0 ? 0 : TREE_NODE_ID_BYTES + SUBTREE_SIZE_BYTES
     this.#bytes = bytes
     this.#findStarts(0, bytes.length)
   }
@@ -79,7 +79,7 @@ export class TreeNode {
 
   /** Returns the offset in `memory` at which the name of an entry begins. */
   nameStart(index: number): number {
-    return this.#start(index) + NAME_AT
+    return this.#start(index) + MEMBER_NAME_OFFSET
   }
 
   nameEnd(index: number): number {
@@ -108,7 +108,7 @@ export class TreeNode {
 
   /** Returns the number of members below a child of an inner node. */
   size(index: number): number {
-    return int32At(this.#bytes, this.#start(index + 1) - SIZE_BYTES) >>> 0
+    return int32At(this.#bytes, this.#start(index + 1) - SUBTREE_SIZE_BYTES) >>> 0
   }
 
   /** Returns the number of members in or below the first `count` entries, by default all. */
@@ -165,7 +165,7 @@ export class TreeNode {
   /** Sets the number of members below a child of an inner node. */
   resize(index: number, size: number): void {
     this.#reserve(this.byteLength)
-    writeNumber(this.#bytes, this.#start(index + 1) - SIZE_BYTES, size, SIZE_BYTES)
+    writeNumber(this.#bytes, this.#start(index + 1) - SUBTREE_SIZE_BYTES, size, SUBTREE_SIZE_BYTES)
   }
 
   /** Replaces the entries from index `from` up to `to`. An inner node takes branches. */
@@ -174,7 +174,7 @@ export class TreeNode {
     const end = this.#start(to)
     let at = this.#start(from)
     let newEnd = at
-    for (const { name } of entries) newEnd += NAME_AT + name.length + this.#tailBytes
+    for (const { name } of entries) newEnd += MEMBER_NAME_OFFSET + name.length + this.#tailBytes
     const length = byteLength + newEnd - end
     this.#reserve(Math.max(byteLength, length))
     this.#bytes.copyWithin(newEnd, end, byteLength)
@@ -219,7 +219,7 @@ export class TreeNode {
   #findStarts(from: number, length: number): void {
     const bytes = this.#bytes
     const starts = this.#starts
-    const fixedBytes = NAME_AT + this.#tailBytes
+    const fixedBytes = MEMBER_NAME_OFFSET + this.#tailBytes
     let index = from
     for (let at = this.#start(from); at < length; starts[++index] = at)
       at += fixedBytes + uint16At(bytes, at + SCORE_BYTES)
@@ -232,10 +232,15 @@ function writeEntry(bytes: Uint8Array, start: number, entry: ScoredMember | Inne
   const { name, score } = entry
   scratch.setFloat64(0, score)
   for (let i = 0; i < SCORE_BYTES; i++) bytes[start + i] = scratch.getUint8(i)
-  let at = writeNumber(bytes, start + SCORE_BYTES, name.length, NAME_AT - SCORE_BYTES)
+  let at = writeNumber(bytes, start + SCORE_BYTES, name.length, MEMBER_NAME_OFFSET - SCORE_BYTES)
   for (let i = 0; i < name.length; i++) bytes[at++] = name.charCodeAt(i)
   if (!('child' in entry)) return at
-  return writeNumber(bytes, writeNumber(bytes, at, entry.child, ID_BYTES), entry.size, SIZE_BYTES)
+  return writeNumber(
+    bytes,
+    writeNumber(bytes, at, entry.child, TREE_NODE_ID_BYTES),
+    entry.size,
+    SUBTREE_SIZE_BYTES,
+  )
 }
 
 /** Writes an integer of `length` bytes, the highest byte first. @returns the offset behind it. */
@@ -253,8 +258,8 @@ const idAt = (bytes: Uint8Array, at: number): number =>
   uint16At(bytes, at) * 2 ** 32 + (int32At(bytes, at + 2) >>> 0)
 
 /** Encodes a list of ids. */
-export const encodeNodeIds = (ids: readonly number[]): Uint8Array =>
-  encodeLatin1(ids.map(encodeNodeId).join(''))
+export const encodeTreeNodeIds = (ids: readonly number[]): Uint8Array =>
+  encodeLatin1(ids.map(encodeTreeNodeId).join(''))
 
-export const decodeNodeIds = (bytes: Uint8Array): number[] =>
-  Array.from({ length: bytes.length / ID_BYTES }, (_, i) => idAt(bytes, i * ID_BYTES))
+export const decodeTreeNodeIds = (bytes: Uint8Array): number[] =>
+  Array.from({ length: bytes.length / TREE_NODE_ID_BYTES }, (_, i) => idAt(bytes, i * TREE_NODE_ID_BYTES))

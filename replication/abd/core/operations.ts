@@ -9,27 +9,33 @@
  * Departs: a read omits the second phase if a majority has shown the highest tag, because that phase would
  * change nothing.
  */
-import { failure } from '../../../chain/commands/validation.ts'
+import { newFailure } from '../../../chain/commands/validation.ts'
 import type { Failure } from '../../../protocol/commands.ts'
 import type { Key, RequestId } from '../../../protocol/ids.ts'
 import {
-  type Register,
   registerToReadResult,
+  type TaggedRegister,
   tagToWriteResult,
   UNWRITTEN_REGISTER,
 } from '../../leaderless/register.ts'
-import { compareTags, type Tag } from '../../leaderless/tag.ts'
+import { compareTags, type LogicalTimestampTag } from '../../leaderless/tag.ts'
 import { readSyncedRegister, storeIfNewer } from './replica.ts'
-import { closeRound, openRound, probeIdlePeers, queryFastestPeers, sendToAllPeers } from './rounds.ts'
+import {
+  closeRound,
+  openRound,
+  probeIdlePeers,
+  queryFastestPeers,
+  sendRoundToPendingPeers,
+} from './rounds.ts'
 import {
   type AbdOperation,
+  type AbdQuorumRound,
   type AbdResult,
   type AbdState,
   hasMember,
   isMajority,
   type Outbox,
-  type Round,
-  singleMemberSet,
+  singleMemberBitmask,
 } from './state.ts'
 
 // Arrival.
@@ -45,7 +51,7 @@ export function onRead(abd: AbdState, request: RequestId, key: Key, out: Outbox)
   // This member gives its own answer at once. So the others send a value only if theirs is newer.
   const register = readSyncedRegister(abd.registers, key)
   const bytes = key.length + (register.value?.length ?? 0)
-  const holders = singleMemberSet(abd.self)
+  const holders = singleMemberBitmask(abd.self)
   const read = { requests: [request], key, isWrite: false, value: null, register, holders, bytes }
   abd.arrivals.reads.set(key, read)
   arrive(abd, read, out)
@@ -75,7 +81,7 @@ function admit(abd: AbdState, request: RequestId, out: Outbox): boolean {
     abd.waitingBytes < limits.waitingBytesMax &&
     abd.registers.unsyncedBytes < limits.unsyncedBytesMax
   if (hasRoom) abd.waiting++
-  else out.reply(request, failure('OVERLOADED', 'too many requests wait at this member; try again later'))
+  else out.reply(request, newFailure('OVERLOADED', 'too many requests wait at this member; try again later'))
   return hasRoom
 }
 
@@ -107,16 +113,16 @@ export function takeNewOperations({ arrivals }: AbdState): AbdOperation[] {
 
 function beginQuery(abd: AbdState, operations: AbdOperation[], givesUpAtMs: number, out: Outbox): void {
   const round = openRound(abd, 'query', operations, givesUpAtMs)
-  round.replied = singleMemberSet(abd.self)
+  round.replied = singleMemberBitmask(abd.self)
   if (isMajority(abd, round.replied)) endQuery(abd, round, out)
   else queryFastestPeers(abd, round, out)
 }
 
 export function onQueryAnswer(
   abd: AbdState,
-  round: Round,
+  round: AbdQuorumRound,
   from: number,
-  found: readonly Register[],
+  found: readonly TaggedRegister[],
   out: Outbox,
 ): void {
   // The operations for which the answer had no room get a round of their own.
@@ -125,20 +131,20 @@ export function onQueryAnswer(
   round.operations.forEach((operation, i) => {
     const register = found[i] ?? UNWRITTEN_REGISTER
     const order = compareTags(register.tag, operation.register.tag)
-    if (order === 0) operation.holders |= singleMemberSet(from)
+    if (order === 0) operation.holders |= singleMemberBitmask(from)
     if (order <= 0) return
     const addedBytes = (register.value?.length ?? 0) - (operation.register.value?.length ?? 0)
     operation.bytes += addedBytes
     abd.waitingBytes += addedBytes
     operation.register = register
-    operation.holders = singleMemberSet(from)
+    operation.holders = singleMemberBitmask(from)
   })
-  round.replied |= singleMemberSet(from)
+  round.replied |= singleMemberBitmask(from)
   if (isMajority(abd, round.replied)) endQuery(abd, round, out)
 }
 
 /** Ends the reads on which a majority agrees, and begins the store phase of all other operations. */
-function endQuery(abd: AbdState, query: Round, out: Outbox): void {
+function endQuery(abd: AbdState, query: AbdQuorumRound, out: Outbox): void {
   closeRound(abd, query)
   const unfinished: AbdOperation[] = []
   let syncPoint = 0
@@ -150,7 +156,7 @@ function endQuery(abd: AbdState, query: Round, out: Outbox): void {
     }
     if (isWrite || needsWriteBack(abd, operation)) {
       const ownSyncPoint = storeIfNewer(abd.registers, key, operation.register)
-      if (ownSyncPoint === 0) operation.holders |= singleMemberSet(abd.self)
+      if (ownSyncPoint === 0) operation.holders |= singleMemberBitmask(abd.self)
       syncPoint = Math.max(syncPoint, ownSyncPoint)
     }
     // This member may have synced the newer value while the query was on its way, and so complete a majority.
@@ -162,7 +168,7 @@ function endQuery(abd: AbdState, query: Round, out: Outbox): void {
   }
   if (unfinished.length === 0) return
   const round = openRound(abd, 'store', unfinished, query.givesUpAtMs)
-  sendToAllPeers(abd, round, out)
+  sendRoundToPendingPeers(abd, round, out)
   if (syncPoint === 0) onAck(abd, round, abd.self, out)
   else abd.ownAcks.set(round, syncPoint)
 }
@@ -182,7 +188,7 @@ function needsWriteBack(abd: AbdState, { holders }: AbdOperation): boolean {
  * Returns the tag of a write. No other write of the key may have it, or members would keep different values
  * under one tag, and reads would take that for agreement.
  */
-function nextTag(abd: AbdState, key: Key, highest: Tag): Tag {
+function nextTag(abd: AbdState, key: Key, highest: LogicalTimestampTag): LogicalTimestampTag {
   // Two writes at this member may have found the same highest tag. But each is kept here as soon as it has
   // its tag, so the second one finds the first among the unsynced writes.
   // Mutant: abd-gives-counter-twice
@@ -195,11 +201,11 @@ function nextTag(abd: AbdState, key: Key, highest: Tag): Tag {
 
 // The store phase.
 
-export function onAck(abd: AbdState, round: Round, from: number, out: Outbox): void {
+export function onAck(abd: AbdState, round: AbdQuorumRound, from: number, out: Outbox): void {
   if (hasMember(round.replied, from)) return
-  round.replied |= singleMemberSet(from)
+  round.replied |= singleMemberBitmask(from)
   round.operations = round.operations.filter((operation) => {
-    operation.holders |= singleMemberSet(from)
+    operation.holders |= singleMemberBitmask(from)
     if (!isMajority(abd, operation.holders)) return true
     abd.counters[operation.isWrite ? 'writes' : 'writeBackReads'] += operation.requests.length
     succeed(abd, operation, out)
@@ -217,7 +223,12 @@ function succeed(abd: AbdState, operation: AbdOperation, out: Outbox): void {
 }
 
 /** Ends a round without a majority, and fails its operations. */
-export function failRound(abd: AbdState, round: Round, reason: string, out: Outbox): void {
+export function failRoundWithoutMajority(
+  abd: AbdState,
+  round: AbdQuorumRound,
+  reason: string,
+  out: Outbox,
+): void {
   closeRound(abd, round)
   for (const operation of round.operations) {
     // A client repeats a write that has failed definitely, and the write then gets a second tag. With two
@@ -225,8 +236,8 @@ export function failRound(abd: AbdState, round: Round, reason: string, out: Outb
     // Mutant: abd-repeats-put
     const mayHaveHappened = operation.isWrite && round.phase === 'store'
     const error: Failure = mayHaveHappened
-      ? failure('TIMEOUT', `${reason}; the write may have happened`)
-      : failure('NOT_SERVING', reason)
+      ? newFailure('TIMEOUT', `${reason}; the write may have happened`)
+      : newFailure('NOT_SERVING', reason)
     end(abd, operation, error, out)
   }
 }

@@ -3,20 +3,20 @@
  * Shvartsman 1997). It does not know which operation a request belongs to, or who else was asked.
  */
 import type { Key } from '../../../protocol/ids.ts'
-import type { Register } from '../../leaderless/register.ts'
-import type { KeyedRegister, Registers } from '../../leaderless/registers.ts'
+import type { TaggedRegister } from '../../leaderless/register.ts'
+import type { KeyedRegister, RegisterStore } from '../../leaderless/registers.ts'
 import { isHigherTag } from '../../leaderless/tag.ts'
-import type { RegisterQuery, RequestStamp } from './messages.ts'
+import type { EchoedRequestHeader, RegisterQuery } from './messages.ts'
 import type { AbdState, Outbox } from './state.ts'
 
 export function onQuery(
   abd: AbdState,
   from: number,
-  stamp: RequestStamp,
+  stamp: EchoedRequestHeader,
   items: readonly RegisterQuery[],
   out: Outbox,
 ): void {
-  const registers: Register[] = []
+  const registers: TaggedRegister[] = []
   let bytes = 0
   for (const { key, known } of items) {
     const register = readSyncedRegister(abd.registers, key)
@@ -31,10 +31,10 @@ export function onQuery(
   out.send(from, { type: 'answer', stamp, settles: abd.heldAcks[from]?.length === 0, registers })
 }
 
-export function onStore(
+export function onStoreRequest(
   abd: AbdState,
   from: number,
-  stamp: RequestStamp,
+  stamp: EchoedRequestHeader,
   items: readonly KeyedRegister[],
   out: Outbox,
 ): void {
@@ -49,7 +49,7 @@ export function onStore(
 }
 
 /** Sends the acks whose registers are synced now. */
-export function sendSyncedAcks(abd: AbdState, out: Outbox): void {
+export function sendAcksForDurableWrites(abd: AbdState, out: Outbox): void {
   for (const [asker, held] of abd.heldAcks.entries()) {
     const waiting = held.findIndex(({ syncPoint }) => syncPoint > abd.registers.durable)
     for (const { stamp } of held.splice(0, waiting === -1 ? held.length : waiting))
@@ -63,7 +63,7 @@ export function sendSyncedAcks(abd: AbdState, out: Outbox): void {
  * 2. The power fails, and a later read returns the older value.
  */
 // Mutant: abd-shows-unsynced
-export function readSyncedRegister(registers: Registers, key: Key): Register {
+export function readSyncedRegister(registers: RegisterStore, key: Key): TaggedRegister {
   return registers.synced(key)
 }
 
@@ -71,7 +71,7 @@ export function readSyncedRegister(registers: Registers, key: Key): Register {
  * Keeps a register unless this member has a higher one. Returns the sync point that the ack must wait for, or
  * 0 if it need not wait. The ack of a lower tag also waits, because it relies on the higher one.
  */
-export function storeIfNewer(registers: Registers, key: Key, register: Register): number {
+export function storeIfNewer(registers: RegisterStore, key: Key, register: TaggedRegister): number {
   registers.put(key, register)
   // Mutant: abd-acks-before-sync
   return registers.syncPointOf(key)

@@ -6,16 +6,16 @@
  * is left out. Both are safe, because ABD allows any message to be delayed for ever.
  */
 import type { KeyedRegister } from '../../leaderless/registers.ts'
-import type { AbdRequest, RequestStamp } from './messages.ts'
+import type { AbdRequest, EchoedRequestHeader } from './messages.ts'
 import type { PeerLinkState } from './peer.ts'
 import {
   type AbdOperation,
+  type AbdQuorumRound,
   type AbdState,
   hasMember,
-  type MemberSet,
+  type MemberBitmask,
   type Outbox,
-  type Round,
-  singleMemberSet,
+  singleMemberBitmask,
 } from './state.ts'
 
 /** A peer counts as fast if its delay is within this factor and margin of what a majority needs anyway. */
@@ -29,10 +29,10 @@ const REQUEST_BYTES = 1024
 
 export function openRound(
   abd: AbdState,
-  phase: Round['phase'],
+  phase: AbdQuorumRound['phase'],
   operations: AbdOperation[],
   givesUpAtMs: number,
-): Round {
+): AbdQuorumRound {
   const serials = new Array<number>(abd.memberCount).fill(0)
   const round = {
     number: ++abd.lastRound,
@@ -47,17 +47,17 @@ export function openRound(
   return round
 }
 
-export function closeRound(abd: AbdState, round: Round): void {
+export function closeRound(abd: AbdState, round: AbdQuorumRound): void {
   abd.rounds.delete(round.number)
   abd.ownAcks.delete(round)
 }
 
 /** Sends a query to as many peers as a majority needs. If too few of them are available, it asks all. */
-export function queryFastestPeers(abd: AbdState, round: Round, out: Outbox): void {
+export function queryFastestPeers(abd: AbdState, round: AbdQuorumRound, out: Outbox): void {
   const { peers, nowMs } = abd
   const needed = abd.majority - 1
   const expectedMs = peers.map((peer) => peer.delayMs(nowMs)).sort((a, b) => a - b)[needed - 1] ?? 0
-  if (expectedMs === Number.POSITIVE_INFINITY) return sendToAllPeers(abd, round, out)
+  if (expectedMs === Number.POSITIVE_INFINITY) return sendRoundToPendingPeers(abd, round, out)
   const fast = peers.filter((peer) => peer.delayMs(nowMs) <= FAST_FACTOR * expectedMs + FAST_MARGIN_MS)
   round.widensAtMs = nowMs + WIDEN_FACTOR * expectedMs + WIDEN_MARGIN_MS
   ask(abd, round, fast.slice(0, needed), out)
@@ -67,7 +67,7 @@ export function queryFastestPeers(abd: AbdState, round: Round, out: Outbox): voi
  * Sends a round's request to each peer that has room for it, unless that peer has replied or may still reply.
  * So a request is repeated only if it is known to be lost, and a slow link gets no duplicates.
  */
-export function sendToAllPeers(abd: AbdState, round: Round, out: Outbox): void {
+export function sendRoundToPendingPeers(abd: AbdState, round: AbdQuorumRound, out: Outbox): void {
   const isDue = (peer: PeerLinkState) =>
     !hasMember(round.replied, peer.member) && !peer.isFull && peer.hasSettled(round.serials[peer.member] ?? 0)
   ask(abd, round, abd.peers.filter(isDue), out)
@@ -85,7 +85,7 @@ export function probeIdlePeers(abd: AbdState, out: Outbox): void {
   }
 }
 
-function ask(abd: AbdState, round: Round, peers: readonly PeerLinkState[], out: Outbox): void {
+function ask(abd: AbdState, round: AbdQuorumRound, peers: readonly PeerLinkState[], out: Outbox): void {
   if (peers.length === 0) return
   const stamp = nextStamp(abd, round.number)
   // A member that has shown the register of a write-back does not get it again. All others share one request.
@@ -95,7 +95,7 @@ function ask(abd: AbdState, round: Round, peers: readonly PeerLinkState[], out: 
     const isSpecial = hasMember(holders, peer.member)
     if (!isSpecial) shared ??= round.phase === 'query' ? queryOf(round, stamp) : storeOf(round, stamp, 0)
     const { request, bytes } =
-      isSpecial || shared === null ? storeOf(round, stamp, singleMemberSet(peer.member)) : shared
+      isSpecial || shared === null ? storeOf(round, stamp, singleMemberBitmask(peer.member)) : shared
     if (request.items.length === 0) continue
     round.serials[peer.member] = stamp.serial
     peer.onSent(request, bytes)
@@ -108,7 +108,7 @@ interface Sized {
   readonly bytes: number
 }
 
-function queryOf({ operations }: Round, stamp: RequestStamp): Sized {
+function queryOf({ operations }: AbdQuorumRound, stamp: EchoedRequestHeader): Sized {
   let bytes = REQUEST_BYTES
   const items = operations.map(({ key, isWrite, register }) => {
     bytes += key.length
@@ -118,7 +118,7 @@ function queryOf({ operations }: Round, stamp: RequestStamp): Sized {
 }
 
 /** Returns the request to store the registers of a round, without those that the receiver holds. */
-function storeOf({ operations }: Round, stamp: RequestStamp, receiver: MemberSet): Sized {
+function storeOf({ operations }: AbdQuorumRound, stamp: EchoedRequestHeader, receiver: MemberBitmask): Sized {
   let bytes = REQUEST_BYTES
   const items: KeyedRegister[] = []
   for (const { key, register, holders } of operations) {
@@ -129,10 +129,10 @@ function storeOf({ operations }: Round, stamp: RequestStamp, receiver: MemberSet
   return { request: { type: 'store', stamp, items }, bytes }
 }
 
-const holdersOfAny = ({ operations }: Round): MemberSet =>
+const holdersOfAny = ({ operations }: AbdQuorumRound): MemberBitmask =>
   operations.reduce((all, { holders }) => all | holders, 0)
 
-const nextStamp = (abd: AbdState, round: number): RequestStamp => ({
+const nextStamp = (abd: AbdState, round: number): EchoedRequestHeader => ({
   incarnation: abd.incarnation,
   round,
   serial: ++abd.lastSerial,

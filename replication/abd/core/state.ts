@@ -1,17 +1,17 @@
 /** The state of one member of an ABD group, the events that it handles, and the effects that it can cause. */
 import type { Failure, ReadResult, WriteResult } from '../../../protocol/commands.ts'
 import { asEpoch, asMillis, type Key, type Millis, NO_EPOCH, type RequestId } from '../../../protocol/ids.ts'
-import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
-import type { Register } from '../../leaderless/register.ts'
-import type { Registers } from '../../leaderless/registers.ts'
+import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
+import type { TaggedRegister } from '../../leaderless/register.ts'
+import type { RegisterStore } from '../../leaderless/registers.ts'
 import { ABD_LIMITS, type AbdLimits } from './limits.ts'
-import type { AbdMessage, RequestStamp } from './messages.ts'
+import type { AbdMessage, EchoedRequestHeader } from './messages.ts'
 import { PeerLinkState } from './peer.ts'
 
 /**
  * A member is named by its position in the group, from 0. A set of members is a number with a bit for each.
  */
-export type MemberSet = number
+export type MemberBitmask = number
 
 export type AbdEvent =
   | { readonly type: 'clock'; readonly nowMs: Millis }
@@ -55,19 +55,19 @@ export interface AbdOperation {
   /** The value of a write. */
   readonly value: Uint8Array | null
   /** In the query phase, the register with the highest tag so far. In the store phase, the one to store. */
-  register: Register
+  register: TaggedRegister
   /** The members that are known to have synced `register`, or one with a higher tag. */
-  holders: MemberSet
+  holders: MemberBitmask
   /** What the operation counts towards `waitingBytesMax`. */
   bytes: number
 }
 
 /** One phase of several operations, which share its messages. */
-export interface Round {
+export interface AbdQuorumRound {
   readonly number: number
   readonly phase: 'query' | 'store'
   operations: AbdOperation[]
-  replied: MemberSet
+  replied: MemberBitmask
   /** For each member, the serial of the last request that it was sent, or 0 if it was sent none. */
   readonly serials: number[]
   /** From this time on, the round asks all members. */
@@ -80,7 +80,7 @@ interface Arrivals {
   operations: AbdOperation[]
   bytes: number
   /** The reads that a further read of the same key may share. */
-  readonly reads: ShortLivedMap<Key, AbdOperation>
+  readonly reads: ShortLivedEntryMap<Key, AbdOperation>
 }
 
 export interface AbdState {
@@ -90,7 +90,7 @@ export interface AbdState {
   readonly incarnation: number
   readonly writesBack: boolean
   readonly limits: AbdLimits
-  readonly registers: Registers
+  readonly registers: RegisterStore
   readonly peers: readonly PeerLinkState[]
   nowMs: Millis
   /** Why this member answers nobody, or null if it takes part. */
@@ -98,7 +98,7 @@ export interface AbdState {
 
   // As the member that carries out operations.
   readonly arrivals: Arrivals
-  readonly rounds: ShortLivedMap<number, Round>
+  readonly rounds: ShortLivedEntryMap<number, AbdQuorumRound>
   lastRound: number
   lastSerial: number
   /** The clients' requests that have no reply yet, and how many of them are reads. */
@@ -106,11 +106,11 @@ export interface AbdState {
   waitingReads: number
   waitingBytes: number
   /** The store rounds that wait for this member's own disk, oldest first, each with its sync point. */
-  readonly ownAcks: ShortLivedMap<Round, number>
+  readonly ownAcks: ShortLivedEntryMap<AbdQuorumRound, number>
 
   // As a replica.
   /** For each asker, the acks that wait for the disk, oldest first. */
-  readonly heldAcks: readonly { readonly stamp: RequestStamp; readonly syncPoint: number }[][]
+  readonly heldAcks: readonly { readonly stamp: EchoedRequestHeader; readonly syncPoint: number }[][]
 
   readonly counters: { writes: number; oneRoundReads: number; writeBackReads: number }
 }
@@ -124,14 +124,14 @@ export interface AbdOptions {
   readonly isFounder: boolean
   /** False gives `abd-no-write-back`, which is not linearizable. */
   readonly writesBack: boolean
-  readonly registers: Registers
+  readonly registers: RegisterStore
   readonly limits?: Partial<AbdLimits>
 }
 
 /** The mark on the disk of a member. A group has only this one epoch. */
 const MEMBER_EPOCH = asEpoch(1)
 
-/** A `MemberSet` and a tag have room for this many members. */
+/** A `MemberBitmask` and a tag have room for this many members. */
 const MEMBERS_MAX = 32
 const TOO_MANY_MEMBERS = `an ABD group has at most ${MEMBERS_MAX} members`
 const LOST_DISK = 'it has lost its disk, and ABD cannot replace a member'
@@ -160,24 +160,24 @@ export function createAbd(options: AbdOptions): AbdState {
     ),
     nowMs: asMillis(0),
     refusal: memberCount > MEMBERS_MAX ? TOO_MANY_MEMBERS : hasItsDisk ? null : LOST_DISK,
-    arrivals: { operations: [], bytes: 0, reads: new ShortLivedMap() },
-    rounds: new ShortLivedMap(),
+    arrivals: { operations: [], bytes: 0, reads: new ShortLivedEntryMap() },
+    rounds: new ShortLivedEntryMap(),
     lastRound: 0,
     lastSerial: 0,
     waiting: 0,
     waitingReads: 0,
     waitingBytes: 0,
-    ownAcks: new ShortLivedMap(),
+    ownAcks: new ShortLivedEntryMap(),
     heldAcks: Array.from({ length: memberCount }, () => []),
     counters: { writes: 0, oneRoundReads: 0, writeBackReads: 0 },
   }
 }
 
-export const singleMemberSet = (member: number): MemberSet => 1 << member
-export const hasMember = (members: MemberSet, member: number): boolean =>
-  (members & singleMemberSet(member)) !== 0
+export const singleMemberBitmask = (member: number): MemberBitmask => 1 << member
+export const hasMember = (members: MemberBitmask, member: number): boolean =>
+  (members & singleMemberBitmask(member)) !== 0
 
-export function isMajority(abd: AbdState, members: MemberSet): boolean {
+export function isMajority(abd: AbdState, members: MemberBitmask): boolean {
   let count = 0
   for (let rest = members; rest !== 0; rest &= rest - 1) count++
   return count >= abd.majority

@@ -2,26 +2,26 @@
  * One member of an ABD group. It is a replica (replica.ts), and it reads and writes for its clients
  * (operations.ts). It has no leader and no lease, and its safety does not depend on time.
  */
-import { failure } from '../../../chain/commands/validation.ts'
+import { newFailure } from '../../../chain/commands/validation.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 import type { AbdMessage, AbdReply } from './messages.ts'
 import {
   beginQueryRound,
-  failRound,
+  failRoundWithoutMajority,
   onAck,
   onQueryAnswer,
   onRead,
   onWrite,
   takeNewOperations,
 } from './operations.ts'
-import { onQuery, onStore, sendSyncedAcks } from './replica.ts'
-import { openRound, probeIdlePeers, sendToAllPeers } from './rounds.ts'
+import { onQuery, onStoreRequest, sendAcksForDurableWrites } from './replica.ts'
+import { openRound, probeIdlePeers, sendRoundToPendingPeers } from './rounds.ts'
 import { type AbdEvent, type AbdState, hasMember, type Outbox, peerLinkAt } from './state.ts'
 
 /** Applies one event. It changes `abd` with its registers, calls `out`, and does nothing else. */
 export function step(abd: AbdState, event: AbdEvent, out: Outbox): void {
   if (abd.refusal !== null) {
-    if ('request' in event) out.reply(event.request, failure('NOT_SERVING', refusalText(abd)))
+    if ('request' in event) out.reply(event.request, newFailure('NOT_SERVING', refusalText(abd)))
     return
   }
   switch (event.type) {
@@ -54,7 +54,7 @@ function onMessage(abd: AbdState, from: number, message: AbdMessage, out: Outbox
     case 'query':
       return onQuery(abd, from, message.stamp, message.items, out)
     case 'store':
-      return onStore(abd, from, message.stamp, message.items, out)
+      return onStoreRequest(abd, from, message.stamp, message.items, out)
     case 'answer':
     case 'ack':
       return onReply(abd, from, message, out)
@@ -82,7 +82,7 @@ function onDurable(abd: AbdState, out: Outbox): void {
   // A read that arrives from now on must see what was just synced, so it cannot share an older own answer.
   // Mutant: abd-shares-old-answer
   abd.arrivals.reads.clear()
-  sendSyncedAcks(abd, out)
+  sendAcksForDurableWrites(abd, out)
   for (const [round, syncPoint] of abd.ownAcks) {
     if (syncPoint > abd.registers.durable) break
     abd.ownAcks.delete(round)
@@ -94,14 +94,20 @@ function onTick(abd: AbdState, out: Outbox): void {
   if (abd.rounds.size === 0) return
   for (const round of abd.rounds.values())
     if (abd.nowMs >= round.givesUpAtMs)
-      failRound(abd, round, `no majority of the ${abd.memberCount} members has replied in time`, out)
+      failRoundWithoutMajority(
+        abd,
+        round,
+        `no majority of the ${abd.memberCount} members has replied in time`,
+        out,
+      )
   askWhereDue(abd, out)
   probeIdlePeers(abd, out)
 }
 
 /** Widens the queries that have waited too long, and sends the requests that were lost or had no room. */
 function askWhereDue(abd: AbdState, out: Outbox): void {
-  for (const round of abd.rounds.values()) if (abd.nowMs >= round.widensAtMs) sendToAllPeers(abd, round, out)
+  for (const round of abd.rounds.values())
+    if (abd.nowMs >= round.widensAtMs) sendRoundToPendingPeers(abd, round, out)
 }
 
 /** Widens the queries that wait for this member at once. */
@@ -115,7 +121,7 @@ function onPeerDown(abd: AbdState, member: number, out: Outbox): void {
 function onStorageFailed(abd: AbdState, reason: string, out: Outbox): void {
   abd.refusal = `its disk has failed: ${reason}`
   openRound(abd, 'query', takeNewOperations(abd), abd.nowMs)
-  for (const round of abd.rounds.values()) failRound(abd, round, refusalText(abd), out)
+  for (const round of abd.rounds.values()) failRoundWithoutMajority(abd, round, refusalText(abd), out)
 }
 
 const refusalText = ({ refusal }: AbdState): string => `this member takes no part, because ${refusal}`

@@ -7,23 +7,33 @@
  * round trip. Each gets a tag of its own, and only the last is sent. They are all concurrent, so they may
  * take effect one directly after the other.
  */
-import { type EvaluationContext, evaluate } from '../../../chain/commands/evaluate.ts'
-import { failure, validateWriteFields } from '../../../chain/commands/validation.ts'
+import { type EvaluationContext, evaluateWriteCommand } from '../../../chain/commands/evaluate.ts'
+import { newFailure, validateWriteFields } from '../../../chain/commands/validation.ts'
 import type { Failure, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
 import { asMillis, type RequestId } from '../../../protocol/ids.ts'
-import { type Register, registerToVersioned, tagToWriteResult } from '../../leaderless/register.ts'
-import { type Tag, versionOfTag } from '../../leaderless/tag.ts'
-import { OVERHEAD_BYTES, RMWS_PER_ROUND_MAX, TAG_COUNTER_MAX, WRITE_COUNTER_STEP } from './limits.ts'
-import { invalidationBytes, pendingBatchFor } from './links.ts'
-import { answerOnceConfirmed, answerWaitingReads, refuseUnlessServing, releaseUpdateBytes } from './reads.ts'
+import { registerToVersionedValue, type TaggedRegister, tagToWriteResult } from '../../leaderless/register.ts'
+import { type LogicalTimestampTag, versionOfTag } from '../../leaderless/tag.ts'
 import {
-  addBusyKey,
-  type BusyKey,
+  REQUEST_OVERHEAD_BYTES,
+  RMWS_PER_ROUND_MAX,
+  TAG_COUNTER_MAX,
+  TAG_COUNTER_STEP_PER_WRITE,
+} from './limits.ts'
+import { invalidationBytes, outgoingBatchForPeer } from './links.ts'
+import {
+  answerOnceMembershipConfirmed,
+  answerWaitingReads,
+  refuseUnlessServing,
+  releaseWriteMemoryBudget,
+} from './reads.ts'
+import {
+  dequeueWhile,
   type HermesState,
   type InvalidationRound,
+  type KeyWithPendingWrites,
   type Outbox,
-  type PendingUpdate,
-  takeWhile,
+  type PendingClientWrite,
+  trackKeyWithPendingWrites,
 } from './state.ts'
 
 type Answer = InvalidationRound['answers'][number]
@@ -33,15 +43,15 @@ export function onWrite(state: HermesState, request: RequestId, command: WriteCo
     refuseUnlessServing(state) ?? validateWriteFields(command, state.limits) ?? refuseOverload(state)
   if (refusal !== null) return out.reply(request, refusal)
   if (!('key' in command))
-    return out.reply(request, failure('BAD_ARGUMENT', 'Hermes writes one key at a time'))
+    return out.reply(request, newFailure('BAD_ARGUMENT', 'Hermes writes one key at a time'))
   const { key } = command
   const known = state.keys.get(key)
   const register = known?.register ?? state.registers.newest(key)
   if (register.tag.counter >= TAG_COUNTER_MAX)
-    return out.reply(request, failure('TOO_LARGE', 'the key has used up its versions; use another key'))
-  const busy = known ?? addBusyKey(state, key, register)
+    return out.reply(request, newFailure('TOO_LARGE', 'the key has used up its versions; use another key'))
+  const busy = known ?? trackKeyWithPendingWrites(state, key, register)
   if (known === undefined) state.due.push(busy)
-  const bytes = OVERHEAD_BYTES + key.length + ('value' in command ? (command.value?.length ?? 0) : 0)
+  const bytes = REQUEST_OVERHEAD_BYTES + key.length + ('value' in command ? (command.value?.length ?? 0) : 0)
   state.updateCount++
   state.updateBytes += bytes
   // A delete is a read-modify-write, because its answer says whether the key existed.
@@ -52,24 +62,24 @@ export function onWrite(state: HermesState, request: RequestId, command: WriteCo
 
 function refuseOverload({ updateCount, updateBytes, limits, self, chain }: HermesState): Failure | null {
   if (updateCount < limits.dirtyEntriesMax && updateBytes < limits.dirtyBytesMax) return null
-  return failure('OVERLOADED', `${self}: ${updateCount} writes of ${chain} wait; try again later`)
+  return newFailure('OVERLOADED', `${self}: ${updateCount} writes of ${chain} wait; try again later`)
 }
 
 /** Begins the rounds of the writes that have just arrived for valid keys. */
-export function beginDueRounds(state: HermesState, out: Outbox): void {
+export function beginRoundsForNewWrites(state: HermesState, out: Outbox): void {
   if (state.due.length === 0) return
   for (const busy of state.due.splice(0)) if (busy.isValid) beginNext(state, busy, out)
 }
 
 /** Makes a key valid, and serves what has waited for that. */
-export function markKeyValid(state: HermesState, busy: BusyKey, out: Outbox): void {
+export function markKeyValid(state: HermesState, busy: KeyWithPendingWrites, out: Outbox): void {
   busy.isValid = true
   answerWaitingReads(state, busy, out)
   beginNext(state, busy, out)
 }
 
 /** Begins the next round of a valid key, or stops tracking the key if no update waits. */
-function beginNext(state: HermesState, busy: BusyKey, out: Outbox): void {
+function beginNext(state: HermesState, busy: KeyWithPendingWrites, out: Outbox): void {
   while (busy.isValid && busy.writes.length + busy.rmws.length > 0) {
     busy.hadRmws = busy.writes.length === 0 || (busy.rmws.length > 0 && !busy.hadRmws)
     if (busy.hadRmws) beginRmws(state, busy, out)
@@ -78,9 +88,9 @@ function beginNext(state: HermesState, busy: BusyKey, out: Outbox): void {
   if (busy.isValid) state.keys.delete(busy.key)
 }
 
-function beginWrites(state: HermesState, busy: BusyKey): void {
+function beginWrites(state: HermesState, busy: KeyWithPendingWrites): void {
   // Mutant: hermes-write-ties-with-rmw
-  const step = WRITE_COUNTER_STEP
+  const step = TAG_COUNTER_STEP_PER_WRITE
   let { tag, value } = busy.register
   let counter = tag.counter + step
   const answers: Answer[] = []
@@ -98,7 +108,7 @@ function beginWrites(state: HermesState, busy: BusyKey): void {
  * with the highest tag wins. So a round gets higher counters the more often it was aborted. Otherwise the
  * same busy member could win every time.
  */
-function beginRmws(state: HermesState, busy: BusyKey, out: Outbox): void {
+function beginRmws(state: HermesState, busy: KeyWithPendingWrites, out: Outbox): void {
   const updates = busy.rmws.splice(0, RMWS_PER_ROUND_MAX)
   const aborts = Math.min(updates[0]?.aborts ?? 0, RMWS_PER_ROUND_MAX - 1)
   let { register } = busy
@@ -106,21 +116,25 @@ function beginRmws(state: HermesState, busy: BusyKey, out: Outbox): void {
   const answers: Answer[] = []
   for (const update of updates) {
     const tag = ownTag(state, counter + 1)
-    const { writes, result } = evaluate(update.command, contextOf(state, register, tag))
+    const { writes, result } = evaluateWriteCommand(update.command, contextOf(state, register, tag))
     const [write] = writes
     if (write !== undefined) {
       register = { tag, value: write.value, isRmw: true }
       counter++
     }
     // An update that changes nothing, such as one whose condition fails, is a read of the valid value.
-    if (register === busy.register) answerOnceConfirmed(state, update.request, result, update, out)
+    if (register === busy.register) answerOnceMembershipConfirmed(state, update.request, result, update, out)
     else answers.push({ update, result })
   }
   if (answers.length > 0) beginRound(state, busy, register, answers)
 }
 
-const contextOf = ({ limits }: HermesState, register: Register, tag: Tag): EvaluationContext => ({
-  newest: () => registerToVersioned(register),
+const contextOf = (
+  { limits }: HermesState,
+  register: TaggedRegister,
+  tag: LogicalTimestampTag,
+): EvaluationContext => ({
+  newest: () => registerToVersionedValue(register),
   seq: versionOfTag(tag),
   wallMs: asMillis(0),
   limits,
@@ -135,21 +149,30 @@ const contextOf = ({ limits }: HermesState, register: Register, tag: Tag): Evalu
  * forgotten its counters. The server's incarnation would not do: it can be dropped and join without a
  * restart.
  */
-function ownTag({ config, position }: HermesState, counter: number): Tag {
+function ownTag({ config, position }: HermesState, counter: number): LogicalTimestampTag {
   // Mutant: hermes-tag-without-epoch
   const incarnation = config?.epoch ?? 0
   return { counter, incarnation, member: position }
 }
 
-function beginRound(state: HermesState, busy: BusyKey, register: Register, answers: readonly Answer[]): void {
+function beginRound(
+  state: HermesState,
+  busy: KeyWithPendingWrites,
+  register: TaggedRegister,
+  answers: readonly Answer[],
+): void {
   state.registers.put(busy.key, register)
   busy.register = register
   busy.isValid = false
-  openRound(state, busy, answers)
+  openInvalidationRound(state, busy, answers)
 }
 
 /** Opens a round for the newest register of an invalid key. Without answers, it is a replay (Hermes §3.4). */
-export function openRound(state: HermesState, busy: BusyKey, answers: readonly Answer[]): void {
+export function openInvalidationRound(
+  state: HermesState,
+  busy: KeyWithPendingWrites,
+  answers: readonly Answer[],
+): void {
   const { key, register } = busy
   const round: InvalidationRound = {
     number: ++state.lastRound,
@@ -164,11 +187,11 @@ export function openRound(state: HermesState, busy: BusyKey, answers: readonly A
   }
   busy.round = round
   state.rounds.set(round.number, round)
-  queueRound(state, round)
+  queueInvalidationRound(state, round)
 }
 
 /** Queues a round for the peers and for the own disk. The INV does not wait for the own sync. */
-export function queueRound(state: HermesState, round: InvalidationRound): void {
+export function queueInvalidationRound(state: HermesState, round: InvalidationRound): void {
   // Mutant: hermes-answer-before-own-sync
   const syncPoint = state.registers.syncPoint
   state.unsent.push(round)
@@ -179,7 +202,7 @@ export function queueRound(state: HermesState, round: InvalidationRound): void {
 export function countOwnAcks(state: HermesState, out: Outbox): void {
   if (state.unsynced.length === 0) return
   const { durable } = state.registers
-  for (const { round } of takeWhile(state.unsynced, ({ syncPoint }) => syncPoint <= durable))
+  for (const { round } of dequeueWhile(state.unsynced, ({ syncPoint }) => syncPoint <= durable))
     if (state.rounds.has(round.number)) onAck(state, round, 1 << state.position, out)
 }
 
@@ -190,7 +213,7 @@ export function countOwnAcks(state: HermesState, out: Outbox): void {
 export function onAck(state: HermesState, round: InvalidationRound, bit: number, out: Outbox): void {
   round.acks |= bit
   if (round.acks >>> 0 !== 2 ** (state.peers.length + 1) - 1) return
-  completeRound(state, round, out)
+  completeInvalidationRound(state, round, out)
   const busy = state.keys.get(round.key)
   if (busy === undefined) return
   const isNewest = busy.round === round
@@ -201,7 +224,7 @@ export function onAck(state: HermesState, round: InvalidationRound, bit: number,
   }
   // Mutant: hermes-overtaken-write-validates
   if (!isNewest || round.isOvertaken) return
-  for (const peer of state.peers) pendingBatchFor(peer).vals.push(round)
+  for (const peer of state.peers) outgoingBatchForPeer(peer).vals.push(round)
   markKeyValid(state, busy, out)
 }
 
@@ -214,26 +237,31 @@ export function onAck(state: HermesState, round: InvalidationRound, bit: number,
  * 3. n1 acknowledges y as an older write. n2 validates y, and a client reads it.
  * 4. The increment commits on top of x, although y was read after x had been written.
  */
-export function onOvertakenAck(state: HermesState, round: InvalidationRound, bit: number, out: Outbox): void {
+export function onAckWithHigherTag(
+  state: HermesState,
+  round: InvalidationRound,
+  bit: number,
+  out: Outbox,
+): void {
   // Mutant: hermes-ack-hides-higher-tag
   round.isOvertaken = true
   onAck(state, round, bit, out)
 }
 
 /** Ends a round, and answers its clients. */
-export function completeRound(state: HermesState, round: InvalidationRound, out: Outbox): void {
-  closeRound(state, round)
-  for (const { update, result } of round.answers) answerUpdate(state, update, result, out)
+export function completeInvalidationRound(state: HermesState, round: InvalidationRound, out: Outbox): void {
+  closeInvalidationRound(state, round)
+  for (const { update, result } of round.answers) answerClientWrite(state, update, result, out)
   state.counters.writes += round.answers.length
 }
 
-export function answerUpdate(
+export function answerClientWrite(
   state: HermesState,
-  update: PendingUpdate,
+  update: PendingClientWrite,
   result: WriteResult | Failure,
   out: Outbox,
 ): void {
-  releaseUpdateBytes(state, update)
+  releaseWriteMemoryBudget(state, update)
   out.reply(update.request, result)
 }
 
@@ -243,14 +271,19 @@ export function answerUpdate(
  * key is valid here, that is over, and the updates are evaluated again.
  */
 // Mutant: hermes-abort-is-told
-export function abortRound(state: HermesState, busy: BusyKey, round: InvalidationRound, _out: Outbox): void {
-  closeRound(state, round)
+export function abortInvalidationRound(
+  state: HermesState,
+  busy: KeyWithPendingWrites,
+  round: InvalidationRound,
+  _out: Outbox,
+): void {
+  closeInvalidationRound(state, round)
   const updates = round.answers.map(({ update }) => update)
   for (const update of updates) update.aborts++
   busy.rmws.unshift(...updates)
 }
 
-export function closeRound(state: HermesState, round: InvalidationRound): void {
+export function closeInvalidationRound(state: HermesState, round: InvalidationRound): void {
   state.rounds.delete(round.number)
   if (round.sentAtMs !== null) state.inFlightBytes -= invalidationBytes(round)
 }

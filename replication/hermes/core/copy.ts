@@ -4,8 +4,8 @@
  * that is written during the copy arrives twice, and the higher tag wins.
  */
 import { invalidate } from './follower.ts'
-import type { CopyPage, CopyRequest } from './messages.ts'
-import { type HermesPeer, type HermesState, isReady, isServing, type Outbox } from './state.ts'
+import type { StoreCopyPage, StoreCopyRequest } from './messages.ts'
+import { type HermesPeer, type HermesState, isPhaseDurable, isServing, type Outbox } from './state.ts'
 
 /** Begins to copy into an empty store. */
 export function beginStoreCopy(state: HermesState): void {
@@ -18,9 +18,9 @@ export function beginStoreCopy(state: HermesState): void {
 }
 
 /** Asks for the next page once the last one is synced, or again if the request or its answer was lost. */
-export function requestPage(state: HermesState, out: Outbox): void {
+export function requestStoreCopyPage(state: HermesState, out: Outbox): void {
   const { config, copy } = state
-  if (state.phase !== 'copying' || config === null || !isReady(state)) return
+  if (state.phase !== 'copying' || config === null || !isPhaseDurable(state)) return
   if (copy.asked !== null) {
     const { source, afterProbe, atMs } = copy.asked
     if (source.echoed <= afterProbe || state.nowMs - atMs < state.limits.retryMs) return
@@ -36,7 +36,7 @@ export function requestPage(state: HermesState, out: Outbox): void {
 export function onCopyRequest(
   state: HermesState,
   peer: HermesPeer,
-  { epoch, after }: CopyRequest,
+  { epoch, after }: StoreCopyRequest,
   out: Outbox,
 ): void {
   if (!isServing(state)) return // the new member asks again
@@ -49,7 +49,11 @@ export function onCopyRequest(
   out.send(peer.server, { type: 'copy-page', epoch, after, items, next: page.next })
 }
 
-export function onCopyPage(state: HermesState, { epoch, after, items, next }: CopyPage, out: Outbox): void {
+export function onCopyPage(
+  state: HermesState,
+  { epoch, after, items, next }: StoreCopyPage,
+  out: Outbox,
+): void {
   const { copy, registers } = state
   if (state.phase !== 'copying' || after !== copy.after) return
   for (const { key, register, isValid } of items) {

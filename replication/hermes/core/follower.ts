@@ -1,11 +1,22 @@
 /** What a member does with the INVs and VALs of other coordinators (Hermes §3.2, §3.6). */
 import type { Key } from '../../../protocol/ids.ts'
-import type { Register } from '../../leaderless/register.ts'
+import type { TaggedRegister } from '../../leaderless/register.ts'
 import { compareTags, sameTag } from '../../leaderless/tag.ts'
-import { abortRound, closeRound, completeRound, markKeyValid } from './coordinator.ts'
-import { replyWhenSynced, sendInvalidation } from './links.ts'
+import {
+  abortInvalidationRound,
+  closeInvalidationRound,
+  completeInvalidationRound,
+  markKeyValid,
+} from './coordinator.ts'
+import { replyWhenLogSynced, sendInvalidation } from './links.ts'
 import { type Invalidation, NO_ROUND, type Validation } from './messages.ts'
-import { addBusyKey, type BusyKey, type HermesPeer, type HermesState, type Outbox } from './state.ts'
+import {
+  type HermesPeer,
+  type HermesState,
+  type KeyWithPendingWrites,
+  type Outbox,
+  trackKeyWithPendingWrites,
+} from './state.ts'
 
 export function onInvalidation(state: HermesState, peer: HermesPeer, inv: Invalidation, out: Outbox): void {
   const { number, key, register } = inv
@@ -29,14 +40,14 @@ export function onInvalidation(state: HermesState, peer: HermesPeer, inv: Invali
 function acknowledge(state: HermesState, peer: HermesPeer, number: number): void {
   // Mutant: hermes-ack-before-sync
   const syncPoint = state.registers.syncPoint
-  replyWhenSynced(state, { type: 'ack', peer, number, syncPoint })
+  replyWhenLogSynced(state, { type: 'ack', peer, number, syncPoint })
 }
 
 function onOlderInv(
   state: HermesState,
   peer: HermesPeer,
   inv: Invalidation,
-  own: Register,
+  own: TaggedRegister,
   out: Outbox,
 ): void {
   // A read-modify-write must not commit, because the higher one may come from the same value. The INV of the
@@ -47,12 +58,17 @@ function onOlderInv(
   // This member does not store the older write. So its ACK vouches for the newer one, and waits for its sync.
   // Mutant: hermes-old-ack-before-sync
   const syncPoint = state.registers.syncPoint
-  replyWhenSynced(state, { type: 'overtaken', peer, number: inv.number, syncPoint })
+  replyWhenLogSynced(state, { type: 'overtaken', peer, number: inv.number, syncPoint })
 }
 
 /** Makes a key invalid, because a register with a higher tag was just stored. */
-export function invalidate(state: HermesState, key: Key, register: Register, out: Outbox): BusyKey {
-  const busy = state.keys.get(key) ?? addBusyKey(state, key, register)
+export function invalidate(
+  state: HermesState,
+  key: Key,
+  register: TaggedRegister,
+  out: Outbox,
+): KeyWithPendingWrites {
+  const busy = state.keys.get(key) ?? trackKeyWithPendingWrites(state, key, register)
   const { round } = busy
   busy.register = register
   busy.isValid = false
@@ -60,8 +76,8 @@ export function invalidate(state: HermesState, key: Key, register: Register, out
   busy.coordinator = null
   busy.invalidSinceMs = state.nowMs
   // The own round of a plain write goes on. A replay has become needless.
-  if (round?.answers.length === 0) closeRound(state, round)
-  else if (round?.register.isRmw) abortRound(state, busy, round, out)
+  if (round?.answers.length === 0) closeInvalidationRound(state, round)
+  else if (round?.register.isRmw) abortInvalidationRound(state, busy, round, out)
   return busy
 }
 
@@ -69,7 +85,7 @@ export function onValidation(state: HermesState, { key, tag }: Validation, out: 
   const busy = state.keys.get(key)
   if (busy === undefined || busy.isValid || !sameTag(tag, busy.register.tag)) return
   // An own round for this tag has been finished by another member.
-  if (busy.round !== null) completeRound(state, busy.round, out)
+  if (busy.round !== null) completeInvalidationRound(state, busy.round, out)
   busy.round = null
   markKeyValid(state, busy, out)
 }

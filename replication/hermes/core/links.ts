@@ -6,16 +6,16 @@
  * answered before its *echo*. A slow link thus never carries a value twice.
  */
 import { NO_EPOCH, type ServerId } from '../../../protocol/ids.ts'
-import { OVERHEAD_BYTES } from './limits.ts'
+import { REQUEST_OVERHEAD_BYTES } from './limits.ts'
 import type { Invalidation } from './messages.ts'
 import {
+  dequeueWhile,
   type HermesPeer,
   type HermesState,
   type InvalidationRound,
   type Outbox,
-  type PendingBatch,
+  type OutgoingPeerBatch,
   type ReplyAwaitingSync,
-  takeWhile,
 } from './state.ts'
 
 export const newPeer = (server: ServerId, position: number): HermesPeer => ({
@@ -31,7 +31,7 @@ export const newPeer = (server: ServerId, position: number): HermesPeer => ({
   next: null,
 })
 
-export const emptyBatch = (): PendingBatch => ({
+export const emptyOutgoingBatch = (): OutgoingPeerBatch => ({
   vals: [],
   invs: [],
   acks: [],
@@ -42,16 +42,16 @@ export const emptyBatch = (): PendingBatch => ({
 })
 
 /** Returns the batch that a peer gets at the end of this iteration. */
-export function pendingBatchFor(peer: HermesPeer): PendingBatch {
-  peer.next ??= emptyBatch()
+export function outgoingBatchForPeer(peer: HermesPeer): OutgoingPeerBatch {
+  peer.next ??= emptyOutgoingBatch()
   return peer.next
 }
 
 export const invalidationBytes = ({ key, register }: Invalidation): number =>
-  OVERHEAD_BYTES + key.length + (register.value?.length ?? 0)
+  REQUEST_OVERHEAD_BYTES + key.length + (register.value?.length ?? 0)
 
 export function sendInvalidation(state: HermesState, peer: HermesPeer, inv: Invalidation, out: Outbox): void {
-  const batch = pendingBatchFor(peer)
+  const batch = outgoingBatchForPeer(peer)
   batch.invs.push(inv)
   batch.bytes += invalidationBytes(inv)
   if (batch.bytes < state.limits.appendBytesMax) return
@@ -60,7 +60,7 @@ export function sendInvalidation(state: HermesState, peer: HermesPeer, inv: Inva
 }
 
 /** Sends a round's INV to the peers that have not acknowledged it. */
-export function sendRound(state: HermesState, round: InvalidationRound, out: Outbox): void {
+export function sendRoundInvalidations(state: HermesState, round: InvalidationRound, out: Outbox): void {
   round.sentAtMs = state.nowMs
   round.sentAfterProbe = state.lastProbe
   for (const peer of state.peers) if ((round.acks & peer.bit) === 0) sendInvalidation(state, peer, round, out)
@@ -78,46 +78,46 @@ export function sendWaitingInvalidations(state: HermesState, out: Outbox): void 
     count++
     if (!state.rounds.has(round.number)) continue
     state.inFlightBytes += invalidationBytes(round)
-    sendRound(state, round, out)
+    sendRoundInvalidations(state, round, out)
   }
   state.unsent.splice(0, count)
 }
 
 /** Asks all peers for an echo. */
-export function sendProbe(state: HermesState): void {
+export function sendEchoProbeToPeers(state: HermesState): void {
   state.lastProbe++
   for (const peer of state.peers) {
-    pendingBatchFor(peer).probe = state.lastProbe
+    outgoingBatchForPeer(peer).probe = state.lastProbe
     peer.owesSinceMs ??= state.nowMs
   }
 }
 
 /** Echoes a peer's newest probe, behind the ACKs that wait for a sync. */
-export function echoProbe(state: HermesState, peer: HermesPeer): void {
+export function replyToEchoProbe(state: HermesState, peer: HermesPeer): void {
   if (peer.isEchoWaiting) return
   peer.isEchoWaiting = true
-  replyWhenSynced(state, { type: 'echo', peer, number: peer.probed, syncPoint: state.registers.syncPoint })
+  replyWhenLogSynced(state, { type: 'echo', peer, number: peer.probed, syncPoint: state.registers.syncPoint })
 }
 
-export function replyWhenSynced(state: HermesState, reply: ReplyAwaitingSync): void {
+export function replyWhenLogSynced(state: HermesState, reply: ReplyAwaitingSync): void {
   if (reply.syncPoint <= state.registers.durable) addReply(state, reply)
   else state.replies.push(reply)
 }
 
-export function sendSyncedReplies(state: HermesState): void {
+export function sendRepliesAfterLogSync(state: HermesState): void {
   const { durable } = state.registers
-  for (const reply of takeWhile(state.replies, ({ syncPoint }) => syncPoint <= durable))
+  for (const reply of dequeueWhile(state.replies, ({ syncPoint }) => syncPoint <= durable))
     addReply(state, reply)
 }
 
 function addReply(state: HermesState, { type, peer, number }: ReplyAwaitingSync): void {
-  const batch = pendingBatchFor(peer)
+  const batch = outgoingBatchForPeer(peer)
   if (type === 'ack') batch.acks.push(number)
   else if (type === 'overtaken') batch.overtaken.push(number)
   else {
     batch.echo = number
     peer.isEchoWaiting = false
-    if (peer.probed > number) echoProbe(state, peer)
+    if (peer.probed > number) replyToEchoProbe(state, peer)
   }
 }
 
@@ -128,14 +128,14 @@ export function sendBatches(state: HermesState, out: Outbox): void {
   }
 }
 
-export function sendBatch(state: HermesState, to: ServerId, batch: PendingBatch, out: Outbox): void {
+export function sendBatch(state: HermesState, to: ServerId, batch: OutgoingPeerBatch, out: Outbox): void {
   const { vals, invs, acks, overtaken, probe, echo } = batch
   const epoch = state.config?.epoch ?? NO_EPOCH
-  const oldestOpen = oldestRound(state)?.number ?? state.lastRound + 1
+  const oldestOpen = oldestInvalidationRound(state)?.number ?? state.lastRound + 1
   out.send(to, { type: 'batch', epoch, vals, invs, acks, overtaken, oldestOpen, probe, echo })
 }
 
-export function oldestRound({ rounds }: HermesState): InvalidationRound | null {
+export function oldestInvalidationRound({ rounds }: HermesState): InvalidationRound | null {
   for (const round of rounds.values()) return round
   return null
 }

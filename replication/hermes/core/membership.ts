@@ -3,16 +3,23 @@
  * is first the joiner, then a member that does not serve, and then one that does. The order of the members
  * means nothing here.
  */
-import { failure } from '../../../chain/commands/validation.ts'
+import { newFailure } from '../../../chain/commands/validation.ts'
 import { chainConfigSummary } from '../../../chain/configuration.ts'
 import { type ChainConfig, findMember, memberIndex, servingMembers } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
-import { answerUpdate } from './coordinator.ts'
+import { answerClientWrite } from './coordinator.ts'
 import { beginStoreCopy } from './copy.ts'
 import { MEMBERS_MAX } from './limits.ts'
-import { newPeer, sendProbe } from './links.ts'
-import { restartRounds, stalledPeer } from './repair.ts'
-import { type HermesState, isJoiner, isReady, type Outbox, type PendingUpdate, selfMember } from './state.ts'
+import { newPeer, sendEchoProbeToPeers } from './links.ts'
+import { restartRoundsInNewEpoch, stalledPeer } from './repair.ts'
+import {
+  type HermesState,
+  isJoiningMember,
+  isPhaseDurable,
+  type Outbox,
+  type PendingClientWrite,
+  selfMember,
+} from './state.ts'
 
 export function onConfig(state: HermesState, config: ChainConfig, out: Outbox): void {
   const before = state.config
@@ -27,8 +34,8 @@ export function onConfig(state: HermesState, config: ChainConfig, out: Outbox): 
   state.position = memberIndex(config, state.self)
   state.peers = config.members.flatMap(({ server }, at) => (server === state.self ? [] : newPeer(server, at)))
   state.copy.asked = null
-  restartRounds(state)
-  sendProbe(state)
+  restartRoundsInNewEpoch(state)
+  sendEchoProbeToPeers(state)
 }
 
 function takePart(state: HermesState, before: ChainConfig | null, config: ChainConfig, out: Outbox): void {
@@ -75,12 +82,12 @@ const mayServeOwnStore = ({ registers }: HermesState, config: ChainConfig): bool
 /** Stops taking part, and fails all requests. Only a write that never had a round certainly has no effect. */
 export function stopServing(state: HermesState, reason: string, out: Outbox): void {
   const message = `${state.self} ${reason} (${state.chain})`
-  const refusal = failure('NOT_SERVING', message)
-  const doubt = failure('CONNECTION_LOST', `${message}; the write may have happened`)
-  const fail = (update: PendingUpdate) =>
-    answerUpdate(state, update, update.aborts > 0 ? doubt : refusal, out)
+  const refusal = newFailure('NOT_SERVING', message)
+  const doubt = newFailure('CONNECTION_LOST', `${message}; the write may have happened`)
+  const fail = (update: PendingClientWrite) =>
+    answerClientWrite(state, update, update.aborts > 0 ? doubt : refusal, out)
   for (const { answers } of state.rounds.values())
-    for (const { update } of answers) answerUpdate(state, update, doubt, out)
+    for (const { update } of answers) answerClientWrite(state, update, doubt, out)
   for (const { reads, writes, rmws } of state.keys.values()) {
     for (const request of reads) out.reply(request, refusal)
     for (const update of [...writes, ...rmws]) fail(update)
@@ -95,16 +102,16 @@ export function stopServing(state: HermesState, reason: string, out: Outbox): vo
   state.rounds.clear()
   state.due = []
   state.waitingReads = 0
-  restartRounds(state)
+  restartRoundsInNewEpoch(state)
 }
 
 export function describeHermesRole(state: HermesState): string {
-  if (state.phase === 'out') return isJoiner(state) ? 'joining' : 'none'
+  if (state.phase === 'out') return isJoiningMember(state) ? 'joining' : 'none'
   return state.phase === 'serving' ? 'member' : 'member, not serving yet'
 }
 
 /** Sends this member's report to the manager, if it has changed. */
-export function sendReport(state: HermesState, out: Outbox): void {
+export function sendReportToManager(state: HermesState, out: Outbox): void {
   const { config, lastReport, self, incarnation } = state
   const said = reportedState(state)
   if (config === null || said === null) return
@@ -117,13 +124,13 @@ export function sendReport(state: HermesState, out: Outbox): void {
 
 function reportedState(state: HermesState): ReplicaReport['state'] | null {
   // A copy is right only if all writes reach the new member meanwhile. So it asks to be a member at once.
-  if (isJoiner(state)) return 'synced'
+  if (isJoiningMember(state)) return 'synced'
   const member = selfMember(state)
   if (member === null) return null
   if (member.leaving)
     return state.updateCount + state.waitingReads + state.unconfirmed.length === 0 ? 'left' : 'member'
   if (state.phase === 'out') return 'failed'
-  if (state.phase === 'copied' && isReady(state)) return 'serving'
+  if (state.phase === 'copied' && isPhaseDurable(state)) return 'serving'
   // The first member has no role of its own, so it has nothing to finish before the order changes.
   return state.config?.yielding && state.position === 0 ? 'yielded' : 'member'
 }

@@ -1,15 +1,15 @@
 /** The messages of Hermes. Each names the epoch of its sender, and counts only in that epoch. */
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { Epoch, Key } from '../../../protocol/ids.ts'
-import type { Register } from '../../leaderless/register.ts'
-import type { Tag } from '../../leaderless/tag.ts'
+import type { TaggedRegister } from '../../leaderless/register.ts'
+import type { LogicalTimestampTag } from '../../leaderless/tag.ts'
 
 /** An INV: the receiver takes the register if its tag is higher, and the key is then invalid there. */
 export interface Invalidation {
   /** The sender's number for the round, which the ACK repeats. It is `NO_ROUND` if no ACK is wanted. */
   readonly number: number
   readonly key: Key
-  readonly register: Register
+  readonly register: TaggedRegister
 }
 
 export const NO_ROUND = 0
@@ -17,7 +17,7 @@ export const NO_ROUND = 0
 /** A VAL: every member has synced the write with this tag. */
 export interface Validation {
   readonly key: Key
-  readonly tag: Tag
+  readonly tag: LogicalTimestampTag
 }
 
 /** All that one member tells another in one iteration of the event loop. */
@@ -39,24 +39,24 @@ export interface HermesBatch {
 }
 
 /** A new member asks for the registers after a key. Null asks for the first page. */
-export interface CopyRequest {
+export interface StoreCopyRequest {
   readonly type: 'copy-request'
   readonly epoch: Epoch
   readonly after: Key | null
 }
 
-export interface CopiedKey {
+export interface StoreCopyItem {
   readonly key: Key
-  readonly register: Register
+  readonly register: TaggedRegister
   readonly isValid: boolean
 }
 
-export interface CopyPage {
+export interface StoreCopyPage {
   readonly type: 'copy-page'
   readonly epoch: Epoch
   /** The `after` of the request. A page that the receiver no longer waits for is dropped. */
   readonly after: Key | null
-  readonly items: readonly CopiedKey[]
+  readonly items: readonly StoreCopyItem[]
   /** The `after` of the next request, or null if this is the last page. */
   readonly next: Key | null
 }
@@ -64,4 +64,4 @@ export interface CopyPage {
 /** The chain's message that passes a configuration on. A server stores it before its replica gets it. */
 export type ConfigMessage = Extract<ChainMessage, { type: 'config' }>
 
-export type HermesMessage = HermesBatch | CopyRequest | CopyPage | ConfigMessage
+export type HermesMessage = HermesBatch | StoreCopyRequest | StoreCopyPage | ConfigMessage

@@ -1,28 +1,28 @@
 /** Recovers from lost messages and lost coordinators (Hermes §3.4). */
 import type { ServerId } from '../../../protocol/ids.ts'
-import { openRound, queueRound } from './coordinator.ts'
-import { oldestRound, sendInvalidation, sendProbe } from './links.ts'
-import type { BusyKey, HermesPeer, HermesState, Outbox } from './state.ts'
+import { openInvalidationRound, queueInvalidationRound } from './coordinator.ts'
+import { oldestInvalidationRound, sendEchoProbeToPeers, sendInvalidation } from './links.ts'
+import type { HermesPeer, HermesState, KeyWithPendingWrites, Outbox } from './state.ts'
 
 /** Replays the keys whose VALs will not come, and sends a probe if anything else has waited too long. */
-export function repairOnTick(state: HermesState): void {
+export function recoverLostMessagesOnTick(state: HermesState): void {
   const isOld = (sinceMs: number | null | undefined) =>
     state.nowMs - (sinceMs ?? state.nowMs) >= state.limits.retryMs
   let isStuck =
     state.unconfirmed.length > 0 ||
-    isOld(oldestRound(state)?.sentAtMs) ||
+    isOld(oldestInvalidationRound(state)?.sentAtMs) ||
     isOld(state.copy.asked?.atMs) ||
     state.peers.some(({ owesSinceMs }) => isOld(owesSinceMs))
   for (const busy of state.keys.values()) {
     if (busy.isValid || busy.round !== null || !isOld(busy.invalidSinceMs)) continue
-    if (isAbandoned(busy)) openRound(state, busy, [])
+    if (isAbandoned(busy)) openInvalidationRound(state, busy, [])
     else isStuck = true
   }
-  if (isStuck) sendProbe(state)
+  if (isStuck) sendEchoProbeToPeers(state)
 }
 
 /** Whether no round is known that would validate an invalid key. */
-const isAbandoned = ({ coordinator, coordinatorRound }: BusyKey): boolean =>
+const isAbandoned = ({ coordinator, coordinatorRound }: KeyWithPendingWrites): boolean =>
   coordinator === null || coordinator.oldestOpen > coordinatorRound
 
 /** Repeats the INVs that were sent before a probe, and that the peer has not acknowledged before its echo. */
@@ -46,7 +46,7 @@ export function onProbeEcho(state: HermesState, peer: HermesPeer, echo: number, 
  * 2. n2 acknowledges the INV of n1, and then takes that of n3.
  * 3. n3 is dropped. With the old ACK, n1 commits its append. Then n2 replays that of n3, which replaces it.
  */
-export function restartRounds(state: HermesState): void {
+export function restartRoundsInNewEpoch(state: HermesState): void {
   state.unsent = []
   state.unsynced = []
   state.replies = []
@@ -56,9 +56,10 @@ export function restartRounds(state: HermesState): void {
     round.acks = 0
     round.isOvertaken = false
     round.sentAtMs = null
-    queueRound(state, round)
+    queueInvalidationRound(state, round)
   }
-  for (const busy of state.keys.values()) if (!busy.isValid && busy.round === null) openRound(state, busy, [])
+  for (const busy of state.keys.values())
+    if (!busy.isValid && busy.round === null) openInvalidationRound(state, busy, [])
 }
 
 /** Returns a peer that has not echoed a probe for some seconds, or null. */

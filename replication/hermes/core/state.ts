@@ -18,9 +18,9 @@ import {
   type RequestId,
   type ServerId,
 } from '../../../protocol/ids.ts'
-import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
-import type { Register } from '../../leaderless/register.ts'
-import type { Registers } from '../../leaderless/registers.ts'
+import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
+import type { TaggedRegister } from '../../leaderless/register.ts'
+import type { RegisterStore } from '../../leaderless/registers.ts'
 import { type HermesMessage, type Invalidation, NO_ROUND, type Validation } from './messages.ts'
 
 /** The effects of a step, beside what it puts into `registers`. */
@@ -34,7 +34,7 @@ export interface Outbox {
 }
 
 /** A client's write that has no answer yet. */
-export interface PendingUpdate {
+export interface PendingClientWrite {
   readonly request: RequestId
   readonly command: WriteCommand
   readonly bytes: number
@@ -45,7 +45,7 @@ export interface PendingUpdate {
 /** One INV that this member sends to all, and the ACKs for it. */
 export interface InvalidationRound extends Invalidation, Validation {
   /** The updates that the round answers, each with its result. A replay has none. */
-  readonly answers: readonly { readonly update: PendingUpdate; readonly result: WriteResult }[]
+  readonly answers: readonly { readonly update: PendingClientWrite; readonly result: WriteResult }[]
   /** One bit for each member that has acknowledged in this epoch, by position. This member has one, too. */
   acks: number
   /** Whether a member had a higher tag when it acknowledged. */
@@ -64,10 +64,10 @@ export interface InvalidationRound extends Invalidation, Validation {
  * - *write* and *replay*: a `round` with and without answers.
  * - *invalid-write*: invalid, while an older round of the key is still in `HermesState.rounds`.
  */
-export interface BusyKey {
+export interface KeyWithPendingWrites {
   readonly key: Key
   /** The newest register of the key. */
-  register: Register
+  register: TaggedRegister
   isValid: boolean
   /** This member's open round for `register`. */
   round: InvalidationRound | null
@@ -76,8 +76,8 @@ export interface BusyKey {
   coordinatorRound: number
   invalidSinceMs: Millis
   reads: RequestId[]
-  writes: PendingUpdate[]
-  rmws: PendingUpdate[]
+  writes: PendingClientWrite[]
+  rmws: PendingClientWrite[]
   /** Whether the last round had RMWs. If both kinds of updates wait, they take turns. */
   hadRmws: boolean
 }
@@ -101,10 +101,10 @@ export interface HermesPeer {
   probed: number
   isEchoWaiting: boolean
   /** What it gets in the next batch, or null if there is nothing to say. */
-  next: PendingBatch | null
+  next: OutgoingPeerBatch | null
 }
 
-export interface PendingBatch {
+export interface OutgoingPeerBatch {
   readonly vals: Validation[]
   readonly invs: Invalidation[]
   readonly acks: number[]
@@ -125,12 +125,12 @@ export interface ReplyAwaitingSync {
 }
 
 /** The answer to a read that found no lease. It may leave once all peers have echoed `probe`. */
-export interface UnconfirmedAnswer {
+export interface ReadAwaitingMembershipProof {
   readonly request: RequestId
   readonly result: ReadResult | WriteResult
   readonly probe: number
   /** Whether it answers a read-modify-write that has changed nothing. */
-  readonly update: PendingUpdate | null
+  readonly update: PendingClientWrite | null
 }
 
 /** How far a new member has copied the store. */
@@ -144,7 +144,7 @@ export interface HermesState {
   readonly chain: ChainId
   readonly self: ServerId
   readonly limits: ChainLimits
-  readonly registers: Registers
+  readonly registers: RegisterStore
   incarnation: Incarnation
   /** False from the loss of the coordinator session until the next incarnation, and after a disk failure. */
   alive: boolean
@@ -168,11 +168,11 @@ export interface HermesState {
   peers: readonly HermesPeer[]
   lastReport: ReplicaReport | null
 
-  readonly keys: ShortLivedMap<Key, BusyKey>
+  readonly keys: ShortLivedEntryMap<Key, KeyWithPendingWrites>
   /** The valid keys that have got writes in this iteration. */
-  due: BusyKey[]
+  due: KeyWithPendingWrites[]
   /** The open rounds by number, oldest first. */
-  readonly rounds: ShortLivedMap<number, InvalidationRound>
+  readonly rounds: ShortLivedEntryMap<number, InvalidationRound>
   lastRound: number
   /** The rounds whose INVs wait to be sent, oldest first. Some may have ended. */
   unsent: InvalidationRound[]
@@ -183,7 +183,7 @@ export interface HermesState {
   /** The answers to peers that wait for a sync, in the order of their sync points. */
   replies: ReplyAwaitingSync[]
   lastProbe: number
-  unconfirmed: UnconfirmedAnswer[]
+  unconfirmed: ReadAwaitingMembershipProof[]
 
   updateCount: number
   updateBytes: number
@@ -195,7 +195,7 @@ export interface HermesOptions {
   readonly chain: ChainId
   readonly self: ServerId
   readonly incarnation: Incarnation
-  readonly registers: Registers
+  readonly registers: RegisterStore
   readonly limits?: Partial<ChainLimits>
 }
 
@@ -222,9 +222,9 @@ export const createHermes = ({
   position: 0,
   peers: [],
   lastReport: null,
-  keys: new ShortLivedMap(),
+  keys: new ShortLivedEntryMap(),
   due: [],
-  rounds: new ShortLivedMap(),
+  rounds: new ShortLivedEntryMap(),
   lastRound: NO_ROUND,
   unsent: [],
   inFlightBytes: 0,
@@ -244,18 +244,22 @@ export function selfMember({ config, self, incarnation, alive }: HermesState): M
   return member?.incarnation === incarnation ? member : null
 }
 
-export const isJoiner = ({ config, self, incarnation, alive }: HermesState): boolean =>
+export const isJoiningMember = ({ config, self, incarnation, alive }: HermesState): boolean =>
   alive && config?.joining?.server === self && config.joining.incarnation === incarnation
 
-export const isReady = ({ registers, readyAt }: HermesState): boolean => registers.durable >= readyAt
+export const isPhaseDurable = ({ registers, readyAt }: HermesState): boolean => registers.durable >= readyAt
 
-export const isServing = (state: HermesState): boolean => state.phase === 'serving' && isReady(state)
+export const isServing = (state: HermesState): boolean => state.phase === 'serving' && isPhaseDurable(state)
 
 export const hasLease = ({ nowMs, leaseUntil }: HermesState): boolean => nowMs < leaseUntil
 
 /** Begins to track a valid key. */
-export function addBusyKey(state: HermesState, key: Key, register: Register): BusyKey {
-  const busy: BusyKey = {
+export function trackKeyWithPendingWrites(
+  state: HermesState,
+  key: Key,
+  register: TaggedRegister,
+): KeyWithPendingWrites {
+  const busy: KeyWithPendingWrites = {
     key,
     register,
     isValid: true,
@@ -273,7 +277,7 @@ export function addBusyKey(state: HermesState, key: Key, register: Register): Bu
 }
 
 /** Removes and returns the items at the front of a queue for which `isDue` holds. */
-export function takeWhile<Item>(queue: Item[], isDue: (item: Item) => boolean): Item[] {
+export function dequeueWhile<Item>(queue: Item[], isDue: (item: Item) => boolean): Item[] {
   const count = queue.findIndex((item) => !isDue(item))
   return queue.splice(0, count < 0 ? queue.length : count)
 }

@@ -2,22 +2,22 @@
 import { asMillis, NO_EPOCH, type ServerId } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 import type { ProtocolEvent } from '../../base-host.ts'
-import { beginDueRounds, countOwnAcks, onAck, onOvertakenAck, onWrite } from './coordinator.ts'
-import { onCopyPage, onCopyRequest, requestPage } from './copy.ts'
+import { beginRoundsForNewWrites, countOwnAcks, onAck, onAckWithHigherTag, onWrite } from './coordinator.ts'
+import { onCopyPage, onCopyRequest, requestStoreCopyPage } from './copy.ts'
 import { onInvalidation, onValidation } from './follower.ts'
 import {
-  echoProbe,
-  emptyBatch,
-  pendingBatchFor,
+  emptyOutgoingBatch,
+  outgoingBatchForPeer,
+  replyToEchoProbe,
   sendBatch,
   sendBatches,
-  sendSyncedReplies,
+  sendRepliesAfterLogSync,
   sendWaitingInvalidations,
 } from './links.ts'
-import { onConfig, sendReport, stopServing } from './membership.ts'
+import { onConfig, sendReportToManager, stopServing } from './membership.ts'
 import type { HermesBatch, HermesMessage } from './messages.ts'
-import { onRead, sendConfirmedAnswers } from './reads.ts'
-import { onProbeEcho, repairOnTick } from './repair.ts'
+import { onRead, sendMembershipConfirmedAnswers } from './reads.ts'
+import { onProbeEcho, recoverLostMessagesOnTick } from './repair.ts'
 import type { HermesPeer, HermesState, Outbox } from './state.ts'
 
 export type HermesEvent = ProtocolEvent<HermesMessage>
@@ -38,10 +38,10 @@ export function step(state: HermesState, event: HermesEvent, out: Outbox): void 
     case 'message':
       return onMessage(state, event.from, event.message, out)
     case 'durable':
-      sendSyncedReplies(state)
+      sendRepliesAfterLogSync(state)
       return countOwnAcks(state, out)
     case 'tick':
-      return repairOnTick(state)
+      return recoverLostMessagesOnTick(state)
     case 'flush':
       return flush(state, out)
     case 'config':
@@ -86,7 +86,7 @@ function onMessage(state: HermesState, from: ServerId, message: HermesMessage, o
   if (peer === undefined) return
   if (!peer.isHeard) greet(state, peer)
   // The writes that have just arrived begin first, or the INVs of this message could make them wait.
-  beginDueRounds(state, out)
+  beginRoundsForNewWrites(state, out)
   switch (message.type) {
     case 'batch':
       return onBatch(state, peer, message, out)
@@ -106,13 +106,13 @@ function onMessage(state: HermesState, from: ServerId, message: HermesMessage, o
 function exchangeConfig(state: HermesState, from: ServerId, { epoch }: HermesMessage, out: Outbox): void {
   const { config } = state
   if (config !== null && epoch < config.epoch) out.send(from, { type: 'config', epoch: config.epoch, config })
-  else if (state.alive) sendBatch(state, from, emptyBatch(), out)
+  else if (state.alive) sendBatch(state, from, emptyOutgoingBatch(), out)
 }
 
 /** Repeats the newest probe to a peer that has just reached this epoch, and may have dropped it. */
 function greet(state: HermesState, peer: HermesPeer): void {
   peer.isHeard = true
-  pendingBatchFor(peer).probe = state.lastProbe
+  outgoingBatchForPeer(peer).probe = state.lastProbe
 }
 
 /** Handles the VALs first, because the INV of a key's next write may be in the same batch. */
@@ -126,22 +126,22 @@ function onBatch(state: HermesState, peer: HermesPeer, batch: HermesBatch, out: 
   }
   for (const number of batch.overtaken) {
     const round = state.rounds.get(number)
-    if (round !== undefined) onOvertakenAck(state, round, peer.bit, out)
+    if (round !== undefined) onAckWithHigherTag(state, round, peer.bit, out)
   }
   // An echo may wait behind much data on a narrow link. The peer is not stalled while it acknowledges that.
   if (batch.acks.length > 0 && peer.owesSinceMs !== null) peer.owesSinceMs = state.nowMs
   if (batch.echo > 0) onProbeEcho(state, peer, batch.echo, out)
   if (batch.probe <= peer.probed) return
   peer.probed = batch.probe
-  echoProbe(state, peer)
+  replyToEchoProbe(state, peer)
 }
 
 function flush(state: HermesState, out: Outbox): void {
-  beginDueRounds(state, out)
+  beginRoundsForNewWrites(state, out)
   countOwnAcks(state, out)
-  sendConfirmedAnswers(state, out)
+  sendMembershipConfirmedAnswers(state, out)
   sendWaitingInvalidations(state, out)
   sendBatches(state, out)
-  requestPage(state, out)
-  sendReport(state, out)
+  requestStoreCopyPage(state, out)
+  sendReportToManager(state, out)
 }

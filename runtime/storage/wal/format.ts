@@ -109,15 +109,15 @@ function encodeLength(target: Buffer, offset: number, length: number, salt: numb
  * Sets the `vouches` bit of the encoded record at `offset`. The bit says that all earlier records are
  * durable. It is set after encoding, because that is known only when the record is written.
  */
-export function markEarlierRecordsDurable(target: Buffer, offset: number, salt: number): void {
+export function setEarlierRecordsDurableFlag(target: Buffer, offset: number, salt: number): void {
   encodeLength(target, offset, (target.readUInt32LE(offset) | VOUCHES) >>> 0, salt)
 }
 
-export const saysEarlierRecordsDurable = (bytes: Buffer, offset: number): boolean =>
+export const hasEarlierRecordsDurableFlag = (bytes: Buffer, offset: number): boolean =>
   (bytes.readUInt32LE(offset) & VOUCHES) !== 0
 
 /** Returns the offset after the record at `offset`, or -1 if no valid record begins there. */
-export function recordEnd(bytes: Buffer, offset: number, salt: number): number {
+export function findValidRecordEnd(bytes: Buffer, offset: number, salt: number): number {
   if (offset + RECORD_HEADER_BYTES > bytes.length) return -1
   const guarded = bytes.readUInt32LE(offset)
   if ((guarded ^ salt) >>> 0 !== bytes.readUInt32LE(offset + 4)) return -1
@@ -128,13 +128,13 @@ export function recordEnd(bytes: Buffer, offset: number, salt: number): number {
 }
 
 /** Returns where the first valid record between `from` and `to` begins; -1 if there is none. */
-export function nextValidRecord(
+export function findNextValidRecordOffset(
   bytes: Buffer,
   { from, to }: { readonly from: number; readonly to: number },
   salt: number,
 ): number {
   for (let offset = from; offset < to; offset++) {
-    if (recordEnd(bytes, offset, salt) !== -1) return offset
+    if (findValidRecordEnd(bytes, offset, salt) !== -1) return offset
   }
   return -1
 }

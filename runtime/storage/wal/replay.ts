@@ -2,10 +2,10 @@ import fs from 'node:fs'
 import { WalCorruptError } from './errors.ts'
 import {
   decodeSegmentHeader,
-  nextValidRecord,
+  findNextValidRecordOffset,
+  findValidRecordEnd,
+  hasEarlierRecordsDurableFlag,
   RECORD_HEADER_BYTES,
-  recordEnd,
-  saysEarlierRecordsDurable,
 } from './format.ts'
 import { listSegments, type Segment } from './segments.ts'
 
@@ -33,7 +33,7 @@ export interface TornTail {
 }
 
 /** Where the log ends, so that the writer can continue there. */
-export interface LogEnd {
+export interface WalEndPosition {
   readonly segments: readonly Segment[]
   readonly lastPosition: number
   /** Valid length of the last segment, or 0 if there is no segment. */
@@ -58,7 +58,7 @@ export interface LogEnd {
  *
  * @throws {WalCorruptError} naming file and offset. {@link WalForeignError} for another owner's segments.
  */
-export function* replaySegments(directory: string, owner: string): Generator<WalRecord, LogEnd> {
+export function* replaySegments(directory: string, owner: string): Generator<WalRecord, WalEndPosition> {
   const files = listSegments(directory)
   const segments: Segment[] = []
   let position = 0
@@ -79,7 +79,7 @@ export function* replaySegments(directory: string, owner: string): Generator<Wal
     segments.push({ number, file, firstPosition, salt })
     let offset = headerBytes
     for (;;) {
-      const end = recordEnd(bytes, offset, salt)
+      const end = findValidRecordEnd(bytes, offset, salt)
       if (end === -1) break
       position++
       const payload = new Uint8Array(bytes.subarray(offset + RECORD_HEADER_BYTES, end))
@@ -107,13 +107,17 @@ function checkEnd(
 ): TornTail | null {
   const to = writtenEnd(bytes)
   if (to <= offset) return null
-  const next = nextValidRecord(bytes, { from: offset + 1, to }, salt)
+  const next = findNextValidRecordOffset(bytes, { from: offset + 1, to }, salt)
   if (next !== -1) {
     let isDamage = !hasUnwrittenSector(bytes, offset, next)
     let end = next
-    for (let at = next; at !== -1 && !isDamage; at = nextValidRecord(bytes, { from: end, to }, salt)) {
-      isDamage = saysEarlierRecordsDurable(bytes, at)
-      end = recordEnd(bytes, at, salt)
+    for (
+      let at = next;
+      at !== -1 && !isDamage;
+      at = findNextValidRecordOffset(bytes, { from: end, to }, salt)
+    ) {
+      isDamage = hasEarlierRecordsDurableFlag(bytes, at)
+      end = findValidRecordEnd(bytes, at, salt)
     }
     if (isDamage || end === bytes.length)
       throw new WalCorruptError(file, offset, `a record is invalid, and a valid one follows at ${next}`)

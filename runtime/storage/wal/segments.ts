@@ -46,7 +46,7 @@ export interface NewSegmentOptions {
  * Returns a random number for a new log, which is mixed into the checksum of every record. All files
  * (segments) of a log have the same salt.
  */
-export const newSalt = () => randomInt(1, 0xffffffff)
+export const randomChecksumSalt = () => randomInt(1, 0xffffffff)
 
 const NAME = /^(\d{8,})\.wal$/
 const fileName = (number: number) => `${String(number).padStart(8, '0')}.wal`

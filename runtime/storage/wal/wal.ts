@@ -6,20 +6,20 @@ import { promisify } from 'node:util'
 import { WalFailedError } from './errors.ts'
 import {
   encodeRecord,
-  markEarlierRecordsDurable,
   RECORD_HEADER_BYTES,
   RECORD_PAYLOAD_BYTES_MAX,
+  setEarlierRecordsDurableFlag,
 } from './format.ts'
-import { type LogEnd, replaySegments, type TornTail, type WalRecord } from './replay.ts'
+import { replaySegments, type TornTail, type WalEndPosition, type WalRecord } from './replay.ts'
 import {
   createSegment,
   createSegmentAsync,
   deleteUnfinishedSegments,
   type NewSegmentOptions,
   needsPreallocation,
-  newSalt,
   type OpenSegment,
   preallocate,
+  randomChecksumSalt,
   reopenSegment,
   type Segment,
   syncDirectory,
@@ -192,13 +192,18 @@ export class Wal {
 
   /** See {@link openWal}. */
   *replay(): Generator<WalRecord, void> {
-    const end: LogEnd = yield* replaySegments(this.#directory, this.#options.owner)
+    const end: WalEndPosition = yield* replaySegments(this.#directory, this.#options.owner)
     const last = end.segments.at(-1)
     this.#closedSegments = end.segments.slice(0, -1)
     this.#tornTail = end.tornTail
     this.#segment =
       last === undefined
-        ? createSegment(this.#directory, { ...this.#options, number: 1, firstPosition: 1, salt: newSalt() })
+        ? createSegment(this.#directory, {
+            ...this.#options,
+            number: 1,
+            firstPosition: 1,
+            salt: randomChecksumSalt(),
+          })
         : reopenSegment(last, end.lastBytes)
     syncDirectory(this.#directory)
     this.#appended = this.#wanted = this.#written = this.#synced = this.#durable = end.lastPosition
@@ -401,7 +406,7 @@ export class Wal {
     for (const chunk of this.#chunks) {
       if (count > 0 && segment.bytes >= this.#segmentBytesMax) break
       if (count === 0 && this.#synced === this.#written)
-        markEarlierRecordsDurable(chunk.bytes, 0, segment.salt)
+        setEarlierRecordsDurableFlag(chunk.bytes, 0, segment.salt)
       buffers.push(chunk.bytes.subarray(0, chunk.used))
       segment.bytes += chunk.used
       count++

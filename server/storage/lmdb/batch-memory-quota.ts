@@ -21,8 +21,8 @@ const NEED_MS = 5000
 const sizeBeside = (busy: number): number => 1 / (1 + 4 * busy)
 
 /** One store's part of the memory for batches: an even share, and more while other stores are not busy. */
-export class BatchMemoryQuota {
-  readonly #all: Set<BatchMemoryQuota>
+export class WriteBatchMemoryQuota {
+  readonly #all: Set<WriteBatchMemoryQuota>
   /** The size of the batch that the store is collecting. */
   #size = 0
   /** The size up to which the batch may grow before the other stores are looked at again. */
@@ -32,7 +32,7 @@ export class BatchMemoryQuota {
   #largestSize = 0
 
   /** @param all - the shares of all open stores. This one is a member until it is closed. */
-  constructor(all: Set<BatchMemoryQuota>) {
+  constructor(all: Set<WriteBatchMemoryQuota>) {
     this.#all = all.add(this)
   }
 

@@ -13,23 +13,23 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { asError } from '../../../runtime/as-error.ts'
 import { checkDiskHasRoom, isDiskFull } from '../../../runtime/storage/disk-space.ts'
 import { syncDirectoryAsync } from '../../../runtime/storage/wal/segments.ts'
-import type { CompactionStep } from '../durable-store.ts'
-import { DATA_FILE, fileOptions, LOCK_FILE, storeFileBytes } from './file-options.ts'
-import { runInWriter, type WriterJobRunner, withExclusiveWriter } from './writer-thread.ts'
+import type { CompactionProgress } from '../durable-store.ts'
+import { buildLmdbOpenOptions, DATA_FILE, LOCK_FILE, storeFileBytes } from './file-options.ts'
+import { runInWriterThread, type WriterJobRunner, withExclusiveWriter } from './writer-thread.ts'
 
 /** The store's side of a compaction. */
-export interface CompactedStore<Opened extends { close(): Promise<void> }> {
+export interface StoreCompactionHooks<Opened extends { close(): Promise<void> }> {
   readonly path: string
   /** About this many bytes are copied in one transaction. */
   readonly stepBytes: number
   /** Called before each step. It may throw to abandon the compaction. */
-  beforeStep(step: CompactionStep): void
+  beforeStep(step: CompactionProgress): void
   /** Opens the file in a folder for reading. */
   open(path: string): Opened
   /**
    * Makes the store read from the copy, which now has the name of its file.
    *
-   * @param old - the replaced file. The store must pass it to `releaseSpace`, and close it.
+   * @param old - the replaced file. The store must pass it to `freeReplacedFileBlocks`, and close it.
    */
   adopt(copy: Opened, old: FileHandle): void
   /** Called if the rename may not be durable. The store must write nothing more. */
@@ -53,20 +53,20 @@ export const deleteUnfinishedCopy = (path: string): void =>
  * @throws if the compaction is abandoned or fails. The store then keeps its file, and the copy is deleted.
  */
 export async function compactFile<Opened extends { close(): Promise<void> }>(
-  store: CompactedStore<Opened>,
+  store: StoreCompactionHooks<Opened>,
 ): Promise<void> {
   const { path, stepBytes } = store
-  const [file, copyPath] = [fileOptions(path), copyPathOf(path)]
+  const [file, copyPath] = [buildLmdbOpenOptions(path), copyPathOf(path)]
   store.beforeStep({ share: 0, copiedBytes: 0 })
   try {
     await fs.promises.rm(copyPath, { recursive: true, force: true })
-    await runInWriter(async () => {
+    await runInWriterThread(async () => {
       checkDiskHasRoom(path)
-      return { type: 'begin-copy', file, target: fileOptions(copyPath), stepBytes }
+      return { type: 'begin-copy', file, target: buildLmdbOpenOptions(copyPath), stepBytes }
     })
     for (;;) {
       const begunMs = performance.now()
-      const progress = await runInWriter(async () => ({ type: 'copy', file }))
+      const progress = await runInWriterThread(async () => ({ type: 'copy', file }))
       store.beforeStep({ share: progress?.share ?? 0, copiedBytes: storeFileBytes(copyPath) })
       if (progress?.isComplete) break
       await sleep(Math.min(performance.now() - begunMs, PAUSE_MS_MAX))
@@ -76,7 +76,7 @@ export async function compactFile<Opened extends { close(): Promise<void> }>(
     // If the disk fills up in the middle of a write, LMDB reports only a general I/O error.
     throw isDiskFull(path) ? new Error('the disk is full. Make room', { cause }) : cause
   } finally {
-    await runInWriter(async () => ({ type: 'drop-copy', file }))
+    await runInWriterThread(async () => ({ type: 'drop-copy', file }))
     await fs.promises.rm(copyPath, { recursive: true, force: true })
   }
 }
@@ -88,11 +88,11 @@ export async function compactFile<Opened extends { close(): Promise<void> }>(
  * its lock file. With the old lock file, it would answer a later `open` with the old data.
  */
 async function replaceFile<Opened extends { close(): Promise<void> }>(
-  store: CompactedStore<Opened>,
+  store: StoreCompactionHooks<Opened>,
   run: WriterJobRunner,
 ): Promise<void> {
   const { path } = store
-  const [file, copyPath] = [fileOptions(path), copyPathOf(path)]
+  const [file, copyPath] = [buildLmdbOpenOptions(path), copyPathOf(path)]
   await run({ type: 'copy', file }) // throws if the copy has missed a batch since the last step
   const old = await fs.promises.open(join(path, DATA_FILE), 'r+')
   let copy: Opened | null = null
@@ -120,7 +120,7 @@ async function replaceFile<Opened extends { close(): Promise<void> }>(
  * Frees the blocks of a replaced file that nobody reads any more, in the background and a few at a time.
  * Otherwise closing the file would unmap and free all of them at once, on the event loop.
  */
-export async function releaseSpace(old: FileHandle): Promise<void> {
+export async function freeReplacedFileBlocks(old: FileHandle): Promise<void> {
   const { size, nlink } = await old.stat()
   if (nlink > 0) return // somebody has made a hard link to it
   for (let left = size; left > KEPT_BYTES; ) {

@@ -13,15 +13,15 @@
  */
 import type * as Lmdb from 'lmdb'
 
-export type RawDatabase = Lmdb.Database<Uint8Array, Buffer>
+export type RawLmdbDatabase = Lmdb.Database<Uint8Array, Buffer>
 
-/** A file as the writer thread has opened it. `databases` are those of `DATABASES`, with binary keys. */
-export interface RawFile {
+/** A file as the writer thread has opened it. `databases` are those of `SUB_DATABASE_NAMES`, with binary keys. */
+export interface RawLmdbFile {
   readonly root: Lmdb.RootDatabase
-  readonly databases: readonly RawDatabase[]
+  readonly databases: readonly RawLmdbDatabase[]
 }
 
-/** A put, or a removal if `value` is null. `database` is an index in `DATABASES`. */
+/** A put, or a removal if `value` is null. `database` is an index in `SUB_DATABASE_NAMES`. */
 export interface RowChange {
   readonly database: number
   readonly key: Buffer
@@ -34,8 +34,8 @@ export interface CopyProgress {
   readonly isComplete: boolean
 }
 
-export interface FileCopy {
-  readonly target: RawFile
+export interface IncrementalFileCopy {
+  readonly target: RawLmdbFile
   /**
    * Copies the next rows in one durable transaction.
    * @throws if the copy cannot be written, or has missed a batch.
@@ -51,7 +51,11 @@ export interface FileCopy {
  * Begins a copy into an empty file. The writer thread is started from this function's source text, so the
  * function must not refer to anything else in this file.
  */
-export function beginFileCopy(source: RawFile, target: RawFile, stepBytes: number): FileCopy {
+export function beginFileCopy(
+  source: RawLmdbFile,
+  target: RawLmdbFile,
+  stepBytes: number,
+): IncrementalFileCopy {
   /** The most that one step copies, as a multiple of `stepBytes`. */
   const STEPS_AT_ONCE_MAX = 16
   let cursor: { readonly database: number; readonly key: Buffer | null } = { database: 0, key: null }
@@ -68,7 +72,7 @@ export function beginFileCopy(source: RawFile, target: RawFile, stepBytes: numbe
     target.root.transactionSync(() => {
       if (how.clears) for (const database of target.databases) database.clearSync()
       for (const { database, key, value } of changes) {
-        const to = target.databases[database] as RawDatabase
+        const to = target.databases[database] as RawLmdbDatabase
         if (value === null) to.removeSync(key)
         else to.putSync(key, value, { append: how.append })
       }
@@ -82,7 +86,7 @@ export function beginFileCopy(source: RawFile, target: RawFile, stepBytes: numbe
     for (; cursor.database < source.databases.length; cursor = { database: cursor.database + 1, key: null }) {
       const { database, key: start } = cursor
       const range = start === null ? {} : { start, exclusiveStart: true }
-      for (const row of (source.databases[database] as RawDatabase).getRange(range)) {
+      for (const row of (source.databases[database] as RawLmdbDatabase).getRange(range)) {
         const key = Buffer.from(row.key)
         rows.push({ database, key, value: row.value })
         bytes += key.length + row.value.length
@@ -94,7 +98,7 @@ export function beginFileCopy(source: RawFile, target: RawFile, stepBytes: numbe
     return rows
   }
 
-  function rowCountOf({ root, databases }: RawFile): number {
+  function rowCountOf({ root, databases }: RawLmdbFile): number {
     const counts = databases.map((database) => (database.getStats() as { entryCount: number }).entryCount)
     root.resetReadTxn() // an open read transaction would be stale at the next step, and pin freed pages
     return counts.reduce((sum, count) => sum + count, 0)

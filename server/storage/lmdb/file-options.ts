@@ -1,7 +1,7 @@
 /** The files in a store's directory, and the options with which every thread opens them. */
 import fs from 'node:fs'
 import { join } from 'node:path'
-import { DATABASES } from './prepared-writes.ts'
+import { SUB_DATABASE_NAMES } from './prepared-writes.ts'
 
 /** The file names that LMDB uses. */
 export const [DATA_FILE, LOCK_FILE] = ['data.mdb', 'lock.mdb']
@@ -13,13 +13,13 @@ export const PAGE_BYTES = 4096
  */
 const MAP_BYTES = 64 * 1024 ** 3
 
-export const fileOptions = (path: string) =>
+export const buildLmdbOpenOptions = (path: string) =>
   ({
     path,
     noSubdir: false,
     pageSize: PAGE_BYTES,
     mapSize: MAP_BYTES,
-    maxDbs: DATABASES.length,
+    maxDbs: SUB_DATABASE_NAMES.length,
     encoding: 'binary',
   }) as const
 

@@ -1,15 +1,17 @@
 import type { ScanOptions, StoredItem } from '../../../chain/store/clean-store.ts'
-import { NO_VALUE, scanStart } from '../../../chain/store/memory-store.ts'
+import { KEYS_ONLY_EMPTY_VALUE, scanStartKey } from '../../../chain/store/memory-store.ts'
 import { asKey, type Key } from '../../../protocol/ids.ts'
-import type { Row } from './ordered-table.ts'
-import type { OverlaidItem, Overlay } from './overlay.ts'
+import type { OrderedTableRow } from './ordered-table.ts'
+import type { UnflushedItem, UnflushedWriteOverlay } from './overlay.ts'
 import { decodeItemRow } from './stored-items.ts'
 
 /**
  * Returns the overlays (sets of changes that are not in LMDB yet) that a read must check, newest first. If
  * the store was cleared in one overlay, all older ones are left out.
  */
-export function visibleLayers(overlays: readonly Overlay[]): readonly Overlay[] {
+export function overlaysSinceLastClear(
+  overlays: readonly UnflushedWriteOverlay[],
+): readonly UnflushedWriteOverlay[] {
   const cleared = overlays.findIndex((overlay) => overlay.cleared)
   return cleared === -1 ? overlays : overlays.slice(0, cleared + 1)
 }
@@ -18,11 +20,11 @@ export function visibleLayers(overlays: readonly Overlay[]): readonly Overlay[] 
  * Scans the overlays and LMDB together. A newer version of a key hides an older one.
  *
  * @param layers - the overlays, newest first.
- * @param stored - LMDB's rows from `scanStart` on, or null if a cleared overlay hides them.
+ * @param stored - LMDB's rows from `scanStartKey` on, or null if a cleared overlay hides them.
  */
-export function scanLayers(
-  layers: readonly Overlay[],
-  stored: Generator<Row, void> | null,
+export function scanOverlaysAndLmdb(
+  layers: readonly UnflushedWriteOverlay[],
+  stored: Generator<OrderedTableRow, void> | null,
   options: ScanOptions,
 ): StoredItem[] {
   const { after, limit, bytesMax = Infinity, keysOnly = false } = options
@@ -44,12 +46,12 @@ export function scanLayers(
  * without the prefix, so that a scan does not walk through deleted keys after its range.
  */
 function* newestVersions(
-  layers: readonly Overlay[],
-  stored: Generator<Row, void> | null,
+  layers: readonly UnflushedWriteOverlay[],
+  stored: Generator<OrderedTableRow, void> | null,
   options: ScanOptions,
-): Generator<readonly [Key, OverlaidItem | Row], void> {
+): Generator<readonly [Key, UnflushedItem | OrderedTableRow], void> {
   const heads = layers.map((overlay) => {
-    const source = overlay.from(scanStart(options))
+    const source = overlay.from(scanStartKey(options))
     return { overlay, source, key: nextOf(source) }
   })
   try {
@@ -58,7 +60,7 @@ function* newestVersions(
       let least = below === null ? null : asKey(below.key)
       for (const { key } of heads) if (key !== null && (least === null || key < least)) least = key
       if (least === null || !least.startsWith(options.prefix)) return
-      let overlaid: OverlaidItem | undefined
+      let overlaid: UnflushedItem | undefined
       for (const head of heads) {
         if (head.key !== least) continue
         overlaid ??= head.overlay.items.get(least)
@@ -75,10 +77,12 @@ function* newestVersions(
 }
 
 /** Returns null for a deleted key. */
-function itemOf(key: Key, newest: OverlaidItem | Row, keysOnly: boolean): StoredItem | null {
+function itemOf(key: Key, newest: UnflushedItem | OrderedTableRow, keysOnly: boolean): StoredItem | null {
   if ('key' in newest) return decodeItemRow(newest, keysOnly)
   const { value, version, expiresAtWallMs } = newest
-  return value === null ? null : { key, value: keysOnly ? NO_VALUE : value, version, expiresAtWallMs }
+  return value === null
+    ? null
+    : { key, value: keysOnly ? KEYS_ONLY_EMPTY_VALUE : value, version, expiresAtWallMs }
 }
 
 function nextOf<Item>(source: Iterator<Item, void>): Item | null {

@@ -3,11 +3,11 @@ import {
   hashKeySegment,
   isLongKey,
   KEY_SEGMENT_BYTES,
-  longKeyMarker,
+  longKeyMarkerRowKey,
   PHYSICAL_KEY_ENCODER,
   type PhysicalKey,
 } from './physical-keys.ts'
-import type { DatabaseName, LongKeyMarker, PreparedWrites } from './prepared-writes.ts'
+import type { EncodedWriteBatch, LongKeyMarkerRow, SubDatabaseName } from './prepared-writes.ts'
 
 /** A sub-database of byte strings. */
 export type BinaryDatabase = Database<Uint8Array, PhysicalKey>
@@ -18,7 +18,7 @@ export type LmdbTransaction = ReturnType<RootDatabase['useReadTransaction']>
 type TableName = 'items' | 'expiries'
 
 /** A key with its value. The next read reuses the memory of the value. */
-export interface Row {
+export interface OrderedTableRow {
   readonly key: string
   readonly value: Buffer
 }
@@ -47,7 +47,7 @@ const UNCOPIED = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Ar
 
 export function openBinaryDatabase(
   root: RootDatabase,
-  name: DatabaseName,
+  name: SubDatabaseName,
   encoder?: typeof UNCOPIED,
 ): BinaryDatabase {
   // The library documents the option `keyEncoder` for every database, but its types allow it only for the
@@ -89,12 +89,16 @@ export class OrderedTable {
   }
 
   /** Yields everything from `start` in byte order, as it is now or as a transaction sees it. */
-  from(start: string, transaction?: LmdbTransaction): Generator<Row, void> {
+  from(start: string, transaction?: LmdbTransaction): Generator<OrderedTableRow, void> {
     return this.#rows({ before: '', branch: '' }, start, transaction)
   }
 
-  *#rows({ before, branch }: Level, start: string, transaction?: LmdbTransaction): Generator<Row, void> {
-    const first = branch + (isLongKey(start) ? longKeyMarker(start) : start)
+  *#rows(
+    { before, branch }: Level,
+    start: string,
+    transaction?: LmdbTransaction,
+  ): Generator<OrderedTableRow, void> {
+    const first = branch + (isLongKey(start) ? longKeyMarkerRowKey(start) : start)
     const range = { start: first, ...(transaction !== undefined && { transaction }) }
     for (const { key: row, value } of (branch === '' ? this.#own : this.#tails).getRange(range)) {
       if (!row.startsWith(branch)) return
@@ -110,14 +114,14 @@ export class OrderedTable {
   }
 
   /** Prepares a put. @returns the bytes that the caller must fill with the value. */
-  static reserve(name: TableName, key: string, valueBytes: number, writes: PreparedWrites): Buffer {
+  static reserve(name: TableName, key: string, valueBytes: number, writes: EncodedWriteBatch): Buffer {
     if (!isLongKey(key)) return writes.reserve(name, key, valueBytes)
     const { row, markers } = pathOf(name, key)
     for (const marker of markers) writes.updateMarker(marker)
     return writes.reserve('tails', row, valueBytes)
   }
 
-  static remove(name: TableName, key: string, writes: PreparedWrites): void {
+  static remove(name: TableName, key: string, writes: EncodedWriteBatch): void {
     if (!isLongKey(key)) return writes.remove(name, key)
     const { row, markers } = pathOf(name, key)
     for (const marker of markers) writes.updateMarker(marker)
@@ -133,11 +137,11 @@ export class OrderedTable {
 function pathOf(
   name: TableName,
   key: string,
-): { readonly row: PhysicalKey; readonly markers: LongKeyMarker[] } {
-  const markers: LongKeyMarker[] = []
+): { readonly row: PhysicalKey; readonly markers: LongKeyMarkerRow[] } {
+  const markers: LongKeyMarkerRow[] = []
   let [branch, rest] = ['', key]
   while (isLongKey(rest)) {
-    const row = branch + longKeyMarker(rest)
+    const row = branch + longKeyMarkerRowKey(rest)
     branch = hashKeySegment(branch || name, rest.slice(0, KEY_SEGMENT_BYTES))
     markers.push({ database: markers.length === 0 ? name : 'tails', row, branch })
     rest = rest.slice(KEY_SEGMENT_BYTES)

@@ -6,7 +6,7 @@ import { asMillis, type Key, type Millis, type Seq, type SessionId } from '../..
  * The newest version of a key that has not been written to LMDB yet. Later writes change this object in
  * place, until its overlay is frozen as a batch for LMDB.
  */
-export interface OverlaidItem {
+export interface UnflushedItem {
   /** The value, or null if the key was deleted. */
   value: Uint8Array | null
   version: Seq
@@ -19,7 +19,7 @@ export interface OverlaidItem {
 }
 
 /** The store's metadata after the overlay has been written. */
-export interface OverlayMeta extends StoreMeta {
+export interface StoreMetaAfterOverlay extends StoreMeta {
   readonly keyCount: number
 }
 
@@ -29,8 +29,8 @@ const ITEM_OVERHEAD_BYTES = 150
  * An overlay is a set of changes in memory that have not reached LMDB yet. New changes go to the newest
  * overlay. Older overlays are *sealed*: they no longer change, and wait to be written.
  */
-export class Overlay {
-  readonly items = new Map<Key, OverlaidItem>()
+export class UnflushedWriteOverlay {
+  readonly items = new Map<Key, UnflushedItem>()
   /** Sessions that changed. */
   readonly sessions = new Set<SessionId>()
   readonly #keys = new OrderedKeys()
@@ -54,7 +54,7 @@ export class Overlay {
     return this.#bytes
   }
 
-  add(key: Key, item: OverlaidItem): void {
+  add(key: Key, item: UnflushedItem): void {
     this.#keys.add(key)
     this.items.set(key, item)
     this.#bytes += ITEM_OVERHEAD_BYTES + key.length + (item.value?.length ?? 0)
@@ -63,7 +63,7 @@ export class Overlay {
   }
 
   /** Updates `own`, which is this overlay's item for `key`. */
-  change(key: Key, own: OverlaidItem, to: Omit<OverlaidItem, 'beneathExpiresAtWallMs'>): void {
+  change(key: Key, own: UnflushedItem, to: Omit<UnflushedItem, 'beneathExpiresAtWallMs'>): void {
     this.#bytes += (to.value?.length ?? 0) - (own.value?.length ?? 0)
     const expires = to.value === null ? asMillis(0) : to.expiresAtWallMs
     if (expires !== own.expiresAtWallMs) this.#expiries.set(key, expires)
@@ -106,8 +106,8 @@ export class Overlay {
  * sessions that the same transaction writes.
  */
 export interface SealedOverlay {
-  readonly overlay: Overlay
-  readonly meta: OverlayMeta
+  readonly overlay: UnflushedWriteOverlay
+  readonly meta: StoreMetaAfterOverlay
   /**
    * The client sessions that this batch changes, as they were when the batch was frozen. An expired session
    * is null.

@@ -31,7 +31,7 @@ export const isLongKey = (key: string) => key.length > KEY_SEGMENT_BYTES
  * `KEY_SEGMENT_BYTES` bytes. It is those bytes and a zero byte, so its length tells it apart from an ordinary
  * key.
  */
-export const longKeyMarker = (key: string): string => `${key.slice(0, KEY_SEGMENT_BYTES)}\0`
+export const longKeyMarkerRowKey = (key: string): string => `${key.slice(0, KEY_SEGMENT_BYTES)}\0`
 
 /**
  * Caches the last hash. Keys that are used together often share a prefix, and a comparison is cheaper than a

@@ -1,15 +1,15 @@
 import { PHYSICAL_KEY_ENCODER, type PhysicalKey } from './physical-keys.ts'
 
 /** The sub-databases of a store's file. A prepared write names one by its index in this list. */
-export const DATABASES = ['items', 'expiries', 'sessions', 'state', 'tails'] as const
-export type DatabaseName = (typeof DATABASES)[number]
+export const SUB_DATABASE_NAMES = ['items', 'expiries', 'sessions', 'state', 'tails'] as const
+export type SubDatabaseName = (typeof SUB_DATABASE_NAMES)[number]
 
 /**
  * A row that stands in for all keys that are too long for LMDB and share the same beginning. It keeps their
  * place in the key order (see `physical-keys.ts`).
  */
-export interface LongKeyMarker {
-  readonly database: DatabaseName
+export interface LongKeyMarkerRow {
+  readonly database: SubDatabaseName
   readonly row: PhysicalKey
   /**
    * The hash under which the rest of those long keys is stored, as a key prefix in the sub-database `tails`.
@@ -23,7 +23,7 @@ const REMOVAL = -1
 /**
  * A flag in the first byte of an encoded write. The other bits hold the number of the database. The flag says
  * that the write updates a *marker*: a row that stands in for keys that are too long for LMDB (see
- * `LongKeyMarker`).
+ * `LongKeyMarkerRow`).
  */
 const MARKER_FLAG = 0x80
 
@@ -33,7 +33,7 @@ const MARKER_FLAG = 0x80
  * removal), the key and the value. The update of a marker has its branch as the value. The writer puts the
  * marker if any row of `tails` begins with the branch, and removes it otherwise.
  */
-export class PreparedWrites {
+export class EncodedWriteBatch {
   readonly #full: Uint8Array<ArrayBuffer>[] = []
   #chunk = Buffer.allocUnsafeSlow(0)
   #used = 0
@@ -42,27 +42,27 @@ export class PreparedWrites {
    * that stands in for one segment of keys that are too long for LMDB. In this map, the markers of a key are
    * in the order of its segments.
    */
-  readonly #markers = new Map<string, LongKeyMarker>()
+  readonly #markers = new Map<string, LongKeyMarkerRow>()
 
-  put(database: DatabaseName, key: PhysicalKey, value: Uint8Array): void {
+  put(database: SubDatabaseName, key: PhysicalKey, value: Uint8Array): void {
     this.reserve(database, key, value.length).set(value)
   }
 
   /** Adds a put. @returns the bytes that the caller must fill with the value. */
-  reserve(database: DatabaseName, key: PhysicalKey, valueBytes: number): Buffer {
-    this.#add(DATABASES.indexOf(database), key, valueBytes)
+  reserve(database: SubDatabaseName, key: PhysicalKey, valueBytes: number): Buffer {
+    this.#add(SUB_DATABASE_NAMES.indexOf(database), key, valueBytes)
     return this.#chunk.subarray(this.#used - valueBytes, this.#used)
   }
 
-  remove(database: DatabaseName, key: PhysicalKey): void {
-    this.#add(DATABASES.indexOf(database), key, REMOVAL)
+  remove(database: SubDatabaseName, key: PhysicalKey): void {
+    this.#add(SUB_DATABASE_NAMES.indexOf(database), key, REMOVAL)
   }
 
   /**
    * Notes that a long key which this marker row stands for is put or removed. The marker is then created or
    * deleted as needed, at the end of the transaction.
    */
-  updateMarker(marker: LongKeyMarker): void {
+  updateMarker(marker: LongKeyMarkerRow): void {
     this.#markers.set(marker.branch, marker)
   }
 
@@ -72,7 +72,7 @@ export class PreparedWrites {
     // row. Update the markers of later segments first. A marker is kept only if rows exist under it, and the
     // next segment's marker is such a row.
     for (const { database, row, branch } of [...this.#markers.values()].reverse()) {
-      this.#add(DATABASES.indexOf(database) + MARKER_FLAG, row, 1 + branch.length)
+      this.#add(SUB_DATABASE_NAMES.indexOf(database) + MARKER_FLAG, row, 1 + branch.length)
       PHYSICAL_KEY_ENCODER.writeKey(branch, this.#chunk, this.#used - 1 - branch.length)
     }
     return this.#used === 0 ? this.#full : [...this.#full, this.#chunk.subarray(0, this.#used)]

@@ -3,7 +3,7 @@ import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
 import { readWriteResult, writeWriteResult } from '../../../protocol/codec/command-fields.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { FieldReader } from '../../../protocol/codec/fields.ts'
-import { asRequestNumber, asSeq, asSessionId } from '../../../protocol/ids.ts'
+import { asSeq, asSessionId, asSessionRequestNumber } from '../../../protocol/ids.ts'
 
 /** Encodes a client session for the store. */
 export function encodeSession(record: SessionRecord): Uint8Array {
@@ -28,8 +28,8 @@ export function decodeSession(bytes: Uint8Array): SessionRecord {
     seq: asSeq(reader.count()),
     origin: {
       session,
-      requestNumber: asRequestNumber(reader.count()),
-      answeredBelow: asRequestNumber(reader.count()),
+      requestNumber: asSessionRequestNumber(reader.count()),
+      answeredBelow: asSessionRequestNumber(reader.count()),
       result: readWriteResult(reader),
     },
   }))

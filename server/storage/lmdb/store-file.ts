@@ -5,20 +5,20 @@ import { open } from 'lmdb'
 import * as v from 'valibot'
 import type { SessionRecord } from '../../../chain/store/clean-store.ts'
 import { asMillis, type Key } from '../../../protocol/ids.ts'
-import { epoch, parseJsonOrThrow, type Schema, seq } from '../../../protocol/json.ts'
+import { epochSchema, parseJsonOrThrow, type Schema, seqSchema } from '../../../protocol/json.ts'
 import { asError } from '../../../runtime/as-error.ts'
 import { checkDiskHasRoom } from '../../../runtime/storage/disk-space.ts'
 import { FormatError } from '../../../runtime/storage/format-error.ts'
-import type { CompactableFile, CompactionStep, FileSize } from '../durable-store.ts'
-import { compactFile, deleteUnfinishedCopy, releaseSpace } from './compaction.ts'
-import { fileOptions, LOCK_FILE, PAGE_BYTES, storeFileBytes } from './file-options.ts'
-import { type BinaryDatabase, openBinaryDatabase, type Row } from './ordered-table.ts'
-import type { OverlaidItem, OverlayMeta, SealedOverlay } from './overlay.ts'
+import type { CompactableFile, CompactionProgress, StoreFileUsage } from '../durable-store.ts'
+import { compactFile, deleteUnfinishedCopy, freeReplacedFileBlocks } from './compaction.ts'
+import { buildLmdbOpenOptions, LOCK_FILE, PAGE_BYTES, storeFileBytes } from './file-options.ts'
+import { type BinaryDatabase, type OrderedTableRow, openBinaryDatabase } from './ordered-table.ts'
+import type { SealedOverlay, StoreMetaAfterOverlay, UnflushedItem } from './overlay.ts'
 import { encodeOrderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
-import { DATABASES, PreparedWrites } from './prepared-writes.ts'
+import { EncodedWriteBatch, SUB_DATABASE_NAMES } from './prepared-writes.ts'
 import { decodeSession, encodeSession } from './session-codec.ts'
-import { StoredExpiries, StoredItems } from './stored-items.ts'
-import { runInWriter } from './writer-thread.ts'
+import { LmdbExpiryIndex, LmdbItemTable } from './stored-items.ts'
+import { runInWriterThread } from './writer-thread.ts'
 
 const FORMAT = 3
 /** One iteration of the event loop encodes this many keys, or this many bytes of keys and values. */
@@ -30,18 +30,18 @@ const STEP_BYTES = 2 * 1024 * 1024
 
 /** @throws {FormatError} the file has a format that this version cannot read. It is left as it is. */
 function openFile(path: string) {
-  const root = open({ ...fileOptions(path), keyEncoder: PHYSICAL_KEY_ENCODER })
+  const root = open({ ...buildLmdbOpenOptions(path), keyEncoder: PHYSICAL_KEY_ENCODER })
   try {
     const state = openBinaryDatabase(root, 'state')
     metaIn(state, path) // refuses another format before the other databases are opened
     const sessions = openBinaryDatabase(root, 'sessions')
-    const all = DATABASES.map((name) => openBinaryDatabase(root, name))
+    const all = SUB_DATABASE_NAMES.map((name) => openBinaryDatabase(root, name))
     return {
       root,
       sessions,
       state,
-      items: new StoredItems(root),
-      expiries: new StoredExpiries(root),
+      items: new LmdbItemTable(root),
+      expiries: new LmdbExpiryIndex(root),
       /** A promise for each open `Reading`, which resolves at its end. */
       readings: new Set<Promise<void>>(),
       usedBytes: () => PAGE_BYTES * all.reduce((sum, database) => sum + pagesOf(database), FIXED_PAGES),
@@ -68,16 +68,16 @@ function pagesOf(database: BinaryDatabase): number {
 
 /** A view of the items that later batches and compactions do not change. The caller ends it with `done`. */
 interface Reading {
-  from(start: Key): Generator<Row, void>
+  from(start: Key): Generator<OrderedTableRow, void>
   done(): void
 }
 
-type StoredMeta = OverlayMeta & { readonly format: number }
+type StoredMeta = StoreMetaAfterOverlay & { readonly format: number }
 
 const formatSchema = v.object({ format: v.number() })
 const metaSchema: Schema<StoredMeta> = v.object({
-  applied: v.object({ epoch, seq }),
-  memberEpoch: epoch,
+  applied: v.object({ epoch: epochSchema, seq: seqSchema }),
+  memberEpoch: epochSchema,
   receivingSnapshot: v.boolean(),
   keyCount: v.number(),
   format: v.number(),
@@ -94,14 +94,14 @@ function metaIn(state: BinaryDatabase, path: string): StoredMeta | null {
   return parseJsonOrThrow(metaSchema, json, refuse)
 }
 
-const putMeta = (meta: StoredMeta, writes: PreparedWrites): void =>
+const putMeta = (meta: StoredMeta, writes: EncodedWriteBatch): void =>
   writes.put('state', META_KEY, Buffer.from(JSON.stringify(meta)))
 
 /** The LMDB file of one store: items, expiries, client sessions, and the log position of this state. */
 export class StoreFile implements CompactableFile {
   readonly #path: string
   #opened: OpenFile | null = null
-  size: FileSize = { fileBytes: 0, usedBytes: 0, peakUsedBytes: 0 }
+  size: StoreFileUsage = { fileBytes: 0, usedBytes: 0, peakUsedBytes: 0 }
   compactions: CompactableFile['compactions'] = { count: 0, share: null, problem: null }
   /** The running compaction, and the replaced files that are not closed yet. These promises never reject. */
   readonly #background = new Set<Promise<unknown>>()
@@ -131,11 +131,11 @@ export class StoreFile implements CompactableFile {
     return this.#opened !== null
   }
 
-  get items(): StoredItems {
+  get items(): LmdbItemTable {
     return this.#file.items
   }
 
-  get expiries(): StoredExpiries {
+  get expiries(): LmdbExpiryIndex {
     return this.#file.expiries
   }
 
@@ -145,7 +145,7 @@ export class StoreFile implements CompactableFile {
   }
 
   /** Reads the store's metadata. Returns null if nothing has been written to the file yet. */
-  readMeta(): OverlayMeta | null {
+  readMeta(): StoreMetaAfterOverlay | null {
     return metaIn(this.#file.state, this.#path)
   }
 
@@ -179,11 +179,11 @@ export class StoreFile implements CompactableFile {
    * iterations, so that requests are answered meanwhile.
    */
   async write(batch: SealedOverlay, isUrgent: () => boolean): Promise<void> {
-    await runInWriter(async () => {
+    await runInWriterThread(async () => {
       if (this.#broken !== null) throw this.#broken
       const chunks = await prepared(batch, isUrgent)
       if (!this.exists) checkDiskHasRoom(this.#path)
-      return { type: 'write', file: fileOptions(this.#path), clears: batch.overlay.cleared, chunks }
+      return { type: 'write', file: buildLmdbOpenOptions(this.#path), clears: batch.overlay.cleared, chunks }
     })
     this.#opened ??= openFile(this.#path)
     this.#opened.root.resetReadTxn() // otherwise a read could still see the state before the commit
@@ -196,7 +196,7 @@ export class StoreFile implements CompactableFile {
     this.size = { fileBytes, usedBytes, peakUsedBytes: Math.max(peakUsedBytes, usedBytes) }
   }
 
-  async compact(beforeStep: (step: CompactionStep) => void, stepBytes = STEP_BYTES): Promise<void> {
+  async compact(beforeStep: (step: CompactionProgress) => void, stepBytes = STEP_BYTES): Promise<void> {
     const { count, share } = this.compactions
     if (share !== null) throw new Error('the store is being compacted already')
     if (!this.exists) return
@@ -246,7 +246,7 @@ export class StoreFile implements CompactableFile {
   async close(): Promise<void> {
     this.#isClosed = true
     while (this.#background.size > 0) await Promise.all(this.#background)
-    await runInWriter(async () => ({ type: 'close', file: fileOptions(this.#path) }))
+    await runInWriterThread(async () => ({ type: 'close', file: buildLmdbOpenOptions(this.#path) }))
     await this.#opened?.root.close()
   }
 }
@@ -255,7 +255,7 @@ export class StoreFile implements CompactableFile {
 async function retire(old: OpenFile, handle: FileHandle): Promise<void> {
   await Promise.all(old.readings)
   try {
-    await releaseSpace(handle)
+    await freeReplacedFileBlocks(handle)
   } finally {
     await old.close()
     await handle.close()
@@ -263,7 +263,7 @@ async function retire(old: OpenFile, handle: FileHandle): Promise<void> {
 }
 
 async function prepared({ overlay, meta, sessions }: SealedOverlay, isUrgent: () => boolean) {
-  const writes = new PreparedWrites()
+  const writes = new EncodedWriteBatch()
   let [keys, bytes] = [0, 0]
   for (const [key, item] of overlay.items) {
     prepareItem(key, item, writes)
@@ -280,11 +280,11 @@ async function prepared({ overlay, meta, sessions }: SealedOverlay, isUrgent: ()
   return writes.end()
 }
 
-function prepareItem(key: Key, item: OverlaidItem, writes: PreparedWrites): void {
+function prepareItem(key: Key, item: UnflushedItem, writes: EncodedWriteBatch): void {
   const { value, version, expiresAtWallMs, beneathExpiresAtWallMs: beneath } = item
   const at = value === null ? NEVER : expiresAtWallMs
-  if (value === null) StoredItems.remove(key, writes)
-  else StoredItems.put(key, { value, version, expiresAtWallMs }, writes)
-  if (beneath !== NEVER && beneath !== at) StoredExpiries.remove(key, beneath, writes)
-  if (at !== NEVER && at !== beneath) StoredExpiries.put(key, at, writes)
+  if (value === null) LmdbItemTable.remove(key, writes)
+  else LmdbItemTable.put(key, { value, version, expiresAtWallMs }, writes)
+  if (beneath !== NEVER && beneath !== at) LmdbExpiryIndex.remove(key, beneath, writes)
+  if (at !== NEVER && at !== beneath) LmdbExpiryIndex.put(key, at, writes)
 }

@@ -1,11 +1,11 @@
 import type { RootDatabase } from 'lmdb'
 import type { ExpiringKey, StoredItem } from '../../../chain/store/clean-store.ts'
-import { NO_VALUE } from '../../../chain/store/memory-store.ts'
+import { KEYS_ONLY_EMPTY_VALUE } from '../../../chain/store/memory-store.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'
 import { asKey, asMillis, asSeq, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
-import { type LmdbTransaction, OrderedTable, type Row } from './ordered-table.ts'
+import { type LmdbTransaction, OrderedTable, type OrderedTableRow } from './ordered-table.ts'
 import { encodeOrderedNumber, ORDERED_NUMBER_BYTES, readOrderedNumber } from './physical-keys.ts'
-import type { PreparedWrites } from './prepared-writes.ts'
+import type { EncodedWriteBatch } from './prepared-writes.ts'
 
 /** The size of the version and the expiry time, which precede the value in a row. */
 const STAMP_BYTES = 16
@@ -14,7 +14,7 @@ const STAMP_BYTES = 16
  * The clean versions in LMDB. Reads are synchronous, and copy the value, because the next read reuses LMDB's
  * memory. Writes are only prepared here, and are applied with their transaction.
  */
-export class StoredItems {
+export class LmdbItemTable {
   readonly #table: OrderedTable
 
   constructor(root: RootDatabase) {
@@ -39,35 +39,35 @@ export class StoredItems {
   }
 
   /** Yields all rows in byte order, beginning at the key `start`. `decodeItemRow` decodes a row. */
-  from(start: Key, transaction?: LmdbTransaction): Generator<Row, void> {
+  from(start: Key, transaction?: LmdbTransaction): Generator<OrderedTableRow, void> {
     return this.#table.from(start, transaction)
   }
 
-  static put(key: Key, item: VersionedValue, writes: PreparedWrites): void {
+  static put(key: Key, item: VersionedValue, writes: EncodedWriteBatch): void {
     const bytes = OrderedTable.reserve('items', key, STAMP_BYTES + item.value.length, writes)
     bytes.writeDoubleLE(item.version, 0)
     bytes.writeDoubleLE(item.expiresAtWallMs, 8)
     bytes.set(item.value, STAMP_BYTES)
   }
 
-  static remove(key: Key, writes: PreparedWrites): void {
+  static remove(key: Key, writes: EncodedWriteBatch): void {
     OrderedTable.remove('items', key, writes)
   }
 }
 
 /** An index of the keys that expire: eight bytes of time, then the key. */
-export class StoredExpiries {
+export class LmdbExpiryIndex {
   readonly #table: OrderedTable
 
   constructor(root: RootDatabase) {
     this.#table = new OrderedTable(root, 'expiries')
   }
 
-  static put(key: Key, at: Millis, writes: PreparedWrites): void {
+  static put(key: Key, at: Millis, writes: EncodedWriteBatch): void {
     OrderedTable.reserve('expiries', encodeOrderedNumber(at) + key, 0, writes)
   }
 
-  static remove(key: Key, at: Millis, writes: PreparedWrites): void {
+  static remove(key: Key, at: Millis, writes: EncodedWriteBatch): void {
     OrderedTable.remove('expiries', encodeOrderedNumber(at) + key, writes)
   }
 
@@ -82,9 +82,9 @@ export class StoredExpiries {
 }
 
 /** Copies an item out of its row. */
-export const decodeItemRow = ({ key, value }: Row, keysOnly: boolean): StoredItem => ({
+export const decodeItemRow = ({ key, value }: OrderedTableRow, keysOnly: boolean): StoredItem => ({
   key: asKey(key),
-  value: keysOnly ? NO_VALUE : valueIn(value),
+  value: keysOnly ? KEYS_ONLY_EMPTY_VALUE : valueIn(value),
   version: versionIn(value),
   expiresAtWallMs: expiryIn(value),
 })

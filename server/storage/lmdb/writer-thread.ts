@@ -14,12 +14,12 @@ import type * as Lmdb from 'lmdb'
 import {
   beginFileCopy,
   type CopyProgress,
-  type FileCopy,
-  type RawDatabase,
-  type RawFile,
+  type IncrementalFileCopy,
+  type RawLmdbDatabase,
+  type RawLmdbFile,
   type RowChange,
 } from './file-copy.ts'
-import { DATABASES } from './prepared-writes.ts'
+import { SUB_DATABASE_NAMES } from './prepared-writes.ts'
 
 /** The options of a store's file. The library shares an open file between threads. */
 type FileOptions = Lmdb.RootDatabaseOptionsWithPath & { readonly path: string }
@@ -30,11 +30,11 @@ type Job =
       readonly file: FileOptions
       /** Whether the transaction begins by emptying all databases. */
       readonly clears: boolean
-      /** The chunks of a `PreparedWrites`. */
+      /** The chunks of a `EncodedWriteBatch`. */
       readonly chunks: readonly Uint8Array<ArrayBuffer>[]
     }
   | { readonly type: 'close'; readonly file: FileOptions }
-  // The jobs of a compaction: begin a `FileCopy`, do one step of it, write to it alone from now on, close it.
+  // The jobs of a compaction: begin a `IncrementalFileCopy`, do one step of it, write to it alone from now on, close it.
   | {
       readonly type: 'begin-copy'
       readonly file: FileOptions
@@ -61,14 +61,14 @@ let lastJob: Promise<unknown> = Promise.resolve()
 let openJobs = 0
 
 /** Whether any store of this process is writing a batch to the disk. */
-export const isStoreWriting = (): boolean => openJobs > 0
+export const isAnyStoreWritingToDisk = (): boolean => openJobs > 0
 
 /**
  * Prepares and runs a job after all earlier jobs have finished. So the stores of many chains, whose timers
  * fire together, do not all encode in one iteration. A write is one transaction, and is durable when this
  * resolves.
  */
-export const runInWriter = (prepare: () => Promise<Job>): Promise<CopyProgress | null> =>
+export const runInWriterThread = (prepare: () => Promise<Job>): Promise<CopyProgress | null> =>
   withExclusiveWriter(async (run) => run(await prepare()))
 
 /** Calls `work` after all earlier jobs have finished. Until it ends, the thread runs only its jobs. */
@@ -97,7 +97,7 @@ function startWorker(): Worker {
   const parts = `require('node:worker_threads'), require(${lmdb}), require('node:os')`
   // Start the thread from a function's source text, so that a bundle needs no separate worker file.
   const source = `(${serveJobs})(${parts}, ${writeChunks}, ${beginFileCopy})`
-  const workerData: WorkerData = { names: DATABASES, busy }
+  const workerData: WorkerData = { names: SUB_DATABASE_NAMES, busy }
   process.on('exit', awaitJob)
   return new Worker(source, { eval: true, execArgv: [], workerData }).on('error', () => {
     process.off('exit', awaitJob)
@@ -114,23 +114,23 @@ function awaitJob(): void {
 }
 
 /**
- * Carries out prepared writes within a transaction. `PreparedWrites` describes their layout. It runs in the
+ * Carries out prepared writes within a transaction. `EncodedWriteBatch` describes their layout. It runs in the
  * writing thread, so it must use nothing else of this file.
  *
- * @param databases - those of `DATABASES`, opened with binary keys.
+ * @param databases - those of `SUB_DATABASE_NAMES`, opened with binary keys.
  * @param changes - if given, it gets every row that is put or removed.
  */
 function writeChunks(
-  databases: readonly RawDatabase[],
+  databases: readonly RawLmdbDatabase[],
   chunks: readonly Uint8Array<ArrayBuffer>[],
   changes?: RowChange[],
 ): void {
-  const tails = databases.at(-1) as RawDatabase
+  const tails = databases.at(-1) as RawLmdbDatabase
   for (const { buffer, length } of chunks) {
     const chunk = Buffer.from(buffer, 0, length)
     for (let at = 0; at < length; ) {
       const kind = chunk.readUInt8(at)
-      const database = databases[kind & 0x7f] as RawDatabase
+      const database = databases[kind & 0x7f] as RawLmdbDatabase
       const valueAt = at + 7 + chunk.readUInt16LE(at + 1)
       const valueBytes = chunk.readInt32LE(at + 3)
       const key = chunk.subarray(at + 7, valueAt)
@@ -160,9 +160,9 @@ function serveJobs(
 ): void {
   const port = threads.parentPort as Threads.MessagePort
   const { names, busy }: WorkerData = threads.workerData
-  const files = new Map<string, RawFile>()
+  const files = new Map<string, RawLmdbFile>()
   /** The copies of running compactions, by the path of their source. */
-  const copies = new Map<string, FileCopy>()
+  const copies = new Map<string, IncrementalFileCopy>()
   try {
     // On other systems this would change the priority of the whole process. A nice value of +5 still leaves
     // the thread a quarter of a busy core.
@@ -171,18 +171,21 @@ function serveJobs(
     // A sandbox may forbid changing the priority. The thread then keeps its normal priority.
   }
 
-  function open(file: FileOptions): RawFile {
+  function open(file: FileOptions): RawLmdbFile {
     const root = lmdb.open(file)
-    return { root, databases: names.map((name): RawDatabase => root.openDB({ name, keyEncoding: 'binary' })) }
+    return {
+      root,
+      databases: names.map((name): RawLmdbDatabase => root.openDB({ name, keyEncoding: 'binary' })),
+    }
   }
 
-  function opened(file: FileOptions): RawFile {
+  function opened(file: FileOptions): RawLmdbFile {
     const found = files.get(file.path) ?? open(file)
     files.set(file.path, found)
     return found
   }
 
-  function copyOf({ path }: FileOptions): FileCopy {
+  function copyOf({ path }: FileOptions): IncrementalFileCopy {
     const found = copies.get(path)
     if (found === undefined) throw new Error('the writer thread has lost the copy')
     return found

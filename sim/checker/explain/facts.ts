@@ -1,9 +1,9 @@
 import type {
+  HistoryOperation,
   KvInput,
   KvOutput,
   KvVersionedValue,
   KvWriteCondition,
-  Operation,
   RegisterInput,
   RegisterOutput,
 } from '../operations.ts'
@@ -19,7 +19,7 @@ export interface KeyValueFact {
  * What an operation and its answer reveal about its keys, in a form common to all models. A history of a
  * single register is treated as one of the key ''.
  */
-export interface OperationFacts {
+export interface KeyFactsShownByOperation {
   /** The operation changed nothing, so removing it cannot make a correct history incorrect. */
   readonly isRead: boolean
   /**
@@ -46,16 +46,16 @@ export interface OperationFacts {
   readonly vague: readonly string[]
 }
 
-const NOTHING: OperationFacts = { isRead: false, writes: [], shows: [], misses: [], vague: [] }
+const NOTHING: KeyFactsShownByOperation = { isRead: false, writes: [], shows: [], misses: [], vague: [] }
 
 /**
  * Converts an operation on a single register into a key-value operation on the key ''. Values become text, so
  * 5 and "5" are the same value.
  */
-export function toKeyValueOperation(operation: Operation): Operation<KvInput, KvOutput> {
+export function toKeyValueOperation(operation: HistoryOperation): HistoryOperation<KvInput, KvOutput> {
   const input = operation.input as KvInput | RegisterInput
   if (input.f !== 'read' && input.f !== 'write' && (input.f !== 'cas' || 'key' in input))
-    return operation as Operation<KvInput, KvOutput>
+    return operation as HistoryOperation<KvInput, KvOutput>
   const { value, matched } = (operation.output ?? {}) as RegisterOutput
   const of = (kvInput: KvInput, output: KvOutput) => ({
     ...operation,
@@ -72,7 +72,7 @@ export function toKeyValueOperation(operation: Operation): Operation<KvInput, Kv
   )
 }
 
-export function extractOperationFacts(operation: Operation): OperationFacts {
+export function extractKeyFactsFromOperation(operation: HistoryOperation): KeyFactsShownByOperation {
   const { input, output } = toKeyValueOperation(operation)
   const version = output?.version
   const tag = version === undefined ? {} : { version }
@@ -108,7 +108,7 @@ function casFacts(
   input: Extract<KvInput, { f: 'cas' }>,
   output: KvOutput | null,
   tag: { version?: number },
-): OperationFacts {
+): KeyFactsShownByOperation {
   const { key, expect, value } = input
   if (output?.matched !== false)
     return { ...NOTHING, ...expected(key, expect), writes: [{ key, value, isAppend: false, ...tag }] }
@@ -122,7 +122,7 @@ function transactionFacts(
   input: Extract<KvInput, { f: 'txn' }>,
   output: KvOutput | null,
   tag: { version?: number },
-): OperationFacts {
+): KeyFactsShownByOperation {
   const compares = input.compares.map(({ key, expect }) => expected(key, expect))
   const reads = toldOf(input.reads, output?.reads)
   if (output?.applied === false)
@@ -136,7 +136,7 @@ function transactionFacts(
   }
 }
 
-function expected(key: string, expect: KvWriteCondition): Pick<OperationFacts, 'shows' | 'vague'> {
+function expected(key: string, expect: KvWriteCondition): Pick<KeyFactsShownByOperation, 'shows' | 'vague'> {
   return 'version' in expect
     ? { shows: [], vague: [key] }
     : { shows: [{ key, value: expect.value }], vague: [] }

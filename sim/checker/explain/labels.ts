@@ -1,9 +1,9 @@
 import type {
+  HistoryOperation,
   KvInput,
   KvOutput,
   KvVersionedValue,
   KvWriteCondition,
-  Operation,
   RegisterInput,
   RegisterOutput,
   ZnodeInput,
@@ -16,7 +16,7 @@ type Input = KvInput | RegisterInput | ZnodeInput
 /**
  * The short label of an operation in a chart: `get x → 1 (v7)`, `cas x 1→2 ✗`. `?` marks a missing answer.
  */
-export function operationLabel(operation: Operation): string {
+export function operationLabel(operation: HistoryOperation): string {
   const input = operation.input as Input
   const output = operation.output
   switch (input.f) {

@@ -1,12 +1,12 @@
-import { isCompleted } from '../event-list.ts'
-import type { Operation } from '../operations.ts'
-import { extractOperationFacts, type KeyValueFact, type OperationFacts } from './facts.ts'
+import { isOperationCompleted } from '../event-list.ts'
+import type { HistoryOperation } from '../operations.ts'
+import { extractKeyFactsFromOperation, type KeyFactsShownByOperation, type KeyValueFact } from './facts.ts'
 import { operationLabel } from './labels.ts'
 import { formatLabelValue } from './text.ts'
 
 interface Known {
-  readonly operation: Operation
-  readonly facts: OperationFacts
+  readonly operation: HistoryOperation
+  readonly facts: KeyFactsShownByOperation
 }
 
 /**
@@ -14,14 +14,14 @@ interface Known {
  * explains the history.
  */
 export function explainViolation(
-  part: readonly Operation[],
-  smallest: readonly Operation[],
+  part: readonly HistoryOperation[],
+  smallest: readonly HistoryOperation[],
   initial: string | null,
 ): string {
   const all = part.map(known)
   const few = smallest.map(known)
   for (const reader of few) {
-    if (!isCompleted(reader.operation)) continue
+    if (!isOperationCompleted(reader.operation)) continue
     for (const shown of reader.facts.shows) {
       const found =
         nothingWrote(reader, shown, all, initial) ??
@@ -40,13 +40,16 @@ export function explainViolation(
   )
 }
 
-const known = (operation: Operation): Known => ({ operation, facts: extractOperationFacts(operation) })
-const ended = (a: Operation, b: Operation) => a.return < b.call
+const known = (operation: HistoryOperation): Known => ({
+  operation,
+  facts: extractKeyFactsFromOperation(operation),
+})
+const ended = (a: HistoryOperation, b: HistoryOperation) => a.return < b.call
 const time = (value: number) => String(Math.round(value * 1000) / 1000)
 /** Describes an operation without its answer. The callers add the answer in their own words. */
 const words = ({ operation }: Known) =>
   `${operationLabel(operation).split(' → ')[0]} (process ${operation.process}, ${times(operation)})`
-const times = ({ call, return: end }: Operation) =>
+const times = ({ call, return: end }: HistoryOperation) =>
   end === Number.POSITIVE_INFINITY ? `from ${time(call)}` : `${time(call)} to ${time(end)}`
 
 /**
@@ -179,7 +182,9 @@ function oppositeOrders(few: readonly Known[]): string | null {
  * that value was written only once.
  */
 function sameBase(few: readonly Known[], all: readonly Known[]): string | null {
-  const conditional = few.filter(({ operation, facts }) => isCompleted(operation) && facts.writes.length > 0)
+  const conditional = few.filter(
+    ({ operation, facts }) => isOperationCompleted(operation) && facts.writes.length > 0,
+  )
   for (const [i, one] of conditional.entries())
     for (const two of conditional.slice(i + 1))
       for (const base of one.facts.shows) {
@@ -210,7 +215,7 @@ function versionOrder(few: readonly Known[]): string | null {
 function sameNumber(few: readonly Known[]): string | null {
   const increments = few.filter(
     ({ operation, facts }) =>
-      isCompleted(operation) &&
+      isOperationCompleted(operation) &&
       (operation.input as { f: string }).f === 'increment' &&
       facts.writes[0]?.value !== undefined,
   )

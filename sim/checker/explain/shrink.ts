@@ -4,21 +4,24 @@
  * and dropping writes together with all operations that may have observed them. So if the small history is
  * not linearizable, neither is the whole.
  */
-import { isCompleted } from '../event-list.ts'
-import type { Operation } from '../operations.ts'
+import { isOperationCompleted } from '../event-list.ts'
+import type { HistoryOperation } from '../operations.ts'
 import { WriteDependencies } from './dependence.ts'
-import { extractOperationFacts } from './facts.ts'
+import { extractKeyFactsFromOperation } from './facts.ts'
 
 /**
  * Returns true if a history is proved not to be linearizable. Returns false if it is linearizable, or if the
  * search reached its limit first.
  */
-type Fails = (operations: readonly Operation[]) => boolean
+type Fails = (operations: readonly HistoryOperation[]) => boolean
 
 /** Greatest number of smaller histories to try while shrinking. */
 const TRIES_MAX = 3000
 
-export function shrinkHistory(operations: readonly Operation[], fails: Fails): readonly Operation[] {
+export function shrinkHistory(
+  operations: readonly HistoryOperation[],
+  fails: Fails,
+): readonly HistoryOperation[] {
   let tries = 0
   const test: Fails = (candidate) => ++tries <= TRIES_MAX && fails(candidate)
   const cut = shortestPrefix(operations, test)
@@ -30,10 +33,10 @@ export function shrinkHistory(operations: readonly Operation[], fails: Fails): r
 }
 
 /** Finds the shortest prefix of the history that already fails. */
-function shortestPrefix(operations: readonly Operation[], fails: Fails): readonly Operation[] {
-  const ends = [...new Set(operations.filter(isCompleted).map((operation) => operation.return))].sort(
-    (a, b) => a - b,
-  )
+function shortestPrefix(operations: readonly HistoryOperation[], fails: Fails): readonly HistoryOperation[] {
+  const ends = [
+    ...new Set(operations.filter(isOperationCompleted).map((operation) => operation.return)),
+  ].sort((a, b) => a - b)
   let best = operations
   let [low, high] = [0, ends.length - 1]
   while (low < high) {
@@ -47,18 +50,18 @@ function shortestPrefix(operations: readonly Operation[], fails: Fails): readonl
   return best
 }
 
-function until(operations: readonly Operation[], end: number): readonly Operation[] {
+function until(operations: readonly HistoryOperation[], end: number): readonly HistoryOperation[] {
   return operations
     .filter(({ call }) => call <= end)
     .map((operation) =>
       operation.return <= end ? operation : { ...operation, output: null, return: Number.POSITIVE_INFINITY },
     )
-    .filter((operation) => isCompleted(operation) || !extractOperationFacts(operation).isRead)
+    .filter((operation) => isOperationCompleted(operation) || !extractKeyFactsFromOperation(operation).isRead)
 }
 
 /** Drops large groups of operations first, then smaller ones, until no single operation can be dropped. */
-function withoutMost(operations: readonly Operation[], fails: Fails): readonly Operation[] {
-  const dependence = new WriteDependencies(operations.map(extractOperationFacts))
+function withoutMost(operations: readonly HistoryOperation[], fails: Fails): readonly HistoryOperation[] {
+  const dependence = new WriteDependencies(operations.map(extractKeyFactsFromOperation))
   let present = operations.map((_, i) => i)
   let size = Math.max(1, present.length >>> 1)
   for (;;) {
@@ -78,5 +81,7 @@ function withoutMost(operations: readonly Operation[], fails: Fails): readonly O
   }
 }
 
-const pick = (operations: readonly Operation[], indices: readonly number[]): readonly Operation[] =>
-  indices.flatMap((i) => operations[i] ?? [])
+const pick = (
+  operations: readonly HistoryOperation[],
+  indices: readonly number[],
+): readonly HistoryOperation[] => indices.flatMap((i) => operations[i] ?? [])

@@ -43,7 +43,7 @@ const WORD_MAX = 60
 /**
  * Shortens long words in the middle, so that a very long key or value does not hide the rest of a message.
  */
-export function cutLongWords(text: string): string {
+export function truncateLongWords(text: string): string {
   return text.replace(/[^\s"“”,/]+/g, (word) => {
     const letters = word.length <= WORD_MAX ? [] : [...word]
     if (letters.length <= WORD_MAX) return word
@@ -85,6 +85,6 @@ function decoded(bytes: string): string | null {
   }
 }
 
-export function plural(count: number, one: string, many = `${one}s`): string {
+export function formatCountWithNoun(count: number, one: string, many = `${one}s`): string {
   return `${count.toLocaleString('en-US')} ${count === 1 ? one : many}`
 }

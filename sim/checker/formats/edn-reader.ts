@@ -1,5 +1,5 @@
 /** Reads EDN (https://github.com/edn-format/edn) as far as Jepsen uses it. */
-import { excerptForError, HistoryError } from './history.ts'
+import { HistoryError, truncateForErrorMessage } from './history.ts'
 
 /** A keyword (`:ok`) or a symbol: a name, as opposed to a string. */
 export class EdnSymbol {
@@ -117,7 +117,7 @@ export class EdnReader {
     const line = this.#lineAt(this.#at)
     return new TruncatedEdnError(
       { line },
-      `no whole EDN: ${excerptForError(this.#text.split('\n', line)[line - 1] ?? '')}`,
+      `no whole EDN: ${truncateForErrorMessage(this.#text.split('\n', line)[line - 1] ?? '')}`,
     )
   }
 

@@ -1,15 +1,15 @@
-import type { ModelName, Operation } from '../operations.ts'
+import type { CheckerModelName, HistoryOperation } from '../operations.ts'
 
 type HistoryFormat = 'catenary' | 'jepsen' | 'edn'
 
 /** A history that was parsed from a file, ready for `check`. */
 export interface ParsedHistory {
   readonly format: HistoryFormat
-  readonly model: ModelName
+  readonly model: CheckerModelName
   /** The value before the first operation, or null for none. */
   readonly initial: string | null
   /** The operations. Failed ones are left out, because they did not happen. */
-  readonly operations: readonly Operation[]
+  readonly operations: readonly HistoryOperation[]
   /** The origin of the history, as the file describes it. */
   readonly about: Readonly<Record<string, string | number>>
   /**
@@ -59,7 +59,7 @@ export function splitHistoryLines(text: string): readonly HistoryLine[] {
 }
 
 /** Shortens a piece of the history file, so that an error message can quote it. */
-export function excerptForError(text: string): string {
+export function truncateForErrorMessage(text: string): string {
   const shown = text.length > 60 ? `${text.slice(0, 57)}...` : text
   return JSON.stringify(shown)
 }

@@ -5,14 +5,14 @@
  */
 import type { KvInput, KvOutput, RegisterInput, RegisterOutput } from '../operations.ts'
 import { type EdnMap, EdnReader, EdnSymbol, type EdnValue, TruncatedEdnError } from './edn-reader.ts'
-import { excerptForError, HistoryError, type HistoryLine, type ParsedHistory } from './history.ts'
-import { CallAnswerMatcher, type OperationCompletion } from './pairing.ts'
+import { HistoryError, type HistoryLine, type ParsedHistory, truncateForErrorMessage } from './history.ts'
+import { CallResponseMatcher, type OperationCompletion } from './pairing.ts'
 
 /**
  * What a read with the answer `nil` means. `absent`: the register was empty. `unknown`: the result of the
  * read is unknown, as Jepsen's checker Knossos assumes.
  */
-export type NilReadMeaning = 'absent' | 'unknown'
+export type JepsenNilReadMeaning = 'absent' | 'unknown'
 
 /** A call or an answer of one client, in the form that all formats share. */
 interface Event {
@@ -37,7 +37,7 @@ export const isJepsenLog = (lines: readonly HistoryLine[]): boolean =>
 export const isEdn = (line: string): boolean => /^\s*[{[(#;]/.test(line)
 
 /** Reads `history.txt` or a log. If it has no timestamps, line numbers are used as times. */
-export function readJepsenLog(lines: readonly HistoryLine[], nil: NilReadMeaning): ParsedHistory {
+export function parseJepsenLog(lines: readonly HistoryLine[], nil: JepsenNilReadMeaning): ParsedHistory {
   const events: Event[] = []
   for (const { number, text } of lines) {
     const [, process, type = '', f = '', rest = ''] = OPERATION.exec(text) ?? []
@@ -54,7 +54,7 @@ export function readJepsenLog(lines: readonly HistoryLine[], nil: NilReadMeaning
  * Reads `history.edn`: one map for each event, optionally inside a vector. If the maps have a `:key`, every
  * key starts with the value "".
  */
-export function readEdn(text: string, nil: NilReadMeaning): ParsedHistory {
+export function parseEdnHistory(text: string, nil: JepsenNilReadMeaning): ParsedHistory {
   const events: Event[] = []
   const reader = new EdnReader(text)
   let isTruncated = false
@@ -112,8 +112,8 @@ function withKey(event: Event): Event {
   return { ...event, key: textOf(line, key), value: own }
 }
 
-function historyOf(events: readonly Event[], initial: string | null, nil: NilReadMeaning) {
-  const pairing = new CallAnswerMatcher('process')
+function historyOf(events: readonly Event[], initial: string | null, nil: JepsenNilReadMeaning) {
+  const pairing = new CallResponseMatcher('process')
   const calls = events.filter(({ type }) => type === 'invoke')
   const isKeyed = calls.some(({ key }) => key !== null)
   let nilReads = 0
@@ -171,7 +171,7 @@ function inputOf({ line, f, key, value }: Event): KvInput | RegisterInput {
     }
   }
   const known = 'read, write, cas; with a key also get, put, append'
-  throw new HistoryError({ line, field: 'f' }, `${excerptForError(f)} is none of ${known}`)
+  throw new HistoryError({ line, field: 'f' }, `${truncateForErrorMessage(f)} is none of ${known}`)
 }
 
 /**
@@ -182,12 +182,12 @@ function answerOf({ line, type, f, key, value }: Event, input: KvInput | Registe
   if (FUNCTIONS[f] !== FUNCTIONS[input.f])
     throw new HistoryError(
       { line, field: 'f' },
-      `an answer to ${excerptForError(f)}, but the process called ${excerptForError(input.f)}`,
+      `an answer to ${truncateForErrorMessage(f)}, but the process called ${truncateForErrorMessage(input.f)}`,
     )
   if (key !== null && 'key' in input && key !== input.key)
     throw new HistoryError(
       { line, field: 'key' },
-      `${excerptForError(key)}, but the process called ${excerptForError(input.key)}`,
+      `${truncateForErrorMessage(key)}, but the process called ${truncateForErrorMessage(input.key)}`,
     )
   const ok = (output: KvOutput | RegisterOutput): OperationCompletion => ({ type: 'ok', output })
   switch (type) {
@@ -203,7 +203,7 @@ function answerOf({ line, type, f, key, value }: Event, input: KvInput | Registe
     default:
       throw new HistoryError(
         { line, field: 'type' },
-        `${excerptForError(type)} is none of invoke, ok, fail, info`,
+        `${truncateForErrorMessage(type)} is none of invoke, ok, fail, info`,
       )
   }
 }
@@ -218,7 +218,7 @@ function textOf(line: number, value: EdnValue): string {
 
 function shown(value: EdnValue): string {
   if (value === null) return 'nil'
-  if (value instanceof EdnSymbol) return excerptForError(value.name)
+  if (value instanceof EdnSymbol) return truncateForErrorMessage(value.name)
   if (value instanceof Map) return 'a map'
-  return excerptForError(typeof value === 'string' ? value : JSON.stringify(value))
+  return truncateForErrorMessage(typeof value === 'string' ? value : JSON.stringify(value))
 }

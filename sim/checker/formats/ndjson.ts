@@ -1,7 +1,7 @@
 import * as v from 'valibot'
-import { count, recordSchema } from '../../../protocol/json.ts'
+import { countSchema, recordSchema } from '../../../protocol/json.ts'
 import {
-  FieldError,
+  FieldValidationError,
   finiteNumberSchema,
   stringOrNumberSchema,
   stringSchema,
@@ -17,11 +17,16 @@ import {
   type ZnodeInput,
   znodeInputSchema,
 } from '../operation-schemas.ts'
-import type { KvInput, ModelName } from '../operations.ts'
-import { excerptForError, HistoryError, type HistoryLine, type ParsedHistory } from './history.ts'
-import { CallAnswerMatcher } from './pairing.ts'
+import type { CheckerModelName, KvInput } from '../operations.ts'
+import { HistoryError, type HistoryLine, type ParsedHistory, truncateForErrorMessage } from './history.ts'
+import { CallResponseMatcher } from './pairing.ts'
 
-export const MODEL_NAMES: readonly ModelName[] = ['register', 'key-value', 'transactions', 'znodes']
+export const CHECKER_MODEL_NAMES: readonly CheckerModelName[] = [
+  'register',
+  'key-value',
+  'transactions',
+  'znodes',
+]
 
 export const isNdjson = (line: string): boolean => /^\s*\{\s*("|\})/.test(line)
 
@@ -35,11 +40,11 @@ const CALLS = {
 const headerLine = v.object({
   format: v.literal('catenary-history', 'catenary-history'),
   version: v.literal(1, '1, the only version that is known here'),
-  model: v.picklist(MODEL_NAMES),
+  model: v.picklist(CHECKER_MODEL_NAMES),
   initial: v.exactOptional(v.nullable(stringSchema)),
   about: v.exactOptional(recordSchema(stringOrNumberSchema)),
 })
-const common = { op: count, time: finiteNumberSchema }
+const common = { op: countSchema, time: finiteNumberSchema }
 const event = v.variant('type', [
   v.object({ type: v.literal('invoke'), ...common, process: stringSchema, input: v.unknown() }),
   v.object({ type: v.literal('ok'), ...common, output: v.unknown() }),
@@ -48,11 +53,11 @@ const event = v.variant('type', [
 ])
 
 /** Reads our own format: a header, then one JSON object for each call and each answer. */
-export function readNdjson(lines: readonly HistoryLine[]): ParsedHistory {
+export function parseNdjsonHistory(lines: readonly HistoryLine[]): ParsedHistory {
   const [first, ...rest] = lines
   if (first === undefined) throw new HistoryError({ line: 1 }, 'nothing is there')
   const header = readLine(first, () => validateFields(headerLine, parsed(first)))
-  const pairing = new CallAnswerMatcher('op')
+  const pairing = new CallResponseMatcher('op')
   let isTruncated = false
   for (const line of rest) {
     let json: unknown
@@ -80,7 +85,7 @@ function parsed(line: HistoryLine): unknown {
   try {
     return JSON.parse(line.text)
   } catch {
-    throw new HistoryError({ line: line.number }, `no JSON: ${excerptForError(line.text)}`)
+    throw new HistoryError({ line: line.number }, `no JSON: ${truncateForErrorMessage(line.text)}`)
   }
 }
 
@@ -89,13 +94,18 @@ function readLine<Value>(line: HistoryLine, read: () => Value): Value {
   try {
     return read()
   } catch (error) {
-    if (!(error instanceof FieldError)) throw error
+    if (!(error instanceof FieldValidationError)) throw error
     const { where, what } = error
     throw new HistoryError(where === '' ? { line: line.number } : { line: line.number, field: where }, what)
   }
 }
 
-function onEvent(pairing: CallAnswerMatcher, { number }: HistoryLine, json: unknown, model: ModelName): void {
+function onEvent(
+  pairing: CallResponseMatcher,
+  { number }: HistoryLine,
+  json: unknown,
+  model: CheckerModelName,
+): void {
   const read = validateFields(event, json)
   const { op, time } = read
   if (read.type === 'invoke') {
@@ -105,7 +115,7 @@ function onEvent(pairing: CallAnswerMatcher, { number }: HistoryLine, json: unkn
       'input',
     )
     if (model === 'key-value' && (input.f === 'multi-get' || input.f === 'txn'))
-      throw new FieldError(
+      throw new FieldValidationError(
         'input.f',
         `${input.f} joins several keys: the model of such a history is "transactions"`,
       )
@@ -128,5 +138,5 @@ function onEvent(pairing: CallAnswerMatcher, { number }: HistoryLine, json: unkn
 
 function checkCount(name: string, values: readonly unknown[] = [], keys: readonly string[]): void {
   if (values.length !== keys.length)
-    throw new FieldError(`output.${name}`, `${values.length} values for ${keys.length} keys`)
+    throw new FieldValidationError(`output.${name}`, `${values.length} values for ${keys.length} keys`)
 }

@@ -1,7 +1,7 @@
-import type { HistoryEvent, Operation } from '../operations.ts'
+import type { HistoryEvent, HistoryOperation } from '../operations.ts'
 import { HistoryError } from './history.ts'
 
-type Invocation = Pick<Operation, 'id' | 'process' | 'input' | 'call'>
+type Invocation = Pick<HistoryOperation, 'id' | 'process' | 'input' | 'call'>
 
 export type OperationCompletion =
   | { readonly type: 'ok'; readonly output: unknown }
@@ -11,10 +11,10 @@ export type OperationCompletion =
  * Pairs each call in a history file with its answer. A call without an answer, or with the answer `info`, has
  * an unknown outcome. A call with the answer `fail` did not happen and is left out.
  */
-export class CallAnswerMatcher {
+export class CallResponseMatcher {
   readonly #open = new Map<string | number, { invocation: Invocation; line: number }>()
   readonly #answered = new Map<string | number, number>()
-  readonly #operations: Operation[] = []
+  readonly #operations: HistoryOperation[] = []
   readonly #field: string
 
   /** @param field - the field that links a call to its answer, `op` or `process`. Used in error messages. */
@@ -66,13 +66,13 @@ export class CallAnswerMatcher {
   }
 
   /** Operations in the order of their calls. */
-  operations(): readonly Operation[] {
+  operations(): readonly HistoryOperation[] {
     const open = [...this.#open.values()].map(({ invocation }) => openOperation(invocation))
     return [...this.#operations, ...open].sort((a, b) => a.call - b.call || a.id - b.id)
   }
 }
 
-const openOperation = (invocation: Invocation): Operation => ({
+const openOperation = (invocation: Invocation): HistoryOperation => ({
   ...invocation,
   output: null,
   return: Number.POSITIVE_INFINITY,

@@ -1,6 +1,6 @@
-import { excerptForError, HistoryError, type ParsedHistory, splitHistoryLines } from './history.ts'
-import { isEdn, isJepsenLog, type NilReadMeaning, readEdn, readJepsenLog } from './jepsen.ts'
-import { isNdjson, readNdjson } from './ndjson.ts'
+import { HistoryError, type ParsedHistory, splitHistoryLines, truncateForErrorMessage } from './history.ts'
+import { isEdn, isJepsenLog, type JepsenNilReadMeaning, parseEdnHistory, parseJepsenLog } from './jepsen.ts'
+import { isNdjson, parseNdjsonHistory } from './ndjson.ts'
 
 /**
  * Reads a history in any of the formats that docs/CHECKER.md shows, and recognises the format.
@@ -10,19 +10,19 @@ import { isNdjson, readNdjson } from './ndjson.ts'
  * that is used twice, a field that is missing or of the wrong type.
  *
  * @example
- * const { operations, model, initial } = readHistory(text)
+ * const { operations, model, initial } = parseHistoryInAnyFormat(text)
  * const verdict = check(operations, { model, initial })
  */
-export function readHistory(text: string, nil: NilReadMeaning = 'absent'): ParsedHistory {
+export function parseHistoryInAnyFormat(text: string, nil: JepsenNilReadMeaning = 'absent'): ParsedHistory {
   const whole = text.startsWith('\uFEFF') ? text.slice(1) : text
   const lines = splitHistoryLines(whole)
   const first = lines[0]
   if (first === undefined) throw new HistoryError({ line: 1 }, 'nothing is there')
-  if (isNdjson(first.text)) return readNdjson(lines)
-  if (isJepsenLog(lines)) return readJepsenLog(lines, nil)
-  if (isEdn(first.text)) return readEdn(whole, nil)
+  if (isNdjson(first.text)) return parseNdjsonHistory(lines)
+  if (isJepsenLog(lines)) return parseJepsenLog(lines, nil)
+  if (isEdn(first.text)) return parseEdnHistory(whole, nil)
   throw new HistoryError(
     { line: first.number },
-    `no format that is known begins like this: ${excerptForError(first.text)}`,
+    `no format that is known begins like this: ${truncateForErrorMessage(first.text)}`,
   )
 }

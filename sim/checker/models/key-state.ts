@@ -1,5 +1,5 @@
 import type { KvVersionedValue, KvWriteCondition } from '../operations.ts'
-import { UNOBSERVED_VALUE } from './observed-values.ts'
+import { UNOBSERVED_VALUE_PLACEHOLDER } from './observed-values.ts'
 
 /**
  * The state of one key in the model. `version` is the log position of its newest write or delete. If no
@@ -62,13 +62,16 @@ export const stateAfterUnversionedWrite = (value: string | null): ModelKeyState 
  * Returns the key's state, given that the condition of a conditional write held. Returns null if the
  * condition cannot hold in this state.
  */
-export function stateIfConditionHeld(cell: ModelKeyState, expect: KvWriteCondition): ModelKeyState | null {
+export function stateIfWriteConditionHeld(
+  cell: ModelKeyState,
+  expect: KvWriteCondition,
+): ModelKeyState | null {
   if ('version' in expect) return cell.value === null ? null : atVersion(cell, expect.version)
   return cell.value === expect.value ? cell : null
 }
 
 /** Whether the condition of a conditional write can fail in this state of the key. */
-export function canConditionFail(cell: ModelKeyState, expect: KvWriteCondition): boolean {
+export function canWriteConditionFail(cell: ModelKeyState, expect: KvWriteCondition): boolean {
   if ('version' in expect) return cell.value === null || !cell.isExact || cell.version !== expect.version
   return cell.value !== expect.value
 }
@@ -76,5 +79,5 @@ export function canConditionFail(cell: ModelKeyState, expect: KvWriteCondition):
 export function describeKeyState({ value, version, isExact }: ModelKeyState): string {
   if (value === null) return 'absent'
   const known = version === 0 ? '' : isExact ? ` (version ${version})` : ` (version ${version} or later)`
-  return `${value === UNOBSERVED_VALUE ? 'a value that no answer shows' : JSON.stringify(value)}${known}`
+  return `${value === UNOBSERVED_VALUE_PLACEHOLDER ? 'a value that no answer shows' : JSON.stringify(value)}${known}`
 }

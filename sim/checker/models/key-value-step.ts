@@ -1,11 +1,11 @@
 import type { KvInput, KvOutput, KvVersionedValue } from '../operations.ts'
 import {
-  canConditionFail,
+  canWriteConditionFail,
   type ModelKeyState,
   stateAfterRead,
   stateAfterUnversionedWrite,
   stateAfterWrite,
-  stateIfConditionHeld,
+  stateIfWriteConditionHeld,
 } from './key-state.ts'
 
 /** The state (value and version) of each key that one operation uses. */
@@ -24,7 +24,7 @@ export function operationKeys(input: KvInput): readonly string[] {
  * operation without an answer (`output` is null) is assumed to succeed. The search covers the other case,
  * that it failed, by leaving the operation out.
  */
-export function stepKeyValue(
+export function applyToKeyValueModel(
   cells: Cells,
   input: KvInput,
   output: KvOutput | null,
@@ -68,9 +68,9 @@ function stepCell(
     case 'cas': {
       if (output?.matched === false) {
         const shown = output.current === undefined ? cell : stateAfterRead(cell, output.current)
-        return shown !== null && canConditionFail(shown, input.expect) ? shown : null
+        return shown !== null && canWriteConditionFail(shown, input.expect) ? shown : null
       }
-      const matching = stateIfConditionHeld(cell, input.expect)
+      const matching = stateIfWriteConditionHeld(cell, input.expect)
       return matching === null ? null : write(matching, input.value, version)
     }
   }
@@ -90,12 +90,12 @@ function stepTransaction(
     const seenCells = after
     const canFail = input.compares.some(({ key, expect }) => {
       const cell = seenCells.get(key)
-      return cell !== undefined && canConditionFail(cell, expect)
+      return cell !== undefined && canWriteConditionFail(cell, expect)
     })
     return canFail ? after : null
   }
   for (const { key, expect } of input.compares) {
-    after = changed(after, key, (cell) => stateIfConditionHeld(cell, expect))
+    after = changed(after, key, (cell) => stateIfWriteConditionHeld(cell, expect))
     if (after === null) return null
   }
   // If a key is written several times, the last write wins. All writes get the transaction's version. Even if

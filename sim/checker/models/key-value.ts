@@ -1,13 +1,13 @@
-import { Interner } from '../../interner.ts'
-import { extractOperationFacts, toKeyValueOperation } from '../explain/facts.ts'
-import { IMPOSSIBLE_STEP, type ModelStateMachine, StepCache } from '../machine.ts'
-import type { KvInput, KvOutput, Operation } from '../operations.ts'
+import { StringInterner } from '../../interner.ts'
+import { extractKeyFactsFromOperation, toKeyValueOperation } from '../explain/facts.ts'
+import { ILLEGAL_MODEL_TRANSITION, type ModelStateMachine, ModelTransitionCache } from '../machine.ts'
+import type { HistoryOperation, KvInput, KvOutput } from '../operations.ts'
 import { describeKeyState, keyStateFingerprint, type ModelKeyState } from './key-state.ts'
-import { operationKeys, stepKeyValue } from './key-value-step.ts'
+import { applyToKeyValueModel, operationKeys } from './key-value-step.ts'
 import type { HistoryPartition, SequentialModel } from './model.ts'
-import { ObservedValues } from './observed-values.ts'
+import { ValuesObservedInHistory } from './observed-values.ts'
 
-type KvOperation = Operation<KvInput, KvOutput>
+type KvOperation = HistoryOperation<KvInput, KvOutput>
 
 /**
  * The model of a store with many keys, with or without versions. Two keys are checked separately unless
@@ -75,9 +75,9 @@ class KeyValueMachine implements ModelStateMachine {
   readonly #after: Int32Array
   readonly #isVersioned: boolean
   readonly #joinsKeys: boolean
-  readonly #seen: ObservedValues
-  readonly #cells = new Interner<ModelKeyState>()
-  readonly #states = new Interner<Int32Array>()
+  readonly #seen: ValuesObservedInHistory
+  readonly #cells = new StringInterner<ModelKeyState>()
+  readonly #states = new StringInterner<Int32Array>()
 
   constructor(operations: readonly KvOperation[], initial: string | null) {
     this.#operations = operations
@@ -86,15 +86,17 @@ class KeyValueMachine implements ModelStateMachine {
     this.#positions = operations.map(({ input }) =>
       operationKeys(input).map((key) => positions.get(key) ?? 0),
     )
-    this.#reads = operations.map((operation) => extractOperationFacts(operation).isRead)
+    this.#reads = operations.map((operation) => extractKeyFactsFromOperation(operation).isRead)
     this.#after = versionOrder(operations)
-    this.#seen = new ObservedValues(operations)
+    this.#seen = new ValuesObservedInHistory(operations)
     this.#joinsKeys = this.#positions.some((each) => each.length > 1)
     this.#isVersioned = operations.some(speaksOfVersions)
     const isExact = this.#isVersioned && initial === null
     const cell = this.#cellId({ value: initial, version: 0, isExact })
     this.start = this.#stateId(new Int32Array(this.#keys.length).fill(cell))
-    const cache = new StepCache(operations.length, (state, operation) => this.#step(state, operation))
+    const cache = new ModelTransitionCache(operations.length, (state, operation) =>
+      this.#step(state, operation),
+    )
     this.step = (state, operation) => cache.step(state, operation)
   }
 
@@ -132,13 +134,13 @@ class KeyValueMachine implements ModelStateMachine {
   #step(state: number, index: number): number {
     const operation = this.#operations[index]
     const positions = this.#positions[index]
-    if (operation === undefined || positions === undefined) return IMPOSSIBLE_STEP
+    if (operation === undefined || positions === undefined) return ILLEGAL_MODEL_TRANSITION
     const now = this.#states.value(state)
     const before = new Map(
       positions.map((position) => [this.#keys[position] ?? '', this.#cells.value(now[position] ?? 0)]),
     )
-    const after = stepKeyValue(before, operation.input, operation.output, this.#isVersioned)
-    if (after === null) return IMPOSSIBLE_STEP
+    const after = applyToKeyValueModel(before, operation.input, operation.output, this.#isVersioned)
+    if (after === null) return ILLEGAL_MODEL_TRANSITION
     if (after === before) return state
     const next = now.slice()
     for (const position of positions) {
@@ -171,7 +173,7 @@ class KeyValueMachine implements ModelStateMachine {
 function versionOrder(operations: readonly KvOperation[]): Int32Array {
   const chains = new Map<string, { operation: number; version: number; isRead: boolean; call: number }[]>()
   for (const [i, operation] of operations.entries()) {
-    const { isRead, shows, writes } = extractOperationFacts(operation)
+    const { isRead, shows, writes } = extractKeyFactsFromOperation(operation)
     const [told] = isRead ? shows : writes
     const isAlone = operationKeys(operation.input).length === 1
     if (!isAlone || operation.output === null || told?.version === undefined || told.version === 0) continue

@@ -1,10 +1,10 @@
 import type { ModelStateMachine } from '../machine.ts'
-import type { Operation } from '../operations.ts'
+import type { HistoryOperation } from '../operations.ts'
 
 /** Operations that are checked together: the operations of one key, or all. */
 export interface HistoryPartition {
   readonly name: string
-  readonly operations: readonly Operation[]
+  readonly operations: readonly HistoryOperation[]
 }
 
 /**
@@ -16,11 +16,11 @@ export interface SequentialModel {
    * Splits a history into parts without common state. It is linearizable if each of them is (Herlihy & Wing
    * 1990, locality).
    */
-  partition(operations: readonly Operation[]): readonly HistoryPartition[]
+  partition(operations: readonly HistoryOperation[]): readonly HistoryPartition[]
   /**
    * Builds the state machine for these operations.
    *
    * @param initial - the value before the first operation, or null for none.
    */
-  machine(operations: readonly Operation[], initial: string | null): ModelStateMachine
+  machine(operations: readonly HistoryOperation[], initial: string | null): ModelStateMachine
 }

@@ -1,22 +1,22 @@
-import { extractOperationFacts } from '../explain/facts.ts'
-import type { KvInput, KvOutput, Operation } from '../operations.ts'
+import { extractKeyFactsFromOperation } from '../explain/facts.ts'
+import type { HistoryOperation, KvInput, KvOutput } from '../operations.ts'
 
 /**
  * A placeholder for any value that no answer in the history returns, either whole or as a prefix. It cannot
  * collide with a real value, because real values consist of bytes and this character is above 0xff.
  */
-export const UNOBSERVED_VALUE = '\uffff'
+export const UNOBSERVED_VALUE_PLACEHOLDER = '\uffff'
 
 /**
  * The values that the answers and conditions of a history mention, for each key. The search merges two states
  * if no answer can tell their values apart. Otherwise ten concurrent appends that are never read would create
  * 10! states.
  */
-export class ObservedValues {
+export class ValuesObservedInHistory {
   /** The values of each key, sorted. So all values that begin with a given prefix are next to each other. */
   readonly #seen = new Map<string, readonly string[]>()
 
-  constructor(operations: readonly Operation<KvInput, KvOutput>[]) {
+  constructor(operations: readonly HistoryOperation<KvInput, KvOutput>[]) {
     const seen = new Map<string, Set<string>>()
     const counted = new Set<string>()
     for (const operation of operations) {
@@ -24,7 +24,7 @@ export class ObservedValues {
       // An increment reveals something about the old value without returning it, so this key's values must
       // not be merged.
       if (input.f === 'increment') counted.add(input.key)
-      const { shows, misses } = extractOperationFacts(operation)
+      const { shows, misses } = extractKeyFactsFromOperation(operation)
       for (const { key, value } of [...shows, ...misses, ...conditionsOf(input)]) {
         if (value === null) continue
         const values = seen.get(key) ?? new Set()
@@ -38,7 +38,7 @@ export class ObservedValues {
 
   /**
    * Returns `value` if some value of this key in the history begins with it, and otherwise
-   * `UNOBSERVED_VALUE`.
+   * `UNOBSERVED_VALUE_PLACEHOLDER`.
    */
   told(key: string, value: string): string {
     const seen = this.#seen.get(key)
@@ -49,7 +49,7 @@ export class ObservedValues {
       if ((seen[middle] ?? '') < value) low = middle + 1
       else high = middle
     }
-    return seen[low]?.startsWith(value) === true ? value : UNOBSERVED_VALUE
+    return seen[low]?.startsWith(value) === true ? value : UNOBSERVED_VALUE_PLACEHOLDER
   }
 }
 

@@ -7,9 +7,9 @@
 import { indexHistory } from '../event-list.ts'
 import type { SearchBudget } from '../limits.ts'
 import type { HistoryPartition } from '../models/model.ts'
-import type { Operation } from '../operations.ts'
-import { type SearchResult, searchLinearization } from '../search.ts'
-import type { PartitionVerdict } from '../verdict.ts'
+import type { HistoryOperation } from '../operations.ts'
+import { type LinearizationSearchResult, searchLinearization } from '../search.ts'
+import type { HistoryPartitionVerdict } from '../verdict.ts'
 import {
   computeZxidLowerBounds,
   describeZnodeOperation,
@@ -24,10 +24,10 @@ import { parentZnodePath } from './tree.ts'
 import { type ZnodeOperation, ZnodeTreeStateMachine } from './tree-machine.ts'
 
 export function checkZnodeHistory(
-  history: readonly Operation[],
+  history: readonly HistoryOperation[],
   partition: boolean,
   budget: SearchBudget,
-): readonly PartitionVerdict[] {
+): readonly HistoryPartitionVerdict[] {
   const operations = history as readonly ZnodeOperation[]
   const bounds = computeZxidLowerBounds(operations)
   const fault = findZxidOrderViolation(operations, bounds)
@@ -67,7 +67,7 @@ function checkTree(
   operations: readonly ZnodeOperation[],
   bounds: ZxidLowerBounds,
   budget: SearchBudget,
-): PartitionVerdict {
+): HistoryPartitionVerdict {
   const plan = indexHistory(inZxidOrder(operations, bounds))
   const ordered = plan.operations as readonly ZnodeOperation[]
   const machine = new ZnodeTreeStateMachine(ordered)
@@ -133,7 +133,7 @@ function explain(
   operations: readonly ZnodeOperation[],
   ordered: readonly ZnodeOperation[],
   machine: ZnodeTreeStateMachine,
-  found: SearchResult,
+  found: LinearizationSearchResult,
 ): ZxidOrderViolation {
   const taken = new Set(found.path)
   const stuck = ordered.find((_, index) => !taken.has(index))
@@ -170,7 +170,10 @@ function isNear(operation: ZnodeOperation, to: ZnodeOperation): boolean {
   return path === other || parentZnodePath(path) === other || path === parentZnodePath(other)
 }
 
-function faultVerdict(operations: readonly ZnodeOperation[], fault: ZxidOrderViolation): PartitionVerdict {
+function faultVerdict(
+  operations: readonly ZnodeOperation[],
+  fault: ZxidOrderViolation,
+): HistoryPartitionVerdict {
   const ids = new Set(fault.operations.map(({ id }) => id))
   const first = Math.min(...fault.operations.map(operationZxid))
   const before = operations

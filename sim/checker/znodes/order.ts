@@ -2,7 +2,7 @@
  * Checks the order of the zxids against what clients could observe: real time for writes and syncs, and
  * session order for all operations.
  */
-import { isCompleted } from '../event-list.ts'
+import { isOperationCompleted } from '../event-list.ts'
 import { operationLabel } from '../explain/labels.ts'
 import type { ZnodeOperation } from './tree-machine.ts'
 
@@ -24,7 +24,7 @@ export function findZxidOrderViolation(
   operations: readonly ZnodeOperation[],
   bounds: ZxidLowerBounds,
 ): ZxidOrderViolation | null {
-  const completed = operations.filter(isCompleted)
+  const completed = operations.filter(isOperationCompleted)
   return sameZxid(completed) ?? sessionFault(completed) ?? timeFault(completed, bounds)
 }
 
@@ -36,7 +36,7 @@ export type ZxidLowerBounds = ReadonlyMap<number, ZnodeOperation>
 
 export function computeZxidLowerBounds(operations: readonly ZnodeOperation[]): ZxidLowerBounds {
   const calls = [...operations].sort(byCall)
-  const returns = operations.filter(isCompleted).sort((a, b) => a.return - b.return)
+  const returns = operations.filter(isOperationCompleted).sort((a, b) => a.return - b.return)
   const bounds = new Map<number, ZnodeOperation>()
   let seen: ZnodeOperation | null = null
   let next = 0

@@ -1,15 +1,15 @@
-import { Interner } from '../../interner.ts'
-import { IMPOSSIBLE_STEP, type ModelStateMachine, StepCache } from '../machine.ts'
-import type { Operation, ZnodeInput, ZnodeOutput } from '../operations.ts'
+import { StringInterner } from '../../interner.ts'
+import { ILLEGAL_MODEL_TRANSITION, type ModelStateMachine, ModelTransitionCache } from '../machine.ts'
+import type { HistoryOperation, ZnodeInput, ZnodeOutput } from '../operations.ts'
 import {
   applyZnodeOperation,
-  EMPTY_TREE,
+  INITIAL_MODEL_ZNODE_TREE,
   type ModelZnodeTree,
-  outcomeMatchesAnswer,
+  modelOutcomeMatchesResponse,
   type ZnodeOperationOutcome,
 } from './tree.ts'
 
-export type ZnodeOperation = Operation<ZnodeInput, ZnodeOutput>
+export type ZnodeOperation = HistoryOperation<ZnodeInput, ZnodeOutput>
 
 /**
  * A state of the model: the id of a znode tree, and the zxid that the model has reached. Any further write
@@ -29,13 +29,15 @@ export class ZnodeTreeStateMachine implements ModelStateMachine {
   readonly start: number
   readonly step: (state: number, operation: number) => number
   readonly #operations: readonly ZnodeOperation[]
-  readonly #trees = new Interner<ModelZnodeTree>()
-  readonly #states = new Interner<State>()
+  readonly #trees = new StringInterner<ModelZnodeTree>()
+  readonly #states = new StringInterner<State>()
 
   constructor(operations: readonly ZnodeOperation[]) {
     this.#operations = operations
-    this.start = this.#idOf({ tree: this.#treeId(EMPTY_TREE), zxid: 0 })
-    const cache = new StepCache(operations.length, (state, operation) => this.#step(state, operation))
+    this.start = this.#idOf({ tree: this.#treeId(INITIAL_MODEL_ZNODE_TREE), zxid: 0 })
+    const cache = new ModelTransitionCache(operations.length, (state, operation) =>
+      this.#step(state, operation),
+    )
     this.step = (state, operation) => cache.step(state, operation)
   }
 
@@ -81,18 +83,18 @@ export class ZnodeTreeStateMachine implements ModelStateMachine {
 
   #step(id: number, index: number): number {
     const operation = this.#operations[index]
-    if (operation === undefined) return IMPOSSIBLE_STEP
+    if (operation === undefined) return ILLEGAL_MODEL_TRANSITION
     const { input, output } = operation
     const state = this.#states.value(id)
     const tree = this.#trees.value(state.tree)
     const outcome = applyZnodeOperation(tree, input)
     if (output === null) {
-      if (outcome.tree === tree) return IMPOSSIBLE_STEP
+      if (outcome.tree === tree) return ILLEGAL_MODEL_TRANSITION
       return this.#idOf({ tree: this.#treeId(outcome.tree), zxid: state.zxid + 1 })
     }
-    if (!outcomeMatchesAnswer(outcome, output)) return IMPOSSIBLE_STEP
+    if (!modelOutcomeMatchesResponse(outcome, output)) return ILLEGAL_MODEL_TRANSITION
     const isWrite = output.error === null && outcome.tree !== tree
-    if (isWrite ? output.zxid <= state.zxid : output.zxid < state.zxid) return IMPOSSIBLE_STEP
+    if (isWrite ? output.zxid <= state.zxid : output.zxid < state.zxid) return ILLEGAL_MODEL_TRANSITION
     if (!isWrite && output.zxid === state.zxid) return id
     return this.#idOf({ tree: isWrite ? this.#treeId(outcome.tree) : state.tree, zxid: output.zxid })
   }

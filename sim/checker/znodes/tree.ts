@@ -14,7 +14,7 @@ export interface ModelZnode {
 export type ModelZnodeTree = ReadonlyMap<string, ModelZnode>
 
 /** The tree before the first operation: the root, and the znodes that always exist. */
-export const EMPTY_TREE: ModelZnodeTree = new Map(
+export const INITIAL_MODEL_ZNODE_TREE: ModelZnodeTree = new Map(
   ['/', '/zookeeper', '/zookeeper/config', '/zookeeper/quota'].map((path) => [
     path,
     { data: '', dataVersion: 0, createCount: 0 },
@@ -61,7 +61,7 @@ export function applyZnodeOperation(tree: ModelZnodeTree, input: ZnodeInput): Zn
 }
 
 /** Whether the model's outcome matches the answer that the client received. */
-export function outcomeMatchesAnswer(outcome: ZnodeOperationOutcome, told: ZnodeOutput): boolean {
+export function modelOutcomeMatchesResponse(outcome: ZnodeOperationOutcome, told: ZnodeOutput): boolean {
   if (told.error !== null) return !FORETOLD.includes(told.error) || outcome.errors.includes(told.error)
   if (outcome.errors.length > 0) return false
   const { path, version, data, children } = outcome.answer

@@ -8,15 +8,15 @@
 import { parseArgs } from 'node:util'
 import { formatMarkdownTable } from '../../../compare/report/markdown-table.ts'
 import { formatMedianAndRange, medianAndRange } from '../../../compare/statistics.ts'
-import { etcdSystem } from '../../../compare/systems/etcd.ts'
-import { zookeeperSystem } from '../../../compare/systems/zookeeper.ts'
+import { createEtcdSystemUnderTest } from '../../../compare/systems/etcd.ts'
+import { createZooKeeperSystemUnderTest } from '../../../compare/systems/zookeeper.ts'
 import { type Figures, measure } from './measure.ts'
 import { buildIn, type Failure, peer, type Store } from './stores.ts'
 
 /** A JVM that has just started writes so slowly that it would look like a failure. */
 const PEERS = [
-  { title: 'etcd', system: etcdSystem('linearizable'), warmUpMs: 2500 },
-  { title: 'ZooKeeper', system: zookeeperSystem('sync'), warmUpMs: 8000 },
+  { title: 'etcd', system: createEtcdSystemUnderTest('linearizable'), warmUpMs: 2500 },
+  { title: 'ZooKeeper', system: createZooKeeperSystemUnderTest('sync'), warmUpMs: 8000 },
 ]
 
 const FAILURES: readonly Failure[] = [false, true].flatMap((hasCache) =>

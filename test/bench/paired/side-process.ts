@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../../client/index.ts'
-import { type CpuQuota, openCpuQuota } from '../../../compare/cpu-quota.ts'
+import { type CpuQuotaGroups, openCpuQuotaGroups } from '../../../compare/cpu-quota.ts'
 import { LatencyHistogram } from '../../../compare/load/latencies.ts'
 import { readFileOrEmpty } from '../../../compare/process-cpu.ts'
 import { localClusterOf } from '../local-cluster-of.ts'
@@ -23,7 +23,7 @@ const { connect }: typeof import('../../../client/index.ts') = await import(buil
 const { startLocalCluster } = await localClusterOf(side.folder)
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-paired-'))
-let quota: CpuQuota | null = null
+let quota: CpuQuotaGroups | null = null
 // Between these two listeners, that of `LocalProcess` kills the cluster. A control group cannot be removed
 // while a process in it is still dying.
 process.prependListener('exit', () => quota?.close())
@@ -65,7 +65,7 @@ async function prepare(order: Order): Promise<Figures> {
   // Under the limit, the compiler alone would need minutes.
   await measure(order)
   if (cpuPercent === undefined) return {}
-  quota = openCpuQuota()
+  quota = openCpuQuotaGroups()
   for (const { name, pid } of cluster.servers) if (pid !== null) quota.limit(name, pid, cpuPercent)
   return {}
 }

@@ -6,10 +6,10 @@ import type {
 } from '../../../client/coordinator/api.ts'
 import { coordinator } from '../../../client/coordinator/client.ts'
 import { CoordinatorError } from '../../../client/coordinator/errors.ts'
-import { createNodePlatform } from '../../../client/coordinator/node-platform.ts'
+import { createNodeSocketsAndClock } from '../../../client/coordinator/node-platform.ts'
 import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
-import { EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
+import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
 import { encodeReply } from '../../../protocol/zookeeper/packets.ts'
 import { bytes, FakeMember, PASSWORD, stat, text } from './fake-member.ts'
 
@@ -177,7 +177,7 @@ describe('requests', () => {
     connection.reply(children.xid, 1, { type: 'getChildren', children: [] })
     expect(await created).toBe('/x')
     await read
-    connection.notify(EVENT_TYPES.childrenChanged, '/app')
+    connection.notify(WATCH_EVENT_TYPES.childrenChanged, '/app')
     await expect.poll(() => events).toEqual(['children-changed /'])
   })
 
@@ -225,7 +225,7 @@ describe('a broken connection', () => {
     one.fail((await one.next('exists')).xid, 9, 'NoNode')
     one.reply((await one.next('getChildren')).xid, 9, { type: 'getChildren', children: [] })
     await Promise.all(asked)
-    one.notify(EVENT_TYPES.dataChanged, '/there')
+    one.notify(WATCH_EVENT_TYPES.dataChanged, '/there')
     await expect.poll(() => events).toEqual(['data-changed /there'])
     one.destroy()
     await reached(client, 'disconnected')
@@ -234,7 +234,7 @@ describe('a broken connection', () => {
     const { xid, request } = await two.next('setWatches')
     expect(xid).toBe(-8)
     expect(request).toMatchObject({ relativeZxid: 9, data: ['/data'], exist: ['/missing'], child: ['/dir'] })
-    two.notify(EVENT_TYPES.created, '/missing')
+    two.notify(WATCH_EVENT_TYPES.created, '/missing')
     two.reply(-8, 9, { type: 'setWatches' })
     two.fail((await two.next('exists')).xid, 10, 'NoNode')
     await next
@@ -257,7 +257,7 @@ describe('a broken connection', () => {
     await reading
     const writing = client.setData('/a', 'x').then(() => order.push('reply'))
     const { xid } = await connection.next('setData')
-    connection.notify(EVENT_TYPES.dataChanged, '/a')
+    connection.notify(WATCH_EVENT_TYPES.dataChanged, '/a')
     connection.reply(xid, 2, { type: 'setData', stat: stat(1) })
     await writing
     expect(order).toEqual(['event', 'reply'])
@@ -375,10 +375,10 @@ describe('subscriptions', () => {
     one.fail((await one.next('getData')).xid, 1, 'NoNode')
     one.fail((await one.next('exists')).xid, 1, 'NoNode')
     await expect.poll(() => seen).toEqual([null])
-    one.notify(EVENT_TYPES.created, '/a')
+    one.notify(WATCH_EVENT_TYPES.created, '/a')
     one.reply((await one.next('getData')).xid, 2, { type: 'getData', data: bytes('v1'), stat: stat() })
     await expect.poll(() => seen).toEqual([null, 'v1'])
-    one.notify(EVENT_TYPES.dataChanged, '/a')
+    one.notify(WATCH_EVENT_TYPES.dataChanged, '/a')
     await one.next('getData')
     one.destroy()
     const two = await first().accept()
@@ -390,7 +390,7 @@ describe('subscriptions', () => {
     three.reply((await three.next('getData')).xid, 5, { type: 'getData', data: bytes('v3'), stat: stat() })
     await expect.poll(() => seen).toEqual([null, 'v1', 'v2', 'v3'])
     stop()
-    three.notify(EVENT_TYPES.dataChanged, '/a')
+    three.notify(WATCH_EVENT_TYPES.dataChanged, '/a')
     const synced = client.sync()
     three.reply((await three.next('sync')).xid, 6, { type: 'sync', path: '/' })
     await synced
@@ -404,10 +404,10 @@ describe('subscriptions', () => {
     const one = await first().accept()
     one.reply((await one.next('getChildren')).xid, 1, { type: 'getChildren', children: ['b', 'a'] })
     await expect.poll(() => seen).toEqual([['a', 'b']])
-    one.notify(EVENT_TYPES.childrenChanged, '/d')
+    one.notify(WATCH_EVENT_TYPES.childrenChanged, '/d')
     const second = await one.next('getChildren')
     one.reply(second.xid, 2, { type: 'getChildren', children: ['c'] })
-    one.notify(EVENT_TYPES.childrenChanged, '/d')
+    one.notify(WATCH_EVENT_TYPES.childrenChanged, '/d')
     one.reply((await one.next('getChildren')).xid, 3, { type: 'getChildren', children: [] })
     await expect.poll(() => seen).toEqual([['a', 'b'], ['c'], []])
   })
@@ -416,7 +416,7 @@ describe('subscriptions', () => {
     const bugs: unknown[] = []
     const client = openCoordinatorClient(
       { servers: first().address },
-      { ...createNodePlatform(null), onBug: (error) => bugs.push(error) },
+      { ...createNodeSocketsAndClock(null), onBug: (error) => bugs.push(error) },
     )
     clients.push(client)
     const connection = await first().accept()

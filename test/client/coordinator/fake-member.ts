@@ -1,14 +1,20 @@
 import { createServer, type Server, type Socket } from 'node:net'
 import { ZK_ERRORS, type ZkErrorName } from '../../../protocol/zookeeper/errors.ts'
 import { PacketSplitter } from '../../../protocol/zookeeper/frames.ts'
-import type { EventType, OpName, RequestOf, ZkRequest, ZkResponse } from '../../../protocol/zookeeper/ops.ts'
-import { SYNC_CONNECTED } from '../../../protocol/zookeeper/ops.ts'
+import type {
+  OpName,
+  WatchEventTypeCode,
+  ZkRequest,
+  ZkRequestOfOp,
+  ZkResponse,
+} from '../../../protocol/zookeeper/ops.ts'
+import { SYNC_CONNECTED_STATE } from '../../../protocol/zookeeper/ops.ts'
 import {
   decodeConnectRequest,
   decodeRequest,
   encodeConnectResponse,
-  encodeNotification,
   encodeReply,
+  encodeWatchNotification,
 } from '../../../protocol/zookeeper/packets.ts'
 import type { ConnectRequest, Stat } from '../../../protocol/zookeeper/records.ts'
 
@@ -144,10 +150,12 @@ export class FakeConnection {
   }
 
   /** The next request, which must be of this kind. */
-  async next<N extends OpName>(type: N): Promise<{ readonly xid: number; readonly request: RequestOf<N> }> {
+  async next<N extends OpName>(
+    type: N,
+  ): Promise<{ readonly xid: number; readonly request: ZkRequestOfOp<N> }> {
     const { xid, request } = await this.asked.next()
     if (request.type !== type) throw new Error(`expected ${type}, got ${JSON.stringify(request)}`)
-    return { xid, request: request as unknown as RequestOf<N> }
+    return { xid, request: request as unknown as ZkRequestOfOp<N> }
   }
 
   reply(xid: number, zxid: number, response: ZkResponse): void {
@@ -158,8 +166,8 @@ export class FakeConnection {
     this.write(encodeReply({ xid, zxid, err: ZK_ERRORS[error] }, null))
   }
 
-  notify(type: EventType, path: string): void {
-    this.write(encodeNotification({ type, state: SYNC_CONNECTED, path }))
+  notify(type: WatchEventTypeCode, path: string): void {
+    this.write(encodeWatchNotification({ type, state: SYNC_CONNECTED_STATE, path }))
   }
 
   destroy(): void {

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { CoordinatorClient, WatchEvent } from '../../../client/coordinator/api.ts'
 import { coordinator } from '../../../client/coordinator/client.ts'
-import { EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
+import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
 import { type FakeConnection, FakeMember } from './fake-member.ts'
 
 let member: FakeMember
@@ -32,7 +32,7 @@ test('calls back again and again, each callback once for an event', async () => 
   await add(connection, '/p', false)
   await add(connection, '/', true)
   await add(connection, '/p', true)
-  const { created, childrenChanged, dataChanged } = EVENT_TYPES
+  const { created, childrenChanged, dataChanged } = WATCH_EVENT_TYPES
   for (const type of [created, dataChanged]) connection.notify(type, '/app/p')
   connection.notify(created, '/app/p/below')
   // Apache ZooKeeper would not send this event for a recursive watch.
@@ -69,14 +69,14 @@ test('is set again at the next member, until it is stopped', async () => {
     persistentRecursive: ['/app/q'],
   })
   two.reply(-8, 9, { type: 'setWatches2' })
-  two.notify(EVENT_TYPES.created, '/app/q/n')
+  two.notify(WATCH_EVENT_TYPES.created, '/app/q/n')
   await expect.poll(() => events).toEqual(['created /q/n'])
   stop()
   stop()
   expect((await two.next('removeWatches')).request).toMatchObject({ path: '/app/p', watcherType: 4 })
   stopDeep()
   expect((await two.next('removeWatches')).request).toMatchObject({ path: '/app/q', watcherType: 5 })
-  two.notify(EVENT_TYPES.created, '/app/q/n')
+  two.notify(WATCH_EVENT_TYPES.created, '/app/q/n')
   two.destroy()
   const three = await member.accept()
   const later = client.sync('/')

@@ -1,16 +1,21 @@
-import type { ClientEvent, ClientOutbox, OperationResult, ReadPolicy } from '../../../client/core/events.ts'
+import type {
+  ClientOutbox,
+  ClientStateMachineEvent,
+  OperationResult,
+  ReadPolicy,
+} from '../../../client/core/events.ts'
 import { CLIENT_LIMITS, type ClientLimits } from '../../../client/core/limits.ts'
 import type { CacheLimits } from '../../../client/core/read-cache.ts'
 import { type ClientState, createClientState } from '../../../client/core/state.ts'
 import { step } from '../../../client/core/step.ts'
-import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import type { ClusterMap } from '../../../protocol/cluster.ts'
-import type { Consistency, Delegation, ReadCommand, WriteCommand } from '../../../protocol/commands.ts'
+import type { CacheDelegation, Consistency, ReadCommand, WriteCommand } from '../../../protocol/commands.ts'
 import type { ErrorCode, StoreError } from '../../../protocol/errors.ts'
 import { asKey, asMillis, asRequestId, asSeq, asServerId } from '../../../protocol/ids.ts'
 import { slotOfKey } from '../../../protocol/slots.ts'
 
-export type Sent = { readonly to: string; readonly message: ClientMessage }
+export type Sent = { readonly to: string; readonly message: ClientToServerMessage }
 /** Removes the field `nowMs` from each type in a union. */
 type Timeless<Union> = Union extends unknown ? Omit<Union, 'nowMs'> : never
 
@@ -75,8 +80,8 @@ export class Driver implements ClientOutbox {
     return driver
   }
 
-  step(event: Timeless<ClientEvent>): void {
-    step(this.state, { ...event, nowMs: asMillis(this.nowMs) } as ClientEvent, this)
+  step(event: Timeless<ClientStateMachineEvent>): void {
+    step(this.state, { ...event, nowMs: asMillis(this.nowMs) } as ClientStateMachineEvent, this)
   }
 
   /** Advances the clock, and then delivers a tick. */
@@ -129,7 +134,7 @@ export class Driver implements ClientOutbox {
   }
 
   #submit(
-    make: (id: ReturnType<typeof asRequestId>) => (ClientEvent & { type: 'submit' })['operation'],
+    make: (id: ReturnType<typeof asRequestId>) => (ClientStateMachineEvent & { type: 'submit' })['operation'],
   ): number {
     const id = this.#nextId++
     this.step({ type: 'submit', operation: make(asRequestId(id)), isAbortable: true })
@@ -160,7 +165,7 @@ export class Driver implements ClientOutbox {
     return this.take().filter(({ message }) => message.type !== 'map-request')
   }
 
-  reply(from: string, message: ServerMessage): void {
+  reply(from: string, message: ServerToClientMessage): void {
     this.step({ type: 'message', from, message })
   }
 
@@ -176,7 +181,10 @@ export class Driver implements ClientOutbox {
   }
 
   /** @param options.delegation - without it, the client may not cache the answer. */
-  answerRead(sent: Sent, options: { at?: number; committed?: boolean; delegation?: Delegation } = {}): void {
+  answerRead(
+    sent: Sent,
+    options: { at?: number; committed?: boolean; delegation?: CacheDelegation } = {},
+  ): void {
     const { at = 1, committed = true, ...delegated } = options
     const result = { type: 'values', values: [null], committed, at: asSeq(at), ...delegated } as const
     this.reply(sent.to, { type: 'read-reply', call: sent.message.call, result })
@@ -191,7 +199,7 @@ export class Driver implements ClientOutbox {
     this.step({ type: 'down', peer, reason: 'test' })
   }
 
-  send(to: string, message: ClientMessage): void {
+  send(to: string, message: ClientToServerMessage): void {
     this.sent.push({ to, message })
   }
 

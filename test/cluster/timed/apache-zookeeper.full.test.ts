@@ -8,9 +8,9 @@ import { acquireLock, acquireSimpleLock } from '../../../client/recipes/lock.ts'
 import { dequeue, enqueue } from '../../../client/recipes/queue.ts'
 import { protectQuotaZnode } from '../../../coordinator/manager-process/quota-guard.ts'
 import { sessionTimeoutBounds } from '../../../coordinator/process/listener-limits.ts'
-import { negotiateTimeout } from '../../../coordinator/znodes/session-clock.ts'
+import { negotiateSessionTimeout } from '../../../coordinator/znodes/session-clock.ts'
 import { parseHostPort } from '../../../protocol/address.ts'
-import { deriveZnodeAccess } from '../../../runtime/security/znode-access.ts'
+import { deriveZnodeAuthAndAcl } from '../../../runtime/security/znode-access.ts'
 import { RawClient } from '../../coordinator/process/raw-client.ts'
 import { withApacheZooKeeper } from '../../support/apache-zookeeper.ts'
 import {
@@ -152,10 +152,10 @@ test(
       for (const askedMs of [30_000, 40_000, 600_000]) {
         const client = coordinator({ servers: addresses, sessionTimeoutMs: askedMs })
         await client.sync()
-        expect(client.session.timeoutMs).toBe(negotiateTimeout(askedMs, sessionTimeoutBounds({})))
+        expect(client.session.timeoutMs).toBe(negotiateSessionTimeout(askedMs, sessionTimeoutBounds({})))
         await client.close()
       }
-      const access = deriveZnodeAccess({ coordinatorPassword: SECRET })
+      const access = deriveZnodeAuthAndAcl({ coordinatorPassword: SECRET })
       const [unauthenticated, operator] = [
         coordinator({ servers: addresses }),
         coordinator({ servers: addresses, ...access }),

@@ -10,9 +10,9 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { formatMarkdownTable } from '../../../compare/report/markdown-table.ts'
 import type { LocalCluster } from '../../../launcher/local-cluster.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import { SILENCE_TIMEOUT_MS } from '../../../protocol/cluster.ts'
+import { DEFAULT_SILENCE_TIMEOUT_MS } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
-import { chainFromJson, chainPath } from '../../../runtime/cluster-znodes.ts'
+import { chainConfigFromJson, chainConfigPath } from '../../../runtime/cluster-znodes.ts'
 import {
   memberAt,
   membersOf,
@@ -107,8 +107,8 @@ async function readiness(cluster: LocalCluster, server: string): Promise<number 
 /** Collects the chain's configurations from the coordinators, because a faulty server may not answer. */
 function followChain(test: TestCluster): { readonly atMs: number; readonly config: ChainConfig }[] {
   const seen: { atMs: number; config: ChainConfig }[] = []
-  test.coordinator().watchData(chainPath(CHAIN), (znode) => {
-    const config = znode && chainFromJson(CHAIN, new TextDecoder().decode(znode.data))
+  test.coordinator().watchData(chainConfigPath(CHAIN), (znode) => {
+    const config = znode && chainConfigFromJson(CHAIN, new TextDecoder().decode(znode.data))
     if (config) seen.push({ atMs: performance.now(), config })
   })
   return seen
@@ -195,7 +195,7 @@ describe('one member', () => {
         servers: length + 1,
         replication: length,
         sessionTimeoutMs: SESSION_TIMEOUT_MS,
-        silenceMs: SILENCE_TIMEOUT_MS,
+        silenceMs: DEFAULT_SILENCE_TIMEOUT_MS,
       }
       await withCluster({ ...shape, env: faults.env }, async (test) => {
         table.push([`${row.name}: ${position}`, ...(await runRow(row, position, test, faults))])
@@ -206,7 +206,7 @@ describe('one member', () => {
 
 test('no healthy member leaves while all cores are saturated', { timeout: SATURATED_MS + 120_000 }, () =>
   withCluster(
-    { servers: 4, sessionTimeoutMs: SESSION_TIMEOUT_MS, silenceMs: SILENCE_TIMEOUT_MS },
+    { servers: 4, sessionTimeoutMs: SESSION_TIMEOUT_MS, silenceMs: DEFAULT_SILENCE_TIMEOUT_MS },
     async (test) => {
       const seen = followChain(test)
       const load = await ClusterLoad.start(test)

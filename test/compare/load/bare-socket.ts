@@ -2,7 +2,7 @@
 
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { decodeHello, encodeFrame, encodeHello, FrameSplitter, type Hello } from '../../../protocol/frame.ts'
-import { PROTOCOL_VERSIONS } from '../../../protocol/versions.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../../protocol/versions.ts'
 
 const HOST = '127.0.0.1'
 const FRAME_BYTES_MAX = 64 * 1024 * 1024
@@ -12,7 +12,7 @@ const HELLO: Hello = {
   cluster: 'bare',
   listens: false,
   auth: 'none',
-  versions: PROTOCOL_VERSIONS,
+  versions: SUPPORTED_PROTOCOL_VERSIONS,
 }
 
 type OnPayload = (payload: Uint8Array) => void

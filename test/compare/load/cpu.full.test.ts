@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { type CpuQuota, openCpuQuota } from '../../../compare/cpu-quota.ts'
+import { type CpuQuotaGroups, openCpuQuotaGroups } from '../../../compare/cpu-quota.ts'
 import { readCpuSeconds } from '../../../compare/process-cpu.ts'
 
 const hasProc = existsSync('/proc/self/stat')
@@ -25,9 +25,9 @@ describe('CPU time of a process', () => {
 
 describe('a CPU quota', () => {
   test('bounds a process where control groups can be written, else says why it cannot', async () => {
-    let quota: CpuQuota
+    let quota: CpuQuotaGroups
     try {
-      quota = openCpuQuota()
+      quota = openCpuQuotaGroups()
     } catch (error) {
       return expect(String(error)).toMatch(/control group/)
     }
@@ -52,7 +52,7 @@ describe('a CPU quota', () => {
     const folder = mkdtempSync(join(tmpdir(), 'catenary-quota-'))
     onTestFinished(() => rmSync(folder, { recursive: true }))
     const [mounts, ownGroups] = [join(folder, 'mounts'), join(folder, 'groups')]
-    const open = () => openCpuQuota({ mounts, ownGroups })
+    const open = () => openCpuQuotaGroups({ mounts, ownGroups })
     expect(open).toThrow('CPU cannot be limited: no control group with a cpu controller is mounted')
     writeFileSync(mounts, '/dev/vda / ext4 rw 0 0\n')
     writeFileSync(ownGroups, '0::/\n')

@@ -1,12 +1,12 @@
 import { onTestFinished } from 'vitest'
-import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import { decodeClientBatch, encodeServerBatch } from '../../../protocol/codec/client-codec.ts'
 import { encodeFrame } from '../../../protocol/frame.ts'
 import { asChainId, asEpoch, asIncarnation, asSeq, asServerId } from '../../../protocol/ids.ts'
-import { evenSlotRanges } from '../../../protocol/slots.ts'
+import { splitSlotsEvenly } from '../../../protocol/slots.ts'
 import { listenBare } from './bare-socket.ts'
 
-type Asked = ClientMessage & { type: 'read' | 'write' }
+type Asked = ClientToServerMessage & { type: 'read' | 'write' }
 
 /**
  * Starts a fake server that is the only member of each of its chains. Every request succeeds unless `answer`
@@ -14,18 +14,18 @@ type Asked = ClientMessage & { type: 'read' | 'write' }
  */
 export async function startFakeServer(
   chainCount: number,
-  answer: (message: Asked) => ServerMessage | null = () => null,
+  answer: (message: Asked) => ServerToClientMessage | null = () => null,
 ) {
   const heard: Asked[] = []
   const member = { server: asServerId('bare'), incarnation: asIncarnation(1), serving: true, leaving: false }
-  const chains = evenSlotRanges(chainCount).map((range, i) => ({
+  const chains = splitSlotsEvenly(chainCount).map((range, i) => ({
     chain: asChainId(`c${i}`),
     epoch: asEpoch(1),
     members: [member],
     joining: null,
     slots: [range],
   }))
-  const reply = (message: ClientMessage): ServerMessage => {
+  const reply = (message: ClientToServerMessage): ServerToClientMessage => {
     const { call } = message
     if (message.type === 'map-request') {
       const addresses = { [member.server]: { host: '127.0.0.1', port, zone: '' } }
@@ -44,7 +44,7 @@ export async function startFakeServer(
   return { heard, spec: { kind: 'catenary', connect: { servers }, ...how } as const }
 }
 
-function wentWell({ type, call, command }: Asked): ServerMessage {
+function wentWell({ type, call, command }: Asked): ServerToClientMessage {
   const at = asSeq(7)
   if (type === 'write')
     return { type: 'write-reply', call, result: { type: 'written', version: at, number: null } }

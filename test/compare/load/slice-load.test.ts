@@ -2,10 +2,10 @@
 import { describe, expect, test } from 'vitest'
 import { LatencyHistogram } from '../../../compare/load/latencies.ts'
 import type { LoadSpec } from '../../../compare/load/load-spec.ts'
-import { SliceLoadRunner } from '../../../compare/load/slice-load.ts'
+import { TimeSliceLoadRunner } from '../../../compare/load/slice-load.ts'
 import type { LoadTarget, SingleRequestOperation } from '../../../compare/load/target.ts'
 import { readWriteWorkload, ycsbWorkload } from '../../../compare/workload/workloads.ts'
-import { Scheduler } from '../../../sim/kernel/scheduler.ts'
+import { VirtualTimeScheduler } from '../../../sim/kernel/scheduler.ts'
 import { shortLoad } from './short-load.ts'
 
 /** Returns when a request is answered, and with which error. Null means never. */
@@ -19,7 +19,7 @@ const open = (perSecond: number, outstandingMax = 1000) =>
 const halfWrites = readWriteWorkload(50, { valueBytes: 10, recordCount: 10 })
 
 function run(change: Partial<LoadSpec>, store: Store, clients = 1) {
-  const scheduler = new Scheduler()
+  const scheduler = new VirtualTimeScheduler()
   const now = () => scheduler.nowUs / 1000
   const after = (ms: number, act: () => void) => void scheduler.after(Math.ceil(ms * 1000), act)
   const seen = Array.from({ length: clients }, () => ({
@@ -42,7 +42,7 @@ function run(change: Partial<LoadSpec>, store: Store, clients = 1) {
       close: async () => {},
     }),
   )
-  const load = new SliceLoadRunner(shortLoad(change), targets, { now, after })
+  const load = new TimeSliceLoadRunner(shortLoad(change), targets, { now, after })
   const tick = () => {
     load.issueDue()
     if (Number.isFinite(load.nextDueMs)) after(Math.max(0.001, load.nextDueMs - now()), tick)

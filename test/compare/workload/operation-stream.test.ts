@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest'
 import type { WorkloadSpec } from '../../../compare/load/load-spec.ts'
 import type { LoadOperation } from '../../../compare/load/target.ts'
 import { ycsbKeyName } from '../../../compare/workload/fnv-hash.ts'
-import { OperationStream } from '../../../compare/workload/operation-stream.ts'
-import { YCSB_WORKLOADS, type YcsbLetter, ycsbWorkload } from '../../../compare/workload/workloads.ts'
+import { WorkloadOperationGenerator } from '../../../compare/workload/operation-stream.ts'
+import { YCSB_WORKLOADS, type YcsbWorkloadLetter, ycsbWorkload } from '../../../compare/workload/workloads.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 const DRAWS = 20_000
@@ -13,7 +13,7 @@ const spec = (change: Partial<WorkloadSpec>): WorkloadSpec => ({
 })
 
 function draw(workload: WorkloadSpec, count = DRAWS, seed = 5): LoadOperation[] {
-  const stream = new OperationStream(workload, new Rng(seed))
+  const stream = new WorkloadOperationGenerator(workload, new Rng(seed))
   return Array.from({ length: count }, () => {
     const operation = stream.next()
     if (operation.type === 'insert') stream.inserted()
@@ -23,7 +23,7 @@ function draw(workload: WorkloadSpec, count = DRAWS, seed = 5): LoadOperation[] 
 
 describe('the operations of a workload', () => {
   test('each YCSB workload has its shares', () => {
-    for (const letter of Object.keys(YCSB_WORKLOADS) as YcsbLetter[]) {
+    for (const letter of Object.keys(YCSB_WORKLOADS) as YcsbWorkloadLetter[]) {
       const operations = draw(ycsbWorkload(letter, { recordCount: 1000, valueBytes: 10 }))
       for (const [type, share] of Object.entries(YCSB_WORKLOADS[letter].shares))
         expect(
@@ -66,7 +66,7 @@ describe('the operations of a workload', () => {
   })
 
   test('a zipfian draw finds only records that are there', () => {
-    const stream = new OperationStream(
+    const stream = new WorkloadOperationGenerator(
       spec({ shares: { scan: 0.5, insert: 0.5 }, scanLengthMax: 5 }),
       new Rng(1),
     )

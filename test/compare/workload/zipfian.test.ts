@@ -4,7 +4,7 @@ import {
   SCRAMBLED_ZIPFIAN_ZETA,
   scrambledZipfian,
 } from '../../../compare/workload/key-chooser.ts'
-import { ZipfianGenerator, zeta } from '../../../compare/workload/zipfian.ts'
+import { ZipfianGenerator, zipfianZetaSum } from '../../../compare/workload/zipfian.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 const DRAWS = 200_000
@@ -20,21 +20,21 @@ function shares(count: number, next: () => number): number[] {
 
 describe('zeta', () => {
   test('small sums are exact', () => {
-    expect(zeta(1, 0.99)).toBe(1)
-    expect(zeta(2, 0.99)).toBeCloseTo(1 + 0.5 ** 0.99, 14)
-    expect(zeta(3, 2)).toBeCloseTo(1 + 1 / 4 + 1 / 9, 14)
+    expect(zipfianZetaSum(1, 0.99)).toBe(1)
+    expect(zipfianZetaSum(2, 0.99)).toBeCloseTo(1 + 0.5 ** 0.99, 14)
+    expect(zipfianZetaSum(3, 2)).toBeCloseTo(1 + 1 / 4 + 1 / 9, 14)
   })
 
   test('the formula goes on where the terms end', () => {
     let sum = 0
     for (let i = 1; i <= 2_000_000; i++) sum += 1 / i ** 0.99
-    expect(zeta(2_000_000, 0.99)).toBeCloseTo(sum, 8)
-    expect(zeta(300_000, 0.99) + zeta(2_000_000, 0.99, 300_000)).toBeCloseTo(sum, 8)
+    expect(zipfianZetaSum(2_000_000, 0.99)).toBeCloseTo(sum, 8)
+    expect(zipfianZetaSum(300_000, 0.99) + zipfianZetaSum(2_000_000, 0.99, 300_000)).toBeCloseTo(sum, 8)
   })
 
   test('YCSB’s constant of ten billion items', () => {
     // YCSB's constant is a sum of ten billion rounded terms, so it is only approximately equal.
-    expect(zeta(SCRAMBLED_ZIPFIAN_ITEM_COUNT, 0.99)).toBeCloseTo(SCRAMBLED_ZIPFIAN_ZETA, 6)
+    expect(zipfianZetaSum(SCRAMBLED_ZIPFIAN_ITEM_COUNT, 0.99)).toBeCloseTo(SCRAMBLED_ZIPFIAN_ZETA, 6)
   })
 })
 
@@ -43,15 +43,15 @@ describe('zipfian', () => {
     const rng = new Rng(7)
     const zipfian = new ZipfianGenerator(1000)
     const found = shares(1000, () => zipfian.next(rng))
-    const all = zeta(1000, 0.99)
+    const all = zipfianZetaSum(1000, 0.99)
     // The first two frequencies are exact, apart from sampling noise. Gray's approximation of the rest is
     // known to be off by a few percent.
     expect(found[0]).toBeCloseTo(1 / all, 2)
     expect(found[1]).toBeCloseTo(0.5 ** 0.99 / all, 2)
     const tenth = found.slice(0, 10).reduce((sum, share) => sum + share, 0)
     const hundredth = found.slice(0, 100).reduce((sum, share) => sum + share, 0)
-    expect(tenth).toBeCloseTo(zeta(10, 0.99) / all, 1)
-    expect(hundredth).toBeCloseTo(zeta(100, 0.99) / all, 1)
+    expect(tenth).toBeCloseTo(zipfianZetaSum(10, 0.99) / all, 1)
+    expect(hundredth).toBeCloseTo(zipfianZetaSum(100, 0.99) / all, 1)
     for (let i = 2; i < 20; i++)
       expect((found[i] ?? 0) * all * (i + 1) ** 0.99, `item ${i}`).toSatisfy(
         (r: number) => r > 0.6 && r < 1.5,

@@ -4,7 +4,7 @@ import { coordinator } from '../../../client/coordinator/client.ts'
 import { changeClusterOptions } from '../../../coordinator/manager-process/cluster-znode.ts'
 import type { Manager } from '../../../coordinator/manager-process/manager-loop.ts'
 import { startManager } from '../../../coordinator/manager-process/start-manager.ts'
-import { configFromJson } from '../../../protocol/chain-config.ts'
+import { parseChainConfigJson } from '../../../protocol/chain-config.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { PretendServer } from './pretend-server.ts'
 import { TinyCoordinator } from './tiny-coordinator.ts'
@@ -58,7 +58,7 @@ async function serve(id: string, holds: PretendServer['holds'] = {}): Promise<Pr
 
 /** Describes a chain as `n1 n2* +n3`: `*` marks a member that does not serve yet, and `+` a joiner. */
 function chain(id = 'c0'): string {
-  const config = configFromJson(zk.text(`/catenary/chains/${id}`) ?? '')
+  const config = parseChainConfigJson(zk.text(`/catenary/chains/${id}`) ?? '')
   if (!config) return 'none'
   const members = config.members.map((m) => `${m.server}${m.serving ? '' : '*'}${m.leaving ? '-' : ''}`)
   return [...members, ...(config.joining ? [`+${config.joining.server}`] : [])].join(' ')
@@ -196,7 +196,7 @@ describe('several managers', () => {
     await until(() => [second, third].filter((m) => m.status().leads).length, 1)
     zk.expire(servers[0]?.client.session.sessionId ?? 0n)
     await until(() => chain(), 'n2 n3 n4')
-    const epochs = configFromJson(zk.text('/catenary/chains/c0') ?? '')?.epoch
+    const epochs = parseChainConfigJson(zk.text('/catenary/chains/c0') ?? '')?.epoch
     // Exactly one manager wrote each epoch, so their counts of changes add up to the number of epochs. Poll,
     // because a manager updates its count shortly after its write is applied.
     await until(() => [first, second, third].reduce((sum, m) => sum + m.status().changes, 0), epochs)

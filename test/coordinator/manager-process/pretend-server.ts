@@ -1,5 +1,5 @@
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
-import { type ChainConfig, configFromJson } from '../../../protocol/chain-config.ts'
+import { type ChainConfig, parseChainConfigJson } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
 
 let lives = 0
@@ -46,7 +46,7 @@ export class PretendServer {
     if (this.#followed.has(chain)) return
     this.#followed.add(chain)
     this.client.watchData(`/catenary/chains/${chain}`, (znode) => {
-      const config = znode && configFromJson(new TextDecoder().decode(znode.data))
+      const config = znode && parseChainConfigJson(new TextDecoder().decode(znode.data))
       if (config) void this.#obey(config).catch(() => {})
     })
   }

@@ -1,14 +1,14 @@
 import { createServer, type Server, type Socket } from 'node:net'
-import { applyToTree } from '../../../coordinator/znodes/apply.ts'
-import type { CommandOp } from '../../../coordinator/znodes/command.ts'
+import { applyCommandToTree } from '../../../coordinator/znodes/apply.ts'
+import type { ZnodeCommandOp } from '../../../coordinator/znodes/command.ts'
 import { NO_IDENTITIES } from '../../../coordinator/znodes/identities.ts'
-import { serveLocally } from '../../../coordinator/znodes/local-requests.ts'
-import { newTree, type SessionOwner } from '../../../coordinator/znodes/tree.ts'
+import { serveRequestWithoutLeader } from '../../../coordinator/znodes/local-requests.ts'
+import { newTreeWithBuiltInZnodes, type SessionOwnerConnection } from '../../../coordinator/znodes/tree.ts'
 import { WatchTable } from '../../../coordinator/znodes/watches.ts'
 import { PacketSplitter } from '../../../protocol/zookeeper/frames.ts'
 import {
   isWriteRequest,
-  SYNC_CONNECTED,
+  SYNC_CONNECTED_STATE,
   type ZkRequest,
   type ZkResponse,
 } from '../../../protocol/zookeeper/ops.ts'
@@ -16,13 +16,13 @@ import {
   decodeConnectRequest,
   decodeRequest,
   encodeConnectResponse,
-  encodeNotification,
   encodeReply,
+  encodeWatchNotification,
 } from '../../../protocol/zookeeper/packets.ts'
 
 interface Connection {
   readonly socket: Socket
-  readonly owner: SessionOwner
+  readonly owner: SessionOwnerConnection
   session: bigint
   order: number
 }
@@ -32,7 +32,7 @@ interface Connection {
  * expire only when the test expires them.
  */
 export class TinyCoordinator {
-  readonly tree = newTree()
+  readonly tree = newTreeWithBuiltInZnodes()
   readonly #watches = new WatchTable()
   readonly #connections = new Map<number, Connection>()
   #server: Server | null = null
@@ -70,13 +70,22 @@ export class TinyCoordinator {
       if (connection.session === session) connection.socket.destroy()
   }
 
-  #apply(command: { op: CommandOp; session: bigint; owner: SessionOwner | null; order: number }) {
-    const result = applyToTree(this.tree, this.tree.zxid + 1, { timeWallMs: 0, identities: null, ...command })
+  #apply(command: {
+    op: ZnodeCommandOp
+    session: bigint
+    owner: SessionOwnerConnection | null
+    order: number
+  }) {
+    const result = applyCommandToTree(this.tree, this.tree.zxid + 1, {
+      timeWallMs: 0,
+      identities: null,
+      ...command,
+    })
     for (const change of result.changes) {
       this.#watches.fire(change, ({ connection, type, path }) => {
         this.#connections
           .get(connection)
-          ?.socket.write(encodeNotification({ type, state: SYNC_CONNECTED, path }))
+          ?.socket.write(encodeWatchNotification({ type, state: SYNC_CONNECTED_STATE, path }))
       })
     }
     return result
@@ -132,7 +141,7 @@ export class TinyCoordinator {
       return this.#apply({ op: request, session, owner, order: connection.order })
     }
     if (request.type === 'sync') return { err: 0, response: { type: 'sync', path: request.path } }
-    return serveLocally(
+    return serveRequestWithoutLeader(
       {
         tree: this.tree,
         watches: this.#watches,
@@ -140,7 +149,7 @@ export class TinyCoordinator {
         session,
         identities: NO_IDENTITIES,
         notify: ({ type, path }) =>
-          connection.socket.write(encodeNotification({ type, state: SYNC_CONNECTED, path })),
+          connection.socket.write(encodeWatchNotification({ type, state: SYNC_CONNECTED_STATE, path })),
       },
       request,
     )

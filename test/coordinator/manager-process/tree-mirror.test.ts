@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { CoordinatorError } from '../../../client/coordinator/errors.ts'
-import { TreeMirror } from '../../../coordinator/manager-process/tree-mirror.ts'
+import { ClusterZnodeCache } from '../../../coordinator/manager-process/tree-mirror.ts'
 import { TinyCoordinator } from './tiny-coordinator.ts'
 
 let zk: TinyCoordinator
@@ -41,7 +41,7 @@ test('wherever the connection breaks while the tree is read, the next refresh sh
   let cutShort = 0
   for (let request = 1; ; request++) {
     const at = { left: Number.POSITIVE_INFINITY }
-    const mirror = new TreeMirror(breaking(at), () => {})
+    const mirror = new ClusterZnodeCache(breaking(at), () => {})
     const before = await mirror.refresh()
     await register(`n${request}`)
     await expect.poll(() => mirror.isStale).toBe(true)

@@ -1,6 +1,9 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
-import { readOldTree, writeRecoveredTree } from '../../../coordinator/manager-process/write-tree.ts'
+import {
+  readZnodesBeforeRecovery,
+  writeRecoveredClusterState,
+} from '../../../coordinator/manager-process/write-tree.ts'
 import type { ClusterOptions } from '../../../protocol/cluster.ts'
 import { CLUSTER } from '../../support/cluster-options.ts'
 import { TinyCoordinator } from './tiny-coordinator.ts'
@@ -26,7 +29,10 @@ afterEach(async () => {
  */
 async function recovered(there: ClusterOptions, kept: ClusterOptions): Promise<unknown> {
   await client.create('/catenary/cluster', JSON.stringify(there))
-  await writeRecoveredTree(client, await readOldTree(client), { options: kept, configurations: [] })
+  await writeRecoveredClusterState(client, await readZnodesBeforeRecovery(client), {
+    options: kept,
+    configurations: [],
+  })
   return JSON.parse(zk.text('/catenary/cluster') ?? '')
 }
 

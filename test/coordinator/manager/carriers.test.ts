@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { plan } from '../../../coordinator/manager/planner.ts'
+import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { config, first, health, next, report, server, three, view } from './sketch.ts'
 
@@ -39,7 +39,7 @@ describe('a leaving member', () => {
   })
 
   test('is not fenced while it cannot be dropped, so that it has a lease in its other chains', () => {
-    const { fences } = plan(view({ ...sketch, reports: [], health: [hung('n2')] }))
+    const { fences } = planClusterChanges(view({ ...sketch, reports: [], health: [hung('n2')] }))
     expect(fences).toMatchObject([{ server: 'n1', isRaised: false }])
   })
 

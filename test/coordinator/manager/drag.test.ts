@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { checkProposal } from '../../../coordinator/manager/assertions.ts'
-import { plan } from '../../../coordinator/manager/planner.ts'
+import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
+import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { C0, config, first, four, health, next, report, server, three, view } from './sketch.ts'
@@ -68,7 +68,7 @@ describe('a slow member', () => {
   test('TwoServeOn is asserted', () => {
     const proposal = { chain: C0, config: config(6, 'n1 n2-'), expectedVersion: 7, reason: 'wrong' }
     const seen = view({ servers: three, chain: config(5, 'n1 n2') })
-    expect(() => checkProposal(seen, { ...proposal, step: 'demote' })).toThrow(/TwoServeOn/)
+    expect(() => checkConfigProposalSafety(seen, { ...proposal, step: 'demote' })).toThrow(/TwoServeOn/)
   })
 
   test('in a chain of two, the spare shows whose links are slow', () => {
@@ -187,7 +187,7 @@ function demotionsIn(seconds: number, trouble: Trouble, count: number): { who: n
       })
     })
     const sketch = { servers, chain: config(5, members.join(' ')), health: reports, nowMs: 1000 * second }
-    const after = plan(view(sketch), state).proposals[0]?.config
+    const after = planClusterChanges(view(sketch), state).proposals[0]?.config
     if (after === undefined) continue
     const leaving = after.members.find((member) => member.leaving)
     if (leaving) demotions.push({ who: servers.findIndex((one) => one.server === leaving.server), second })

@@ -3,9 +3,9 @@ import { planEvenSlotMoves } from '../../../coordinator/manager/even-slots.ts'
 import { asChainId, type ChainId } from '../../../protocol/ids.ts'
 import {
   countSlots,
-  evenSlotRanges,
   mergeRanges,
   type SlotRange,
+  splitSlotsEvenly,
   subtractRanges,
 } from '../../../protocol/slots.ts'
 
@@ -24,7 +24,7 @@ test('new chains get as many slots as the others keep', () => {
 test('every slot has one chain afterwards, whatever there was before, and then nothing is left to do', () => {
   for (let before = 1; before <= 7; before++)
     for (let after = before; after <= 9; after++) {
-      const ranges = evenSlotRanges(before).map((range) => [range])
+      const ranges = splitSlotsEvenly(before).map((range) => [range])
       let chains = owned(...Array.from({ length: after }, (_, i) => ranges[i] ?? []))
       for (const { to, slots } of planEvenSlotMoves(chains))
         chains = new Map(

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { checkProposal } from '../../../coordinator/manager/assertions.ts'
+import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
 import { canManagerSleep } from '../../../coordinator/manager/idle.ts'
-import { plan } from '../../../coordinator/manager/planner.ts'
+import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { type ConfigProposal, newPlannerState } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
@@ -15,8 +15,8 @@ import { C0, config, next, report, server, three, type ViewSketch, view } from '
  */
 function laid(sketch: ViewSketch) {
   const state = newPlannerState()
-  expect(plan(view(sketch), state).proposals).toEqual([])
-  return plan(view({ ...sketch, nowMs: 102_000 }), state)
+  expect(planClusterChanges(view(sketch), state).proposals).toEqual([])
+  return planClusterChanges(view({ ...sketch, nowMs: 102_000 }), state)
 }
 
 describe('creation', () => {
@@ -39,7 +39,7 @@ describe('creation', () => {
     const state = newPlannerState()
     const servers = Array.from({ length: 9 }, (_, i) => server(`n${i + 1}`, { zone: '' }))
     const come = (count: number, nowMs: number) =>
-      plan(view({ servers: servers.slice(0, count), chainCount: 6, nowMs }), state).proposals
+      planClusterChanges(view({ servers: servers.slice(0, count), chainCount: 6, nowMs }), state).proposals
     expect(come(3, 100_000)).toEqual([])
     expect(come(5, 101_500)).toEqual([])
     expect(come(5, 103_499)).toEqual([])
@@ -48,10 +48,14 @@ describe('creation', () => {
     const restless = newPlannerState()
     for (let i = 3; i <= 8; i++)
       expect(
-        plan(view({ servers: servers.slice(0, i), chainCount: 6, nowMs: 100_000 + (i - 3) * 1900 }), restless)
-          .proposals,
+        planClusterChanges(
+          view({ servers: servers.slice(0, i), chainCount: 6, nowMs: 100_000 + (i - 3) * 1900 }),
+          restless,
+        ).proposals,
       ).toEqual([])
-    expect(plan(view({ servers, chainCount: 6, nowMs: 110_000 }), restless).proposals).toHaveLength(6)
+    expect(
+      planClusterChanges(view({ servers, chainCount: 6, nowMs: 110_000 }), restless).proposals,
+    ).toHaveLength(6)
   })
 
   test('waits for as many servers as a chain needs, or for things to settle', () => {
@@ -139,7 +143,7 @@ describe('zones that are not used as they could be', () => {
   const homes = { n1: 'a', n2: 'a', n3: 'a', n4: 'b', n5: 'c' }
   const servers = Object.entries(homes).map(([id, zone]) => server(id, { zone }))
   const crowded = (members: string, registered = servers, drains: string[] = []) =>
-    plan(view({ servers: registered, drains, chain: config(5, members) })).misplaced.map(
+    planClusterChanges(view({ servers: registered, drains, chain: config(5, members) })).misplaced.map(
       ({ reason }) => reason,
     )
 
@@ -181,7 +185,7 @@ describe('members that are gone', () => {
   test('ReadUnderLease: are fenced, and dropped when the stated lease has run out; then the fence is lifted', () => {
     const state = newPlannerState()
     const planAt = (nowMs: number, more: Partial<ViewSketch>) =>
-      plan(view({ servers, nowMs, chain: marked, fenced: { n1: 250 }, ...more }), state)
+      planClusterChanges(view({ servers, nowMs, chain: marked, fenced: { n1: 250 }, ...more }), state)
     expect(planAt(100_000, { chain, fenced: {} }).fences).toEqual([
       { server: 'n1', isRaised: true, version: -1 },
     ])
@@ -207,7 +211,7 @@ describe('members that are gone', () => {
     const back = [server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })]
     for (const reset of [null, { server: asServerId('n1'), incarnation: null }]) {
       const [state, down] = [newPlannerState(), { servers: back, chain, reset }]
-      expect(plan(view({ ...down, fenced: {} }), state)).toMatchObject({
+      expect(planClusterChanges(view({ ...down, fenced: {} }), state)).toMatchObject({
         proposals: [],
         fences: { length: 3 },
       })
@@ -428,7 +432,7 @@ describe('the operator’s reset', () => {
 
   test('seeds a chain whose members are all lost', () => {
     expect(next({ servers: [server('n3')], chain, reset })).toBe('reset: n3')
-    const { proposals } = plan(view({ servers: [server('n3')], chain, reset }))
+    const { proposals } = planClusterChanges(view({ servers: [server('n3')], chain, reset }))
     expect(proposals[0]?.reason).toMatch(/^OPERATOR RESET of c0: n3 seeds it, holding NOTHING/)
   })
 
@@ -441,14 +445,14 @@ describe('the operator’s reset', () => {
 
   test('goes beyond every epoch that the seed has seen', () => {
     const servers = [server('n3', { holds: { c0: { epoch: 9, last: 5 } } })]
-    const { proposals } = plan(view({ servers, chain, reset }))
+    const { proposals } = planClusterChanges(view({ servers, chain, reset }))
     expect(proposals[0]?.config.epoch).toBe(10)
   })
 })
 
 describe('production assertions', () => {
   const check = (before: ChainConfig, after: ChainConfig, step: ConfigProposal['step'] = 'serve') =>
-    checkProposal(view({ servers: three, chain: before }), {
+    checkConfigProposalSafety(view({ servers: three, chain: before }), {
       chain: C0,
       config: after,
       expectedVersion: 7,
@@ -473,7 +477,7 @@ describe('production assertions', () => {
 describe('at rest: only a change of the tree can change the next plan', () => {
   const rests = (sketch: ViewSketch, state = newPlannerState()) => {
     const seen = view(sketch)
-    return canManagerSleep(seen, state, plan(seen, state))
+    return canManagerSleep(seen, state, planClusterChanges(seen, state))
   }
   const whole = { servers: three, chain: config(4, 'n1 n2 n3') }
 

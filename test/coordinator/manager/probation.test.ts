@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { plan } from '../../../coordinator/manager/planner.ts'
+import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState, type PlannerState } from '../../../coordinator/manager/view.ts'
-import { probationsFromJson, probationsToJson } from '../../../runtime/cluster-znodes.ts'
+import { serverProbationsFromJson, serverProbationsToJson } from '../../../runtime/cluster-znodes.ts'
 import { config, first, health, next, three, view } from './sketch.ts'
 
 const whole = { servers: three, chain: config(5, 'n1 n2 n3') }
@@ -40,20 +40,20 @@ describe('probation', () => {
   })
 
   test('survives a change of the manager, and operators see the numbers', () => {
-    const { probations, demoted } = plan(view(short), afterSlowness())
+    const { probations, demoted } = planClusterChanges(view(short), afterSlowness())
     expect(demoted[0]?.reason).toMatch(/^n3 was demoted from c0, because it is slow \(sync 300 ms.* 10 s/)
-    const stored = probationsFromJson(probationsToJson(probations))
-    expect(probationsToJson(stored)).toBe(probationsToJson(probations))
+    const stored = serverProbationsFromJson(serverProbationsToJson(probations))
+    expect(serverProbationsToJson(stored)).toBe(serverProbationsToJson(probations))
     expect(first({ ...short, probations: stored })).toBe('10000 ms, join: n1 n2 +n3')
   })
 
   test('keeps its limits, whatever the znode holds', () => {
-    const stored = probationsFromJson(
+    const stored = serverProbationsFromJson(
       JSON.stringify([
         { chain: 'c0', server: 'n3', cause: 'slow', why: 'x'.repeat(5_000), lengthMs: 1e15, isOver: false },
       ]),
     )
-    const { probations } = plan(view({ ...short, probations: stored }))
+    const { probations } = planClusterChanges(view({ ...short, probations: stored }))
     expect(probations).toMatchObject([{ why: 'x'.repeat(400), lengthMs: 1_800_000 }])
   })
 

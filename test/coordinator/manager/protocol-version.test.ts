@@ -1,17 +1,19 @@
 import { expect, test } from 'vitest'
-import { plan } from '../../../coordinator/manager/planner.ts'
+import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
-import { FIRST_VERSION } from '../../../protocol/versions.ts'
+import { FIRST_PROTOCOL_VERSION } from '../../../protocol/versions.ts'
 import { config, next, server, type ViewSketch, view } from './sketch.ts'
 
-const [OLD, NEW] = [FIRST_VERSION, FIRST_VERSION + 1]
+const [OLD, NEW] = [FIRST_PROTOCOL_VERSION, FIRST_PROTOCOL_VERSION + 1]
 const servers = (...versions: number[]) =>
   versions.map((protocolVersion, i) => ({ ...server(`n${i + 1}`), protocolVersion }))
 const whole = config(4, 'n1 n2 n3')
 const raised = { ...whole, protocolVersion: NEW }
 
 const proposed = (sketch: ViewSketch, protocolVersionMax = NEW) =>
-  plan(view(sketch), newPlannerState({ protocolVersionMax })).proposals.map(({ config }) => config)
+  planClusterChanges(view(sketch), newPlannerState({ protocolVersionMax })).proposals.map(
+    ({ config }) => config,
+  )
 
 test('a chain gets a new version once, when all servers and the manager have it', () => {
   expect(proposed({ servers: servers(NEW, NEW, NEW), chain: whole })).toEqual([{ ...raised, epoch: 5 }])

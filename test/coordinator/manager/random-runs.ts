@@ -1,9 +1,9 @@
 import { expect } from 'vitest'
-import { recoverChains } from '../../../coordinator/manager/recovery.ts'
+import { recoverChainConfigs } from '../../../coordinator/manager/recovery.ts'
 import type { ConfigProposal } from '../../../coordinator/manager/view.ts'
 import { hasNeverOwnedSlots, servingMembers } from '../../../protocol/chain-config.ts'
 import type { ChainId } from '../../../protocol/ids.ts'
-import { LEASE_MS } from '../../../protocol/leases.ts'
+import { BASE_LEASE_MS } from '../../../protocol/leases.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { checkSites, drawPlacement, drawSites } from './site-checks.ts'
 import { type Chain, type Server, World } from './world.ts'
@@ -63,7 +63,7 @@ function checkWrite(world: World, chain: Chain, proposal: ConfigProposal): void 
     const fence = world.fences.get(member.server)
     const fencedMs = fence?.isRaised ? world.nowMs - fence.sinceMs : 0
     expect(fencedMs, `${member.server} may have a lease, and was dropped: ${where}`).toBeGreaterThanOrEqual(
-      LEASE_MS,
+      BASE_LEASE_MS,
     )
   }
 }
@@ -101,7 +101,7 @@ function checkRecovery(world: World, wiped: ReadonlySet<string>, step: number): 
     }))
   let certain = 0
   for (const [id, chain] of world.chains) {
-    const { configurations, doubts } = recoverChains([id], heard)
+    const { configurations, doubts } = recoverChainConfigs([id], heard)
     const [config] = configurations
     if (chain.resetEpoch > 0 || config === undefined || doubts.length > 0) continue
     certain += 1

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { plan } from '../../../coordinator/manager/planner.ts'
+import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { C0, config, next, report, server, three, view } from './sketch.ts'
@@ -46,7 +46,7 @@ describe('more or fewer members', () => {
   test('one chain can have another number than the rest', () => {
     const sketch = view({ servers: five, chain: config(9, 'n1 n2 n3') })
     const options = { ...sketch.options, chainReplicas: { [C0]: 4 } }
-    expect(plan({ ...sketch, options }).proposals[0]?.step).toBe('join')
+    expect(planClusterChanges({ ...sketch, options }).proposals[0]?.step).toBe('join')
   })
 })
 
@@ -84,7 +84,10 @@ describe('moving a head', () => {
       const single = { config: { ...config(1, 'n1'), chain: c1, slots: [] }, dataVersion: 0 }
       const chains = new Map(tree.chains).set(c1, { ...single, reports: [], reset: null })
       const options = { ...tree.options, chainReplicas: { [c1]: 1 } }
-      return plan({ ...tree, options, chains, orders: { ...tree.orders, balance: true } }, state)
+      return planClusterChanges(
+        { ...tree, options, chains, orders: { ...tree.orders, balance: true } },
+        state,
+      )
     }
     const waiting = [{ chain: C0, reason: expect.stringContaining('did not rotate in time') }]
     expect(balance(134_000)).toMatchObject({ proposals: [], waiting, isBalanced: false })

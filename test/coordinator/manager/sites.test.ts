@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { plan } from '../../../coordinator/manager/planner.ts'
+import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { asServerId } from '../../../protocol/ids.ts'
 import { placementFromText } from '../../../protocol/site-placement.ts'
@@ -88,7 +88,10 @@ describe('a new chain', () => {
 
   test('waits for the servers of its sites', () => {
     const sketch = view({ servers: ['n1', 'n2', 'n3'].map((id) => ({ ...server(id), site: 'a' })) })
-    const { waiting } = plan({ ...sketch, options: { ...sketch.options, placement: placed('a:2,b:1') } })
+    const { waiting } = planClusterChanges({
+      ...sketch,
+      options: { ...sketch.options, placement: placed('a:2,b:1') },
+    })
     expect(waiting[0]?.reason).toBe('c0 waits for 1 of its servers in site b to register')
   })
 })
@@ -165,7 +168,7 @@ describe('a lost site', () => {
     const sketch = view({ servers, chain: config(5, 'n1 n2 n3') })
     const options = { ...sketch.options, placement: placed('a:2,b:1') }
     const limits = { protocolVersionMax: 0 }
-    expect(plan({ ...sketch, options }, newPlannerState(limits)).misplaced[0]?.reason).toMatch(
+    expect(planClusterChanges({ ...sketch, options }, newPlannerState(limits)).misplaced[0]?.reason).toMatch(
       /^c0 has 0 of 1 members in site b: start a server with --site b/,
     )
   })

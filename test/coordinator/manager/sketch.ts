@@ -4,13 +4,17 @@
  */
 
 import { expect } from 'vitest'
-import { plan } from '../../../coordinator/manager/planner.ts'
-import { type ChainView, type ManagerView, newPlannerState } from '../../../coordinator/manager/view.ts'
+import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
+import {
+  type ChainView,
+  type ManagerClusterView,
+  newPlannerState,
+} from '../../../coordinator/manager/view.ts'
 import type { ChainConfig, Member } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import type { HealthReport, LinkHealth } from '../../../protocol/health.ts'
 import { asChainId, asEpoch, asIncarnation, asMillis, asServerId } from '../../../protocol/ids.ts'
-import type { Probation } from '../../../protocol/probation.ts'
+import type { ServerDemotionRecord } from '../../../protocol/probation.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 
 export const C0 = asChainId('c0')
@@ -130,9 +134,9 @@ export function health(
 
 export interface ViewSketch {
   readonly health?: readonly HealthReport[]
-  readonly probations?: readonly Probation[]
+  readonly probations?: readonly ServerDemotionRecord[]
   readonly demoteSlow?: boolean
-  readonly durability?: ManagerView['options']['durability']
+  readonly durability?: ManagerClusterView['options']['durability']
   readonly nowMs?: number
   readonly electedAtMs?: number
   readonly servers: readonly ServerRegistration[]
@@ -154,7 +158,7 @@ export interface ViewSketch {
   readonly chainCount?: number
 }
 
-export const view = (sketch: ViewSketch): ManagerView => ({
+export const view = (sketch: ViewSketch): ManagerClusterView => ({
   nowMs: asMillis(sketch.nowMs ?? 100_000),
   electedAtMs: asMillis(sketch.electedAtMs ?? 0),
   options: {
@@ -216,7 +220,7 @@ function returnedLeases({ chain, servers }: ViewSketch): Record<string, number> 
 
 /** Returns the planner's decision for c0, as `step: members`. */
 export function next(sketch: ViewSketch, state = newPlannerState()): string {
-  const { proposals, waiting, refusedResets, endedMoves } = plan(view(sketch), state)
+  const { proposals, waiting, refusedResets, endedMoves } = planClusterChanges(view(sketch), state)
   const [proposal] = proposals
   if (!proposal)
     return `nothing: ${[...refusedResets, ...endedMoves, ...waiting].map(({ reason }) => reason).join(' | ')}`

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { checkProposal } from '../../../coordinator/manager/assertions.ts'
-import { plan } from '../../../coordinator/manager/planner.ts'
+import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
+import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import {
   type ChainView,
   type ConfigProposal,
-  type ManagerView,
-  NO_ORDERS,
+  type ManagerClusterView,
+  NO_OPERATOR_ORDERS,
   newPlannerState,
 } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig, SlotMove } from '../../../protocol/chain-config.ts'
@@ -55,7 +55,7 @@ function viewOf(
     reports?: readonly ReplicaReport[]
     ofSource?: readonly ReplicaReport[]
   } = {},
-): ManagerView {
+): ManagerClusterView {
   const server = (id: string) => ({
     server: asServerId(id),
     incarnation: asIncarnation(1),
@@ -71,7 +71,7 @@ function viewOf(
     nowMs: asMillis(100_000),
     electedAtMs: asMillis(0),
     drains: new Map(),
-    orders: NO_ORDERS,
+    orders: NO_OPERATOR_ORDERS,
     // Every lease is over, so that a chain can be removed at once.
     fences: new Map(
       configs.flatMap(({ members }) =>
@@ -99,7 +99,7 @@ function viewOf(
 
 const show = ({ config, pair, step }: ConfigProposal) =>
   `${step}: ${[config, pair?.config].map((one) => `${one?.chain}@${one?.epoch} ${formatSlotRanges(one?.slots ?? [])}${one?.moving ? ' moving' : ''} ${one?.moved?.number ?? 0}`).join(', ')}`
-const planned = (view: ManagerView) => plan(view).proposals.map(show)
+const planned = (view: ManagerClusterView) => planClusterChanges(view).proposals.map(show)
 const under = { moving: MOVE }
 
 describe('moves of slots', () => {
@@ -136,7 +136,7 @@ describe('moves of slots', () => {
     const next = { name: 'order-2', to: C0, slots: [HIGH] }
     const moved = { moved: { number: 4, with: C0 } }
     const planWith = (...reports: ReplicaReport[]) =>
-      plan(
+      planClusterChanges(
         viewOf([chain(C0, [[100, 8191]]), chain(C1, [[0, 99], HIGH], moved)], {
           orders: [ORDER, next],
           reports,
@@ -152,10 +152,12 @@ describe('moves of slots', () => {
 
   test('the next move begins a moment after the last one has ended', () => {
     const [state, reports] = [newPlannerState(), [took('n1', 5), took('n2', 5)]]
-    plan(viewOf([chain(C0, [LOW], under), chain(C1, [HIGH], under)], { reports }), state)
+    planClusterChanges(viewOf([chain(C0, [LOW], under), chain(C1, [HIGH], under)], { reports }), state)
     const view = viewOf([chain(C0, [LOW]), chain(C1, [HIGH])])
     const stepsAfter = (ms: number) =>
-      plan({ ...view, nowMs: asMillis(view.nowMs + ms) }, state).proposals.map(({ step }) => step)
+      planClusterChanges({ ...view, nowMs: asMillis(view.nowMs + ms) }, state).proposals.map(
+        ({ step }) => step,
+      )
     expect([199, 200].map(stepsAfter)).toEqual([[], ['begin-move']])
   })
 
@@ -171,7 +173,7 @@ describe('moves of slots', () => {
 
   test('a chain that is added later begins without slots', () => {
     const view = viewOf([chain(C0, [[0, 16383]])], { orders: [] })
-    const { proposals } = plan(view, newPlannerState({ gatherMs: 0, quietMs: 0 }))
+    const { proposals } = planClusterChanges(view, newPlannerState({ gatherMs: 0, quietMs: 0 }))
     expect(proposals.map(({ chain: id, config }) => [id, config.slots])).toEqual([[C1, []]])
   })
 
@@ -184,7 +186,7 @@ describe('moves of slots', () => {
       config: { ...config, epoch: asEpoch(6), slots },
     })
     const refuses = (slots: readonly SlotRange[], others: readonly SlotRange[] | null) => () =>
-      checkProposal(view, {
+      checkConfigProposalSafety(view, {
         ...write(configs[0], slots),
         ...(others !== null && { pair: write(configs[1], others) }),
         step: 'end-move',
@@ -203,7 +205,7 @@ describe('the handover', () => {
 
   test('HandoverOnOrder: it is ordered when the old head says that the copy has caught up', () => {
     expect(planned(viewOf([from, to]))).toEqual([])
-    expect(plan(viewOf([from, to], { ofSource: [caughtUp] })).proposals).toMatchObject([
+    expect(planClusterChanges(viewOf([from, to], { ofSource: [caughtUp] })).proposals).toMatchObject([
       { step: 'hand-over', expectedVersion: 7, config: { chain: C0, moving: { handover: true } } },
     ])
   })
@@ -223,12 +225,12 @@ describe('a move that makes no progress', () => {
   function manager() {
     const state = newPlannerState()
     let nowMs = 100_000
-    const next = (view: ManagerView, afterMs = 1000) => {
+    const next = (view: ManagerClusterView, afterMs = 1000) => {
       nowMs += afterMs
-      return plan({ ...view, nowMs: asMillis(nowMs) }, state)
+      return planClusterChanges({ ...view, nowMs: asMillis(nowMs) }, state)
     }
     /** Plans once a second. @returns the seconds until the first proposal, and its step. */
-    const untilProposal = (view: ManagerView) => {
+    const untilProposal = (view: ManagerClusterView) => {
       for (let seconds = 0; seconds < 1000; seconds++) {
         const [proposal] = next(view).proposals
         if (proposal !== undefined) return `${seconds} s: ${proposal.step}`
@@ -277,7 +279,7 @@ describe('a move that makes no progress', () => {
 
 describe('a chain that is not wanted', () => {
   const ALL: SlotRange = [0, 16383]
-  const without = (unwanted: typeof C0, view: ManagerView): ManagerView => ({
+  const without = (unwanted: typeof C0, view: ManagerClusterView): ManagerClusterView => ({
     ...view,
     options: { ...view.options, unwantedChains: [unwanted] },
   })
@@ -287,20 +289,24 @@ describe('a chain that is not wanted', () => {
   ]
   const heard = [took('n1', 5), took('n2', 5)]
   /** Returns the steps that are planned now, and those that are planned after `lingerMs`. */
-  function steps(view: ManagerView) {
+  function steps(view: ManagerClusterView) {
     const state = newPlannerState()
     return [0, state.limits.lingerMs].map((ms) =>
-      plan({ ...view, nowMs: asMillis(view.nowMs + ms) }, state).proposals.map(({ step }) => step),
+      planClusterChanges({ ...view, nowMs: asMillis(view.nowMs + ms) }, state).proposals.map(
+        ({ step }) => step,
+      ),
     )
   }
 
   test('gives its slots away, also if the orders were lost', () => {
     const view = without(C0, viewOf([chain(C0, [LOW]), chain(C1, [HIGH])], { orders: [] }))
-    expect(plan(view).proposals[0]?.config.moving).toEqual({ ...MOVE, slots: [LOW] })
+    expect(planClusterChanges(view).proposals[0]?.config.moving).toEqual({ ...MOVE, slots: [LOW] })
   })
 
   test('gets no slots', () => {
-    expect(plan(without(C1, viewOf([chain(C0, [ALL]), chain(C1, [])]))).doneOrders).toEqual([ORDER])
+    expect(planClusterChanges(without(C1, viewOf([chain(C0, [ALL]), chain(C1, [])]))).doneOrders).toEqual([
+      ORDER,
+    ])
     const moving = viewOf([chain(C0, [ALL], under), chain(C1, [], under)], { reports: heard })
     expect(steps(without(C1, moving))).toEqual([['cancel-move'], ['cancel-move']])
   })
@@ -331,6 +337,6 @@ test('an order whose ranges overlap moves each slot once', () => {
       ] as const,
     },
   ]
-  const [begun] = plan(viewOf([chain(C0, [LOW]), chain(C1, [HIGH])], { orders })).proposals
+  const [begun] = planClusterChanges(viewOf([chain(C0, [LOW]), chain(C1, [HIGH])], { orders })).proposals
   expect(begun?.config.moving).toEqual(MOVE)
 })

@@ -3,14 +3,14 @@
  * (docs/architecture/failover.md).
  */
 import { expect, test } from 'vitest'
-import { plan } from '../../../coordinator/manager/planner.ts'
+import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { C0, config, server, show, view } from './sketch.ts'
 
 const ADDED: ChainConfig = { ...config(1, 'n1 n2'), slots: [] }
 const [N1, N2] = [server('n1', { incarnation: 2 }), server('n2', { incarnation: 2 })]
 const next = (chain: ChainConfig, servers = [N1, N2]) =>
-  plan(view({ chain, servers })).proposals.map((proposal) => show(proposal.config))
+  planClusterChanges(view({ chain, servers })).proposals.map((proposal) => show(proposal.config))
 
 test('it begins anew once all of them are back without it', () => {
   expect(next(ADDED, [N1])).toEqual([])

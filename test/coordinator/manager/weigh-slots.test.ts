@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
-import { chainIds } from '../../../coordinator/manager/placement.ts'
+import { chainIdsForCount } from '../../../coordinator/manager/placement.ts'
 import { planWeightedSlotMoves } from '../../../coordinator/manager/weigh-slots.ts'
 import { formatSlotRanges, type SlotRange } from '../../../protocol/slots.ts'
 
 const moves = (weights: number[], ...owned: SlotRange[][]) =>
   planWeightedSlotMoves(
-    new Map(chainIds(owned.length).map((chain, i) => [chain, owned[i] ?? []])),
+    new Map(chainIdsForCount(owned.length).map((chain, i) => [chain, owned[i] ?? []])),
     weights,
   ).map(({ from, to, slots }) => `${from} ${formatSlotRanges(slots)} ${to}`)
 

@@ -1,9 +1,14 @@
 import { canManagerSleep } from '../../../coordinator/manager/idle.ts'
-import { plan } from '../../../coordinator/manager/planner.ts'
-import type { ChainView, FenceView, FenceWrite, ManagerView } from '../../../coordinator/manager/view.ts'
+import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
+import type {
+  ChainView,
+  LeaseFenceView,
+  LeaseFenceWrite,
+  ManagerClusterView,
+} from '../../../coordinator/manager/view.ts'
 import {
   type ConfigProposal,
-  NO_ORDERS,
+  NO_OPERATOR_ORDERS,
   newPlannerState,
   type PlannerState,
 } from '../../../coordinator/manager/view.ts'
@@ -19,9 +24,9 @@ import {
   type Incarnation,
   type ServerId,
 } from '../../../protocol/ids.ts'
-import { LEASE_MS } from '../../../protocol/leases.ts'
-import type { DrainOrder, ResetOrder } from '../../../protocol/orders.ts'
-import type { Placement } from '../../../protocol/site-placement.ts'
+import { BASE_LEASE_MS } from '../../../protocol/leases.ts'
+import type { ChainResetOrder, ServerDrainMode } from '../../../protocol/orders.ts'
+import type { SitePlacement } from '../../../protocol/site-placement.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 /** A replica's state in memory: the configuration that it follows, and whether it answers requests. */
@@ -62,7 +67,7 @@ export interface Chain {
    */
   readonly handoffs: Set<string>
   committed: number
-  reset: ResetOrder | null
+  reset: ChainResetOrder | null
   /**
    * The epoch in which an operator last reset the chain. A reset accepts data loss, so writes that were
    * committed in older epochs may be missing.
@@ -78,7 +83,7 @@ interface Manager {
   state: PlannerState
   electedAtMs: number
   stage: number
-  view: ManagerView
+  view: ManagerClusterView
   proposals: ConfigProposal[]
 }
 
@@ -99,7 +104,7 @@ export class World {
   readonly options: WorldOptions
   readonly servers: Server[]
   readonly chains = new Map<ChainId, Chain>()
-  readonly drains = new Map<ServerId, DrainOrder>()
+  readonly drains = new Map<ServerId, ServerDrainMode>()
   /** The fences. A server is taken to renew its lease until the very moment at which its fence is raised. */
   readonly fences = new Map<ServerId, { isRaised: boolean; version: number; sinceMs: number }>()
   /** Number of members that each chain should have now. */
@@ -113,7 +118,7 @@ export class World {
    */
   balance = false
   autoBalance = false
-  placement: Placement = []
+  placement: SitePlacement = []
   /** The size of each chain in bytes, as every server reports it. */
   bytes: Record<string, number> = {}
   /** The health reports. One that is about an earlier incarnation is hidden from the managers. */
@@ -330,7 +335,7 @@ export class World {
         servers: new Map(),
         chains: new Map(),
         drains: new Map(),
-        orders: NO_ORDERS,
+        orders: NO_OPERATOR_ORDERS,
         fences: new Map(),
       },
     }
@@ -361,7 +366,7 @@ export class World {
     } else if (manager.stage === 3) {
       const times = { nowMs: asMillis(this.nowMs), electedAtMs: asMillis(manager.electedAtMs) }
       const seen = { ...view, ...times }
-      const next = plan(seen, manager.state)
+      const next = planClusterChanges(seen, manager.state)
       // Check only every sixteenth plan, because the check costs as much as planning.
       if (this.#plans++ % 16 === 0 && canManagerSleep(seen, manager.state, next))
         checkRest(seen, manager.state)
@@ -422,11 +427,11 @@ export class World {
     return registered
   }
 
-  #fenceViews(): Map<ServerId, FenceView> {
-    return new Map([...this.fences].map(([id, fence]) => [id, { ...fence, leaseMs: LEASE_MS }]))
+  #fenceViews(): Map<ServerId, LeaseFenceView> {
+    return new Map([...this.fences].map(([id, fence]) => [id, { ...fence, leaseMs: BASE_LEASE_MS }]))
   }
 
-  #writeFence({ server, isRaised, version }: FenceWrite): void {
+  #writeFence({ server, isRaised, version }: LeaseFenceWrite): void {
     if ((this.fences.get(server)?.version ?? -1) !== version) return
     this.fences.set(server, { isRaised, version: version + 1, sinceMs: this.nowMs })
   }
@@ -504,9 +509,9 @@ export class World {
  * Checks that an idle manager can safely sleep until a znode changes. As long as the cluster state (`view`)
  * stays the same, the planner must plan nothing, no matter how much time passes.
  */
-function checkRest(view: ManagerView, state: PlannerState): void {
+function checkRest(view: ManagerClusterView, state: PlannerState): void {
   const memory = { ...state, hearings: new Map(), backoffs: new Map(), probations: new Map(state.probations) }
-  const later = plan({ ...view, nowMs: asMillis(view.nowMs + LONG_MS) }, memory)
+  const later = planClusterChanges({ ...view, nowMs: asMillis(view.nowMs + LONG_MS) }, memory)
   if (later.proposals.length + later.waiting.length + later.refusedResets.length > 0)
     throw new Error(`at rest, and later there is something to do: ${JSON.stringify(later)}`)
 }

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
-import { digestIdOf } from '../../../protocol/zookeeper/digest.ts'
+import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { utf8 } from './raw-client.ts'
@@ -11,7 +11,7 @@ const clients: CoordinatorClient[] = []
 const CHECK_MS = 50
 
 beforeAll(async () => {
-  ensemble = await Ensemble.start(3, { superDigest: digestIdOf('super:test'), containerCheckMs: CHECK_MS })
+  ensemble = await Ensemble.start(3, { superDigest: aclDigestId('super:test'), containerCheckMs: CHECK_MS })
 })
 afterAll(async () => {
   for (const client of clients) await client.close()
@@ -44,7 +44,7 @@ test('a znode for one user: at every member, also after a move, and for super', 
   await expect(bob.getAcl('/ann')).rejects.toEqual(coded('NO_AUTH'))
   expect((await bob.exists('/ann'))?.version).toBe(0)
   expect((await admin.getAcl('/ann')).acl).toEqual([
-    { perms: 31, id: { scheme: 'digest', id: digestIdOf('ann:secret') } },
+    { perms: 31, id: { scheme: 'digest', id: aclDigestId('ann:secret') } },
   ])
   const downed = await ensemble.follower()
   await ensemble.down(downed)

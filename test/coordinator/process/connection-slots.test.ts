@@ -6,8 +6,8 @@ import { connect, type Socket } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { startManager } from '../../../coordinator/manager-process/start-manager.ts'
-import { digestIdOf } from '../../../protocol/zookeeper/digest.ts'
-import { deriveZnodeAccess } from '../../../runtime/security/znode-access.ts'
+import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
+import { deriveZnodeAuthAndAcl } from '../../../runtime/security/znode-access.ts'
 import { expectGuarded } from '../../support/quota-guard.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { Disconnected, Expired, RawClient } from './raw-client.ts'
@@ -21,7 +21,7 @@ let ensemble: Ensemble
 const clients: CoordinatorClient[] = []
 
 beforeAll(async () => {
-  const trusted = [{ scheme: 'digest', id: digestIdOf(MEMBER.auth) }]
+  const trusted = [{ scheme: 'digest', id: aclDigestId(MEMBER.auth) }]
   ensemble = await Ensemble.start(1, { maxClientConnections: CONNECTION_SLOTS, trusted })
 })
 afterAll(async () => {
@@ -93,7 +93,7 @@ test('a process of the cluster gets what an unauthenticated client has locked', 
   await unauthenticated.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=1', { acl })
   await unauthenticated.create(`${quota}/zookeeper_stats`, null, { acl })
 
-  const access = deriveZnodeAccess({ coordinatorPassword: 'secret' })
+  const access = deriveZnodeAuthAndAcl({ coordinatorPassword: 'secret' })
   const { host, port } = ensemble.addressOf(1)
   const servers = `${host}:${port}`
   const options = { chainCount: 1, replicationFactor: 1, durability: 'memory', replication: 'craq' } as const

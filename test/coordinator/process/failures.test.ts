@@ -2,7 +2,11 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import type { CoordinatorOptions } from '../../../coordinator/process/options.ts'
-import { decodeRecord, encodeRecordPayload, RECORD_TYPES } from '../../../coordinator/process/raft-records.ts'
+import {
+  decodeRaftRecord,
+  encodeRaftRecordPayload,
+  RAFT_RECORD_TYPES,
+} from '../../../coordinator/process/raft-records.ts'
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import { openDataDirectory } from '../../../runtime/storage/data-directory.ts'
 import { openWal } from '../../../runtime/storage/wal/wal.ts'
@@ -188,11 +192,11 @@ test('a member that cannot read an entry of its log says which one, and takes no
   const { wal, replay } = openWal({ directory, owner: `coordinator coordinator-1 ${data.dataId}` })
   let term = 0
   for (const { type, payload } of replay()) {
-    const record = decodeRecord(type, payload)
+    const record = decodeRaftRecord(type, payload)
     if (record?.type === 'entry') term = record.entry.term
   }
   const entry = { term: asTerm(term), index: asLogIndex(last + 1), command: new Uint8Array(8).fill(9) }
-  wal.append(RECORD_TYPES.entry, encodeRecordPayload({ type: 'entry', entry }))
+  wal.append(RAFT_RECORD_TYPES.entry, encodeRaftRecordPayload({ type: 'entry', entry }))
   await wal.close()
   data.close()
   await ensemble.up(1)

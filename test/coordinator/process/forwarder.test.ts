@@ -1,7 +1,11 @@
 import { expect, test } from 'vitest'
-import { LeaderForwarder } from '../../../coordinator/process/forwarder.ts'
+import { CommandForwarder } from '../../../coordinator/process/forwarder.ts'
 import { asMemberId, asProposalId, asTerm } from '../../../coordinator/raft/ids.ts'
-import { decodeCommand, encodeCommand, type ZnodeCommand } from '../../../coordinator/znodes/command.ts'
+import {
+  decodeZnodeCommand,
+  encodeZnodeCommand,
+  type ZnodeCommand,
+} from '../../../coordinator/znodes/command.ts'
 import { FrameError } from '../../../protocol/frame.ts'
 
 const SELF = asMemberId('coordinator-1')
@@ -9,11 +13,11 @@ const OTHER = asMemberId('coordinator-2')
 
 function forwarder() {
   const effects: string[] = []
-  const subject = new LeaderForwarder({
+  const subject = new CommandForwarder({
     self: SELF,
     number: 1,
     services: {
-      sendCommand: (leader, bytes) => effects.push(`send ${leader} order=${decodeCommand(bytes).order}`),
+      sendCommand: (leader, bytes) => effects.push(`send ${leader} order=${decodeZnodeCommand(bytes).order}`),
       sendRejected: (member, connection) => effects.push(`rejected ${member} ${connection}`),
       heard: (session) => effects.push(`heard ${session}`),
       closeClient: (connection) => {
@@ -59,9 +63,9 @@ test('a new leader closes exactly the connections whose commands went to the old
   subject.forward(command(8, 3))
   subject.onRole(SELF, asTerm(2))
   expect(take()).toEqual(['close 8', 'heard 5'])
-  expect(subject.takeProposals().map(({ command: bytes }) => decodeCommand(bytes).owner?.connection)).toEqual(
-    [7],
-  )
+  expect(
+    subject.takeProposals().map(({ command: bytes }) => decodeZnodeCommand(bytes).owner?.connection),
+  ).toEqual([7])
 })
 
 test('what opens a session is repeated where it may have got lost, and counts once', () => {
@@ -108,10 +112,10 @@ test('a lost link to the leader closes what was sent to it; one to another membe
 test('the leader stamps and proposes what peers forward, and tells them what it did not propose', () => {
   const { subject, take } = forwarder()
   subject.onRole(SELF, asTerm(3))
-  subject.onForwarded(OTHER, encodeCommand(command(40, 1, 2)))
+  subject.onForwarded(OTHER, encodeZnodeCommand(command(40, 1, 2)))
   subject.forward(command(7, 1))
   const proposals = subject.takeProposals()
-  expect(proposals.map(({ command: bytes }) => decodeCommand(bytes).timeWallMs)).toEqual([1234, 1234])
+  expect(proposals.map(({ command: bytes }) => decodeZnodeCommand(bytes).timeWallMs)).toEqual([1234, 1234])
   subject.onRejected(asProposalId(0))
   subject.onRejected(asProposalId(1))
   expect(take()).toEqual(['heard 5', 'heard 5', `rejected ${OTHER} 40`, 'close 7'])
@@ -120,7 +124,7 @@ test('the leader stamps and proposes what peers forward, and tells them what it 
 test('who does not lead rejects at once; who sends garbage is cut off', () => {
   const { subject, take } = forwarder()
   subject.onRole(OTHER, asTerm(3))
-  subject.onForwarded(OTHER, encodeCommand(command(40, 1, 2)))
+  subject.onForwarded(OTHER, encodeZnodeCommand(command(40, 1, 2)))
   expect(take()).toEqual([`rejected ${OTHER} 40`])
   expect(() => subject.onForwarded(OTHER, Uint8Array.of(1, 2, 3))).toThrow(FrameError)
 })

@@ -1,6 +1,6 @@
 import { connect } from 'node:net'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { DEFAULT_FOUR_LETTER_WORDS } from '../../../coordinator/zookeeper/four-letter-words.ts'
+import { DEFAULT_ENABLED_ADMIN_COMMANDS } from '../../../coordinator/zookeeper/four-letter-words.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import type { RawClient } from './raw-client.ts'
 
@@ -152,7 +152,7 @@ test('the same numbers in the status', async () => {
 
 test('only what the whitelist names is answered', async () => {
   await ensemble.down(1)
-  await ensemble.up(1, { fourLetterWords: DEFAULT_FOUR_LETTER_WORDS })
+  await ensemble.up(1, { fourLetterWords: DEFAULT_ENABLED_ADMIN_COMMANDS })
   await ensemble.leader()
   expect(await ask('srvr')).toMatch(/^Zookeeper version/)
   expect(await ask('isro')).toBe('rw')

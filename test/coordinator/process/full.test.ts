@@ -5,7 +5,7 @@
 import { afterEach, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import type { CoordinatorOptions } from '../../../coordinator/process/options.ts'
-import { digestIdOf } from '../../../protocol/zookeeper/digest.ts'
+import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import { Ensemble } from './ensemble.ts'
 import { Disconnected, RawClient } from './raw-client.ts'
 
@@ -17,7 +17,7 @@ afterEach(async () => {
 
 async function start(options: Partial<CoordinatorOptions>) {
   const ensemble = await Ensemble.start(1, {
-    trusted: [{ scheme: 'digest', id: digestIdOf(MEMBER.auth) }],
+    trusted: [{ scheme: 'digest', id: aclDigestId(MEMBER.auth) }],
     ...options,
   })
   open.push({ close: () => ensemble.stop() })

@@ -1,18 +1,18 @@
 import { expect, test } from 'vitest'
 import { coordinator } from '../../../client/coordinator/client.ts'
 import { retryOnConnectionLoss } from '../../../client/recipes/retry-and-wait.ts'
-import { PACKET_BYTES_CEILING } from '../../../protocol/zookeeper/frames.ts'
+import { CONFIGURABLE_PACKET_BYTES_MAX } from '../../../protocol/zookeeper/frames.ts'
 import { Ensemble } from './ensemble.ts'
 
 test('the largest packet that --jute-max-buffer allows is written by way of a follower, and read at every member', async () => {
-  const ensemble = await Ensemble.start(3, { packetBytesMax: PACKET_BYTES_CEILING, tickMs: 100 })
+  const ensemble = await Ensemble.start(3, { packetBytesMax: CONFIGURABLE_PACKET_BYTES_MAX, tickMs: 100 })
   try {
     const follower = await ensemble.follower()
     const clients = ensemble.numbers.map((number) => {
       const { host, port } = ensemble.addressOf(number)
       return coordinator({ servers: `${host}:${port}`, sessionTimeoutMs: 20_000 })
     })
-    const data = new Uint8Array(PACKET_BYTES_CEILING - 100).fill(7)
+    const data = new Uint8Array(CONFIGURABLE_PACKET_BYTES_MAX - 100).fill(7)
     const writer = clients[follower - 1]
     // On a busy machine there may be an election meanwhile.
     await retryOnConnectionLoss(

@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest'
 import type { ClientSocket } from '../../../coordinator/zookeeper/client-connection.ts'
-import { type ListenerServices, ZookeeperListener } from '../../../coordinator/zookeeper/service.ts'
+import {
+  ZookeeperListener,
+  type ZookeeperListenerDependencies,
+} from '../../../coordinator/zookeeper/service.ts'
 import { encodeConnectRequest } from '../../../protocol/zookeeper/packets.ts'
 
 test('of what a connection is owed beyond 32 MiB nothing is encoded: it ends', () => {
@@ -18,7 +21,7 @@ test('of what a connection is owed beyond 32 MiB nothing is encoded: it ends', (
   }
   const quiet = () => {}
   const timer = { cancel: quiet }
-  const services: Partial<ListenerServices> = {
+  const services: Partial<ZookeeperListenerDependencies> = {
     step: quiet,
     takesClients: () => true,
     isFull: () => false,
@@ -45,7 +48,7 @@ test('of what a connection is owed beyond 32 MiB nothing is encoded: it ends', (
       atIterationEnd: quiet,
     },
     logger: { debug: quiet, info: quiet, warn: quiet, error: quiet },
-    services: services as ListenerServices,
+    services: services as ZookeeperListenerDependencies,
   })
   const connection = listener.accept(socket)
   connection?.onData(

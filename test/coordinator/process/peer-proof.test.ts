@@ -3,9 +3,12 @@
  * Raft.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { createLinkAuthentication, memberCredentials } from '../../../runtime/security/link-authentication.ts'
+import {
+  clusterMemberCredentials,
+  createLinkAuthentication,
+} from '../../../runtime/security/link-authentication.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
-import { openTcpDial } from '../../../transport/tcp-dial.ts'
+import { openTcpClientTransport } from '../../../transport/tcp-dial.ts'
 import { Ear } from '../../transport/fabrics.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 
@@ -27,9 +30,9 @@ const reasons = () => ensemble.log.map(({ reason }) => reason ?? '')
 test('who takes the name of a member without the secret is not heard, and nobody misses the member', async () => {
   const leader = await ensemble.leader()
   const before = ensemble.log.length
-  for (const proof of [{}, { credentials: memberCredentials(secretOf(2)) }]) {
+  for (const proof of [{}, { credentials: clusterMemberCredentials(secretOf(2)) }]) {
     const ear = new Ear()
-    const peer = openTcpDial({ self: 'coordinator-3', cluster: 'test', events: ear, ...proof })
+    const peer = openTcpClientTransport({ self: 'coordinator-3', cluster: 'test', events: ear, ...proof })
     const [first] = ensemble.members
     peer.setAddress('coordinator-1', { host: '127.0.0.1', port: first?.peerPort ?? 0 })
     peer.send('coordinator-1', Uint8Array.of(1, 2, 3))

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { openRaftWal } from '../../../coordinator/process/raft-wal.ts'
 import { SnapshotCorruptError, SnapshotFiles } from '../../../coordinator/process/snapshot-files.ts'
 import type { LogEntry, SnapshotMeta } from '../../../coordinator/raft/entry.ts'
-import { asLogIndex, asMemberId, asTerm, asWriteId } from '../../../coordinator/raft/ids.ts'
+import { asDiskWriteId, asLogIndex, asMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import { EMPTY_SNAPSHOT } from '../../../coordinator/raft/state.ts'
 import { WalCorruptError, WalForeignError } from '../../../runtime/storage/wal/errors.ts'
 import { eventually } from './ensemble.ts'
@@ -56,9 +56,9 @@ describe('the log', () => {
     const first = open()
     expect(first.stored).toEqual({ hardState: { term: 0, votedFor: null }, entries: [] })
     const hardState = { term: asTerm(2), votedFor: asMemberId('coordinator-3') }
-    first.storage.persist({ write: asWriteId(1), hardState, entries: run(1, 5) })
+    first.storage.persist({ write: asDiskWriteId(1), hardState, entries: run(1, 5) })
     first.storage.persist({
-      write: asWriteId(2),
+      write: asDiskWriteId(2),
       truncateFrom: asLogIndex(4),
       entries: [entry(4, 2, null), entry(5, 2, '')],
     })
@@ -80,9 +80,9 @@ describe('the log', () => {
   test('what a snapshot stands for is dropped; the hard state that lay there is not lost', async () => {
     const { storage, durable, wal } = open()
     const hardState = { term: asTerm(1), votedFor: asMemberId('coordinator-2') }
-    storage.persist({ write: asWriteId(1), hardState })
+    storage.persist({ write: asDiskWriteId(1), hardState })
     for (let n = 0; n < 50; n += 1) {
-      storage.persist({ write: asWriteId(n + 2), entries: run(10 * n + 1, 10 * n + 10) })
+      storage.persist({ write: asDiskWriteId(n + 2), entries: run(10 * n + 1, 10 * n + 10) })
       await eventually('durable', () => durable() === n + 2)
     }
     const before = segments()
@@ -99,9 +99,9 @@ describe('the log', () => {
 
   test('an installed snapshot replaces the log', async () => {
     const { storage, wal } = open()
-    storage.persist({ write: asWriteId(1), entries: run(1, 20) })
-    storage.installed(asWriteId(2), metaOf(100, 3))
-    storage.persist({ write: asWriteId(3), entries: run(101, 103, 3) })
+    storage.persist({ write: asDiskWriteId(1), entries: run(1, 20) })
+    storage.installed(asDiskWriteId(2), metaOf(100, 3))
+    storage.persist({ write: asDiskWriteId(3), entries: run(101, 103, 3) })
     await wal.close()
     const again = open({ snapshot: metaOf(100, 3) })
     expect(indexes(again.stored.entries)).toEqual(['101t3', '102t3', '103t3'])
@@ -111,7 +111,7 @@ describe('the log', () => {
 
   test('another member’s log is refused', async () => {
     const { storage, wal } = open()
-    storage.persist({ write: asWriteId(1), entries: run(1, 2) })
+    storage.persist({ write: asDiskWriteId(1), entries: run(1, 2) })
     await wal.close()
     expect(() => open({ owner: 'coordinator-2' })).toThrow(WalForeignError)
   })

@@ -1,15 +1,15 @@
 import { connect, type Socket } from 'node:net'
 import type { Address } from '../../../protocol/transport.ts'
 import { PacketSplitter } from '../../../protocol/zookeeper/frames.ts'
-import type { OpName, RequestOf, ResponseOf, ZkRequest } from '../../../protocol/zookeeper/ops.ts'
-import { XIDS } from '../../../protocol/zookeeper/ops.ts'
+import type { OpName, ZkRequest, ZkRequestOfOp, ZkResponseOfOp } from '../../../protocol/zookeeper/ops.ts'
+import { RESERVED_XIDS } from '../../../protocol/zookeeper/ops.ts'
 import {
   decodeConnectResponse,
-  decodeNotification,
-  decodeResponse,
+  decodeResponseBody,
+  decodeWatchNotification,
   encodeConnectRequest,
   encodeRequest,
-  readReply,
+  splitReplyHeaderAndBody,
 } from '../../../protocol/zookeeper/packets.ts'
 import type { Stat, WatcherEvent } from '../../../protocol/zookeeper/records.ts'
 
@@ -22,7 +22,7 @@ export interface Reply<N extends OpName = OpName> {
   readonly xid: number
   readonly zxid: number
   readonly err: number
-  readonly response: ResponseOf<N> | null
+  readonly response: ZkResponseOfOp<N> | null
 }
 
 interface Awaited {
@@ -115,9 +115,9 @@ export class RawClient {
   }
 
   #onPacket(packet: Uint8Array): void {
-    const { header, body: payload } = readReply(packet)
-    if (header.xid === XIDS.notification) {
-      const event = decodeNotification(payload)
+    const { header, body: payload } = splitReplyHeaderAndBody(packet)
+    if (header.xid === RESERVED_XIDS.notification) {
+      const event = decodeWatchNotification(payload)
       this.events.push(event)
       this.arrivals.push(event)
       return
@@ -126,15 +126,15 @@ export class RawClient {
     if (next === undefined || next.xid !== header.xid)
       throw new Error(`reply ${header.xid}, awaited ${next?.xid}`)
     this.lastZxid = Math.max(this.lastZxid, header.zxid)
-    const response = header.err === 0 && next.type !== null ? decodeResponse(next.type, payload) : null
+    const response = header.err === 0 && next.type !== null ? decodeResponseBody(next.type, payload) : null
     const reply: Reply = { ...header, response }
     this.arrivals.push(reply)
     next.resolve(reply)
   }
 
-  request<N extends OpName>(request: RequestOf<N>): Promise<Reply<N>> {
+  request<N extends OpName>(request: ZkRequestOfOp<N>): Promise<Reply<N>> {
     this.#lastXid += 1
-    const xid = request.type === 'ping' ? XIDS.ping : this.#lastXid
+    const xid = request.type === 'ping' ? RESERVED_XIDS.ping : this.#lastXid
     return new Promise<Reply>((resolve, reject) => {
       if (this.#socket.destroyed) return reject(new Disconnected(request.type))
       this.#waiting.push({ xid, type: request.type, resolve, reject })

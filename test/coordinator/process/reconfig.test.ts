@@ -3,11 +3,11 @@ import type { Identification } from '../../../client/coordinator/api.ts'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import type { CoordinatorOptions } from '../../../coordinator/process/options.ts'
 import {
-  formatEnsembleRow,
+  formatEnsembleConfigLine,
   parseEnsembleConfig,
   placeholderElectionPort,
 } from '../../../coordinator/znodes/ensemble-rows.ts'
-import { digestIdOf } from '../../../protocol/zookeeper/digest.ts'
+import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 
 const CONFIG = '/zookeeper/config'
@@ -36,7 +36,7 @@ function rowOf(ensemble: Ensemble, number: number, role: 'participant' | 'observ
   const member = ensemble.members[number - 1]
   if (member === undefined) throw new RangeError(`${number}`)
   const { host, peerPort, clientPort } = member
-  return formatEnsembleRow({
+  return formatEnsembleConfigLine({
     number,
     host,
     peerPort,
@@ -109,7 +109,7 @@ describe('reconfig', () => {
 
   test('of a cluster with an identity only who shows it may ask, also at this machine', async () => {
     const operator = { scheme: 'digest', auth: 'catenary:secret' }
-    const ensemble = await three(3, { trusted: [{ scheme: 'digest', id: digestIdOf(operator.auth) }] })
+    const ensemble = await three(3, { trusted: [{ scheme: 'digest', id: aclDigestId(operator.auth) }] })
     const unauthenticated = clientOf(ensemble)
     await founded(unauthenticated)
     expect(await code(unauthenticated.reconfig({ leaving: '2,3' }))).toBe('NO_AUTH')

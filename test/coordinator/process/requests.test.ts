@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
-import { EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
+import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { RawClient, textOf, utf8 } from './raw-client.ts'
 
@@ -66,7 +66,7 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     client.arrivals.length = 0
     await Promise.all([client.set('/watched', 'new'), client.set('/watched', 'newer')])
     expect(client.arrivals.map((arrival) => ('path' in arrival ? arrival.type : arrival.err))).toEqual([
-      EVENT_TYPES.dataChanged,
+      WATCH_EVENT_TYPES.dataChanged,
       0,
       0,
     ])
@@ -79,8 +79,8 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     await other.create('/announced')
     await eventually('two events', () => client.events.length >= 2)
     expect(client.events.slice(-2).map(({ type, path }) => [type, path])).toEqual([
-      [EVENT_TYPES.created, '/announced'],
-      [EVENT_TYPES.childrenChanged, '/'],
+      [WATCH_EVENT_TYPES.created, '/announced'],
+      [WATCH_EVENT_TYPES.childrenChanged, '/'],
     ])
     await other.close()
   })

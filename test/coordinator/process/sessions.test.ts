@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
+import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { Disconnected, Expired, type RawClient } from './raw-client.ts'
 
@@ -25,7 +25,7 @@ test('an ephemeral outlives its connection, not its session, and its watchers he
   await witness.sync()
   await witness.stat('/mortal', true)
   await eventually('the ephemeral is gone', () =>
-    witness.events.some(({ type, path }) => type === EVENT_TYPES.deleted && path === '/mortal'),
+    witness.events.some(({ type, path }) => type === WATCH_EVENT_TYPES.deleted && path === '/mortal'),
   )
   const livedMs = performance.now() - heardMs
   expect(livedMs).toBeGreaterThan(TIMEOUT_MS)

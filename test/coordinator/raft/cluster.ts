@@ -8,18 +8,23 @@
 import type { LogEntry, SnapshotMeta } from '../../../coordinator/raft/entry.ts'
 import type { RaftEvent } from '../../../coordinator/raft/events.ts'
 import type { LogIndex, MemberId } from '../../../coordinator/raft/ids.ts'
-import { asLogIndex, asMemberId, asProposalId, asReadId } from '../../../coordinator/raft/ids.ts'
+import { asLogIndex, asMemberId, asProposalId, asReadIndexRequestId } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../../coordinator/raft/limits.ts'
 import type { Membership, RaftMember } from '../../../coordinator/raft/membership.ts'
 import { membershipAt, newestMembership } from '../../../coordinator/raft/membership.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
-import { fromWire, toWire } from '../../../coordinator/raft/messages.ts'
+import { raftMessageFromArray, raftMessageToArray } from '../../../coordinator/raft/messages.ts'
 import { invariant } from '../../../protocol/invariants.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
-import { RaftObserver } from '../../../sim/observer/raft-observer.ts'
-import type { CoordinatorView } from '../../../sim/observer/view.ts'
-import { diskWithSnapshot, type RaftEffect, type RaftEffects, RaftNode } from '../../../sim/raft-node.ts'
+import { RaftInvariantObserver } from '../../../sim/observer/raft-observer.ts'
+import type { ObservedCoordinator } from '../../../sim/observer/view.ts'
+import {
+  diskContentWithSnapshot,
+  type RaftEffect,
+  type RaftEffectRecorder,
+  RaftNode,
+} from '../../../sim/raft-node.ts'
 import { checkDurableOnMajority, checkElectionSafety, isSameEntry } from '../../../sim/rules/raft.ts'
 import { bytesOf, textOf } from './member.ts'
 
@@ -40,7 +45,7 @@ const SMALL: RaftLimits = {
 }
 
 /** A member, with its state machine. */
-interface Node extends CoordinatorView {
+interface Node extends ObservedCoordinator {
   readonly id: MemberId
   readonly member: RaftNode
   applied: LogIndex
@@ -86,7 +91,7 @@ export class Cluster {
   #network: { readonly from: MemberId; readonly to: MemberId; readonly message: RaftMessage }[] = []
   #past: { readonly from: MemberId; readonly to: MemberId; readonly message: RaftMessage }[] = []
   #cut = new Set<MemberId>()
-  readonly #observer: RaftObserver
+  readonly #observer: RaftInvariantObserver
   /** The digest of the state machine after each committed entry. */
   #digests: number[] = [0]
   #leaders = new Map<number, string>()
@@ -119,7 +124,7 @@ export class Cluster {
     this.#founders = ids.slice(0, size)
     this.nodes = ids.map((id) => this.#newNode(asMemberId(id)))
     const view = { coordinators: this.nodes, servers: [] }
-    this.#observer = new RaftObserver(view, (entry, who) => this.#onCommitted(entry, who))
+    this.#observer = new RaftInvariantObserver(view, (entry, who) => this.#onCommitted(entry, who))
   }
 
   /** Runs one random event. */
@@ -279,7 +284,7 @@ export class Cluster {
     if (this.#cut.has(packet.from) || this.#cut.has(packet.to)) return
     const to = this.nodes.find((node) => node.id === packet.to)
     if (to?.member.up !== true) return
-    const message = fromWire(toWire(packet.message))
+    const message = raftMessageFromArray(raftMessageToArray(packet.message))
     if (message === null) throw new Error(`not readable: ${JSON.stringify(packet.message)}`)
     this.#feed(to, { type: 'message', from: packet.from, message })
   }
@@ -316,7 +321,7 @@ export class Cluster {
     const torn = member.pending[survive]
     // A crash in the middle of an install: the snapshot is stored, but the old log is not deleted yet.
     if (torn?.type === 'install' && this.#rng.chance(0.5))
-      member.disk = diskWithSnapshot(member.disk, torn.snapshot, true)
+      member.disk = diskContentWithSnapshot(member.disk, torn.snapshot, true)
     member.start(survive)
     const { index, digest } = readSnapshot(member.disk.snapshot.bytes)
     Object.assign(node, { applied: asLogIndex(index), digest, incarnation: node.incarnation + 1 })
@@ -353,14 +358,14 @@ export class Cluster {
   #read(node: Node): void {
     this.#serial += 1
     this.#reads.set(`${node.id}/${node.incarnation}/${this.#serial}`, this.counts.commits)
-    this.#feed(node, { type: 'read-index', id: asReadId(this.#serial) })
+    this.#feed(node, { type: 'read-index', id: asReadIndexRequestId(this.#serial) })
   }
 
   #feed(node: Node, event: RaftEvent): void {
     this.#perform(node, node.member.step(event))
   }
 
-  #perform(node: Node, effects: RaftEffects): void {
+  #perform(node: Node, effects: RaftEffectRecorder): void {
     if (!node.member.up) return
     this.#observer.look(node)
     for (const effect of effects.all) this.#check(node, effect)

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import type { PersistRecord, RaftOutbox } from '../../../coordinator/raft/events.ts'
-import { asLogIndex, asMemberId, asTerm, asWriteId } from '../../../coordinator/raft/ids.ts'
+import type { RaftDiskWrite, RaftOutbox } from '../../../coordinator/raft/events.ts'
+import { asDiskWriteId, asLogIndex, asMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import { checkRaftLimits, DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import { RaftLog } from '../../../coordinator/raft/log.ts'
 import { PendingDiskWrites } from '../../../coordinator/raft/pending-disk-writes.ts'
@@ -61,7 +61,7 @@ describe('term, vote and log never change unless something is persisted (Raft, F
       commit: asLogIndex(0),
       entries: logOf(1, 4).slice(1),
     })
-    const records: readonly PersistRecord[] = effects.of('persist').map(({ record }) => record)
+    const records: readonly RaftDiskWrite[] = effects.of('persist').map(({ record }) => record)
     expect(records.map(({ write }) => write)).toEqual([1, 2])
     expect(effects.of('send').map(({ after }) => after)).toEqual([2])
   })
@@ -84,12 +84,12 @@ describe('the write ledger', () => {
     ledger.issueLog(asLogIndex(5))
     ledger.truncated(asLogIndex(3))
     ledger.issueLog(asLogIndex(4))
-    ledger.onDurable(asWriteId(1))
+    ledger.onDurable(asDiskWriteId(1))
     expect(ledger.durableLast).toBe(3)
-    ledger.onDurable(asWriteId(2))
-    ledger.onDurable(asWriteId(1))
+    ledger.onDurable(asDiskWriteId(2))
+    ledger.onDurable(asDiskWriteId(1))
     expect(ledger.durableLast).toBe(4)
-    expect(() => ledger.onDurable(asWriteId(3))).toThrow(RangeError)
+    expect(() => ledger.onDurable(asDiskWriteId(3))).toThrow(RangeError)
   })
 })
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { isUpToDate } from '../../../coordinator/raft/election.ts'
-import { asLogIndex, asTerm, asWriteId } from '../../../coordinator/raft/ids.ts'
+import { isCandidateLogUpToDate } from '../../../coordinator/raft/election.ts'
+import { asDiskWriteId, asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import { RaftLog } from '../../../coordinator/raft/log.ts'
 import type { PreVoteRequest, RaftMessage, VoteRequest } from '../../../coordinator/raft/messages.ts'
@@ -33,7 +33,10 @@ const heartbeat = (term: number): RaftMessage => ({
 })
 const upToDate = (candidate: readonly number[], voter: readonly number[]) => {
   const log = new RaftLog(EMPTY_SNAPSHOT, logOf(...voter))
-  return isUpToDate({ lastTerm: asTerm(candidate.at(-1) ?? 0), lastIndex: asLogIndex(candidate.length) }, log)
+  return isCandidateLogUpToDate(
+    { lastTerm: asTerm(candidate.at(-1) ?? 0), lastIndex: asLogIndex(candidate.length) },
+    log,
+  )
 }
 
 describe('the election restriction (Raft §5.4.1)', () => {
@@ -244,7 +247,7 @@ describe('terms (Raft §5.1)', () => {
     const effects = leader.receive(B, { type: 'vote-reply', term: asTerm(5), granted: false })
     expect([leader.raft.role.type, leader.raft.term, leader.raft.votedFor]).toEqual(['follower', 5, null])
     expect(effects.of('persist')[0]?.record).toEqual({
-      write: asWriteId(3),
+      write: asDiskWriteId(3),
       hardState: { term: 5, votedFor: null },
     })
   })

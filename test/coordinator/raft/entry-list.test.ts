@@ -1,7 +1,7 @@
 /** Compares the entry list with a plain array under random operations. */
 import { describe, expect, test } from 'vitest'
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
-import { COMMANDS_PER_BUFFER, EntryList } from '../../../coordinator/raft/entry-list.ts'
+import { COMMANDS_PER_BUFFER, PackedLogEntryList } from '../../../coordinator/raft/entry-list.ts'
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
@@ -23,7 +23,7 @@ const gist = ({ term, index, command }: LogEntry) =>
 
 test.each([1, 2, 3, 4])('is what an array would be: seed %i', (seed) => {
   const rng = new Rng(seed)
-  const list = new EntryList()
+  const list = new PackedLogEntryList()
   let model: LogEntry[] = []
   let next = 1 + rng.below(1000)
   const given: { readonly entries: LogEntry[]; readonly gists: unknown[] }[] = []
@@ -63,7 +63,7 @@ test.each([1, 2, 3, 4])('is what an array would be: seed %i', (seed) => {
 
 describe('an empty list', () => {
   test('has nothing at any position', () => {
-    const list = new EntryList()
+    const list = new PackedLogEntryList()
     list.truncate(0)
     list.dropFirst(5)
     expect([list.length, list.at(0), list.termAt(0), list.slice(0, 9)]).toEqual([0, null, null, []])

@@ -5,9 +5,9 @@ import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../../coordinator/raft/
 import type { RaftMessage, RaftMessageType } from '../../../coordinator/raft/messages.ts'
 import type { LeaderState } from '../../../coordinator/raft/state.ts'
 import {
-  EMPTY_DISK,
-  type RaftDisk,
-  RaftEffects,
+  EMPTY_RAFT_DISK_CONTENT,
+  type RaftDiskContent,
+  RaftEffectRecorder,
   RaftNode,
   type RaftNodeOptions,
 } from '../../../sim/raft-node.ts'
@@ -69,7 +69,7 @@ export class Member extends RaftNode {
   }
 }
 
-export class Effects extends RaftEffects {
+export class Effects extends RaftEffectRecorder {
   /** Returns the sent messages of one type, each with its receiver and the disk write that it waits for. */
   sent<Type extends RaftMessageType>(type: Type, to?: MemberId) {
     return this.of('send').flatMap((effect) =>
@@ -106,8 +106,8 @@ export const logOf = (...terms: number[]): LogEntry[] =>
  * Builds a member's disk: its current term, a log with entries of these `terms`, and `more` entries after
  * them.
  */
-export const diskOf = (term: number, terms: readonly number[], ...more: LogEntry[]): RaftDisk => ({
-  ...EMPTY_DISK,
+export const diskOf = (term: number, terms: readonly number[], ...more: LogEntry[]): RaftDiskContent => ({
+  ...EMPTY_RAFT_DISK_CONTENT,
   hardState: { term: asTerm(term), votedFor: null },
   entries: [...logOf(...terms), ...more],
 })

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
-import type { RejectReason } from '../../../coordinator/raft/events.ts'
+import type { ProposalRejectReason } from '../../../coordinator/raft/events.ts'
 import { asLogIndex, asMemberId, asProposalId, asTerm, type MemberId } from '../../../coordinator/raft/ids.ts'
 import { decodeMembership, encodeMembership, type RaftMember } from '../../../coordinator/raft/membership.ts'
 import { A, B, bytesOf, C, diskOf, type Effects, elect, Member } from './member.ts'
@@ -11,7 +11,7 @@ const learner = (id: MemberId): RaftMember => ({ ...voter(id), voter: false })
 
 const change = (member: Member, ...members: RaftMember[]): Effects =>
   member.step({ type: 'change-membership', id: asProposalId(9), members })
-const refused = (effects: Effects): (RejectReason | undefined)[] =>
+const refused = (effects: Effects): (ProposalRejectReason | undefined)[] =>
   effects.of('rejected').map(({ reason }) => reason)
 
 /** Tells the leader that the member `from` has its whole log. */

@@ -3,7 +3,7 @@ import { Packr } from 'msgpackr'
 import { describe, expect, test } from 'vitest'
 import { asLogIndex, asMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import type { RaftMessage, RaftMessageType } from '../../../coordinator/raft/messages.ts'
-import { fromWire, toWire } from '../../../coordinator/raft/messages.ts'
+import { raftMessageFromArray, raftMessageToArray } from '../../../coordinator/raft/messages.ts'
 
 const count = fc.nat({ max: Number.MAX_SAFE_INTEGER - 100 })
 const term = count.map(asTerm)
@@ -125,7 +125,7 @@ describe('the wire form of messages', () => {
   test('every message comes back as it was', () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
-        expect(fromWire(toWire(message))).toEqual(message)
+        expect(raftMessageFromArray(raftMessageToArray(message))).toEqual(message)
       }),
     )
   })
@@ -133,8 +133,10 @@ describe('the wire form of messages', () => {
   test('through msgpack, too', () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
-        const read = fromWire(packr.unpack(packr.pack(toWire(message))))
-        expect(read === null ? null : toWire(read).flat(3)).toEqual(toWire(message).flat(3).map(asBuffer))
+        const read = raftMessageFromArray(packr.unpack(packr.pack(raftMessageToArray(message))))
+        expect(read === null ? null : raftMessageToArray(read).flat(3)).toEqual(
+          raftMessageToArray(message).flat(3).map(asBuffer),
+        )
       }),
     )
   })
@@ -142,7 +144,7 @@ describe('the wire form of messages', () => {
   test('a field that a newer release has added at the end is skipped', () => {
     fc.assert(
       fc.property(anyMessage, fc.anything(), (message, added) => {
-        expect(fromWire([...toWire(message), added])).toEqual(message)
+        expect(raftMessageFromArray([...raftMessageToArray(message), added])).toEqual(message)
       }),
     )
   })
@@ -150,14 +152,14 @@ describe('the wire form of messages', () => {
   test('garbage is null, never an exception', () => {
     fc.assert(
       fc.property(fc.anything(), (garbage) => {
-        expect(fromWire(garbage)).toBe(null)
+        expect(raftMessageFromArray(garbage)).toBe(null)
       }),
     )
     const nearly = fc.tuple(fc.nat(12), fc.array(fc.anything(), { maxLength: 8 }))
     fc.assert(
       fc.property(nearly, ([code, fields]) => {
-        const message = fromWire([code, ...fields])
-        if (message !== null) expect(fromWire(toWire(message))).toEqual(message)
+        const message = raftMessageFromArray([code, ...fields])
+        if (message !== null) expect(raftMessageFromArray(raftMessageToArray(message))).toEqual(message)
       }),
     )
   })
@@ -166,19 +168,19 @@ describe('the wire form of messages', () => {
     const damage = fc.tuple(anyMessage, fc.nat(8), fc.anything())
     fc.assert(
       fc.property(damage, ([message, at, garbage]) => {
-        const array = toWire(message)
-        expect(fromWire(array.slice(0, -1))).toBe(null)
+        const array = raftMessageToArray(message)
+        expect(raftMessageFromArray(array.slice(0, -1))).toBe(null)
         array[at % array.length] = garbage
-        const read = fromWire(array)
-        if (read !== null) expect(fromWire(toWire(read))).toEqual(read)
+        const read = raftMessageFromArray(array)
+        if (read !== null) expect(raftMessageFromArray(raftMessageToArray(read))).toEqual(read)
       }),
     )
   })
 
   test('ranges: no negative, fractional or inexact number, no log with a gap or a falling term', () => {
-    for (const n of [-1, 0.5, 2 ** 53, Number.NaN, '1', 1n]) expect(fromWire([11, n])).toBe(null)
+    for (const n of [-1, 0.5, 2 ** 53, Number.NaN, '1', 1n]) expect(raftMessageFromArray([11, n])).toBe(null)
     const append = (prev: readonly number[], ...entries: (number | null)[]) =>
-      fromWire([5, 4, 1, ...prev, 0, entries])
+      raftMessageFromArray([5, 4, 1, ...prev, 0, entries])
     expect(append([3, 2], 2, 4, null)).not.toBe(null)
     expect(append([3, 2], 2, 5, null)).toBe(null) // a gap
     expect(append([3, 2], 1, 4, null)).toBe(null) // a decreasing term

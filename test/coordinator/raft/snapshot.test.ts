@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { SnapshotMeta } from '../../../coordinator/raft/entry.ts'
-import type { SnapshotPart } from '../../../coordinator/raft/events.ts'
+import type { SnapshotChunkFromDisk } from '../../../coordinator/raft/events.ts'
 import { asLogIndex, asMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import type { SnapshotChunk, SnapshotReply } from '../../../coordinator/raft/messages.ts'
 import { trimRaftLogToBytes } from '../../../coordinator/raft/snapshot.ts'
@@ -13,7 +13,7 @@ const metaOf = (lastIndex: number, lastTerm: number): SnapshotMeta => ({
 const STATE = 'the whole state'
 const limits = { snapshotChunkBytesMax: 6, snapshotRetryTicks: 4, retainedEntriesMax: 0 }
 
-const part = (meta: SnapshotMeta, offset: number): SnapshotPart => ({
+const part = (meta: SnapshotMeta, offset: number): SnapshotChunkFromDisk => ({
   meta,
   offset,
   bytes: bytesOf(STATE.slice(offset, offset + 6)),
@@ -50,7 +50,7 @@ const emptyLog = (leader: Member) =>
     round: 1,
     outcome: { type: 'conflict', prevIndex: asLogIndex(4), xTerm: null, xIndex: null, xLen: asLogIndex(0) },
   })
-const read = (leader: Member, of: SnapshotPart) =>
+const read = (leader: Member, of: SnapshotChunkFromDisk) =>
   leader.step({ type: 'snapshot-chunk-read', to: B, ...of }).sent('snapshot-chunk', B)
 const reply = (serial: number, nextOffset: number, installed = false): SnapshotReply => ({
   type: 'snapshot-reply',

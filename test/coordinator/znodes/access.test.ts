@@ -1,30 +1,30 @@
 import { describe, expect, test, vi } from 'vitest'
-import { isAllowed, OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
-import type { CommandOp } from '../../../coordinator/znodes/command.ts'
+import { isAllowedByAcl, OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
+import type { ZnodeCommandOp } from '../../../coordinator/znodes/command.ts'
 import {
-  identitiesOfAddress,
+  identitiesOfIpAddress,
   NO_IDENTITIES,
   parseIdentities,
   SUPERUSER,
   withIdentity,
 } from '../../../coordinator/znodes/identities.ts'
-import { isInNetwork, parseNetwork } from '../../../coordinator/znodes/networks.ts'
+import { isAddressInCidrNetwork, parseCidrNetwork } from '../../../coordinator/znodes/networks.ts'
 import {
+  answerMultiRead,
   countDescendants,
   listOwnEphemerals,
   readAcl,
   readFromTree,
-  readMulti,
   whoAmI,
 } from '../../../coordinator/znodes/reads.ts'
 import { nodeAt } from '../../../coordinator/znodes/tree.ts'
-import { digestIdOf } from '../../../protocol/zookeeper/digest.ts'
+import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import { ZK_ERRORS, type ZkErrorName } from '../../../protocol/zookeeper/errors.ts'
-import { PERMS } from '../../../protocol/zookeeper/ops.ts'
+import { ACL_PERMISSION_BITS } from '../../../protocol/zookeeper/ops.ts'
 import type { Acl, AclIdentity } from '../../../protocol/zookeeper/records.ts'
 import { check, create, LOCALHOST, multi, OPEN, openTree, remove, setData, utf8 } from './tree-driver.ts'
 
-const digest = (text: string): AclIdentity => ({ scheme: 'digest', id: digestIdOf(text) })
+const digest = (text: string): AclIdentity => ({ scheme: 'digest', id: aclDigestId(text) })
 const ANN = withIdentity(LOCALHOST, digest('ann:1'))
 const BOB = withIdentity(LOCALHOST, digest('bob:2'))
 const ROOT_USER = withIdentity(LOCALHOST, SUPERUSER)
@@ -42,13 +42,13 @@ function furnished() {
   for (const op of [create('/open'), create('/open/child'), create('/ephemeral', 1), create('/locked')])
     world.write(op)
   world.write(create('/locked/child'))
-  world.write(setAcl('/locked', annMay(PERMS.all)))
+  world.write(setAcl('/locked', annMay(ACL_PERMISSION_BITS.all)))
   return world
 }
 
 describe('the first check that fails decides', () => {
   const BAD_ACL: Acl[] = [{ perms: 31, id: { scheme: 'nobody', id: 'x' } }]
-  const rows: readonly (readonly [ZkErrorName, CommandOp])[] = [
+  const rows: readonly (readonly [ZkErrorName, ZnodeCommandOp])[] = [
     // create checks, in order: flags, path, ACL, parent, CREATE, full path, exists, ephemeral parent
     ['BadArguments', create('none', 9, BAD_ACL)],
     ['BadArguments', create('none', 0, BAD_ACL)],
@@ -115,7 +115,7 @@ describe('ACLs', () => {
       expect(write(op, ANN).err).toBe(0)
     }
     expect(write(setAcl('/locked', OPEN), BOB).err).toBe(ZK_ERRORS.NoAuth)
-    expect(write(setAcl('/locked', annMay(PERMS.read)), ROOT_USER).err).toBe(0)
+    expect(write(setAcl('/locked', annMay(ACL_PERMISSION_BITS.read)), ROOT_USER).err).toBe(0)
     expect(write(setData('/locked'), ANN).err).toBe(ZK_ERRORS.NoAuth)
   })
 
@@ -129,7 +129,7 @@ describe('ACLs', () => {
   test('a setACL counts aversion and nothing else, and fires nothing', () => {
     const { driver, write } = furnished()
     const before = driver.stat('/open')
-    const { response, changes } = write(setAcl('/open', annMay(PERMS.all), 0))
+    const { response, changes } = write(setAcl('/open', annMay(ACL_PERMISSION_BITS.all), 0))
     expect(response).toEqual({ type: 'setACL', stat: { ...before, aversion: 1 } })
     expect(changes).toEqual([])
   })
@@ -146,12 +146,12 @@ describe('ACLs', () => {
 
   test('a reader who is no administrator sees digests without their secret', () => {
     const { driver, write } = openTree()
-    const world = { perms: PERMS.read, id: { scheme: 'world', id: 'anyone' } }
-    write(create('/a', 0, [...annMay(PERMS.all), world]))
+    const world = { perms: ACL_PERMISSION_BITS.read, id: { scheme: 'world', id: 'anyone' } }
+    write(create('/a', 0, [...annMay(ACL_PERMISSION_BITS.all), world]))
     const shown = (identities: typeof ANN) => readAcl(driver.tree, '/a', identities).response
     expect(shown(ANN)).toMatchObject({ acl: [{ id: digest('ann:1') }, world] })
     expect(shown(BOB)).toMatchObject({ acl: [{ id: { scheme: 'digest', id: 'ann:x' } }, world] })
-    write(setAcl('/a', annMay(PERMS.all)), ANN)
+    write(setAcl('/a', annMay(ACL_PERMISSION_BITS.all)), ANN)
     expect(readAcl(driver.tree, '/a', BOB).err).toBe(ZK_ERRORS.NoAuth)
     expect(readAcl(driver.tree, '/none', BOB).err).toBe(ZK_ERRORS.NoNode)
   })
@@ -191,13 +191,13 @@ describe('identities', () => {
       ],
     })
     expect(parseIdentities(NO_IDENTITIES)).toEqual([])
-    expect(identitiesOfAddress('::ffff:10.0.0.1')).toBe('ip:10.0.0.1')
+    expect(identitiesOfIpAddress('::ffff:10.0.0.1')).toBe('ip:10.0.0.1')
   })
 
   test('digests are those of ZooKeeper', () => {
-    expect(digestIdOf('u:p')).toBe('u:Jq7wMyA/w2Vd5WIDAKdu4OIIFEQ=')
-    expect(digestIdOf('super:test')).toBe('super:D/InIHSb7yEEbrWz8b9l71RjZJU=')
-    expect(digestIdOf(utf8(`é:${'x'.repeat(200)}`))).toMatch(/^é:[A-Za-z0-9+/]{27}=$/)
+    expect(aclDigestId('u:p')).toBe('u:Jq7wMyA/w2Vd5WIDAKdu4OIIFEQ=')
+    expect(aclDigestId('super:test')).toBe('super:D/InIHSb7yEEbrWz8b9l71RjZJU=')
+    expect(aclDigestId(utf8(`é:${'x'.repeat(200)}`))).toMatch(/^é:[A-Za-z0-9+/]{27}=$/)
   })
 
   test.each([
@@ -212,7 +212,7 @@ describe('identities', () => {
     ['fd00::1', 'fd00:0:0:0:0:0:0:1', true],
     ['10.1.2.3', '::/0', false],
   ])('%s in %s: %s', (address, network, expected) => {
-    expect(isInNetwork(address, network)).toBe(expected)
+    expect(isAddressInCidrNetwork(address, network)).toBe(expected)
   })
 
   test.each([
@@ -226,14 +226,14 @@ describe('identities', () => {
     '1:2',
     'host',
     '1.2.3.4/-1',
-  ])('no network: %s', (text) => expect(parseNetwork(text)).toBeNull())
+  ])('no network: %s', (text) => expect(parseCidrNetwork(text)).toBeNull())
 
   test('an ACL of addresses', () => {
-    const acl = [{ perms: PERMS.read, id: { scheme: 'ip', id: '127.0.0.0/8' } }]
-    expect(isAllowed(acl, PERMS.read, LOCALHOST)).toBe(true)
-    expect(isAllowed(acl, PERMS.write, LOCALHOST)).toBe(false)
-    expect(isAllowed(acl, PERMS.read, identitiesOfAddress('10.0.0.1'))).toBe(false)
-    expect(isAllowed(OPEN_ACL, PERMS.admin, NO_IDENTITIES)).toBe(true)
+    const acl = [{ perms: ACL_PERMISSION_BITS.read, id: { scheme: 'ip', id: '127.0.0.0/8' } }]
+    expect(isAllowedByAcl(acl, ACL_PERMISSION_BITS.read, LOCALHOST)).toBe(true)
+    expect(isAllowedByAcl(acl, ACL_PERMISSION_BITS.write, LOCALHOST)).toBe(false)
+    expect(isAllowedByAcl(acl, ACL_PERMISSION_BITS.read, identitiesOfIpAddress('10.0.0.1'))).toBe(false)
+    expect(isAllowedByAcl(OPEN_ACL, ACL_PERMISSION_BITS.admin, NO_IDENTITIES)).toBe(true)
   })
 })
 
@@ -272,7 +272,7 @@ describe('what a session and a subtree hold', () => {
       { type: 'getChildren', path: '/locked', watch: false },
       { type: 'getChildren', path: '/open', watch: false },
     ] as const
-    expect(readMulti(driver.tree, { type: 'multiRead', ops }, BOB)).toMatchObject({
+    expect(answerMultiRead(driver.tree, { type: 'multiRead', ops }, BOB)).toMatchObject({
       err: 0,
       response: {
         results: [

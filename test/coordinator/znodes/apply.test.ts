@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { applyToTree, buildSessionId } from '../../../coordinator/znodes/apply.ts'
+import { applyCommandToTree, buildSessionId } from '../../../coordinator/znodes/apply.ts'
 import type { ZnodeCommand } from '../../../coordinator/znodes/command.ts'
 import { NO_IDENTITIES } from '../../../coordinator/znodes/identities.ts'
 import { isValidPath, sequenceSuffix } from '../../../coordinator/znodes/paths.ts'
 import { readFromTree } from '../../../coordinator/znodes/reads.ts'
 import { nodeAt } from '../../../coordinator/znodes/tree.ts'
-import { nextVersion } from '../../../coordinator/znodes/writes.ts'
+import { nextZnodeVersion } from '../../../coordinator/znodes/writes.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorName, zkErrorName } from '../../../protocol/zookeeper/errors.ts'
 import type { MultiOp } from '../../../protocol/zookeeper/multi.ts'
@@ -162,7 +162,7 @@ describe('Stat', () => {
   })
 
   test('version counters wrap and skip -1', () => {
-    expect([0, 2 ** 31 - 1, -3, -2].map(nextVersion)).toEqual([1, -(2 ** 31), -2, 0])
+    expect([0, 2 ** 31 - 1, -3, -2].map(nextZnodeVersion)).toEqual([1, -(2 ** 31), -2, 0])
   })
 })
 
@@ -409,6 +409,6 @@ describe('sessions', () => {
       identities: null,
       op: { type: 'noop' },
     }
-    expect(() => applyToTree(tree, tree.zxid, noop)).toThrow(InvariantViolation)
+    expect(() => applyCommandToTree(tree, tree.zxid, noop)).toThrow(InvariantViolation)
   })
 })

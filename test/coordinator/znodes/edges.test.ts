@@ -3,14 +3,18 @@
  * request.
  */
 import { expect, test } from 'vitest'
-import { applyToTree, buildSessionId } from '../../../coordinator/znodes/apply.ts'
-import { type CommandOp, decodeCommand, encodeCommand } from '../../../coordinator/znodes/command.ts'
+import { applyCommandToTree, buildSessionId } from '../../../coordinator/znodes/apply.ts'
+import {
+  decodeZnodeCommand,
+  encodeZnodeCommand,
+  type ZnodeCommandOp,
+} from '../../../coordinator/znodes/command.ts'
 import { NO_IDENTITIES } from '../../../coordinator/znodes/identities.ts'
-import { restoreTree, snapshotTree } from '../../../coordinator/znodes/snapshot.ts'
-import { newTree } from '../../../coordinator/znodes/tree.ts'
-import type { FieldType, RecordLayout, Scalar } from '../../../protocol/zookeeper/jute.ts'
+import { decodeTreeSnapshot, encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
+import { newTreeWithBuiltInZnodes } from '../../../coordinator/znodes/tree.ts'
+import type { FieldType, JuteScalarType, RecordLayout } from '../../../protocol/zookeeper/jute.ts'
 import type { MultiOp } from '../../../protocol/zookeeper/multi.ts'
-import { OPS, type WriteOpName } from '../../../protocol/zookeeper/ops.ts'
+import { type WriteOpName, ZK_OPERATIONS } from '../../../protocol/zookeeper/ops.ts'
 
 const LONG = Number.MAX_SAFE_INTEGER
 const ANYONE = { scheme: 'world', id: 'anyone' }
@@ -18,7 +22,7 @@ const ALL = { perms: 31, id: ANYONE }
 const ACL = [ALL]
 
 /** Boundary values for each field type: the minimum, the maximum, empty values and large values. */
-const EDGES: { readonly [Type in Scalar]: readonly unknown[] } = {
+const EDGES: { readonly [Type in JuteScalarType]: readonly unknown[] } = {
   bool: [false, true],
   'bool?': [null, true],
   int: [0, -1, 2 ** 31 - 1, -(2 ** 31)],
@@ -52,18 +56,22 @@ const edgesOf = (type: FieldType): readonly unknown[] => {
 const requestsOf = ({ fields }: RecordLayout, ordinary: object): Record<string, unknown>[] =>
   fields.flatMap(([name, type]) => edgesOf(type).map((value) => ({ ...ordinary, [name]: value })))
 
-const WRITES = (Object.keys(OPS) as (keyof typeof OPS)[]).filter((name) => OPS[name].isWrite) as WriteOpName[]
+const WRITES = (Object.keys(ZK_OPERATIONS) as (keyof typeof ZK_OPERATIONS)[]).filter(
+  (name) => ZK_OPERATIONS[name].isWrite,
+) as WriteOpName[]
 const PARTS = ['create', 'create2', 'createContainer', 'createTTL', 'delete', 'setData', 'check'] as const
 
-function opsOf(name: WriteOpName): CommandOp[] {
+function opsOf(name: WriteOpName): ZnodeCommandOp[] {
   if (name === 'closeSession') return [{ type: name }]
   const parts = name === 'multi' ? PARTS : [name]
   const ops = parts.flatMap((part) => {
-    const { request } = OPS[part]
+    const { request } = ZK_OPERATIONS[part]
     const own = Object.fromEntries(request.fields.map(([field]) => [field, ORDINARY[field]]))
     return requestsOf(request, own).map((fields) => ({ type: part, ...fields }))
   })
-  return (name === 'multi' ? ops.map((op) => ({ type: name, ops: [op as MultiOp] })) : ops) as CommandOp[]
+  return (
+    name === 'multi' ? ops.map((op) => ({ type: name, ops: [op as MultiOp] })) : ops
+  ) as ZnodeCommandOp[]
 }
 
 const sameBytes = (a: Uint8Array, b: Uint8Array) => Buffer.compare(a, b) === 0
@@ -71,26 +79,26 @@ const sameBytes = (a: Uint8Array, b: Uint8Array) => Buffer.compare(a, b) === 0
 test.each(WRITES)('%s', (name) => {
   const ops = opsOf(name)
   expect(ops.length).toBeGreaterThan(0)
-  const tree = newTree()
+  const tree = newTreeWithBuiltInZnodes()
   const owner = { member: 1, connection: 1 }
   let zxid = 1
   const session = buildSessionId({ member: owner.member, zxid, timeWallMs: LONG })
   const command = { timeWallMs: LONG, owner, identities: NO_IDENTITIES }
-  applyToTree(tree, zxid, {
+  applyCommandToTree(tree, zxid, {
     ...command,
     session: 0n,
     order: 0,
     op: { type: 'create-session', timeoutMs: 2 ** 31 - 1 },
   })
-  const first: CommandOp = { type: 'create', path: '/a', data: null, acl: ACL, flags: 0 }
+  const first: ZnodeCommandOp = { type: 'create', path: '/a', data: null, acl: ACL, flags: 0 }
   for (const [i, op] of [first, ...ops].entries()) {
     const written = { ...command, session, order: i + 1, op }
-    const bytes = encodeCommand(written)
-    const read = decodeCommand(bytes)
-    expect(sameBytes(encodeCommand(read), bytes)).toBe(true)
-    applyToTree(tree, ++zxid, read)
+    const bytes = encodeZnodeCommand(written)
+    const read = decodeZnodeCommand(bytes)
+    expect(sameBytes(encodeZnodeCommand(read), bytes)).toBe(true)
+    applyCommandToTree(tree, ++zxid, read)
     if (i % 8 !== 0 && i < ops.length) continue
-    const snapshot = snapshotTree(tree)
-    expect(sameBytes(snapshotTree(restoreTree(snapshot)), snapshot)).toBe(true)
+    const snapshot = encodeTreeSnapshot(tree)
+    expect(sameBytes(encodeTreeSnapshot(decodeTreeSnapshot(snapshot)), snapshot)).toBe(true)
   }
 })

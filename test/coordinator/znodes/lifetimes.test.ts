@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { expiredZnodePaths, UNUSED_CONTAINER_MS } from '../../../coordinator/znodes/reaper.ts'
-import { restoreTree, snapshotTree } from '../../../coordinator/znodes/snapshot.ts'
+import { expiredZnodePaths, UNUSED_CONTAINER_TTL_MS } from '../../../coordinator/znodes/reaper.ts'
+import { decodeTreeSnapshot, encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
 import { nodeAt } from '../../../coordinator/znodes/tree.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { create, multi, OPEN, openTree, remove, setData, type TreeDriver, utf8 } from './tree-driver.ts'
@@ -37,8 +37,8 @@ describe('containers', () => {
     const { driver, write } = openTree()
     write(container('/c'))
     const born = driver.timeWallMs
-    expect(expiredZnodePaths(driver.tree, born + UNUSED_CONTAINER_MS, 10)).toEqual([])
-    expect(expiredZnodePaths(driver.tree, born + UNUSED_CONTAINER_MS + 1, 10)).toEqual(['/c'])
+    expect(expiredZnodePaths(driver.tree, born + UNUSED_CONTAINER_TTL_MS, 10)).toEqual([])
+    expect(expiredZnodePaths(driver.tree, born + UNUSED_CONTAINER_TTL_MS + 1, 10)).toEqual(['/c'])
   })
 
   test('nobody reaps an ordinary znode', () => {
@@ -134,7 +134,7 @@ describe('snapshots', () => {
     for (const op of [container('/c'), ttl('/t', 77), create('/zookeeper/quota/app')]) write(op)
     write(createText('/zookeeper/quota/app/zookeeper_limits', 'count=5,bytes=10'))
     write(create('/a', 0, [{ perms: 1, id: { scheme: 'ip', id: '10.0.0.0/8' } }]))
-    const restored = restoreTree(snapshotTree(driver.tree))
+    const restored = decodeTreeSnapshot(encodeTreeSnapshot(driver.tree))
     expect(restored).toEqual(driver.tree)
     expect([...restored.mortal]).toEqual(['/c', '/t'])
     expect([...restored.governed]).toEqual(['/app'])

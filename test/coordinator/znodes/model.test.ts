@@ -1,13 +1,13 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import type { CommandOp } from '../../../coordinator/znodes/command.ts'
+import type { ZnodeCommandOp } from '../../../coordinator/znodes/command.ts'
 import {
-  type Identities,
+  type AuthIdentities,
   parseIdentities,
   SUPERUSER,
   withIdentity,
 } from '../../../coordinator/znodes/identities.ts'
-import { restoreTree, snapshotTree } from '../../../coordinator/znodes/snapshot.ts'
+import { decodeTreeSnapshot, encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
 import type { ZnodeTree } from '../../../coordinator/znodes/tree.ts'
 import type { MultiOp } from '../../../protocol/zookeeper/multi.ts'
 import { type Kind, type ModelOp, modelDigest, ZnodeModel } from '../../models/znode-model.ts'
@@ -88,7 +88,7 @@ const clientOp: fc.Arbitrary<ModelOp> = fc.oneof(
 const setAcl: fc.Arbitrary<ModelOp> = fc.record({ type: fc.constant('setACL' as const), path, acl, version })
 const reap: fc.Arbitrary<ModelOp> = fc.record({ type: fc.constant('reap' as const), path })
 
-const WHO: readonly Identities[] = [
+const WHO: readonly AuthIdentities[] = [
   LOCALHOST,
   withIdentity(LOCALHOST, digest('ann:1')),
   withIdentity(withIdentity(LOCALHOST, digest('ann:1')), digest('bob:2')),
@@ -133,7 +133,7 @@ function multiOp(op: Exclude<ModelOp, { type: 'setACL' | 'reap' }>): MultiOp {
   return { type: 'create2', ...fields, flags: (op.kind === 'ephemeral' ? 1 : 0) + 2 * sequential }
 }
 
-function commandOp(ops: readonly ModelOp[]): CommandOp {
+function commandOp(ops: readonly ModelOp[]): ZnodeCommandOp {
   const [only] = ops
   if (only?.type === 'setACL' || only?.type === 'reap') return only
   const list = ops.flatMap((op) => (op.type === 'setACL' || op.type === 'reap' ? [] : [multiOp(op)]))
@@ -186,7 +186,7 @@ test('the tree and the specification’s tables agree on every outcome and state
         const below = [...nodes.keys()].filter((other) => other !== path && other.startsWith(`${path}/`))
         expect(descendants, path).toBe(path === '/' ? nodes.size - 1 : below.length)
       }
-      expect(restoreTree(snapshotTree(driver.tree))).toEqual(driver.tree)
+      expect(decodeTreeSnapshot(encodeTreeSnapshot(driver.tree))).toEqual(driver.tree)
     }),
     { numRuns: 250 },
   )

@@ -1,9 +1,9 @@
-import { applyToTree } from '../../../coordinator/znodes/apply.ts'
+import { applyCommandToTree } from '../../../coordinator/znodes/apply.ts'
 import type { ZnodeCommand } from '../../../coordinator/znodes/command.ts'
-import { identitiesOfAddress } from '../../../coordinator/znodes/identities.ts'
+import { identitiesOfIpAddress } from '../../../coordinator/znodes/identities.ts'
 import type { RequestQueueEvent, RequestQueueOutbox } from '../../../coordinator/znodes/queue-events.ts'
 import { RequestQueue } from '../../../coordinator/znodes/request-queue.ts'
-import { newTree } from '../../../coordinator/znodes/tree.ts'
+import { newTreeWithBuiltInZnodes } from '../../../coordinator/znodes/tree.ts'
 import type { WatchTable } from '../../../coordinator/znodes/watches.ts'
 import { zkErrorName } from '../../../protocol/zookeeper/errors.ts'
 import type { ZkRequest, ZkResponse } from '../../../protocol/zookeeper/ops.ts'
@@ -18,7 +18,7 @@ export type Log = ZnodeCommand[]
  * leader are kept until the test commits them.
  */
 export class MemberDriver {
-  readonly tree = newTree()
+  readonly tree = newTreeWithBuiltInZnodes()
   readonly queue: RequestQueue
   readonly #log: Log
   #effects: string[] = []
@@ -59,7 +59,7 @@ export class MemberDriver {
       passwordMatches: options.password ?? true,
       timeoutMs: 10_000,
       lastZxidSeen: options.zxid ?? 0,
-      identities: identitiesOfAddress('127.0.0.1'),
+      identities: identitiesOfIpAddress('127.0.0.1'),
     })
   }
 
@@ -77,7 +77,7 @@ export class MemberDriver {
     const zxid = this.tree.zxid + 1
     const command = this.#log[zxid - 1]
     if (command === undefined) return []
-    const result = applyToTree(this.tree, zxid, { ...command, timeWallMs: zxid })
+    const result = applyCommandToTree(this.tree, zxid, { ...command, timeWallMs: zxid })
     return this.do({ type: 'applied', command, result })
   }
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { ZNODE_LIMITS } from '../../../coordinator/znodes/limits.ts'
-import { restoreTree, snapshotTree } from '../../../coordinator/znodes/snapshot.ts'
+import { decodeTreeSnapshot, encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
 import { WatchTable } from '../../../coordinator/znodes/watches.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
@@ -476,7 +476,7 @@ describe('commands that get lost or come twice', () => {
     expect(member.do({ type: 'stop-serving' })).toEqual(['close 1', 'close 2'])
     const other = new MemberDriver(log, 2)
     other.connect(1)
-    const tree = restoreTree(snapshotTree(member.tree))
+    const tree = decodeTreeSnapshot(encodeTreeSnapshot(member.tree))
     other.take()
     expect(other.do({ type: 'restored', tree })).toEqual(['close 1'])
     expect(other.connect(2, { zxid: tree.zxid })).toEqual(['forward 2#0 create-session'])

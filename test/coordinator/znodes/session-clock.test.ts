@@ -1,16 +1,16 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { negotiateTimeout, SessionClock } from '../../../coordinator/znodes/session-clock.ts'
+import { negotiateSessionTimeout, SessionActivityTracker } from '../../../coordinator/znodes/session-clock.ts'
 
 test('timeouts are granted between the bounds', () => {
   const bounds = { minMs: 4_000, maxMs: 40_000 }
-  expect([1, -1, 10_000, 600_000].map((ms) => negotiateTimeout(ms, bounds))).toEqual([
+  expect([1, -1, 10_000, 600_000].map((ms) => negotiateSessionTimeout(ms, bounds))).toEqual([
     4_000, 4_000, 10_000, 40_000,
   ])
 })
 
 test('a session expires once it was not heard for longer than its timeout', () => {
-  const clock = new SessionClock()
+  const clock = new SessionActivityTracker()
   clock.open(1n, 4_000, 100)
   clock.open(2n, 6_000, 100)
   expect(clock.expired(4_100)).toEqual([])
@@ -21,7 +21,7 @@ test('a session expires once it was not heard for longer than its timeout', () =
 })
 
 test('a session that ended is forgotten, and a late touch does not bring it back', () => {
-  const clock = new SessionClock()
+  const clock = new SessionActivityTracker()
   clock.open(1n, 4_000, 0)
   clock.close(1n)
   clock.touch(1n, 10)
@@ -29,7 +29,7 @@ test('a session that ended is forgotten, and a late touch does not bring it back
 })
 
 test('a touch that arrives out of order does not shorten the session', () => {
-  const clock = new SessionClock()
+  const clock = new SessionActivityTracker()
   clock.open(1n, 4_000, 0)
   clock.touch(1n, 3_000)
   clock.touch(1n, 1_000)
@@ -37,7 +37,7 @@ test('a touch that arrives out of order does not shorten the session', () => {
 })
 
 test('a new leader gives every session its full length', () => {
-  const clock = new SessionClock()
+  const clock = new SessionActivityTracker()
   clock.open(1n, 4_000, 0)
   clock.restartAll([{ id: 2n, timeoutMs: 4_000 }], 50_000)
   expect(clock.expired(54_000)).toEqual([])
@@ -45,7 +45,7 @@ test('a new leader gives every session its full length', () => {
 })
 
 test('time that the leader stood still is not counted, and no session starts anew because of it', () => {
-  const clock = new SessionClock()
+  const clock = new SessionActivityTracker()
   clock.open(1n, 40_000, 0)
   clock.open(2n, 40_000, 29_000)
   clock.stoodStill(2_000, 30_000)
@@ -57,7 +57,7 @@ test('time that the leader stood still is not counted, and no session starts ane
 })
 
 test('a resumed session has the timeout negotiated anew', () => {
-  const clock = new SessionClock()
+  const clock = new SessionActivityTracker()
   clock.open(1n, 4_000, 0)
   clock.open(1n, 10_000, 1_000)
   expect(clock.expired(11_000)).toEqual([])
@@ -68,7 +68,7 @@ test('never before timeout after it was last heard, whatever the times of touche
   const gaps = fc.array(fc.record({ gapMs: fc.nat(3_000), heard: fc.boolean() }), { maxLength: 30 })
   fc.assert(
     fc.property(gaps, (events) => {
-      const clock = new SessionClock()
+      const clock = new SessionActivityTracker()
       clock.open(1n, 2_000, 0)
       let nowMs = 0
       let heardMs = 0

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
-import { applyToTree } from '../../../coordinator/znodes/apply.ts'
-import type { CommandOp, ZnodeCommand } from '../../../coordinator/znodes/command.ts'
+import { applyCommandToTree } from '../../../coordinator/znodes/apply.ts'
+import type { ZnodeCommand, ZnodeCommandOp } from '../../../coordinator/znodes/command.ts'
 import { IncrementalSnapshot } from '../../../coordinator/znodes/incremental-snapshot.ts'
-import { snapshotTree } from '../../../coordinator/znodes/snapshot.ts'
-import { newTree } from '../../../coordinator/znodes/tree.ts'
+import { encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
+import { newTreeWithBuiltInZnodes } from '../../../coordinator/znodes/tree.ts'
 import { concatBytes } from '../../../protocol/concat-bytes.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
@@ -14,7 +14,7 @@ const encoder = new TextEncoder()
  * Applies random writes of one session to a tree. Now and then the session is closed and a new one is opened.
  */
 class Writer {
-  readonly tree = newTree()
+  readonly tree = newTreeWithBuiltInZnodes()
   readonly #rng
   #session = 0n
   #order = 0
@@ -28,10 +28,10 @@ class Writer {
 
   #apply(command: ZnodeCommand): bigint {
     this.walk?.keep(command)
-    return applyToTree(this.tree, this.tree.zxid + 1, command).opened
+    return applyCommandToTree(this.tree, this.tree.zxid + 1, command).opened
   }
 
-  #entry(op: CommandOp, session = this.#session, order = 0): bigint {
+  #entry(op: ZnodeCommandOp, session = this.#session, order = 0): bigint {
     const owner = { member: 1, connection: this.#connection }
     return this.#apply({ timeWallMs: 7, session, owner, order, identities: null, op })
   }
@@ -74,7 +74,7 @@ describe('a snapshot taken in slices', () => {
     for (let seed = 1; seed <= 60; seed += 1) {
       const writer = new Writer(seed)
       for (let n = 0; n < 150; n += 1) writer.write()
-      const whole = snapshotTree(writer.tree)
+      const whole = encodeTreeSnapshot(writer.tree)
       writer.walk = new IncrementalSnapshot(writer.tree)
       for (let n = 0; n < 100; n += 1) writer.write()
       const parts: Uint8Array[] = []
@@ -93,7 +93,14 @@ describe('a snapshot taken in slices', () => {
       const op = { type: 'create', path: `/n${n}`, data: null, acl: OPEN_ACL, flags: 0 } as const
       const owner = { member: 1, connection: 1 }
       const session = [...tree.sessions.keys()][0] ?? 0n
-      applyToTree(tree, tree.zxid + 1, { timeWallMs: 1, session, owner, order: n + 1, identities: null, op })
+      applyCommandToTree(tree, tree.zxid + 1, {
+        timeWallMs: 1,
+        session,
+        owner,
+        order: n + 1,
+        identities: null,
+        op,
+      })
     }
     const walk = new IncrementalSnapshot(tree)
     let slices = 0

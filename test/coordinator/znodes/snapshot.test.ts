@@ -1,15 +1,15 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { applyToTree } from '../../../coordinator/znodes/apply.ts'
+import { applyCommandToTree } from '../../../coordinator/znodes/apply.ts'
 import {
-  type CommandOp,
-  decodeCommand,
-  encodeCommand,
-  stampTime,
+  decodeZnodeCommand,
+  encodeZnodeCommand,
+  stampCommandWithWallTime,
   type ZnodeCommand,
+  type ZnodeCommandOp,
 } from '../../../coordinator/znodes/command.ts'
-import { restoreTree, snapshotTree } from '../../../coordinator/znodes/snapshot.ts'
-import { newTree, type ZnodeTree } from '../../../coordinator/znodes/tree.ts'
+import { decodeTreeSnapshot, encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
+import { newTreeWithBuiltInZnodes, type ZnodeTree } from '../../../coordinator/znodes/tree.ts'
 import { JuteError } from '../../../protocol/zookeeper/jute.ts'
 import { check, create, create2, multi, openTree, remove, setData } from './tree-driver.ts'
 
@@ -25,7 +25,7 @@ const simpleOp = fc.oneof(
   fc.record({ path, version, data }).map((r) => ({ ...setData(r.path, '', r.version), data: r.data })),
   fc.record({ path, version }).map((r) => check(r.path, r.version)),
 )
-const sessionOp: fc.Arbitrary<CommandOp> = fc.constantFrom<CommandOp>(
+const sessionOp: fc.Arbitrary<ZnodeCommandOp> = fc.constantFrom<ZnodeCommandOp>(
   { type: 'closeSession' },
   { type: 'create-session', timeoutMs: 4_000 },
   { type: 'resume-session', timeoutMs: 5_000 },
@@ -80,19 +80,21 @@ describe('one log, one tree', () => {
   test('a member that restored a snapshot anywhere on the way gives the same results and ends equal', () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 60 }), fc.nat(59), (steps, cut) => {
-        const direct = newTree()
-        let other = newTree()
+        const direct = newTreeWithBuiltInZnodes()
+        let other = newTreeWithBuiltInZnodes()
         for (const [i, next] of steps.entries()) {
-          if (i === cut) other = restoreTree(snapshotTree(other))
+          if (i === cut) other = decodeTreeSnapshot(encodeTreeSnapshot(other))
           // `direct` applies the command as it was built. `other` applies it after encoding and decoding, as
           // if it came from the log. Both trees must behave the same.
           const command = commandOf(direct, next)
-          const decoded = decodeCommand(encodeCommand(command))
+          const decoded = decodeZnodeCommand(encodeZnodeCommand(command))
           expect(decoded).toEqual(command)
-          expect(applyToTree(other, i + 1, decoded)).toEqual(applyToTree(direct, i + 1, command))
+          expect(applyCommandToTree(other, i + 1, decoded)).toEqual(
+            applyCommandToTree(direct, i + 1, command),
+          )
         }
-        expect(snapshotTree(other)).toEqual(snapshotTree(direct))
-        expect(restoreTree(snapshotTree(direct))).toEqual(direct)
+        expect(encodeTreeSnapshot(other)).toEqual(encodeTreeSnapshot(direct))
+        expect(decodeTreeSnapshot(encodeTreeSnapshot(direct))).toEqual(direct)
         expectSound(direct)
       }),
       { numRuns: 300 },
@@ -127,21 +129,21 @@ describe('commands as bytes', () => {
   }
 
   test('the leader stamps its time without decoding', () => {
-    const bytes = encodeCommand(command)
-    stampTime(bytes, 1_700_000_000_123)
-    expect(decodeCommand(bytes)).toEqual({ ...command, timeWallMs: 1_700_000_000_123 })
+    const bytes = encodeZnodeCommand(command)
+    stampCommandWithWallTime(bytes, 1_700_000_000_123)
+    expect(decodeZnodeCommand(bytes)).toEqual({ ...command, timeWallMs: 1_700_000_000_123 })
   })
 
   test('other formats, other operations and odd lengths are refused', () => {
-    const bytes = encodeCommand(command)
-    expect(() => decodeCommand(bytes.subarray(0, -1))).toThrow(JuteError)
-    expect(() => decodeCommand(new Uint8Array([...bytes, 0]))).toThrow(JuteError)
+    const bytes = encodeZnodeCommand(command)
+    expect(() => decodeZnodeCommand(bytes.subarray(0, -1))).toThrow(JuteError)
+    expect(() => decodeZnodeCommand(new Uint8Array([...bytes, 0]))).toThrow(JuteError)
     const changed = bytes.slice()
     changed[3] = 3
-    expect(() => decodeCommand(changed)).toThrow('unknown command format: 3')
+    expect(() => decodeZnodeCommand(changed)).toThrow('unknown command format: 3')
     const unknown = bytes.slice()
     unknown[43] = 99
-    expect(() => decodeCommand(unknown)).toThrow('unknown command: 99')
+    expect(() => decodeZnodeCommand(unknown)).toThrow('unknown command: 99')
   })
 })
 
@@ -149,32 +151,36 @@ describe('snapshots are checked', () => {
   const { driver, write } = openTree()
   write(create('/a'))
   write(create('/a/e', 1))
-  const bytes = snapshotTree(driver.tree)
+  const bytes = encodeTreeSnapshot(driver.tree)
 
   test('cut short anywhere, or with something behind', () => {
     for (let length = 0; length < bytes.length; length += 1) {
-      expect(() => restoreTree(bytes.subarray(0, length))).toThrow(JuteError)
+      expect(() => decodeTreeSnapshot(bytes.subarray(0, length))).toThrow(JuteError)
     }
-    expect(() => restoreTree(new Uint8Array([...bytes, 0]))).toThrow(JuteError)
+    expect(() => decodeTreeSnapshot(new Uint8Array([...bytes, 0]))).toThrow(JuteError)
   })
 
   test('foreign bytes and other formats', () => {
-    expect(() => restoreTree(new Uint8Array(100))).toThrow('not a snapshot')
+    expect(() => decodeTreeSnapshot(new Uint8Array(100))).toThrow('not a snapshot')
     const changed = bytes.slice()
     changed[7] = 9
-    expect(() => restoreTree(changed)).toThrow('unknown snapshot format: 9')
+    expect(() => decodeTreeSnapshot(changed)).toThrow('unknown snapshot format: 9')
   })
 
   test('an ephemeral without its session, a node without its parent', () => {
-    const withoutSession = restoreTree(bytes)
+    const withoutSession = decodeTreeSnapshot(bytes)
     withoutSession.sessions.clear()
-    expect(() => restoreTree(snapshotTree(withoutSession))).toThrow('ephemeral without its session')
-    const withoutParent = restoreTree(bytes)
+    expect(() => decodeTreeSnapshot(encodeTreeSnapshot(withoutSession))).toThrow(
+      'ephemeral without its session',
+    )
+    const withoutParent = decodeTreeSnapshot(bytes)
     withoutParent.nodes.delete('/a')
-    expect(() => restoreTree(snapshotTree(withoutParent))).toThrow('node before its parent')
-    const withoutFixed = restoreTree(bytes)
+    expect(() => decodeTreeSnapshot(encodeTreeSnapshot(withoutParent))).toThrow('node before its parent')
+    const withoutFixed = decodeTreeSnapshot(bytes)
     withoutFixed.nodes.delete('/zookeeper/quota')
-    expect(() => restoreTree(snapshotTree(withoutFixed))).toThrow('snapshot without /zookeeper/quota')
+    expect(() => decodeTreeSnapshot(encodeTreeSnapshot(withoutFixed))).toThrow(
+      'snapshot without /zookeeper/quota',
+    )
   })
 
   test('flipped bytes throw JuteError or nothing', () => {
@@ -182,7 +188,7 @@ describe('snapshots are checked', () => {
       const changed = bytes.slice()
       changed[at] = (changed[at] ?? 0) ^ 0xff
       try {
-        restoreTree(changed)
+        decodeTreeSnapshot(changed)
       } catch (error) {
         expect(error).toBeInstanceOf(JuteError)
       }

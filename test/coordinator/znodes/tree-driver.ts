@@ -1,18 +1,18 @@
-import { type ApplyResult, applyToTree } from '../../../coordinator/znodes/apply.ts'
-import type { CommandOp, ZnodeCommand } from '../../../coordinator/znodes/command.ts'
-import { identitiesOfAddress } from '../../../coordinator/znodes/identities.ts'
+import { applyCommandToTree, type ZnodeCommandResult } from '../../../coordinator/znodes/apply.ts'
+import type { ZnodeCommand, ZnodeCommandOp } from '../../../coordinator/znodes/command.ts'
+import { identitiesOfIpAddress } from '../../../coordinator/znodes/identities.ts'
 import {
-  newTree,
+  newTreeWithBuiltInZnodes,
   nodeAt,
-  type SessionOwner,
+  type SessionOwnerConnection,
   type ZnodeTree,
   znodeStat,
 } from '../../../coordinator/znodes/tree.ts'
-import type { WriteRequest } from '../../../protocol/zookeeper/ops.ts'
+import type { ZkWriteRequest } from '../../../protocol/zookeeper/ops.ts'
 import type { Acl, Stat } from '../../../protocol/zookeeper/records.ts'
 
 export const OPEN: readonly Acl[] = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }]
-export const LOCALHOST = identitiesOfAddress('127.0.0.1')
+export const LOCALHOST = identitiesOfIpAddress('127.0.0.1')
 export const utf8 = (text: string) => new TextEncoder().encode(text)
 
 /** Short forms of requests. */
@@ -24,7 +24,7 @@ export const remove = (path: string, version = -1) => ({ type: 'delete', path, v
 export const setData = (path: string, text = 'y', version = -1) =>
   ({ type: 'setData', path, data: utf8(text), version }) as const
 export const check = (path: string, version = -1) => ({ type: 'check', path, version }) as const
-export const multi = (...ops: Extract<WriteRequest, { type: 'multi' }>['ops']) =>
+export const multi = (...ops: Extract<ZkWriteRequest, { type: 'multi' }>['ops']) =>
   ({ type: 'multi', ops }) as const
 
 /**
@@ -32,20 +32,20 @@ export const multi = (...ops: Extract<WriteRequest, { type: 'multi' }>['ops']) =
  * connection, as a coordinator would.
  */
 export class TreeDriver {
-  tree: ZnodeTree = newTree()
+  tree: ZnodeTree = newTreeWithBuiltInZnodes()
   #timeWallMs = 1_700_000_000_000
   readonly #orders = new Map<string, number>()
 
-  entry(command: Omit<ZnodeCommand, 'timeWallMs'>): ApplyResult {
+  entry(command: Omit<ZnodeCommand, 'timeWallMs'>): ZnodeCommandResult {
     this.#timeWallMs += 1
-    return applyToTree(this.tree, this.tree.zxid + 1, { ...command, timeWallMs: this.#timeWallMs })
+    return applyCommandToTree(this.tree, this.tree.zxid + 1, { ...command, timeWallMs: this.#timeWallMs })
   }
 
   get timeWallMs(): number {
     return this.#timeWallMs
   }
 
-  open(owner: SessionOwner, timeoutMs = 10_000): bigint {
+  open(owner: SessionOwnerConnection, timeoutMs = 10_000): bigint {
     return this.entry({
       session: 0n,
       owner,
@@ -55,7 +55,7 @@ export class TreeDriver {
     }).opened
   }
 
-  move(session: bigint, owner: SessionOwner, timeoutMs = 10_000): ApplyResult {
+  move(session: bigint, owner: SessionOwnerConnection, timeoutMs = 10_000): ZnodeCommandResult {
     return this.entry({
       session,
       owner,
@@ -65,11 +65,16 @@ export class TreeDriver {
     })
   }
 
-  expire(session: bigint): ApplyResult {
+  expire(session: bigint): ZnodeCommandResult {
     return this.entry({ session, owner: null, order: 0, identities: null, op: { type: 'expire-session' } })
   }
 
-  write(session: bigint, owner: SessionOwner, op: CommandOp, identities = LOCALHOST): ApplyResult {
+  write(
+    session: bigint,
+    owner: SessionOwnerConnection,
+    op: ZnodeCommandOp,
+    identities = LOCALHOST,
+  ): ZnodeCommandResult {
     const key = `${session} ${owner.member} ${owner.connection}`
     const order = (this.#orders.get(key) ?? 0) + 1
     this.#orders.set(key, order)
@@ -85,12 +90,12 @@ export class TreeDriver {
 /** Creates a tree with one session, and a `write` function for that session. */
 export function openTree() {
   const driver = new TreeDriver()
-  const owner: SessionOwner = { member: 1, connection: 1 }
+  const owner: SessionOwnerConnection = { member: 1, connection: 1 }
   const session = driver.open(owner)
   return {
     driver,
     owner,
     session,
-    write: (op: CommandOp, identities = LOCALHOST) => driver.write(session, owner, op, identities),
+    write: (op: ZnodeCommandOp, identities = LOCALHOST) => driver.write(session, owner, op, identities),
   }
 }

@@ -4,7 +4,7 @@ import type { Entry } from '../../../protocol/entry.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
 import type { RequestId } from '../../../protocol/ids.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
-import { Interner, Memo } from '../../../sim/interner.ts'
+import { MemoByIdAndObject, StringInterner } from '../../../sim/interner.ts'
 import { serializePlainData } from '../canonical.ts'
 import { GuaranteeViolationError } from '../search.ts'
 
@@ -46,11 +46,17 @@ const writeOf = (entry: Entry): number => entry.writes[0]?.value?.[0] ?? 0
  * and in every state.
  */
 export class ClientHistoryChecker {
-  readonly #records = new Interner<ClientHistoryState>()
-  readonly #committed = new Memo<Entry, { readonly id: number; readonly isNew: boolean }>()
-  readonly #replied = new Memo<object, number>()
-  readonly #writeSent = new Memo<ClientHistoryState, { readonly id: number; readonly write: number }>()
-  readonly #readSent = new Memo<ClientHistoryState, { readonly id: number; readonly request: number }>()
+  readonly #records = new StringInterner<ClientHistoryState>()
+  readonly #committed = new MemoByIdAndObject<Entry, { readonly id: number; readonly isNew: boolean }>()
+  readonly #replied = new MemoByIdAndObject<object, number>()
+  readonly #writeSent = new MemoByIdAndObject<
+    ClientHistoryState,
+    { readonly id: number; readonly write: number }
+  >()
+  readonly #readSent = new MemoByIdAndObject<
+    ClientHistoryState,
+    { readonly id: number; readonly request: number }
+  >()
   readonly #seen = new Map<number, number>()
   readonly #readless = new Map<number, number>()
 

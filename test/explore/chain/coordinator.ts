@@ -3,23 +3,23 @@
  * value, and the manager is the real planner, which computes the next chain configuration.
  */
 
-import { plan } from '../../../coordinator/manager/planner.ts'
+import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import {
   type ChainView,
   type ConfigProposal,
-  currentReport,
-  type FenceView,
-  type ManagerView,
-  NO_ORDERS,
+  currentReplicaReport,
+  type LeaseFenceView,
+  type ManagerClusterView,
+  NO_OPERATOR_ORDERS,
   newPlannerState,
 } from '../../../coordinator/manager/view.ts'
 import type { Member } from '../../../protocol/chain-config.ts'
 import { type ChainConfig, findMember } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import { asEpoch, asIncarnation, asMillis, type ChainId, type ServerId } from '../../../protocol/ids.ts'
-import type { BrokenManager } from '../../../sim/broken/rule.ts'
+import type { BrokenChainManagerBehaviour } from '../../../sim/broken/rule.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
-import { Interner, Memo } from '../../../sim/interner.ts'
+import { MemoByIdAndObject, StringInterner } from '../../../sim/interner.ts'
 import { serializePlainData } from '../canonical.ts'
 import type { ServerSummary } from './server.ts'
 
@@ -55,19 +55,19 @@ type Planned = ConfigProposal | string | null
  *   server and waits for no grace period.
  */
 export class CoordinatorModel {
-  readonly #trees = new Interner<CoordinatorModelState>()
+  readonly #trees = new StringInterner<CoordinatorModelState>()
   readonly #planned: (Planned | undefined)[] = []
-  readonly #reported = new Memo<ReplicaReport, number>()
-  readonly #written = new Memo<ChainConfig, number>()
+  readonly #reported = new MemoByIdAndObject<ReplicaReport, number>()
+  readonly #written = new MemoByIdAndObject<ChainConfig, number>()
   readonly #expired = new Map<string, number>()
   readonly #replication: number
-  readonly #broken: BrokenManager
+  readonly #broken: BrokenChainManagerBehaviour
   /** The server that an operator wants as the head. */
   readonly #head: ServerId | undefined
 
   constructor(options: {
     readonly replication: number
-    readonly broken: BrokenManager
+    readonly broken: BrokenChainManagerBehaviour
     readonly head?: ServerId | undefined
   }) {
     this.#head = options.head
@@ -152,8 +152,11 @@ export class CoordinatorModel {
       }
     try {
       const heads = new Map(this.#head === undefined ? [] : [[tree.config.chain, this.#head]])
-      const view = { ...toManagerView([withMarks(tree)], this.#replication), orders: { ...NO_ORDERS, heads } }
-      const { proposals } = plan(view, newPlannerState({ signOfLifeMs: 0 }))
+      const view = {
+        ...toManagerView([withMarks(tree)], this.#replication),
+        orders: { ...NO_OPERATOR_ORDERS, heads },
+      }
+      const { proposals } = planClusterChanges(view, newPlannerState({ signOfLifeMs: 0 }))
       const proposal = proposals.find(({ chain }) => chain === tree.config.chain)
       if (proposal === undefined) return null
       const config = this.#broken.writes?.(proposal) ?? proposal.config
@@ -170,7 +173,7 @@ export class CoordinatorModel {
 }
 
 const saidBy = ({ config, reports }: CoordinatorModelState, member: Member) =>
-  currentReport(reports, config, member)?.state
+  currentReplicaReport(reports, config, member)?.state
 const isGone = ({ servers }: CoordinatorModelState, member: Member) =>
   !servers.some(({ server, incarnation }) => server === member.server && incarnation === member.incarnation)
 
@@ -193,13 +196,16 @@ function withMarks(tree: CoordinatorModelState): CoordinatorModelState {
  * Returns a fence that is raised, with a lease that is over, for each member that answers no reads any more.
  * test/explore/lease-model.ts checks how the real manager gets to know that.
  */
-const fencesOf = (tree: CoordinatorModelState): [ServerId, FenceView][] =>
+const fencesOf = (tree: CoordinatorModelState): [ServerId, LeaseFenceView][] =>
   tree.config.members
     .filter((member) => isGone(tree, member) || ['left', 'failed'].includes(saidBy(tree, member) ?? ''))
     .map(({ server }) => [server, { isRaised: true, version: 1, leaseMs: 0 }])
 
 /** Returns the manager's view of these chains. The chains share no servers. */
-export function toManagerView(trees: readonly CoordinatorModelState[], replication: number): ManagerView {
+export function toManagerView(
+  trees: readonly CoordinatorModelState[],
+  replication: number,
+): ManagerClusterView {
   const chains = new Map<ChainId, ChainView>()
   const servers = new Map<ServerId, ServerRegistration>()
   for (const { config, reports, servers: own } of trees) {
@@ -220,7 +226,7 @@ export function toManagerView(trees: readonly CoordinatorModelState[], replicati
     servers,
     chains,
     drains: new Map(),
-    orders: NO_ORDERS,
+    orders: NO_OPERATOR_ORDERS,
     fences: new Map(trees.flatMap(fencesOf)),
   }
 }

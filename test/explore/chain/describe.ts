@@ -1,9 +1,9 @@
 /** Describes the steps of a server in words. */
-import { HANDOVER_KEY, SLOT_STATE_KEY } from '../../../chain/slots/slot-records.ts'
+import { SLOT_HANDOVER_KEY, SLOT_MOVE_STATE_KEY } from '../../../chain/slots/slot-records.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
-import type { Interner } from '../../../sim/interner.ts'
+import type { StringInterner } from '../../../sim/interner.ts'
 import type { ServerEffects, ServerEvent } from './server.ts'
 
 const bytes = (_: string, part: unknown) => (part instanceof Uint8Array ? [...part].join(' ') : part)
@@ -33,7 +33,7 @@ export function printEvent(event: ServerEvent): string {
 export function printEffects(
   { sends, others, notes }: ServerEffects,
   ids: readonly ServerId[],
-  packets: Interner<ChainMessage | null>,
+  packets: StringInterner<ChainMessage | null>,
 ): string[] {
   const printSent = (to: string | undefined, packet: number) => {
     const message = packets.value(packet)
@@ -50,8 +50,8 @@ export function printEffects(
 }
 
 const RECORDS = new Map([
-  [HANDOVER_KEY, 'slots given up'],
-  [SLOT_STATE_KEY, 'state of the move'],
+  [SLOT_HANDOVER_KEY, 'slots given up'],
+  [SLOT_MOVE_STATE_KEY, 'state of the move'],
 ])
 
 const printEntry = ({ epoch, seq, writes }: Entry) =>

@@ -19,8 +19,8 @@ import type { ChainLimits } from '../../../chain/limits.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { asEpoch, asIncarnation, asServerId, type ServerId } from '../../../protocol/ids.ts'
-import type { BrokenRule } from '../../../sim/broken/rule.ts'
-import { Interner } from '../../../sim/interner.ts'
+import type { BreakableRule } from '../../../sim/broken/rule.ts'
+import { StringInterner } from '../../../sim/interner.ts'
 import {
   identityWrapper,
   type MachineWrapper,
@@ -60,7 +60,7 @@ export class ChainModel implements ExplorableModel {
   readonly width: number
   readonly #scope: ChainScope
   readonly #ids: readonly ServerId[]
-  readonly #packets = new Interner<ChainMessage | null>()
+  readonly #packets = new StringInterner<ChainMessage | null>()
   readonly #queues = new LinkQueueInterner()
   readonly #locals: ServerStates
   readonly #row: StateLayout
@@ -74,7 +74,7 @@ export class ChainModel implements ExplorableModel {
 
   constructor(
     scope: Partial<ChainScope> = {},
-    broken: BrokenRule | null = null,
+    broken: BreakableRule | null = null,
     wrap: MachineWrapper = identityWrapper,
   ) {
     this.#scope = { ...DEFAULT_CHAIN_SCOPE, ...scope }

@@ -1,15 +1,15 @@
 /** One data server in the exhaustive search: a real replica and its disk, and how both react to an event. */
 
-import { DelegationTable } from '../../../chain/client-caches/delegation-table.ts'
-import type { LogRecord, ReplicaEvent } from '../../../chain/events.ts'
+import { CacheDelegationTable } from '../../../chain/client-caches/delegation-table.ts'
+import type { ReplicaEvent, WriteAheadLogRecord } from '../../../chain/events.ts'
 import { createReplica } from '../../../chain/extensions.ts'
 import { CHAIN_LIMITS, type ChainLimits } from '../../../chain/limits.ts'
-import { Log } from '../../../chain/log.ts'
-import { isHead, isLeaseValid, isTail, type Replica, selfMember } from '../../../chain/state.ts'
-import { type ChainConfig, type ChainRecipient, findMember } from '../../../protocol/chain-config.ts'
+import { InMemoryChainLog } from '../../../chain/log.ts'
+import { isHead, isLeaseValid, isTail, ownMemberRecord, type Replica } from '../../../chain/state.ts'
+import { type ChainConfig, type CrossChainRecipient, findMember } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
-import type { ChangesResult, Failure, ReadResult, WriteResult } from '../../../protocol/commands.ts'
+import type { ChangefeedPage, Failure, ReadResult, WriteResult } from '../../../protocol/commands.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import {
   asChainId,
@@ -21,13 +21,13 @@ import {
   type RequestId,
   type ServerId,
 } from '../../../protocol/ids.ts'
-import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
+import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
 import { stepWithBrokenRule } from '../../../sim/broken/broken-replica.ts'
-import type { BrokenReplica } from '../../../sim/broken/rule.ts'
+import type { BrokenReplicaBehaviour } from '../../../sim/broken/rule.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
-import type { Interner } from '../../../sim/interner.ts'
+import type { StringInterner } from '../../../sim/interner.ts'
 import { CrashableStore, dumpStoreContent } from '../../../sim/server/crashable-store.ts'
-import type { RecoverableEntries } from '../../../sim/server/manual-sync-wal.ts'
+import type { WalRecoveryReplayer } from '../../../sim/server/manual-sync-wal.ts'
 import { FAR_FUTURE_MS, StandaloneReplica } from '../../support/bare-replica.ts'
 import { type CanonicalRules, serializeCanonically, serializePlainData } from '../canonical.ts'
 import type { ProcessStateMachine } from '../process-states.ts'
@@ -102,7 +102,7 @@ export interface ServerSummary {
   readonly commit: number
   /** Requests of clients that wait at this server. */
   readonly waiting: readonly number[]
-  readonly surviving: Pick<RecoverableEntries, 'holds'>
+  readonly surviving: Pick<WalRecoveryReplayer, 'holds'>
   /**
    * How far the server's log reaches, as the server reports it when it registers with the coordinators. Null
    * if it never was a member.
@@ -126,8 +126,8 @@ interface ServerOptions {
    */
   readonly restarts: boolean
   /** The protocol rule that is disabled in every server. */
-  readonly broken: BrokenReplica
-  readonly packets: Interner<ChainMessage | null>
+  readonly broken: BrokenReplicaBehaviour
+  readonly packets: StringInterner<ChainMessage | null>
 }
 
 /** Time passes in steps of this length, each followed by a tick. */
@@ -188,11 +188,11 @@ function rulesAt(nowMs: number): CanonicalRules {
       verdicts: 'skip',
     },
     open: (value) => {
-      if (value instanceof Log) return openLog(value)
-      if (value instanceof ShortLivedMap) return new Map(value)
+      if (value instanceof InMemoryChainLog) return openLog(value)
+      if (value instanceof ShortLivedEntryMap) return new Map(value)
       // No client of this model caches keys, so the table of delegations (permissions to cache) should be
       // empty. For any other object, return undefined, which makes the serializer throw.
-      return value instanceof DelegationTable && value.count === 0 ? {} : undefined
+      return value instanceof CacheDelegationTable && value.count === 0 ? {} : undefined
     },
   }
 }
@@ -201,7 +201,7 @@ function rulesAt(nowMs: number): CanonicalRules {
  * Returns the content of a log as plain data, for serializing. The indexes of dirty keys follow from the
  * entries, but are included anyway.
  */
-const openLog = (log: Log) => ({
+const openLog = (log: InMemoryChainLog) => ({
   base: log.base,
   commit: log.commit,
   entries: entriesOf(log),
@@ -209,7 +209,7 @@ const openLog = (log: Log) => ({
   dirty: [...log.dirtyKeys()].map((key) => [key, log.dirtyVersions(key)?.map(({ seq }) => seq) ?? null]),
 })
 
-function entriesOf(log: Log): Entry[] {
+function entriesOf(log: InMemoryChainLog): Entry[] {
   const entries: Entry[] = []
   for (let seq = log.base.seq + 1; seq <= log.last; seq++) {
     const entry = log.entryAt(asSeq(seq))
@@ -344,7 +344,7 @@ export class ExploredServer extends StandaloneReplica<CrashableStore> {
     return { nowMs: this.nowMs, wallMs: this.nowMs }
   }
 
-  override persist(record: LogRecord): void {
+  override persist(record: WriteAheadLogRecord): void {
     super.persist(deepFreeze(record))
   }
 
@@ -352,7 +352,7 @@ export class ExploredServer extends StandaloneReplica<CrashableStore> {
     this.#effects.sends.push({ to: this.#options.ids.indexOf(to), packet: this.#packetOf(message) })
   }
 
-  tellChain(chain: ChainId, to: ChainRecipient, message: ChainMessage): void {
+  tellChain(chain: ChainId, to: CrossChainRecipient, message: ChainMessage): void {
     if (typeof to === 'object') this.send(to.server, message)
     else this.#effects.others.push({ type: 'to-chain', chain, to, packet: this.#packetOf(message) })
   }
@@ -367,7 +367,7 @@ export class ExploredServer extends StandaloneReplica<CrashableStore> {
     return this.#options.durability !== 'memory'
   }
 
-  reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void {
+  reply(request: RequestId, result: WriteResult | ReadResult | ChangefeedPage | Failure): void {
     if (result.type === 'changes') throw new Error('nobody watches here')
     this.#effects.others.push({ type: 'reply', request, result })
   }
@@ -394,7 +394,7 @@ function crashChoices({ log, store }: ExploredServer): { records: number; batche
   return choices
 }
 
-function summarize(node: ExploredServer, { ignoresLease }: BrokenReplica): ServerSummary {
+function summarize(node: ExploredServer, { ignoresLease }: BrokenReplicaBehaviour): ServerSummary {
   const { replica, log, incarnation } = node
   const surviving = log.surviving
   const down = {
@@ -419,7 +419,7 @@ function summarize(node: ExploredServer, { ignoresLease }: BrokenReplica): Serve
     holds: null,
   }
   if (replica === null) return down
-  const member = selfMember(replica)
+  const member = ownMemberRecord(replica)
   const takesReads = replica.serving && member !== null && !member.leaving
   const mayAnswer = isLeaseValid(replica) || ignoresLease === 'always'
   const clean = isTail(replica) || !replica.log.isDirty(MODEL_KEY)

@@ -7,11 +7,11 @@ import {
   asRequestId,
   asSeq,
   asServerId,
-  type Position,
+  type LogPosition,
   type ServerId,
 } from '../../../protocol/ids.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
-import type { Interner } from '../../../sim/interner.ts'
+import type { StringInterner } from '../../../sim/interner.ts'
 import { checkEntrySurvivesPowerCut } from '../../../sim/rules/committed-entries.ts'
 import { serializePlainData } from '../canonical.ts'
 import { GuaranteeViolationError } from '../search.ts'
@@ -46,10 +46,14 @@ export class ChainActionExecutor {
   #lines: string[] | null = null
   readonly #parts: ChainModelTables
   readonly #possible: EnabledActions
-  readonly #packets: Interner<ChainMessage | null>
+  readonly #packets: StringInterner<ChainMessage | null>
   readonly #tellings = new WeakMap<ChainConfig, number>()
 
-  constructor(parts: ChainModelTables, possible: EnabledActions, packets: Interner<ChainMessage | null>) {
+  constructor(
+    parts: ChainModelTables,
+    possible: EnabledActions,
+    packets: StringInterner<ChainMessage | null>,
+  ) {
     this.#parts = parts
     this.#possible = possible
     this.#packets = packets
@@ -337,7 +341,7 @@ export class ChainActionExecutor {
 
   // Checks of the invariants.
 
-  #checkDurable(server: number, entry: Position): void {
+  #checkDurable(server: number, entry: LogPosition): void {
     checkEntrySurvivesPowerCut(entry, this.#id(server), this.#server(server).config, (member) => {
       const { surviving, incarnation } = this.#server(this.#parts.ids.indexOf(member.server))
       return incarnation !== member.incarnation || surviving.holds(entry) !== null

@@ -1,13 +1,17 @@
 /** Two chains of real replicas, their links and their manager, and all that can happen to them. */
 import type { ReplicaEvent } from '../../../chain/events.ts'
-import { checkProposal } from '../../../coordinator/manager/assertions.ts'
+import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
 import { planSlotMoves } from '../../../coordinator/manager/slot-moves.ts'
 import type { ConfigProposal } from '../../../coordinator/manager/view.ts'
-import { type ChainConfig, type ChainRecipient, resolveRecipients } from '../../../protocol/chain-config.ts'
+import {
+  type ChainConfig,
+  type CrossChainRecipient,
+  resolveCrossChainRecipients,
+} from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { asEpoch, asIncarnation, asServerId, type ChainId, type ServerId } from '../../../protocol/ids.ts'
-import { rangesContain, slotOfKey } from '../../../protocol/slots.ts'
-import { Interner, Memo } from '../../../sim/interner.ts'
+import { rangesContainSlot, slotOfKey } from '../../../protocol/slots.ts'
+import { MemoByIdAndObject, StringInterner } from '../../../sim/interner.ts'
 import { serializePlainData } from '../canonical.ts'
 import { CoordinatorModel, toManagerView } from '../chain/coordinator.ts'
 import { printEffects, printEvent } from '../chain/describe.ts'
@@ -91,12 +95,12 @@ export class ModelChains {
   readonly #movesDone: StateVariable
   /** 1 while no message passes between the two chains. */
   readonly #isCut: StateVariable
-  readonly #packets = new Interner<ChainMessage | null>()
+  readonly #packets = new StringInterner<ChainMessage | null>()
   readonly #queues = new LinkQueueInterner()
-  readonly #tellings = new Memo<ChainConfig, number>()
+  readonly #tellings = new MemoByIdAndObject<ChainConfig, number>()
   readonly #moves = {
-    inTime: new Memo<object, ConfigProposal | null>(),
-    overdue: new Memo<object, ConfigProposal | null>(),
+    inTime: new MemoByIdAndObject<object, ConfigProposal | null>(),
+    overdue: new MemoByIdAndObject<object, ConfigProposal | null>(),
   }
 
   constructor(scope: MoveScope, cells: StateVector) {
@@ -151,11 +155,13 @@ export class ModelChains {
     return this.#addressed(chain, 'head')[0]
   }
 
-  #addressed(chain: ChainId, to: ChainRecipient): ModelServer[] {
+  #addressed(chain: ChainId, to: CrossChainRecipient): ModelServer[] {
     return this.servers.filter(
       (one) =>
         one.chain.id === chain &&
-        resolveRecipients(to, currentChainConfig(one.chain)).some(({ server }) => server === one.id),
+        resolveCrossChainRecipients(to, currentChainConfig(one.chain)).some(
+          ({ server }) => server === one.id,
+        ),
     )
   }
 
@@ -440,13 +446,13 @@ export class ModelChains {
       const slot = slotOfKey(MODEL_KEYS[0])
       const order = {
         name: 'order',
-        to: (rangesContain(currentChainConfig(first).slots, slot) ? second : first).id,
+        to: (rangesContainSlot(currentChainConfig(first).slots, slot) ? second : first).id,
         slots: [[slot, slot]],
       } as const
       const trees = this.pair.map(({ coordinator, tree }) => coordinator.tree(tree.value))
       const view = { ...toManagerView(trees, this.#scope.members), slotOrders: [order] }
       const { proposal } = planSlotMoves(view, when === 'overdue')
-      if (proposal !== null) checkProposal(view, proposal)
+      if (proposal !== null) checkConfigProposalSafety(view, proposal)
       return proposal
     })
   }

@@ -1,13 +1,19 @@
 /** One client in the exhaustive search. It runs the real client code, and increments a key once. */
-import type { ClientEvent, ClientOutbox, OperationResult } from '../../../client/core/events.ts'
+import type { ClientOutbox, ClientStateMachineEvent, OperationResult } from '../../../client/core/events.ts'
 import { CLIENT_LIMITS } from '../../../client/core/limits.ts'
-import { Routing } from '../../../client/core/routing.ts'
-import { type ClientState, createClientState, getChainSession } from '../../../client/core/state.ts'
+import { RequestRouter } from '../../../client/core/routing.ts'
+import { type ClientState, createClientState, getChainWriteSession } from '../../../client/core/state.ts'
 import { step } from '../../../client/core/step.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import type { Failure, WriteResult } from '../../../protocol/commands.ts'
-import { asMillis, asRequestId, asRequestNumber, asSessionId, type Key } from '../../../protocol/ids.ts'
+import {
+  asMillis,
+  asRequestId,
+  asSessionId,
+  asSessionRequestNumber,
+  type Key,
+} from '../../../protocol/ids.ts'
 import { slotOfKey } from '../../../protocol/slots.ts'
 import { FAR_FUTURE_MS } from '../../support/bare-replica.ts'
 import { serializePlainData } from '../canonical.ts'
@@ -27,7 +33,7 @@ export type ClientEventWithConfigs = ModelClientEvent & { readonly chains: reado
 
 export interface WriteAttempt {
   readonly to: string
-  readonly message: Extract<ClientMessage, { type: 'write' }>
+  readonly message: Extract<ClientToServerMessage, { type: 'write' }>
 }
 
 /**
@@ -57,14 +63,14 @@ export const CLIENT_STATE_MACHINE: ProcessStateMachine<
   create(session) {
     const options = { bootstrap: [], rng: { next: () => 0 }, zone: null, exactlyOnce: true }
     const state = createClientState({ ...options, limits: CLIENT_LIMITS })
-    for (const chain of MODEL_CHAIN_IDS) getChainSession(state, chain).open(asSessionId(session))
+    for (const chain of MODEL_CHAIN_IDS) getChainWriteSession(state, chain).open(asSessionId(session))
     return { state, fault: { sent: null, result: null } }
   },
   apply(node, news) {
     const { sent } = node.fault
     const state = {
       ...node.state,
-      routing: new Routing({ zone: null, rng: node.state.rng, clusterId: null }),
+      routing: new RequestRouter({ zone: null, rng: node.state.rng, clusterId: null }),
     }
     node.state = state
     node.fault = { sent: null, result: null }
@@ -80,7 +86,7 @@ export const CLIENT_STATE_MACHINE: ProcessStateMachine<
       fault.result,
       fault.sent && { to: fault.sent.to, ...fault.sent.message, call: 0 },
       [...state.sessions.values()].map((session) =>
-        session.identity(asSessionId(0), asRequestNumber(0), null),
+        session.identity(asSessionId(0), asSessionRequestNumber(0), null),
       ),
       [...new Set([...state.calls.values(), ...state.waiting])].map((request) => {
         const { operation, phase, chain, requestNumber, epoch } = request
@@ -91,14 +97,18 @@ export const CLIENT_STATE_MACHINE: ProcessStateMachine<
   summarize: ({ fault }) => fault,
 }
 
-const heard = ({ nowMs }: ClientState, message: ServerMessage): ClientEvent => ({
+const heard = ({ nowMs }: ClientState, message: ServerToClientMessage): ClientStateMachineEvent => ({
   type: 'message',
   nowMs,
   from: 'a server',
   message,
 })
 
-function eventOf(state: ClientState, cause: ModelClientEvent, sent: WriteAttempt | null): ClientEvent {
+function eventOf(
+  state: ClientState,
+  cause: ModelClientEvent,
+  sent: WriteAttempt | null,
+): ClientStateMachineEvent {
   const { nowMs } = state
   if (cause.type === 'increment') {
     const destination = { type: 'slot', slot: slotOfKey(cause.key) } as const

@@ -2,7 +2,7 @@
 import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asRequestId, NO_SEQ } from '../../../protocol/ids.ts'
-import { Interner, Memo } from '../../../sim/interner.ts'
+import { MemoByIdAndObject, StringInterner } from '../../../sim/interner.ts'
 import { serializePlainData } from '../canonical.ts'
 import { type MachineWrapper, ProcessStateCache } from '../process-states.ts'
 import { LinkQueueInterner } from '../queues.ts'
@@ -57,11 +57,11 @@ export class ModelClientRequests implements ChainEventCallbacks {
   readonly #late: StateVariable
   readonly #clients: ProcessStateCache<ExploredClient, ClientEventWithConfigs, null, ClientStepOutput>
   readonly #queues = new LinkQueueInterner()
-  readonly #causes = new Interner<ModelClientEvent>()
-  readonly #tries = new Interner<WriteAttempt['message']>()
-  readonly #configs = new Interner<ChainConfig>()
+  readonly #causes = new StringInterner<ModelClientEvent>()
+  readonly #tries = new StringInterner<WriteAttempt['message']>()
+  readonly #configs = new StringInterner<ChainConfig>()
   /** Caches the numbers of recurring objects, so that each is serialized only once. */
-  readonly #numbers = new Memo<object, number>()
+  readonly #numbers = new MemoByIdAndObject<object, number>()
   readonly #readEvents: readonly number[]
   /**
    * A cache. For each state of a server, it holds the value of each counter key that the server would return

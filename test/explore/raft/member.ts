@@ -7,11 +7,11 @@ import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../../coordinator/raft/
 import { RaftLog } from '../../../coordinator/raft/log.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import { PendingDiskWrites } from '../../../coordinator/raft/pending-disk-writes.ts'
-import type { Raft } from '../../../coordinator/raft/state.ts'
-import type { BrokenRaft } from '../../../sim/broken/rule.ts'
+import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
+import type { BrokenRaftBehaviour } from '../../../sim/broken/rule.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
-import type { Interner } from '../../../sim/interner.ts'
-import { type RaftEffects, RaftNode } from '../../../sim/raft-node.ts'
+import type { StringInterner } from '../../../sim/interner.ts'
+import { type RaftEffectRecorder, RaftNode } from '../../../sim/raft-node.ts'
 import type { EntryWithPreviousTerm } from '../../../sim/rules/raft.ts'
 import { type CanonicalRules, serializeCanonically, serializePlainData } from '../canonical.ts'
 import type { ProcessStateMachine } from '../process-states.ts'
@@ -37,7 +37,7 @@ export interface MemberEffects {
 
 export interface MemberSummary {
   readonly up: boolean
-  readonly role: Raft['role']['type']
+  readonly role: RaftNodeState['role']['type']
   readonly term: number
   readonly commit: number
   readonly canSync: boolean
@@ -53,8 +53,8 @@ export interface MemberSummary {
 export interface MemberOptions {
   readonly ids: readonly MemberId[]
   /** A Raft rule that is disabled in every member. */
-  readonly broken: BrokenRaft | undefined
-  readonly packets: Interner<RaftMessage>
+  readonly broken: BrokenRaftBehaviour | undefined
+  readonly packets: StringInterner<RaftMessage>
 }
 
 export interface ExploredMember {
@@ -151,7 +151,7 @@ function createMember({ ids, broken, packets }: MemberOptions, root: number): Ex
 
 function applyEvent(member: ExploredMember, event: MemberEvent): void {
   const { node } = member
-  const note = (effects: RaftEffects) => {
+  const note = (effects: RaftEffectRecorder) => {
     for (const { entries } of effects.of('commit')) member.effects.applied.push(...entries)
   }
   switch (event.type) {

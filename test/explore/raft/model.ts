@@ -15,9 +15,9 @@ import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { RaftEvent } from '../../../coordinator/raft/events.ts'
 import { asMemberId, type MemberId } from '../../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
-import type { BrokenRule } from '../../../sim/broken/rule.ts'
+import type { BreakableRule } from '../../../sim/broken/rule.ts'
 import { deepFreeze } from '../../../sim/deep-freeze.ts'
-import { Interner } from '../../../sim/interner.ts'
+import { StringInterner } from '../../../sim/interner.ts'
 import {
   type CommittedEntry,
   checkDurableOnMajority,
@@ -99,16 +99,16 @@ export class RaftModel implements ExplorableModel {
   readonly width: number
   readonly #scope: RaftScope
   readonly #ids: readonly MemberId[]
-  readonly #packets = new Interner<RaftMessage>()
+  readonly #packets = new StringInterner<RaftMessage>()
   readonly #queues = new LinkQueueInterner()
   readonly #locals: ProcessStateCache<ExploredMember, MemberEvent, MemberEffects, MemberSummary>
-  readonly #histories = new Interner<History>()
+  readonly #histories = new StringInterner<History>()
   readonly after: Int32Array
   #lines: string[] | null = null
 
   constructor(
     scope: Partial<RaftScope> = {},
-    broken: BrokenRule | null = null,
+    broken: BreakableRule | null = null,
     wrap: MachineWrapper = identityWrapper,
   ) {
     this.#scope = { ...DEFAULT_RAFT_SCOPE, ...scope }

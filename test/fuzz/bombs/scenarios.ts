@@ -3,7 +3,7 @@
 import { encodeClientBatch } from '../../../protocol/codec/client-codec.ts'
 import { encodeFrame, encodeHello } from '../../../protocol/frame.ts'
 import { asChainId, asKey, asSeq } from '../../../protocol/ids.ts'
-import { PROTOCOL_VERSIONS } from '../../../protocol/versions.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../../protocol/versions.ts'
 import { encodeConnectRequest } from '../../../protocol/zookeeper/packets.ts'
 import { joined } from '../mutations.ts'
 import type { ListenerName } from '../visit-maker.ts'
@@ -32,7 +32,14 @@ const ASKED_AT_ONCE = 8
 
 const hello = (to: string, from: string) =>
   encodeFrame(
-    encodeHello({ from, to, cluster: 'catenary', listens: false, auth: 'none', versions: PROTOCOL_VERSIONS }),
+    encodeHello({
+      from,
+      to,
+      cluster: 'catenary',
+      listens: false,
+      auth: 'none',
+      versions: SUPPORTED_PROTOCOL_VERSIONS,
+    }),
   )
 const named = (n: number) => hello('', `stranger-${n}`)
 

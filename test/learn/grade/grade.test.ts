@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest'
 import type { Out } from '../../../learn/grade/contract.ts'
 import { formatGrade, type Grade, gradeStudent, violatedProperties } from '../../../learn/grade/grade.ts'
 import type { StudentModuleExports } from '../../../learn/grade/module-replica.ts'
-import type { PropertyId } from '../../../learn/grade/properties.ts'
-import { StudentBoardBackend, type StudentBoardState } from '../../../learn/grade/student-board.ts'
+import type { GradedPropertyId } from '../../../learn/grade/properties.ts'
+import { LabPageBackend, type LabPageState } from '../../../learn/grade/student-board.ts'
 import { LABS, solution } from './solved-labs.ts'
 import { inProcess } from './students.ts'
 
@@ -21,28 +21,29 @@ test.each([1, 2, 3, 4])('a right solution of lab %i gets all points', async (lab
   expect(formatGrade(found)).not.toContain('FAILED')
 })
 
-const EXPECTED: Readonly<Record<string, readonly [violated: PropertyId[], points: number, seeds?: number]>> =
-  {
-    'head-answers': [['acknowledged', 'linearizable'], 50],
-    'middle-keeps': [['answered'], 5],
-    overtaking: [['answered', 'propagation'], 65],
-    'tail-stores-nothing': [['linearizable'], 75],
-    newest: [['linearizable'], 55],
-    'old-clean': [['linearizable'], 55],
-    'always-ask': [['local-reads'], 75],
-    'no-ack': [['local-reads'], 75],
-    'newest-after-asking': [['linearizable'], 55],
-    'no-resend': [['answered', 'propagation', 'acknowledged', 'linearizable'], 35, 7],
-    'serves-before-handoff': [['linearizable'], 75, 6],
-    'new-tail-silent': [['answered'], 85],
-    'no-fence': [['propagation', 'acknowledged', 'linearizable'], 50, 26],
-    'never-caught-up': [['joins'], 90],
-    'one-at-a-time': [['by-terms'], 80],
-    truncates: [['old-message'], 85],
-    'no-check': [['consistency-check', 'log-matching'], 5],
-    'match-too-far': [['match'], 90],
-    'adds-on-refusal': [['refusal'], 90],
-  }
+const EXPECTED: Readonly<
+  Record<string, readonly [violated: GradedPropertyId[], points: number, seeds?: number]>
+> = {
+  'head-answers': [['acknowledged', 'linearizable'], 50],
+  'middle-keeps': [['answered'], 5],
+  overtaking: [['answered', 'propagation'], 65],
+  'tail-stores-nothing': [['linearizable'], 75],
+  newest: [['linearizable'], 55],
+  'old-clean': [['linearizable'], 55],
+  'always-ask': [['local-reads'], 75],
+  'no-ack': [['local-reads'], 75],
+  'newest-after-asking': [['linearizable'], 55],
+  'no-resend': [['answered', 'propagation', 'acknowledged', 'linearizable'], 35, 7],
+  'serves-before-handoff': [['linearizable'], 75, 6],
+  'new-tail-silent': [['answered'], 85],
+  'no-fence': [['propagation', 'acknowledged', 'linearizable'], 50, 26],
+  'never-caught-up': [['joins'], 90],
+  'one-at-a-time': [['by-terms'], 80],
+  truncates: [['old-message'], 85],
+  'no-check': [['consistency-check', 'log-matching'], 5],
+  'match-too-far': [['match'], 90],
+  'adds-on-refusal': [['refusal'], 90],
+}
 
 test.each(LABS.flatMap(({ MUTANTS }, i) => MUTANTS.map((name) => [name, i + 1] as const)))(
   'the mutant %s of lab %i loses its properties, and the board repeats their runs',
@@ -50,11 +51,11 @@ test.each(LABS.flatMap(({ MUTANTS }, i) => MUTANTS.map((name) => [name, i + 1] a
     const [ids, points, seeds] = EXPECTED[name] ?? []
     const found = await grade(solution(lab, name), seeds)
     expect([violated(found), found.points]).toEqual([ids, points])
-    const board = new StudentBoardBackend(async () => inProcess(solution(lab, name)))
+    const board = new LabPageBackend(async () => inProcess(solution(lab, name)))
     for (const { text, detail, steps } of violatedProperties(found)) {
       expect(steps.length).toBeLessThan(40)
       const moves = steps.slice(1).map(({ move }) => move)
-      const { violations } = (await board.answer({ type: 'replay', moves })) as StudentBoardState
+      const { violations } = (await board.answer({ type: 'replay', moves })) as LabPageState
       expect(violations).toContainEqual({ text, detail, step: moves.length })
     }
   },
@@ -71,7 +72,7 @@ describe('what a student may hand in', () => {
     expect(() => inProcess({ lab: 4, onAppendEntries: () => {} })).toThrow('nextIndexAfter')
   })
 
-  test.each<[string, number, (out: Out, request: number) => unknown, PropertyId, string]>([
+  test.each<[string, number, (out: Out, request: number) => unknown, GradedPropertyId, string]>([
     ['does nothing', 1, () => {}, 'answered', 'has no answer'],
     ['answers and stores nothing', 2, (out, id) => out.reply(id, null), 'acknowledged', 'not in the log'],
     ['refuses everything', 3, (out, id) => out.refuse(id), 'serves', 'refuses #'],
@@ -108,7 +109,7 @@ describe('what a student may hand in', () => {
 })
 
 test('the board makes only possible moves, and goes on after a wrong request', async () => {
-  const board = new StudentBoardBackend(async () => inProcess(solution(1, null)))
+  const board = new LabPageBackend(async () => inProcess(solution(1, null)))
   await expect(board.answer(null)).rejects.toThrow('the type of a request')
   const put = { type: 'put', at: 'n1', key: 'x' }
   for (const wrong of [null, { ...put, at: 'n2' }, { type: 'deliver', at: 'n3', from: 'n2' }])

@@ -12,14 +12,14 @@ import {
   detectLabNumber,
   type StudentModuleExports,
 } from '../../../learn/grade/module-replica.ts'
-import { parseEffectLine, type StudentEffect } from '../../../learn/grade/protocol.ts'
+import { parseEffectLine, type StudentReplicaEffect } from '../../../learn/grade/protocol.ts'
 
 /** The timeout for one event. It is long, for the tests that do not expect a timeout. */
 export const PATIENCE_MS = 120_000
 
 /** Runs a module with the grader's line protocol, but in this process. */
 export function inProcess(exports: StudentModuleExports): LoadedSubmission {
-  const effects: StudentEffect[] = []
+  const effects: StudentReplicaEffect[] = []
   const write = (line: string) => {
     const effect = parseEffectLine(line)
     effects.push(typeof effect === 'string' ? { type: 'error', text: effect } : effect)

@@ -1,6 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { decodeTrace, encodeTrace, traceToFrames } from '../../../learn/page/stage/trace.ts'
+import {
+  decodeRunTraceFromUrl,
+  encodeRunTraceForUrl,
+  runTraceToSlideshowFrames,
+} from '../../../learn/page/stage/trace.ts'
 
 const trace = {
   title: 'lab 3, failures',
@@ -16,10 +20,10 @@ const trace = {
 
 describe('the trace of a graded run', () => {
   test('is the same after its way through an address', () => {
-    expect(decodeTrace(encodeTrace(trace))).toEqual(trace)
+    expect(decodeRunTraceFromUrl(encodeRunTraceForUrl(trace))).toEqual(trace)
     fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), fc.array(fc.string()), (failure, steps) => {
-        expect(decodeTrace(encodeTrace({ title: 't', failure, steps }))).toEqual({
+        expect(decodeRunTraceFromUrl(encodeRunTraceForUrl({ title: 't', failure, steps }))).toEqual({
           title: 't',
           failure,
           steps,
@@ -31,19 +35,19 @@ describe('the trace of a graded run', () => {
 
   test('that is too long keeps its end', () => {
     const steps = Array.from({ length: 400 }, (_, i) => `${i} ${'x'.repeat(1000)}`)
-    const read = decodeTrace(encodeTrace({ ...trace, steps }))
+    const read = decodeRunTraceFromUrl(encodeRunTraceForUrl({ ...trace, steps }))
     if ('error' in read) throw new Error(read.error)
     expect(read.steps.at(-1)).toBe(steps.at(-1))
   })
 
   test('in a damaged address is a sentence', () => {
-    const link = encodeTrace(trace)
+    const link = encodeRunTraceForUrl(trace)
     for (const text of ['', '2.x', 'rubbish', link.slice(0, -9), `1.${'-'.repeat(1000)}`, '1.W10'])
-      expect(decodeTrace(text)).toHaveProperty('error')
+      expect(decodeRunTraceFromUrl(text)).toHaveProperty('error')
   })
 
   test('is drawn: who spoke to whom, who is down, and the failure at the end', () => {
-    const frames = traceToFrames(trace)
+    const frames = runTraceToSlideshowFrames(trace)
     expect(frames.map(({ arrows: [arrow] }) => arrow && `${arrow.from} ${arrow.to}`)).toEqual([
       'client-2 n1',
       'n1 n2',

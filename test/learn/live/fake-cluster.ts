@@ -2,7 +2,7 @@
 
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { LATENCY_BOUNDS_MS } from '../../../protocol/status.ts'
+import { LATENCY_BUCKET_BOUNDS_MS } from '../../../protocol/status.ts'
 import { replicaFields, servingMembers, statusOfCoordinator, statusOfServer } from '../../support/statuses.ts'
 
 interface FakeProcess {
@@ -72,5 +72,5 @@ export const requestTimes = (operation: string, fast: number, slow: number) => (
   consistency: 'strong',
   count: fast + slow,
   sumMs: fast + 10 * slow,
-  atMost: LATENCY_BOUNDS_MS.map((boundMs) => (boundMs < 1 ? 0 : boundMs < 10 ? fast : fast + slow)),
+  atMost: LATENCY_BUCKET_BOUNDS_MS.map((boundMs) => (boundMs < 1 ? 0 : boundMs < 10 ? fast : fast + slow)),
 })

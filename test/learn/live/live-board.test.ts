@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { parseProcessStatus } from '../../../learn/live/read-status.ts'
-import type { LiveSnapshot } from '../../../learn/live/snapshot.ts'
+import type { LiveClusterSnapshot } from '../../../learn/live/snapshot.ts'
 import { computeLinkTraffic, counterRatePerSecond } from '../../../learn/page/ui/live/flow.ts'
-import { missingStatusReason, snapshotToLiveBoard } from '../../../learn/page/ui/live/live-board.ts'
-import { shortNumber } from '../../../learn/page/ui/live/short-number.ts'
+import { liveSnapshotToClusterView, missingStatusReason } from '../../../learn/page/ui/live/live-board.ts'
+import { formatCompactNumber } from '../../../learn/page/ui/live/short-number.ts'
 import { coordinatorStatus, serverStatus } from './fake-cluster.ts'
 
 const MOMENT = { atMs: 10_000, leaseLengthMs: 2000 }
@@ -12,7 +12,7 @@ const MOMENT = { atMs: 10_000, leaseLengthMs: 2000 }
  * Builds a snapshot of the chain n1 -> n2 -> n3, in which n3 is not polled. `grown` is the number of entries
  * added since the first poll.
  */
-function snapshot(atMs: number, grown: number, incarnation = 1): LiveSnapshot {
+function snapshot(atMs: number, grown: number, incarnation = 1): LiveClusterSnapshot {
   const servers = ['n1', 'n2'].map((name) => {
     const status = serverStatus(name)
     const replicas = status.replicas.map((replica) => ({
@@ -44,7 +44,7 @@ function snapshot(atMs: number, grown: number, incarnation = 1): LiveSnapshot {
 
 test('a snapshot as the board draws a run', () => {
   const seen = snapshot(1, 0)
-  const { servers, coordinators, configs } = snapshotToLiveBoard(seen, null, MOMENT)
+  const { servers, coordinators, configs } = liveSnapshotToClusterView(seen, null, MOMENT)
   expect(configs[0]?.members.map(({ server }) => server)).toEqual(['n1', 'n2', 'n3'])
   expect(servers.map(({ name, state }) => `${name} ${state}`)).toEqual(['n1 up', 'n2 up', 'n3 silent'])
   expect(servers[0]).toMatchObject({
@@ -76,7 +76,7 @@ test('servers that are only in other chains are left out', () => {
     slots: [],
     moving: null,
   }
-  const { servers } = snapshotToLiveBoard({ ...seen, chains: [...seen.chains, other] }, 'c1', MOMENT)
+  const { servers } = liveSnapshotToClusterView({ ...seen, chains: [...seen.chains, other] }, 'c1', MOMENT)
   expect(servers.map(({ name }) => name)).toEqual(['n2'])
 })
 
@@ -94,7 +94,7 @@ test('a process that is silent has no role', () => {
     })),
     coordinators: seen.coordinators.map((each) => ({ ...each, answers: false, role: 'silent' as const })),
   }
-  const { servers, coordinators } = snapshotToLiveBoard(silent, null, MOMENT)
+  const { servers, coordinators } = liveSnapshotToClusterView(silent, null, MOMENT)
   expect(servers[0]).toMatchObject({ state: 'silent', lease: null, replicas: [] })
   expect(coordinators[0]).toMatchObject({ state: 'silent', raft: null, manages: false })
   expect(missingStatusReason(silent, 'n1')).toBe('refused')
@@ -109,7 +109,7 @@ test('what travels on links, of two looks', () => {
     { from: 'n2', to: 'n3', entriesPerSecond: null, acksPerSecond: 25, hopMs: null, lag: null },
   ])
   expect(computeLinkTraffic(null, now, chain)[0]?.entriesPerSecond).toBeNull()
-  const queries = (later: LiveSnapshot) =>
+  const queries = (later: LiveClusterSnapshot) =>
     counterRatePerSecond(before, later, { server: 'n1', chain }, ({ versionQueries }) => versionQueries)
   expect([queries(now), queries(snapshot(3000, 50, 2))], 'another incarnation counts anew').toEqual([
     50,
@@ -118,7 +118,7 @@ test('what travels on links, of two looks', () => {
 })
 
 test('numbers where there is little room', () => {
-  expect([0, 0.44, 9.96, 999.4, 999.6, 1234, 34_000, 5.61e6].map(shortNumber)).toEqual([
+  expect([0, 0.44, 9.96, 999.4, 999.6, 1234, 34_000, 5.61e6].map(formatCompactNumber)).toEqual([
     '0',
     '0.4',
     '10',

@@ -6,11 +6,11 @@ import {
   extractRequestHistograms,
   subtractRequestHistograms,
 } from '../../../learn/live/request-times.ts'
-import type { LiveChain, LiveSnapshot } from '../../../learn/live/snapshot.ts'
+import type { LiveChainConfig, LiveClusterSnapshot } from '../../../learn/live/snapshot.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { coordinatorStatus, requestTimes, serverStatus } from './fake-cluster.ts'
 
-const NOTHING: LiveSnapshot = {
+const NOTHING: LiveClusterSnapshot = {
   atMs: 1,
   servers: [],
   coordinators: [],
@@ -21,9 +21,9 @@ const NOTHING: LiveSnapshot = {
 const member = (server: string, serving = true, leaving = false) => ({ server, serving, leaving })
 const chain = (
   epoch: number,
-  members: LiveChain['members'],
+  members: LiveChainConfig['members'],
   joining: string | null = null,
-): LiveSnapshot => ({
+): LiveClusterSnapshot => ({
   ...NOTHING,
   chains: [{ chain: 'c0', epoch, members, joining, slots: [], moving: null }],
 })
@@ -37,7 +37,7 @@ const coordinator = (...args: Parameters<typeof coordinatorStatus>) => {
   if (answer?.type !== 'coordinator') throw new Error('not a coordinator')
   return { ...NOTHING, coordinators: [answer.coordinator] }
 }
-const texts = (before: LiveSnapshot, after: LiveSnapshot) =>
+const texts = (before: LiveClusterSnapshot, after: LiveClusterSnapshot) =>
   describeClusterChanges(before, after).map(({ text }) => text)
 
 describe('the story', () => {
@@ -55,7 +55,7 @@ describe('the story', () => {
 
   test('of slots that move, and of a chain that is removed', () => {
     const slots = [[0, 99]] as const
-    const c0 = (more: Partial<LiveChain>): LiveSnapshot => ({
+    const c0 = (more: Partial<LiveChainConfig>): LiveClusterSnapshot => ({
       ...NOTHING,
       chains: [{ chain: 'c0', epoch: 1, members: [], joining: null, slots, moving: null, ...more }],
     })

@@ -1,18 +1,18 @@
 import { describe, expect, test } from 'vitest'
 import {
-  arrangeDotsAndLabels,
-  type DotToArrange,
+  arrangeMessageDotsAndLabels,
+  type UnplacedMessageDot,
   wrapLabelText,
 } from '../../../learn/page/ui/figure/arrange.ts'
 import {
-  areNeighbours,
+  areCardsAdjacent,
+  computeMessageCurve,
   dotPositionOnCurve,
   layOutFigure,
-  messageCurve,
 } from '../../../learn/page/ui/figure/geometry.ts'
 
 const LABEL = { width: 40, height: 12 }
-const dot = (x: number, y: number, more: Partial<DotToArrange> = {}): DotToArrange => ({
+const dot = (x: number, y: number, more: Partial<UnplacedMessageDot> = {}): UnplacedMessageDot => ({
   x,
   y,
   way: 'n1 n2',
@@ -25,7 +25,7 @@ const dot = (x: number, y: number, more: Partial<DotToArrange> = {}): DotToArran
 
 describe('messages that are close to each other', () => {
   test('of one way: one stands for the others, unless somebody looks at them', () => {
-    const positions = arrangeDotsAndLabels(
+    const positions = arrangeMessageDotsAndLabels(
       [dot(50, 50), dot(52, 50), dot(54, 50, { chosen: true }), dot(55, 50)],
       [],
       500,
@@ -34,14 +34,14 @@ describe('messages that are close to each other', () => {
   })
 
   test('of two ways: both are shown', () => {
-    const positions = arrangeDotsAndLabels([dot(50, 50), dot(52, 50, { way: 'n2 n1' })], [], 500)
+    const positions = arrangeMessageDotsAndLabels([dot(50, 50), dot(52, 50, { way: 'n2 n1' })], [], 500)
     expect(positions.map(({ behind }) => behind)).toEqual([0, 0])
   })
 })
 
 describe('a label', () => {
-  const labelOf = (...args: Parameters<typeof arrangeDotsAndLabels>) =>
-    arrangeDotsAndLabels(...args).map(({ label }) => label)
+  const labelOf = (...args: Parameters<typeof arrangeMessageDotsAndLabels>) =>
+    arrangeMessageDotsAndLabels(...args).map(({ label }) => label)
 
   test('takes the first side that is free, and none where none is', () => {
     expect(labelOf([dot(100, 50)], [], 500)).toEqual([{ x: 30, y: 0 }])
@@ -117,9 +117,9 @@ describe.each([1440, 1066, 906, 800])('%i pixels', (width) => {
         const apart =
           a.x + a.width <= b.x || b.x + b.width <= a.x || a.y + a.height <= b.y || b.y + b.height <= a.y
         expect(apart, `${name} and ${other}`).toBe(true)
-        if (!areNeighbours(layout, name, other) && a.row === b.row) continue
+        if (!areCardsAdjacent(layout, name, other) && a.row === b.row) continue
         for (const t of [0, 0.5, 1]) {
-          const { x, y } = dotPositionOnCurve(messageCurve(layout, name, other), t)
+          const { x, y } = dotPositionOnCurve(computeMessageCurve(layout, name, other), t)
           const inside = boxes.filter(
             ([, box]) => x > box.x && x < box.x + box.width && y > box.y && y < box.y + box.height,
           )

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { gzipSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
-import { SimulationBoard } from '../../../learn/page/board/board.ts'
+import { InteractiveSimulation } from '../../../learn/page/board/board.ts'
 import { CHAPTERS } from '../../../learn/page/chapters/chapters.ts'
-import { encodeTrace } from '../../../learn/page/stage/trace.ts'
+import { encodeRunTraceForUrl } from '../../../learn/page/stage/trace.ts'
 import { act, hashOf, PAGE_FILE, pagesFromDisk, press, ready, step } from './open-page.ts'
 
 const { open, goTo } = pagesFromDisk()
@@ -186,10 +186,10 @@ describe('a share link', () => {
     await page.getByRole('button', { name: 'Share' }).click()
     const link = await page.getByLabel('link to this run').inputValue()
     const hash = await hashOf(page)
-    const recording = SimulationBoard.fromLink(link.replace('#run=', ''))
+    const recording = InteractiveSimulation.fromLink(link.replace('#run=', ''))
     if ('error' in recording) throw new Error(recording.error)
     const { options, actions, untilMs } = recording
-    const board = await SimulationBoard.open(options, actions, { untilMs })
+    const board = await InteractiveSimulation.open(options, actions, { untilMs })
     expect(board.hash).toBe(hash)
     await press(page, 'close')
     const again = await open({ hash: link })
@@ -210,7 +210,7 @@ describe('a share link', () => {
 
   test('of a graded file shows the run that failed', async () => {
     const steps = ['client-1 asks n1: put x=v1 (#1)', '  n1 answers #1']
-    const trace = encodeTrace({ title: 'lab 1', failure: 'too early', steps })
+    const trace = encodeRunTraceForUrl({ title: 'lab 1', failure: 'too early', steps })
     const page = await goTo(`#trace=${trace}`)
     const next = page.getByRole('button', { name: 'Next ›' })
     await next.click()

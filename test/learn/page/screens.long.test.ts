@@ -1,14 +1,14 @@
 /** Every step (stop) of the teaching page's guide must fit on a lecture hall's screen, and on a phone. */
 import { expect, test } from 'vitest'
 import { CHAPTERS } from '../../../learn/page/chapters/chapters.ts'
-import { chapterSlides, formatGuideAddress } from '../../../learn/page/chapters/position.ts'
+import { chapterSlides, formatGuideUrlFragment } from '../../../learn/page/chapters/position.ts'
 import { flawsAt, SCREENS } from './flaws.ts'
 import { pagesFromDisk } from './open-page.ts'
 
 const { open } = pagesFromDisk()
 
 const ADDRESSES = CHAPTERS.flatMap((chapter) =>
-  chapterSlides(chapter).map((slide) => formatGuideAddress({ chapter, slide, stop: 0 })),
+  chapterSlides(chapter).map((slide) => formatGuideUrlFragment({ chapter, slide, stop: 0 })),
 )
 
 test.each(SCREENS)(

@@ -1,18 +1,18 @@
 import { describe, expect, test } from 'vitest'
 import {
-  type AddedField,
+  type AddedMessageField,
   readAddedField,
   skipUnknownFields,
   writeAddedField,
 } from '../../../protocol/codec/added-fields.ts'
-import { decodeBatch } from '../../../protocol/codec/batch.ts'
+import { decodeMessageBatch } from '../../../protocol/codec/batch.ts'
 import { encodeChainBatch } from '../../../protocol/codec/chain-codec.ts'
 import { encodeClientBatch, encodeServerBatch } from '../../../protocol/codec/client-codec.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
 import { asChainId, asEpoch } from '../../../protocol/ids.ts'
 
-const text = (tag: number, isRequired = false): AddedField<string> => ({
+const text = (tag: number, isRequired = false): AddedMessageField<string> => ({
   tag,
   isRequired,
   write: (to, value) => to.text(value),
@@ -23,13 +23,13 @@ const text = (tag: number, isRequired = false): AddedField<string> => ({
  * Encodes these fields. Each value is so long that its length needs more than one byte, and it consists of
  * bytes above 127.
  */
-function added(...fields: AddedField<string>[]): Uint8Array {
+function added(...fields: AddedMessageField<string>[]): Uint8Array {
   const to = beginPayload()
   for (const field of fields) writeAddedField(to, field, valueFor(field))
   return to.end()
 }
 
-const valueFor = ({ tag }: AddedField<string>) => `${tag} ${'ÿ'.repeat(100)}`
+const valueFor = ({ tag }: AddedMessageField<string>) => `${tag} ${'ÿ'.repeat(100)}`
 
 const chain = asChainId('c0')
 
@@ -40,7 +40,7 @@ describe.each([
 ])('messages of %s from a newer release', (_, payload) => {
   /** Decodes the message twice in a row, each time with these bytes after it. */
   const decodeWith = (more: Uint8Array) =>
-    decodeBatch(Buffer.concat([payload, more, payload.subarray(1), more]))
+    decodeMessageBatch(Buffer.concat([payload, more, payload.subarray(1), more]))
 
   test('optional fields are skipped', () => {
     expect(decodeWith(added(text(0), text(5), text(127)))).toEqual(decodeWith(added()))
@@ -53,7 +53,7 @@ describe.each([
   test('fields that are cut short, repeated or out of order are refused', () => {
     const whole = added(text(1))
     for (let bytes = 1; bytes < whole.length; bytes++)
-      expect(() => decodeBatch(Buffer.concat([payload, whole.subarray(0, bytes)]))).toThrow(CodecError)
+      expect(() => decodeMessageBatch(Buffer.concat([payload, whole.subarray(0, bytes)]))).toThrow(CodecError)
     expect(() => decodeWith(added(text(1), text(1)))).toThrow(CodecError)
     expect(() => decodeWith(added(text(2), text(1)))).toThrow(CodecError)
   })

@@ -2,19 +2,19 @@
 
 import fc, { type Arbitrary } from 'fast-check'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import type { ClusterMap } from '../../../protocol/cluster.ts'
 import type {
-  Condition,
   Consistency,
   Expiry,
   Mutation,
   ReadResult,
   VersionedValue,
   WriteCommand,
+  WriteCondition,
   WriteResult,
 } from '../../../protocol/commands.ts'
-import type { Entry, EntryOrigin, SessionChange } from '../../../protocol/entry.ts'
+import type { Entry, EntryOriginRequest, SessionChange } from '../../../protocol/entry.ts'
 import { ERRORS, type ErrorCode } from '../../../protocol/errors.ts'
 import {
   asChainId,
@@ -22,11 +22,11 @@ import {
   asIncarnation,
   asKey,
   asMillis,
-  asRequestNumber,
   asSeq,
   asServerId,
   asSessionId,
-  type Position,
+  asSessionRequestNumber,
+  type LogPosition,
 } from '../../../protocol/ids.ts'
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
 import type { PeerMessage } from '../../../protocol/peer-messages.ts'
@@ -41,10 +41,10 @@ const count = fc.oneof(fc.nat(300), fc.maxSafeNat())
 const positive = count.map((n) => Math.max(1, n))
 const seq = count.map(asSeq)
 const epoch = count.map(asEpoch)
-const position: Arbitrary<Position> = fc.record({ epoch, seq })
+const position: Arbitrary<LogPosition> = fc.record({ epoch, seq })
 const incarnation = count.map(asIncarnation)
 const session = positive.map(asSessionId)
-const requestNumber = count.map(asRequestNumber)
+const requestNumber = count.map(asSessionRequestNumber)
 const millis = fc
   .oneof(
     fc.nat(),
@@ -79,7 +79,7 @@ const expiry: Arbitrary<Expiry> = one<Expiry>(
   fc.record({ type: kind('span'), ms: millis }),
   fc.record({ type: kind('keep') }),
 )
-const condition: Arbitrary<Condition> = one<Condition>(
+const condition: Arbitrary<WriteCondition> = one<WriteCondition>(
   fc.record({ type: kind('absent') }),
   fc.record({ type: kind('present') }),
   fc.record({ type: kind('version'), version: seq }),
@@ -182,7 +182,7 @@ const identity = fc.record(
 )
 const options = fc.record({ consistency, atLeast: one(fc.constant(asSeq(0)), seq) })
 
-export const clientMessage: Arbitrary<ClientMessage> = one<ClientMessage>(
+export const clientMessage: Arbitrary<ClientToServerMessage> = one<ClientToServerMessage>(
   fc.record({ type: kind('write'), call, chain, identity: orNull(identity), command }),
   fc.record({
     type: kind('read'),
@@ -242,7 +242,7 @@ const delegatedValue = fc.record({
   delegation: fc.record({ ms: count, recalls: count, keyMs: count }, { requiredKeys: ['ms', 'recalls'] }),
 })
 
-export const serverMessage: Arbitrary<ServerMessage> = one<ServerMessage>(
+export const serverMessage: Arbitrary<ServerToClientMessage> = one<ServerToClientMessage>(
   fc.record({ type: kind('write-reply'), call, result: writeResult }),
   fc.record({ type: kind('read-reply'), call, result: readResult }),
   fc.record({
@@ -265,7 +265,7 @@ export const serverMessage: Arbitrary<ServerMessage> = one<ServerMessage>(
   fc.record({ type: kind('read-reply'), call, result: delegatedValue }),
 )
 
-const origin: Arbitrary<EntryOrigin> = fc.record({
+const origin: Arbitrary<EntryOriginRequest> = fc.record({
   session,
   requestNumber,
   answeredBelow: requestNumber,

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
-import { decodeBatch } from '../../../protocol/codec/batch.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
+import { decodeMessageBatch } from '../../../protocol/codec/batch.ts'
 import { decodeChainBatch, encodeChainBatch } from '../../../protocol/codec/chain-codec.ts'
 import {
   decodeClientBatch,
@@ -60,7 +60,7 @@ describe('round trip', () => {
 
   test('a value of 8 MiB, and small messages around it', () => {
     const value = new Uint8Array(8 * 1024 * 1024).fill(7)
-    const request: ClientMessage = { type: 'map-request', call: 3 }
+    const request: ClientToServerMessage = { type: 'map-request', call: 3 }
     const [first, put, last] = decodeClientBatch(encodeClientBatch([request, putOf(value), request]))
     expect([first, last]).toEqual([request, request])
     expect(
@@ -149,7 +149,7 @@ describe('ownership', () => {
 })
 
 describe('families', () => {
-  test('decodeBatch tells whose messages a payload holds', () => {
+  test('decodeMessageBatch tells whose messages a payload holds', () => {
     const ack = {
       type: 'ack',
       epoch: 1,
@@ -161,11 +161,11 @@ describe('families', () => {
       readsPerSecond: 0,
     } as const
     const items = [{ chain: asChainId('c0'), message: ack }] as never
-    const request: ClientMessage = { type: 'map-request', call: 1 }
-    const reply: ServerMessage = { type: 'status-reply', call: 1, json: '{}' }
-    expect(decodeBatch(encodeClientBatch([request]))).toEqual({ type: 'client', messages: [request] })
-    expect(decodeBatch(encodeServerBatch([reply]))).toEqual({ type: 'server', messages: [reply] })
-    expect(decodeBatch(encodeChainBatch(items))).toEqual({ type: 'chain', items })
+    const request: ClientToServerMessage = { type: 'map-request', call: 1 }
+    const reply: ServerToClientMessage = { type: 'status-reply', call: 1, json: '{}' }
+    expect(decodeMessageBatch(encodeClientBatch([request]))).toEqual({ type: 'client', messages: [request] })
+    expect(decodeMessageBatch(encodeServerBatch([reply]))).toEqual({ type: 'server', messages: [reply] })
+    expect(decodeMessageBatch(encodeChainBatch(items))).toEqual({ type: 'chain', items })
     expect(() => decodeServerBatch(encodeClientBatch([request]))).toThrow(CodecError)
     expect(() => decodeClientBatch(encodeServerBatch([reply]))).toThrow(CodecError)
   })
@@ -194,7 +194,7 @@ describe('garbage', () => {
   }
 
   test.each(Object.entries(refused))('%s', (_, payload) => {
-    expect(() => decodeBatch(payload)).toThrow(CodecError)
+    expect(() => decodeMessageBatch(payload)).toThrow(CodecError)
   })
 
   test('an entry with bytes after its end', () => {
@@ -204,7 +204,7 @@ describe('garbage', () => {
   test('a message that is cut short anywhere', () => {
     const cut = (payload: Uint8Array) => {
       for (let length = 2; length < payload.length; length++)
-        if (!isRefused(() => decodeBatch(payload.subarray(0, length)), CodecError))
+        if (!isRefused(() => decodeMessageBatch(payload.subarray(0, length)), CodecError))
           expect.fail(`the first ${length} of ${payload.length} bytes were accepted`)
     }
     const few = { numRuns: 150 }
@@ -226,7 +226,7 @@ describe('garbage', () => {
     const family = fc.constantFrom(1, 2, 3)
     fc.assert(
       fc.property(family, fc.uint8Array({ maxLength: 120 }), (first, rest) => {
-        isRefused(() => decodeBatch(rawPayload(first, rest)), CodecError)
+        isRefused(() => decodeMessageBatch(rawPayload(first, rest)), CodecError)
       }),
       { numRuns: 10_000 },
     )
@@ -242,13 +242,13 @@ describe('garbage', () => {
     let refusals = 0
     for (let i = 0; i < 100_000; i++) {
       const payload = mutate(pool[i % pool.length] ?? new Uint8Array(0), draw)
-      if (isRefused(() => decodeBatch(payload), CodecError)) refusals++
+      if (isRefused(() => decodeMessageBatch(payload), CodecError)) refusals++
     }
     expect(refusals).toBeGreaterThan(50_000)
   })
 })
 
-function putOf(value: Uint8Array): ClientMessage {
+function putOf(value: Uint8Array): ClientToServerMessage {
   const identity = { session: asSessionId(5), requestNumber: 1, answeredBelow: 1 } as never
   const expiry = { type: 'set', atWallMs: asMillis(0) } as const
   const command = { type: 'put', key: asKey('k'), value, expiry, condition: null } as const

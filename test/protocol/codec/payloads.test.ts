@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import { decodeChainBatch, encodeChainPayloads } from '../../../protocol/codec/chain-codec.ts'
 import {
   decodeClientBatch,
@@ -8,14 +8,18 @@ import {
   encodeServerPayloads,
 } from '../../../protocol/codec/client-codec.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
-import { CHAIN_MESSAGES_MAX, CLIENT_MESSAGES_MAX, VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
+import {
+  CHAIN_MESSAGES_PER_PAYLOAD_MAX,
+  CLIENT_MESSAGES_PER_PAYLOAD_MAX,
+  VALUE_BYTES_MAX,
+} from '../../../protocol/limits.ts'
 import { TRANSPORT_LIMITS } from '../../../protocol/transport.ts'
 
 const chain = asChainId('c0')
 const keys = Array.from({ length: 1024 }, (_, i) => asKey(`k${i}`))
 
 /** Builds transactions that read many keys. */
-const transactions = (count: number): ClientMessage[] =>
+const transactions = (count: number): ClientToServerMessage[] =>
   Array.from({ length: count }, (_, call) => {
     const command = { type: 'transaction', compares: [], reads: keys, writes: [] } as const
     return { type: 'write', call, chain, identity: null, command }
@@ -32,7 +36,7 @@ test('so do their answers', () => {
   const result = { type: 'read-back', applied: true, version: asSeq(1), reads: keys.map(() => null) } as const
   const replies = Array.from(
     { length: 1030 },
-    (_, call): ServerMessage => ({ type: 'write-reply', call, result }),
+    (_, call): ServerToClientMessage => ({ type: 'write-reply', call, result }),
   )
   const payloads = encodeServerPayloads(replies)
   expect(payloads.length).toBeGreaterThan(1)
@@ -41,18 +45,18 @@ test('so do their answers', () => {
 
 test('messages beyond the number that one payload may have go into the next', () => {
   const asks = Array.from(
-    { length: 2 * CLIENT_MESSAGES_MAX + 1 },
+    { length: 2 * CLIENT_MESSAGES_PER_PAYLOAD_MAX + 1 },
     (_, call) => ({ type: 'map-request', call }) as const,
   )
   expect(encodeClientPayloads(asks).map((payload) => decodeClientBatch(payload).length)).toEqual([
-    CLIENT_MESSAGES_MAX,
-    CLIENT_MESSAGES_MAX,
+    CLIENT_MESSAGES_PER_PAYLOAD_MAX,
+    CLIENT_MESSAGES_PER_PAYLOAD_MAX,
     1,
   ])
   const message = { type: 'version-query', epoch: asEpoch(1), query: 1 } as const
-  const items = Array.from({ length: CHAIN_MESSAGES_MAX + 1 }, () => ({ chain, message }))
+  const items = Array.from({ length: CHAIN_MESSAGES_PER_PAYLOAD_MAX + 1 }, () => ({ chain, message }))
   expect(encodeChainPayloads(items).map((payload) => decodeChainBatch(payload).length)).toEqual([
-    CHAIN_MESSAGES_MAX,
+    CHAIN_MESSAGES_PER_PAYLOAD_MAX,
     1,
   ])
 })
@@ -62,7 +66,7 @@ test('each payload fits into a frame, whatever its messages hold', () => {
   const result = { type: 'values', values: [value], committed: true, at: asSeq(1) } as const
   const replies = Array.from(
     { length: 12 },
-    (_, call): ServerMessage => ({ type: 'read-reply', call, result }),
+    (_, call): ServerToClientMessage => ({ type: 'read-reply', call, result }),
   )
   const payloads = encodeServerPayloads(replies)
   expect(Math.max(...payloads.map(({ length }) => length))).toBeLessThan(TRANSPORT_LIMITS.frameBytesMax)

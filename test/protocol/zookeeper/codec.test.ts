@@ -1,17 +1,17 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { PACKET_BYTES_MAX, PacketSplitter } from '../../../protocol/zookeeper/frames.ts'
+import { DEFAULT_PACKET_BYTES_MAX, PacketSplitter } from '../../../protocol/zookeeper/frames.ts'
 import { JuteError, JuteReader, JuteWriter } from '../../../protocol/zookeeper/jute.ts'
 import type { OpName, ZkRequest, ZkResponse } from '../../../protocol/zookeeper/ops.ts'
-import { OPS } from '../../../protocol/zookeeper/ops.ts'
+import { ZK_OPERATIONS } from '../../../protocol/zookeeper/ops.ts'
 import {
   decodeConnectRequest,
-  decodeNotification,
   decodeRequest,
-  decodeResponse,
+  decodeResponseBody,
+  decodeWatchNotification,
   encodeReply,
   encodeRequest,
-  readReply,
+  splitReplyHeaderAndBody,
 } from '../../../protocol/zookeeper/packets.ts'
 import { isRefused } from '../refusal.ts'
 
@@ -140,19 +140,21 @@ const RESPONSES: { [N in OpName]: Extract<ZkResponse, { type: N }> } = {
   closeSession: { type: 'closeSession' },
 }
 
-const names = Object.keys(OPS) as OpName[]
+const names = Object.keys(ZK_OPERATIONS) as OpName[]
 
 describe('every operation survives the trip', () => {
   test.each(names)('%s', (name) => {
     const request = encodeRequest(9, REQUESTS[name]).subarray(4)
     expect(decodeRequest(request)).toEqual({ type: 'request', xid: 9, request: REQUESTS[name] })
-    const { body } = readReply(encodeReply({ xid: 9, zxid: 1, err: 0 }, RESPONSES[name]).subarray(4))
-    expect(decodeResponse(name, body)).toEqual(RESPONSES[name])
+    const { body } = splitReplyHeaderAndBody(
+      encodeReply({ xid: 9, zxid: 1, err: 0 }, RESPONSES[name]).subarray(4),
+    )
+    expect(decodeResponseBody(name, body)).toEqual(RESPONSES[name])
     expect(body.remaining).toBe(0)
   })
 
   test('op codes are distinct', () => {
-    expect(new Set(names.map((name) => OPS[name].code)).size).toBe(names.length)
+    expect(new Set(names.map((name) => ZK_OPERATIONS[name].code)).size).toBe(names.length)
   })
 })
 
@@ -244,8 +246,8 @@ function decodesOrRefuses(packet: Uint8Array, name: OpName): boolean {
   const decoders = [
     () => decodeRequest(packet),
     () => decodeConnectRequest(packet),
-    () => decodeResponse(name, readReply(packet).body),
-    () => decodeNotification(readReply(packet).body),
+    () => decodeResponseBody(name, splitReplyHeaderAndBody(packet).body),
+    () => decodeWatchNotification(splitReplyHeaderAndBody(packet).body),
   ]
   return decoders.filter((decode) => isRefused(decode, JuteError)).length === 0
 }
@@ -282,9 +284,9 @@ describe('frames', () => {
       return writer.take()
     }
     const splitter = new PacketSplitter()
-    expect(splitter.push(header(PACKET_BYTES_MAX))).toEqual([])
-    expect(splitter.push(new Uint8Array(PACKET_BYTES_MAX))[0]).toHaveLength(PACKET_BYTES_MAX)
-    expect(() => new PacketSplitter().push(header(PACKET_BYTES_MAX + 1))).toThrow(JuteError)
+    expect(splitter.push(header(DEFAULT_PACKET_BYTES_MAX))).toEqual([])
+    expect(splitter.push(new Uint8Array(DEFAULT_PACKET_BYTES_MAX))[0]).toHaveLength(DEFAULT_PACKET_BYTES_MAX)
+    expect(() => new PacketSplitter().push(header(DEFAULT_PACKET_BYTES_MAX + 1))).toThrow(JuteError)
     expect(() => new PacketSplitter().push(header(-1))).toThrow(JuteError)
     expect(() => new PacketSplitter().push(new TextEncoder().encode('ruok'))).toThrow(JuteError)
   })

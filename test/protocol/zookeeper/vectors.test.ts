@@ -1,23 +1,23 @@
 import { describe, expect, test } from 'vitest'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import {
-  EVENT_TYPES,
-  SYNC_CONNECTED,
+  SYNC_CONNECTED_STATE,
+  WATCH_EVENT_TYPES,
   type ZkRequest,
   type ZkResponse,
 } from '../../../protocol/zookeeper/ops.ts'
 import {
   decodeConnectRequest,
   decodeConnectResponse,
-  decodeNotification,
   decodeRequest,
-  decodeResponse,
+  decodeResponseBody,
+  decodeWatchNotification,
   encodeConnectRequest,
   encodeConnectResponse,
-  encodeNotification,
   encodeReply,
   encodeRequest,
-  readReply,
+  encodeWatchNotification,
+  splitReplyHeaderAndBody,
 } from '../../../protocol/zookeeper/packets.ts'
 import type { Acl, Stat } from '../../../protocol/zookeeper/records.ts'
 
@@ -142,19 +142,19 @@ describe('requests as ZooKeeper 3.8.0 took them', () => {
 describe('replies as ZooKeeper 3.8.0 gave them', () => {
   test.each(Object.entries(REPLIES))('%s', (_name, { header: [xid, zxid, err], response, hex }) => {
     expect(hexOf(encodeReply({ xid, zxid, err }, response))).toBe(hexOf(fromHex(hex)))
-    const { header, body } = readReply(withoutLength(fromHex(hex)))
+    const { header, body } = splitReplyHeaderAndBody(withoutLength(fromHex(hex)))
     expect(header).toEqual({ xid, zxid, err })
-    if (response !== null) expect(decodeResponse(response.type, body)).toEqual(response)
+    if (response !== null) expect(decodeResponseBody(response.type, body)).toEqual(response)
     expect(body.remaining).toBe(0)
   })
 
   test('the notification that precedes the reply of setData', () => {
     const hex = '0000001e ffffffff ffffffffffffffff 00000000 00000003 00000003 00000002 2f61'
-    const event = { type: EVENT_TYPES.dataChanged, state: SYNC_CONNECTED, path: '/a' }
-    expect(hexOf(encodeNotification(event))).toBe(hexOf(fromHex(hex)))
-    const { header, body } = readReply(withoutLength(fromHex(hex)))
+    const event = { type: WATCH_EVENT_TYPES.dataChanged, state: SYNC_CONNECTED_STATE, path: '/a' }
+    expect(hexOf(encodeWatchNotification(event))).toBe(hexOf(fromHex(hex)))
+    const { header, body } = splitReplyHeaderAndBody(withoutLength(fromHex(hex)))
     expect(header).toEqual({ xid: -1, zxid: -1, err: 0 })
-    expect(decodeNotification(body)).toEqual(event)
+    expect(decodeWatchNotification(body)).toEqual(event)
   })
 
   test('getData: length 0x5a with 2 bytes of data', () => {

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { COMMANDS } from '../../../redis/registry.ts'
+import { REDIS_COMMANDS_BY_NAME } from '../../../redis/registry.ts'
 import { RedisWire, startRealRedis } from '../../support/redis-wire.ts'
 import { type Bound, CHANGES, contents, type Group, groupsFor } from './cases.ts'
 import { type Cost, type CountedServer, startCountedServer } from './counted-server.ts'
@@ -70,7 +70,8 @@ const casesOf = ({ title }: Group, size: number): string[] =>
 /** Puts a case into a transaction that first changes its collections. Null if the case cannot be in one. */
 function inTransaction(text: string): string | null {
   const [words = [], ...others] = requestsIn(text)
-  if (others.length > 0 || COMMANDS.get(words[0]?.toLowerCase() ?? '')?.run === undefined) return null
+  if (others.length > 0 || REDIS_COMMANDS_BY_NAME.get(words[0]?.toLowerCase() ?? '')?.run === undefined)
+    return null
   const changes = [...new Set(words)].flatMap((word) => CHANGES[word] ?? [])
   return ['MULTI', 'SET changed 1', ...changes, text, 'EXEC'].join(';')
 }
@@ -168,7 +169,9 @@ function wordsByCommand(): Map<string, Set<string>> {
 }
 
 test('every command of the table that uses the store has a case', () => {
-  expect([...wordsByCommand().keys(), ...WITHOUT_STORE].sort()).toEqual([...COMMANDS.keys()].sort())
+  expect([...wordsByCommand().keys(), ...WITHOUT_STORE].sort()).toEqual(
+    [...REDIS_COMMANDS_BY_NAME.keys()].sort(),
+  )
 })
 
 test('every option that Redis documents for a command on keys has a case', async () => {

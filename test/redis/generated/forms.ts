@@ -2,7 +2,7 @@
  * Generates requests for every Redis command that we support, with numbers near the limits of 32, 53 and 64
  * bits.
  */
-import { PACKED_MEMBERS_MAX } from '../../../protocol/collections.ts'
+import { PACKED_COLLECTION_MEMBERS_MAX } from '../../../protocol/collections.ts'
 import type { Rng } from '../../../sim/kernel/rng.ts'
 
 const around = (bits: bigint): string[] =>
@@ -146,6 +146,6 @@ function wordsOf(rng: Rng, type: string, tokens: readonly string[]): string[] {
 
 /** Returns about as many members, or fields with values, as a packed collection can have. */
 function many(rng: Rng, what: 'MEMBERS' | 'FIELDS'): string[] {
-  const names = Array.from({ length: PACKED_MEMBERS_MAX + rng.between(-6, 1) }, (_, i) => `${i}`)
+  const names = Array.from({ length: PACKED_COLLECTION_MEMBERS_MAX + rng.between(-6, 1) }, (_, i) => `${i}`)
   return what === 'MEMBERS' ? names : names.flatMap((name) => [name, name])
 }

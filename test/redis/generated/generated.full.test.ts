@@ -3,7 +3,7 @@
  * `ROUNDS=20000 SEED=1000 npx vitest run test/redis/generated` makes a long run.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { COMMANDS } from '../../../redis/registry.ts'
+import { REDIS_COMMANDS_BY_NAME } from '../../../redis/registry.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import {
   encodeRequest,
@@ -149,5 +149,5 @@ test('generated requests on large sorted sets', { timeout: 60_000 + 1000 * ROUND
 
 test('each command is generated, or has a reason why not', () => {
   const others = Object.values(NOT_GENERATED).flatMap((names) => names.split(/\s+/))
-  expect([...GENERATED, ...others].sort()).toEqual([...COMMANDS.keys()].sort())
+  expect([...GENERATED, ...others].sort()).toEqual([...REDIS_COMMANDS_BY_NAME.keys()].sort())
 })

@@ -1,13 +1,13 @@
 /** No script may use much time or memory, or leave any state for the next script. */
 import { expect, test } from 'vitest'
-import { Interpreter } from '../../../redis/lua/interpreter.ts'
+import { LuaScriptInterpreter } from '../../../redis/lua/interpreter.ts'
 import { ScriptLimitError } from '../../../redis/lua/time-budget.ts'
 import { ReplyError } from '../../../redis/resp/reply-error.ts'
 import { ReplyWriter } from '../../../redis/resp/reply-writer.ts'
 import { countedTime } from './counted-time.ts'
 import { SmallStore } from './small-store.ts'
 
-const interpreter = new Interpreter()
+const interpreter = new LuaScriptInterpreter()
 const store = new SmallStore()
 
 function run(source: string): string {
@@ -49,7 +49,7 @@ test.each(ENDLESS)('a script that needs too much is stopped: %s', (source) => {
 })
 
 test('memory has a bound, which a script can notice', () => {
-  const small = new Interpreter({ memoryBytesMax: 20 * 1024 * 1024 })
+  const small = new LuaScriptInterpreter({ memoryBytesMax: 20 * 1024 * 1024 })
   const eat = 'local t = {} for i = 1, 25 do t[i] = ("x"):rep(1000000 + i) end'
   const reply = new ReplyWriter()
   const none = () => Buffer.from('')
@@ -127,7 +127,7 @@ const LOOK = `
 `
 
 test.each(TRACES)('a script leaves nothing behind: %s', (source) => {
-  const fresh = new Interpreter()
+  const fresh = new LuaScriptInterpreter()
   const look = () => {
     const reply = new ReplyWriter()
     fresh.run({ source: LOOK, keys: ['k'], args: [] }, () => Buffer.from(''), reply, countedTime())

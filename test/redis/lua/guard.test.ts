@@ -2,23 +2,32 @@
  * Tests the two ways to stop a script: the counter in the Lua code, and the timer for JavaScript functions.
  */
 import { expect, test } from 'vitest'
-import { Interpreter } from '../../../redis/lua/interpreter.ts'
+import { LuaScriptInterpreter } from '../../../redis/lua/interpreter.ts'
 import type { LuaVm } from '../../../redis/lua/lua-vm.ts'
 import { nodeScriptTimer } from '../../../redis/lua/node-script-timer.ts'
 import { deterministicScriptTimer, type ScriptTimer } from '../../../redis/lua/script-timer.ts'
-import { ScriptCpuStarvedError, ScriptLimitError, TimeBudget } from '../../../redis/lua/time-budget.ts'
+import {
+  ScriptCpuStarvedError,
+  ScriptCpuTimeBudget,
+  ScriptLimitError,
+} from '../../../redis/lua/time-budget.ts'
 import { ReplyWriter } from '../../../redis/resp/reply-writer.ts'
 
 const LARGE = "('x'):rep(20000)"
 const TOO_LONG = 'has run for more than 90 ms'
 
-function run(interpreter: Interpreter, source: string, timer: ScriptTimer, onCommand = () => {}): string {
+function run(
+  interpreter: LuaScriptInterpreter,
+  source: string,
+  timer: ScriptTimer,
+  onCommand = () => {},
+): string {
   const reply = new ReplyWriter()
   const call = () => {
     onCommand()
     return Buffer.from('+OK\r\n')
   }
-  interpreter.run({ source, keys: [], args: [] }, call, reply, new TimeBudget(timer))
+  interpreter.run({ source, keys: [], args: [] }, call, reply, new ScriptCpuTimeBudget(timer))
   return reply.written.toString('latin1')
 }
 
@@ -35,17 +44,19 @@ test.each([
   ['a comparison of strings', "local a = ('a'):rep(1000000) return a .. 'b' < a .. 'c'"],
   ['the compiler', `local a = 0 ${'a = a + 1 '.repeat(10_000)}`],
 ])('the time is checked inside %s, which is one step of Lua or none', (_, source) => {
-  expect(() => run(new Interpreter(), source, upAtLook(40))).toThrow(TOO_LONG)
-  expect(() => run(new Interpreter(), source, upAtLook(1e9))).not.toThrow()
+  expect(() => run(new LuaScriptInterpreter(), source, upAtLook(40))).toThrow(TOO_LONG)
+  expect(() => run(new LuaScriptInterpreter(), source, upAtLook(1e9))).not.toThrow()
 })
 
 test('SCRIPT LOAD is stopped as well', () => {
   const source = `local a = 0 ${'a = a + 1 '.repeat(10_000)}`
-  expect(() => new Interpreter().load(source, new TimeBudget(upAtLook(40)))).toThrow(TOO_LONG)
+  expect(() => new LuaScriptInterpreter().load(source, new ScriptCpuTimeBudget(upAtLook(40)))).toThrow(
+    TOO_LONG,
+  )
 })
 
 test('the real clock stops a script without an end', () => {
-  expect(() => run(new Interpreter(), 'while true do end', nodeScriptTimer)).toThrow(TOO_LONG)
+  expect(() => run(new LuaScriptInterpreter(), 'while true do end', nodeScriptTimer)).toThrow(TOO_LONG)
 })
 
 test.each([
@@ -62,7 +73,7 @@ test.each([
     machines++
     return { test: { block } }
   }
-  const interpreter = new Interpreter({ moreLibraries })
+  const interpreter = new LuaScriptInterpreter({ moreLibraries })
   const timer = { ...nodeScriptTimer, nowMs: () => 0 }
   expect(() => run(interpreter, `pcall(test.block, ${LARGE}) return 1`, timer)).toThrow(ScriptLimitError)
   expect(run(interpreter, 'return 7', timer)).toBe(':7\r\n')
@@ -89,7 +100,7 @@ test('no command runs under the timer, wherever the script calls it', () => {
     table.sort({${LARGE}, ${LARGE}}, call)
     pcall(call, ${LARGE})
     load(call, ${LARGE})`
-  run(new Interpreter(), source, { ...deterministicScriptTimer(), runFor }, () => depths.push(depth))
+  run(new LuaScriptInterpreter(), source, { ...deterministicScriptTimer(), runFor }, () => depths.push(depth))
   expect(timed).toBe(4)
   expect(depths).toEqual([0, 0, 0, 0])
 })
@@ -98,8 +109,8 @@ test('a busy machine stops no script: small calls need no timer, and only CPU ti
   let nowMs = 0
   const busy = { nowMs: () => (nowMs += 1000), cpuMs: () => nowMs / 1e6, runFor: () => null }
   const small = "for i = 1, 100 do redis.call('set', 'k', cjson.encode({i, 'text'})) end return 1"
-  expect(run(new Interpreter(), small, busy)).toBe(':1\r\n')
-  expect(() => run(new Interpreter(), `cjson.encode(${LARGE})`, busy)).toThrow(ScriptCpuStarvedError)
+  expect(run(new LuaScriptInterpreter(), small, busy)).toBe(':1\r\n')
+  expect(() => run(new LuaScriptInterpreter(), `cjson.encode(${LARGE})`, busy)).toThrow(ScriptCpuStarvedError)
 })
 
 test.each([
@@ -109,7 +120,7 @@ test.each([
   "local s = ('x'):rep(4 * 2^20) return #struct.pack('c0c0c0', s, s, s)",
   "local s = ('x'):rep(4 * 2^20) return redis.call('del', s, s, s)",
 ])('a size is checked before the memory is taken: %s', (source) => {
-  expect(() => run(new Interpreter(), source, deterministicScriptTimer())).toThrow(
+  expect(() => run(new LuaScriptInterpreter(), source, deterministicScriptTimer())).toThrow(
     'needs a string of more than',
   )
 })

@@ -1,10 +1,10 @@
 /** Every type of reply that a command can have, as scripts see it and as they return it. */
 import { expect, test } from 'vitest'
-import { Interpreter } from '../../../redis/lua/interpreter.ts'
+import { LuaScriptInterpreter } from '../../../redis/lua/interpreter.ts'
 import { ReplyWriter } from '../../../redis/resp/reply-writer.ts'
 import { countedTime } from './counted-time.ts'
 
-const interpreter = new Interpreter()
+const interpreter = new LuaScriptInterpreter()
 
 /** Runs a script whose commands all have the same reply. */
 function run(source: string, answer: string, protocol: 2 | 3): string {

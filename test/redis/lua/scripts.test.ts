@@ -1,13 +1,13 @@
 /** Scripts have the replies that Redis 7.0.15 gives them, byte by byte. */
 import { expect, test } from 'vitest'
-import { Interpreter } from '../../../redis/lua/interpreter.ts'
+import { LuaScriptInterpreter } from '../../../redis/lua/interpreter.ts'
 import { ReplyError } from '../../../redis/resp/reply-error.ts'
 import { ReplyWriter } from '../../../redis/resp/reply-writer.ts'
 import { countedTime } from './counted-time.ts'
 import { type RecordedScript, readScripts, SCRIPT_FILES, shown } from './recorded-scripts.ts'
 import { SmallStore } from './small-store.ts'
 
-const interpreter = new Interpreter()
+const interpreter = new LuaScriptInterpreter()
 
 function ours(script: RecordedScript, protocol: 2 | 3): string {
   const reply = new ReplyWriter()

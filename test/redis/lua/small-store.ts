@@ -1,7 +1,7 @@
 /** Implements a few Redis commands on a Map, to test scripts without a server. Its clock never advances. */
 
 import { ReplyWriter } from '../../../redis/resp/reply-writer.ts'
-import type { Args } from '../../../redis/resp/request-reader.ts'
+import type { RespRequestArguments } from '../../../redis/resp/request-reader.ts'
 
 type Value = string | Map<string, string>
 type Command = (store: SmallStore, args: readonly string[], reply: ReplyWriter) => void
@@ -14,7 +14,7 @@ export class SmallStore {
   readonly expiries = new Map<string, number>()
   readonly #reply = new ReplyWriter()
 
-  call(args: Args, protocol: 2 | 3): Uint8Array {
+  call(args: RespRequestArguments, protocol: 2 | 3): Uint8Array {
     const reply = this.#reply
     reply.reset(false)
     reply.protocol = protocol

@@ -11,7 +11,7 @@ import {
 } from '../../../replication/abd/core/state.ts'
 import { step } from '../../../replication/abd/core/step.ts'
 import { decodeAbdMessage, encodeAbdMessage } from '../../../replication/abd/wire.ts'
-import { Registers } from '../../../replication/leaderless/registers.ts'
+import { RegisterStore } from '../../../replication/leaderless/registers.ts'
 import { bytesOf, Stage } from '../leaderless/stage.ts'
 
 export const [A, B, C, D, E] = [0, 1, 2, 3, 4] as const
@@ -111,7 +111,7 @@ export class AbdGroup extends Stage<number, AbdMessage> {
   #start(self: number, { isFounder }: { readonly isFounder: boolean }): void {
     const disk = this.#disks[self] ?? new MemoryStore()
     this.#disks[self] = disk
-    const [registers, incarnation] = [new Registers(disk), ++this.#incarnations]
+    const [registers, incarnation] = [new RegisterStore(disk), ++this.#incarnations]
     this.#cores[self] = createAbd({ ...this.#options, self, incarnation, isFounder, registers })
   }
 

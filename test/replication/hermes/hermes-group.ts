@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import type { ChainLimits } from '../../../chain/limits.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import { type ChainConfig, findMember } from '../../../protocol/chain-config.ts'
-import { STRONG_READ, type WriteCommand } from '../../../protocol/commands.ts'
+import { STRONG_READ_OPTIONS, type WriteCommand } from '../../../protocol/commands.ts'
 import {
   asChainId,
   asEpoch,
@@ -18,7 +18,7 @@ import type { HermesMessage } from '../../../replication/hermes/core/messages.ts
 import { createHermes, type HermesState } from '../../../replication/hermes/core/state.ts'
 import { type HermesEvent, step } from '../../../replication/hermes/core/step.ts'
 import { HERMES_CODEC } from '../../../replication/hermes/wire.ts'
-import { Registers } from '../../../replication/leaderless/registers.ts'
+import { RegisterStore } from '../../../replication/leaderless/registers.ts'
 import type { KvInput } from '../../../sim/checker/operations.ts'
 import { bytesOf, type Parcel, Stage } from '../leaderless/stage.ts'
 
@@ -85,7 +85,7 @@ export class HermesGroup extends Stage<string, HermesMessage> {
       chain: CHAIN,
       self: asServerId(name),
       incarnation: asIncarnation((old?.core.incarnation ?? 0) + 1),
-      registers: new Registers(disk),
+      registers: new RegisterStore(disk),
       limits: this.#limits,
     })
     this.#servers.set(name, { core, disk })
@@ -161,7 +161,12 @@ export class HermesGroup extends Stage<string, HermesMessage> {
     const request = this.begin(input)
     if (input.f !== 'get')
       return { type: 'write', request, owner: '', identity: null, command: commandOf(input) }
-    return { type: 'read', request, command: { type: 'get', keys: [asKey(input.key)] }, options: STRONG_READ }
+    return {
+      type: 'read',
+      request,
+      command: { type: 'get', keys: [asKey(input.key)] },
+      options: STRONG_READ_OPTIONS,
+    }
   }
 
   ask(name: string, input: KvInput): RequestId {

@@ -4,25 +4,30 @@ import { asEpoch, asKey, type Key } from '../../../protocol/ids.ts'
 import {
   decodeStoredRegister,
   encodeStoredRegister,
-  type Register,
+  type TaggedRegister,
   UNWRITTEN_REGISTER,
 } from '../../../replication/leaderless/register.ts'
-import { type RegisterRecord, Registers } from '../../../replication/leaderless/registers.ts'
-import { compareTags, NO_TAG, type Tag, versionOfTag } from '../../../replication/leaderless/tag.ts'
+import { type RegisterLogRecord, RegisterStore } from '../../../replication/leaderless/registers.ts'
+import {
+  compareTags,
+  type LogicalTimestampTag,
+  NO_TAG,
+  versionOfTag,
+} from '../../../replication/leaderless/tag.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { CrashableStore } from '../../../sim/server/crashable-store.ts'
 
 const KEY = asKey('k')
 const WALL_MS = 1_800_000_000_000
 
-const registerOf = (counter: number, value: number | null): Register => ({
+const registerOf = (counter: number, value: number | null): TaggedRegister => ({
   tag: { counter, incarnation: WALL_MS, member: 2 },
   value: value === null ? null : Uint8Array.of(value),
   isRmw: counter % 2 === 1,
 })
 
 test('a higher tag never has a lower version', () => {
-  const tags: Tag[] = [1, 2, 2 ** 36].flatMap((counter) =>
+  const tags: LogicalTimestampTag[] = [1, 2, 2 ** 36].flatMap((counter) =>
     [1, 2047, 2048, WALL_MS].flatMap((incarnation) =>
       [0, 31].map((member) => ({ counter, incarnation, member })),
     ),
@@ -41,7 +46,7 @@ test('the store tells an empty value from a tombstone, and keeps large numbers',
 })
 
 test('the writes of an iteration share one record, and count as synced only when it is', () => {
-  const registers = new Registers(new MemoryStore())
+  const registers = new RegisterStore(new MemoryStore())
   expect([2, 3, 3, 1].map((counter) => registers.put(KEY, registerOf(counter, 1)))).toEqual([
     true,
     true,
@@ -58,12 +63,12 @@ test('the writes of an iteration share one record, and count as synced only when
 })
 
 interface Content {
-  readonly keys: ReadonlyMap<Key, Register>
+  readonly keys: ReadonlyMap<Key, TaggedRegister>
   readonly memberEpoch: number
 }
 
-function allPages(registers: Registers): [Key, Register][] {
-  const found: [Key, Register][] = []
+function allPages(registers: RegisterStore): [Key, TaggedRegister][] {
+  const found: [Key, TaggedRegister][] = []
   for (let page = registers.page(null, 5); ; page = registers.page(page.next, 5)) {
     for (const { key, register } of page.items) found.push([key, register])
     if (page.next === null) return found
@@ -71,18 +76,18 @@ function allPages(registers: Registers): [Key, Register][] {
 }
 
 test('a trimmed log without its store is forgotten, but not what is written afterwards', () => {
-  const log: RegisterRecord[] = []
-  const write = (registers: Registers, counter: number) => {
+  const log: RegisterLogRecord[] = []
+  const write = (registers: RegisterStore, counter: number) => {
     registers.put(KEY, registerOf(counter, counter))
     registers.setMemberEpoch(asEpoch(counter))
     log.push(...registers.takeRecords())
   }
   const restartWithoutStore = () => {
-    const registers = new Registers(new MemoryStore())
+    const registers = new RegisterStore(new MemoryStore())
     registers.restore(log.slice(1))
     return registers
   }
-  const first = new Registers(new MemoryStore())
+  const first = new RegisterStore(new MemoryStore())
   write(first, 1)
   write(first, 2)
   const second = restartWithoutStore()
@@ -97,8 +102,8 @@ test.each([1, 2, 3, 4, 5])(
   (seed) => {
     const rng = new Rng(seed)
     const store = new CrashableStore()
-    let registers = new Registers(store)
-    let log: RegisterRecord[] = []
+    let registers = new RegisterStore(store)
+    let log: RegisterLogRecord[] = []
     let now: Content = { keys: new Map(), memberEpoch: 0 }
     /** The content after each record. */
     const after = new Map([[0, now]])
@@ -130,7 +135,7 @@ test.each([1, 2, 3, 4, 5])(
         const kept = registers.durable + rng.below(2)
         log = log.filter(({ number }) => number <= kept)
         store.forget(0)
-        registers = new Registers(store)
+        registers = new RegisterStore(store)
         registers.restore(log)
         expect(registers.durable).toBeGreaterThanOrEqual(kept - 1)
         now = after.get(registers.durable) ?? now

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Outbox, ReplicaEvent } from '../../../chain/events.ts'
+import type { ReplicaEvent, ReplicaOutbox } from '../../../chain/events.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import { asIncarnation, asKey, asMillis, asServerId, type RequestId } from '../../../protocol/ids.ts'
 import { createPrimaryBackup } from '../../../replication/primary-backup/state.ts'
@@ -10,7 +10,7 @@ test('a primary that has yielded in vain carries out the writes that it held, be
   const self = { self: asServerId('n1'), incarnation: asIncarnation(1) }
   const state = createPrimaryBackup({ chain: C0, ...self, store: new MemoryStore() })
   const written: string[] = []
-  const out = new Proxy({} as Outbox, { get: (_, name) => (name === 'defer' ? undefined : () => {}) })
+  const out = new Proxy({} as ReplicaOutbox, { get: (_, name) => (name === 'defer' ? undefined : () => {}) })
   const tell = (event: ReplicaEvent) => step(state, event, out)
   const write = (key: string) => {
     const request = written.push(key) as RequestId

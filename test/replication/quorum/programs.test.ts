@@ -7,9 +7,9 @@ import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
 import { RESERVED_KEYS_START } from '../../../protocol/collections.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
 import { encodeProgram, programAnswerFromResult } from '../../../protocol/programs.ts'
-import { decodeCommand, encodeCommand } from '../../../replication/quorum/commands.ts'
-import { Housekeeping } from '../../../replication/quorum/housekeeping.ts'
-import { commandToEntry } from '../../../replication/quorum/state-machine.ts'
+import { decodeQuorumCommand, encodeQuorumCommand } from '../../../replication/quorum/commands.ts'
+import { LeaderGarbageCollector } from '../../../replication/quorum/housekeeping.ts'
+import { raftCommandToStoreEntry } from '../../../replication/quorum/state-machine.ts'
 import { runProgram } from '../../support/program-host.ts'
 
 type Requests = readonly (readonly string[])[]
@@ -29,7 +29,7 @@ function memberAfter(...programs: readonly Requests[]) {
   const outcomes = programs.map((requests, index) => {
     const command = programOf(requests)
     const write = { type: 'write', wallMs, owner: OPERATOR_SESSION_OWNER, identity: null, command } as const
-    const outcome = commandToEntry(store, { epoch: asEpoch(1), seq: asSeq(index + 1) }, write, RULES)
+    const outcome = raftCommandToStoreEntry(store, { epoch: asEpoch(1), seq: asSeq(index + 1) }, write, RULES)
     store.apply(outcome.entry)
     return outcome
   })
@@ -63,11 +63,13 @@ describe('a quorum', () => {
   test('finishes a large trim by commands of its housekeeping', () => {
     const items = Array.from({ length: 3000 }, (_, i) => `${i}`)
     const { store } = memberAfter([['RPUSH', 'k', ...items]], [['LTRIM', 'k', '-1', '-1']])
-    const housekeeping = new Housekeeping()
+    const housekeeping = new LeaderGarbageCollector()
     for (let seq = 3; seq < 10; seq++)
       for (const command of housekeeping.due(store, CHAIN_LIMITS, wallMs, wallMs)) {
         const at = { epoch: asEpoch(1), seq: asSeq(seq) }
-        store.apply(commandToEntry(store, at, decodeCommand(encodeCommand(command)), RULES).entry)
+        store.apply(
+          raftCommandToStoreEntry(store, at, decodeQuorumCommand(encodeQuorumCommand(command)), RULES).entry,
+        )
         housekeeping.done()
       }
     expect(store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 100 })).toHaveLength(1)

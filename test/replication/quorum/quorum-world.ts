@@ -10,7 +10,7 @@ import {
   type ServerId,
 } from '../../../protocol/ids.ts'
 import { QuorumHost } from '../../../replication/quorum/quorum-host.ts'
-import type { HostEvent, HostOptions } from '../../../server/hosting/replica-host.ts'
+import type { ReplicaHostEvent, ReplicaHostOptions } from '../../../server/hosting/replica-host.ts'
 import { SimCluster } from '../../../sim/cluster.ts'
 import { FAULT_FREE_ENVIRONMENT } from '../../../sim/cluster-shape.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
@@ -31,7 +31,7 @@ export class Node {
   readonly answers = new Map<number, Answer>()
   readonly flushes: (() => void)[] = []
 
-  constructor(options: HostOptions, lease: boolean) {
+  constructor(options: ReplicaHostOptions, lease: boolean) {
     const { self, store, server } = options
     const flush = store.flush.bind(store)
     store.flush = () => new Promise<void>((resolve) => this.flushes.push(resolve)).then(flush)
@@ -105,7 +105,7 @@ export class QuorumWorld extends SimCluster {
   }
 
   /** Gives a member a request. @returns the answer, if it arrives within a few round trips and syncs. */
-  async ask(node: Node, make: (request: RequestId) => HostEvent): Promise<Answer | undefined> {
+  async ask(node: Node, make: (request: RequestId) => ReplicaHostEvent): Promise<Answer | undefined> {
     const request = asRequestId(++this.#requests)
     const { process, server } = this.server(node.name)
     process.run(() => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { QuorumHost } from '../../../replication/quorum/quorum-host.ts'
-import type { SimHostFactory } from '../../../sim/replica-group-observer.ts'
+import type { SimReplicaHostFactory } from '../../../sim/replica-group-observer.ts'
 import { type SimulationOptions, simulate } from '../../../sim/simulate.ts'
 import { staleLeaderRun } from './stale-leader-plan.ts'
 
@@ -14,7 +14,7 @@ class Rash extends QuorumHost {
 }
 
 const mutant =
-  (Host: typeof QuorumHost, lease: boolean): SimHostFactory =>
+  (Host: typeof QuorumHost, lease: boolean): SimReplicaHostFactory =>
   (process) =>
   (options) =>
     new Host({ ...options, lease, rng: process.rng.fork(`quorum ${options.chain} ${process.incarnation}`) })

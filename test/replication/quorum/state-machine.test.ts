@@ -8,13 +8,13 @@ import {
   asEpoch,
   asKey,
   asMillis,
-  asRequestNumber,
   asSeq,
   asSessionId,
+  asSessionRequestNumber,
   type SessionId,
 } from '../../../protocol/ids.ts'
 import type { QuorumCommand } from '../../../replication/quorum/commands.ts'
-import { commandToEntry } from '../../../replication/quorum/state-machine.ts'
+import { raftCommandToStoreEntry } from '../../../replication/quorum/state-machine.ts'
 
 const KEY = asKey('k')
 const value = (text: string) => new TextEncoder().encode(text)
@@ -26,7 +26,7 @@ class Machine {
 
   apply(command: QuorumCommand | null, limits = CHAIN_LIMITS) {
     const at = { epoch: asEpoch(1), seq: asSeq(++this.#index) }
-    const { entry, answer } = commandToEntry(this.store, at, command, {
+    const { entry, answer } = raftCommandToStoreEntry(this.store, at, command, {
       limits,
       programRunner: noOpProgramRunner,
     })
@@ -44,9 +44,9 @@ class Machine {
         ? null
         : {
             session: request.session,
-            requestNumber: asRequestNumber(request.number),
-            answeredBelow: asRequestNumber(request.below ?? 1),
-            ...(request.after !== undefined && { after: [asRequestNumber(request.after)] }),
+            requestNumber: asSessionRequestNumber(request.number),
+            answeredBelow: asSessionRequestNumber(request.below ?? 1),
+            ...(request.after !== undefined && { after: [asSessionRequestNumber(request.after)] }),
           }
     return this.apply({
       type: 'write',

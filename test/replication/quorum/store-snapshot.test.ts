@@ -1,12 +1,19 @@
 import { describe, expect, test } from 'vitest'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
-import { asEpoch, asKey, asMillis, asRequestNumber, asSeq, asSessionId } from '../../../protocol/ids.ts'
 import {
-  replaceStore,
+  asEpoch,
+  asKey,
+  asMillis,
+  asSeq,
+  asSessionId,
+  asSessionRequestNumber,
+} from '../../../protocol/ids.ts'
+import {
+  encodeStoreSnapshot,
+  replaceStoreFromSnapshot,
   StoreSnapshots,
   storeSnapshotMeta,
-  storeToBytes,
 } from '../../../replication/quorum/store-snapshot.ts'
 
 function filled(keys: number): MemoryStore {
@@ -22,7 +29,12 @@ function filled(keys: number): MemoryStore {
   }
   const result = { type: 'written', version: asSeq(keys + 1), number: null } as const
   const session = asSessionId(1)
-  const origin = { session, requestNumber: asRequestNumber(1), answeredBelow: asRequestNumber(1), result }
+  const origin = {
+    session,
+    requestNumber: asSessionRequestNumber(1),
+    answeredBelow: asSessionRequestNumber(1),
+    result,
+  }
   store.apply({ epoch, seq: asSeq(keys + 1), origin, writes: [], sessions: null })
   return store
 }
@@ -37,20 +49,23 @@ describe('a store as bytes', () => {
   test('replaces what another store held', () => {
     const store = filled(2_500)
     const other = filled(7)
-    replaceStore(other, storeToBytes(store), storeSnapshotMeta(store))
+    replaceStoreFromSnapshot(other, encodeStoreSnapshot(store), storeSnapshotMeta(store))
     expect(contentOf(other)).toEqual(contentOf(store))
     expect(storeSnapshotMeta(other)).toEqual({ lastIndex: 2_501, lastTerm: 2 })
   })
 
   test('an empty one empties the other', () => {
     const other = filled(7)
-    replaceStore(other, storeToBytes(new MemoryStore()), { lastIndex: asLogIndex(9), lastTerm: asTerm(1) })
+    replaceStoreFromSnapshot(other, encodeStoreSnapshot(new MemoryStore()), {
+      lastIndex: asLogIndex(9),
+      lastTerm: asTerm(1),
+    })
     expect(other.keyCount + other.sessionCount).toBe(0)
   })
 
   test('parts of one snapshot make the whole, although the store has moved on', () => {
     const store = filled(100)
-    const whole = storeToBytes(store)
+    const whole = encodeStoreSnapshot(store)
     const snapshots = new StoreSnapshots(store, () => 0)
     const parts: Uint8Array[] = []
     let part = snapshots.read({ meta: null, offset: 0, bytesMax: 1_000 })

@@ -3,8 +3,12 @@ import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import { OPERATOR_SESSION_OWNER } from '../../../protocol/access.ts'
 import { CodecError } from '../../../protocol/codec/fields.ts'
-import { asKey, asMillis, asRequestNumber, asSessionId } from '../../../protocol/ids.ts'
-import { decodeCommand, encodeCommand, type QuorumCommand } from '../../../replication/quorum/commands.ts'
+import { asKey, asMillis, asSessionId, asSessionRequestNumber } from '../../../protocol/ids.ts'
+import {
+  decodeQuorumCommand,
+  encodeQuorumCommand,
+  type QuorumCommand,
+} from '../../../replication/quorum/commands.ts'
 import { decodeQuorumMessage, encodeQuorumMessage } from '../../../replication/quorum/wire.ts'
 
 const bytes = (...values: number[]) => Uint8Array.from(values)
@@ -78,9 +82,9 @@ describe('commands', () => {
       owner: OPERATOR_SESSION_OWNER,
       identity: {
         session: asSessionId(8),
-        requestNumber: asRequestNumber(300),
-        answeredBelow: asRequestNumber(2),
-        after: [asRequestNumber(2), asRequestNumber(299)],
+        requestNumber: asSessionRequestNumber(300),
+        answeredBelow: asSessionRequestNumber(2),
+        after: [asSessionRequestNumber(2), asSessionRequestNumber(299)],
       },
       command: { type: 'delete', key: asKey('k'), condition: null },
     },
@@ -90,8 +94,8 @@ describe('commands', () => {
       owner: OPERATOR_SESSION_OWNER,
       identity: {
         session: asSessionId(8),
-        requestNumber: asRequestNumber(3),
-        answeredBelow: asRequestNumber(2),
+        requestNumber: asSessionRequestNumber(3),
+        answeredBelow: asSessionRequestNumber(2),
       },
       command: {
         type: 'put',
@@ -113,6 +117,6 @@ describe('commands', () => {
   ]
 
   test.each(commands)('$type passes through its bytes', (command) => {
-    expect(decodeCommand(encodeCommand(command))).toEqual(command)
+    expect(decodeQuorumCommand(encodeQuorumCommand(command))).toEqual(command)
   })
 })

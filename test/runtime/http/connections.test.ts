@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { expect, test } from 'vitest'
-import { HttpConnections } from '../../../runtime/http/connections.ts'
+import { HttpConnectionLimiter } from '../../../runtime/http/connections.ts'
 
 class FakeSocket extends EventEmitter {
   destroyed = false
@@ -21,7 +21,7 @@ class FakeSocket extends EventEmitter {
 
 /** Creates a listener that allows eight connections in total, and four from any one network. */
 function listener() {
-  const connections = new HttpConnections(8)
+  const connections = new HttpConnectionLimiter(8)
   const open = (port: number, address?: string) => {
     const socket = new FakeSocket(port, address)
     connections.opened(socket as unknown as Socket)

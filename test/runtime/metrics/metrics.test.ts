@@ -1,20 +1,20 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { gatewayMetrics } from '../../../cli/nats-gateway/gateway-http.ts'
-import { managerMetrics } from '../../../coordinator/manager-process/metrics.ts'
-import { coordinatorMetrics } from '../../../coordinator/process/metrics.ts'
+import { createGatewayMetricsPage } from '../../../cli/nats-gateway/gateway-http.ts'
+import { createManagerMetricsPage } from '../../../coordinator/manager-process/metrics.ts'
+import { createCoordinatorMetricsPage } from '../../../coordinator/process/metrics.ts'
 import { asKey } from '../../../protocol/ids.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import { LatencyHistogram } from '../../../runtime/latency.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
 import {
-  kindOfRead,
-  kindOfWrite,
   ListenerLatencies,
+  latencyCategoryOfRead,
+  latencyCategoryOfWrite,
   requestStatistics,
 } from '../../../server/clients/listener-times.ts'
-import { serverMetrics } from '../../../server/status/metrics.ts'
+import { createServerMetricsPage } from '../../../server/status/metrics.ts'
 import { whyServerNotReady } from '../../../server/status/readiness.ts'
 import { CLUSTER } from '../../support/cluster-options.ts'
 import {
@@ -67,8 +67,8 @@ const status = (of: ReplicaFields = {}, more: Partial<DataServerStatus> = {}) =>
 
 function timesOfTwoIterations(): ListenerLatencies {
   const listener = new ListenerLatencies()
-  const read = kindOfRead({ type: 'get', keys: [asKey('k')] }, { type: 'strong' })
-  const write = kindOfWrite({ type: 'append', key: asKey('k'), value: new Uint8Array() })
+  const read = latencyCategoryOfRead({ type: 'get', keys: [asKey('k')] }, { type: 'strong' })
+  const write = latencyCategoryOfWrite({ type: 'append', key: asKey('k'), value: new Uint8Array() })
   listener.arrived(1_000_000)
   const stamp = listener.stamp
   listener.answered(read, stamp)
@@ -82,7 +82,7 @@ function timesOfTwoIterations(): ListenerLatencies {
 }
 
 const pageOfServer = () =>
-  serverMetrics(() => ({
+  createServerMetricsPage(() => ({
     status: status({ adoptedConfigurations: 4 }, requestStatistics({ native: timesOfTwoIterations() })),
     syncTimes: new LatencyHistogram(),
     certificateSeconds: 86_400,
@@ -90,14 +90,19 @@ const pageOfServer = () =>
 
 async function allPages(): Promise<string> {
   const peers = [{ member: 'coordinator-2', match: 1, lag: 6 }]
-  const coordinator = coordinatorMetrics(() => ({
+  const coordinator = createCoordinatorMetricsPage(() => ({
     status: statusOfCoordinator('coordinator-1', { peers, disk: { freeBytes: 5, reserveBytes: 6 } }),
     operationTimes: new Map(),
     syncTimes: new LatencyHistogram(),
     certificateSeconds: null,
   }))
-  const gateway = gatewayMetrics(() => ({ connected: true, atWork: 0, answered: 0, failed: 0 }))
-  const pages = [pageOfServer(), coordinator, managerMetrics(() => ({ status: { manager: null } })), gateway]
+  const gateway = createGatewayMetricsPage(() => ({ connected: true, atWork: 0, answered: 0, failed: 0 }))
+  const pages = [
+    pageOfServer(),
+    coordinator,
+    createManagerMetricsPage(() => ({ status: { manager: null } })),
+    gateway,
+  ]
   return (await Promise.all(pages.map((page) => page.text()))).join('\n')
 }
 

@@ -9,13 +9,13 @@ import type { Client } from '../../../client/client.ts'
 import { connect } from '../../../client/connect.ts'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { type DevStore, startDevStore } from '../../../launcher/dev-store.ts'
-import { LOOPBACK } from '../../../launcher/forwarder.ts'
+import { LOOPBACK_ADDRESS } from '../../../launcher/forwarder.ts'
 import { asKey } from '../../../protocol/ids.ts'
 import { createAccessControl } from '../../../runtime/security/access-control.ts'
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { NodeTls } from '../../../runtime/security/tls.ts'
 import { userToJson } from '../../../runtime/security/user-znode.ts'
-import { CERTIFICATE_ZNODE_ACCESS } from '../../../runtime/security/znode-access.ts'
+import { CERTIFICATE_AUTH_AND_ACL } from '../../../runtime/security/znode-access.ts'
 import { httpGet } from '../../../transport/http-get.ts'
 import type { TlsOptions } from '../../../transport/tls-options.ts'
 import { type Certificate, CertificateAuthority, pemOf } from '../../support/certificates.ts'
@@ -57,13 +57,13 @@ afterAll(async () => {
 
 const session = (certificate: Certificate) =>
   coordinator({
-    servers: `${LOOPBACK}:${cluster.ports.coordinator}`,
+    servers: `${LOOPBACK_ADDRESS}:${cluster.ports.coordinator}`,
     tls: as(certificate),
-    ...CERTIFICATE_ZNODE_ACCESS,
+    ...CERTIFICATE_AUTH_AND_ACL,
   })
 
 async function dial(certificate: Certificate, connectTimeoutMs = 10_000): Promise<Client> {
-  const servers = [`${LOOPBACK}:${cluster.ports.native}`]
+  const servers = [`${LOOPBACK_ADDRESS}:${cluster.ports.native}`]
   const client = await connect({ servers, tls: as(certificate), connectTimeoutMs })
   clients.push(client)
   return client
@@ -71,7 +71,7 @@ async function dial(certificate: Certificate, connectTimeoutMs = 10_000): Promis
 
 function get(certificate: Certificate, path: string): Promise<number | undefined> {
   const requestOptions = {
-    host: LOOPBACK,
+    host: LOOPBACK_ADDRESS,
     port: cluster.ports.http,
     path,
     tls: as(certificate),
@@ -93,7 +93,7 @@ test('a member’s does everything, a user’s what he may, and who is no user d
 
 test('the cluster’s tree opens to members alone', async () => {
   const { acl } = await operator.getAcl('/catenary/users/ann')
-  expect(acl).toEqual(CERTIFICATE_ZNODE_ACCESS.acl)
+  expect(acl).toEqual(CERTIFICATE_AUTH_AND_ACL.acl)
   const ann = session(ANN)
   await expect(ann.getChildren('/catenary')).rejects.toMatchObject({ code: 'NO_AUTH' })
   await ann.close()
@@ -109,7 +109,7 @@ test('http listeners', async () => {
 
 test('the Redis listener; a user who is removed loses his connection', async () => {
   const redis = async (who: Certificate) => {
-    const client = new Redis(cluster.ports.redis, LOOPBACK, {
+    const client = new Redis(cluster.ports.redis, LOOPBACK_ADDRESS, {
       tls: as(who),
       retryStrategy: () => null,
       lazyConnect: true,
@@ -132,10 +132,10 @@ test('the Redis listener; a user who is removed loses his connection', async () 
 
 test('who is asked for a member’s certificate and has a user’s hears nothing', async () => {
   const server = createServer({ ...pemOf(ANN) }, (socket) => socket.on('error', () => {}))
-  await new Promise<void>((resolve) => server.listen(0, LOOPBACK, resolve))
+  await new Promise<void>((resolve) => server.listen(0, LOOPBACK_ADDRESS, resolve))
   const { port } = server.address() as AddressInfo
   const tls = { ...as(MEMBER), unit: 'member' }
-  const options = { servers: [`${LOOPBACK}:${port}`], tls, connectTimeoutMs: 5000 }
+  const options = { servers: [`${LOOPBACK_ADDRESS}:${port}`], tls, connectTimeoutMs: 5000 }
   await expect(connect(options)).rejects.toThrow(/not that of a process of the cluster/)
   server.close()
 })

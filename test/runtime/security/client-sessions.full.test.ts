@@ -9,15 +9,18 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { openNatsGateway } from '../../../cli/nats-gateway/gateway.ts'
 import { type Client, connect } from '../../../client/index.ts'
 import { grantFromText, type Principal } from '../../../protocol/access.ts'
-import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import { decodeServerBatch, encodeClientBatch } from '../../../protocol/codec/client-codec.ts'
 import type { WriteCommand } from '../../../protocol/commands.ts'
-import { asChainId, asKey, asRequestNumber, asServerId, asSessionId } from '../../../protocol/ids.ts'
+import { asChainId, asKey, asServerId, asSessionId, asSessionRequestNumber } from '../../../protocol/ids.ts'
 import type { Transport } from '../../../protocol/transport.ts'
 import { openRedisListener } from '../../../redis/listener/node-listener.ts'
-import { LocalStore } from '../../../redis/routing/local-store.ts'
-import { ProxyStore } from '../../../redis/routing/proxy-store.ts'
-import { createLinkAuthentication, memberCredentials } from '../../../runtime/security/link-authentication.ts'
+import { LocalReplicaRedisStore } from '../../../redis/routing/local-store.ts'
+import { ProxyingRedisStore } from '../../../redis/routing/proxy-store.ts'
+import {
+  clusterMemberCredentials,
+  createLinkAuthentication,
+} from '../../../runtime/security/link-authentication.ts'
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
 import { openClientTransport } from '../../../transport/open-client.ts'
@@ -58,18 +61,18 @@ function welcome(name: string, generation: string, ...grants: string[]): void {
 
 async function connected(user: string | null): Promise<Client> {
   const { host, port } = solo.server.address ?? { host: '', port: 0 }
-  const who = user === null ? memberCredentials(secret) : { user, password }
+  const who = user === null ? clusterMemberCredentials(secret) : { user, password }
   const client = await connect({ servers: [`${host}:${port}`], cluster, ...who })
   closing.push(() => client.close())
   return client
 }
 
-type Reply = Extract<ServerMessage, { type: 'failed' | 'write-reply' }>
+type Reply = Extract<ServerToClientMessage, { type: 'failed' | 'write-reply' }>
 
 /** Sends requests that no client library would send. */
 class Intruder {
   #transport: Transport | null = null
-  readonly #waiting = new Map<number, (reply: ServerMessage) => void>()
+  readonly #waiting = new Map<number, (reply: ServerToClientMessage) => void>()
   #calls = 0
 
   static async open(user: string): Promise<Intruder> {
@@ -95,14 +98,14 @@ class Intruder {
   write(command: WriteCommand, session = 0, number = 1, answeredBelow = 1): Promise<Reply> {
     const identity = {
       session: asSessionId(session),
-      requestNumber: asRequestNumber(number),
-      answeredBelow: asRequestNumber(answeredBelow),
+      requestNumber: asSessionRequestNumber(number),
+      answeredBelow: asSessionRequestNumber(answeredBelow),
     }
     const call = ++this.#calls
     const message = { type: 'write', call, chain: CHAIN, identity: session === 0 ? null : identity, command }
     return new Promise((resolve) => {
       this.#waiting.set(call, (reply) => resolve(reply as Reply))
-      this.#transport?.send('@n1', encodeClientBatch([message as ClientMessage]))
+      this.#transport?.send('@n1', encodeClientBatch([message as ClientToServerMessage]))
     })
   }
 
@@ -154,12 +157,12 @@ test('a foreign session and one that never was have the same answer, which rests
 })
 
 test('the Redis proxy: its sessions are of no use to a user of the native port', async () => {
-  class Spare extends LocalStore {
+  class Spare extends LocalReplicaRedisStore {
     override get id() {
       return asServerId('n2')
     }
   }
-  const store = new ProxyStore({
+  const store = new ProxyingRedisStore({
     local: new Spare(solo.server),
     address: solo.server.address,
     ports: host.ports,
@@ -169,7 +172,7 @@ test('the Redis proxy: its sessions are of no use to a user of the native port',
         self,
         cluster,
         events,
-        credentials: memberCredentials(secret),
+        credentials: clusterMemberCredentials(secret),
       }),
   })
   const [onProtocolError, onBug] = [() => {}, () => {}]

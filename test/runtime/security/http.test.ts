@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { CLUSTER_PRINCIPAL, type Principal } from '../../../protocol/access.ts'
 import { type HttpListener, openHttpListener } from '../../../runtime/http/listener.ts'
 import type { LoginAttempt } from '../../../runtime/security/logins.ts'
-import { basicAuthorization, memberAuthorization } from '../../../transport/basic-authorization.ts'
+import { buildBasicAuthHeader, buildClusterMemberAuthHeader } from '../../../transport/basic-authorization.ts'
 
 const ANN: Principal = { name: 'ann', member: false, grants: [] }
 const asked: LoginAttempt[] = []
@@ -35,7 +35,7 @@ const ask = async (path: string, authorization?: string) => {
   const headers = authorization === undefined ? {} : { authorization }
   return fetch(`http://127.0.0.1:${listener.port}${path}`, { headers })
 }
-const ann = basicAuthorization({ user: 'ann', password: 'ge:heim ü' })
+const ann = buildBasicAuthHeader({ user: 'ann', password: 'ge:heim ü' })
 
 test('how it is may be asked by everybody', async () => {
   for (const path of ['/healthz', '/readyz']) expect((await ask(path)).status).toBe(200)
@@ -53,7 +53,7 @@ test('numbers are for users, whole copies for admins', async () => {
   expect(asked.at(-1)).toEqual({ name: 'ann', password: 'ge:heim ü', remote: '127.0.0.1', listener: 'http' })
   expect((await ask('/backup')).status).toBe(401)
   expect((await ask('/backup', ann)).status).toBe(403)
-  const whole = await ask('/backup', memberAuthorization({ httpPassword: 'derived' }))
+  const whole = await ask('/backup', buildClusterMemberAuthHeader({ httpPassword: 'derived' }))
   expect(await whole.text()).toBe('all of it')
 })
 
@@ -64,9 +64,9 @@ test('what is no right answer', async () => {
     'Basic !',
     'Basic YW5u',
     'Bearer x',
-    basicAuthorization({ user: 'ann', password: '' }),
+    buildBasicAuthHeader({ user: 'ann', password: '' }),
   ])
     expect((await ask('/status', said)).status, said).toBe(401)
-  const busy = await ask('/status', basicAuthorization({ user: 'ann', password: 'many' }))
+  const busy = await ask('/status', buildBasicAuthHeader({ user: 'ann', password: 'many' }))
   expect([busy.status, busy.headers.get('retry-after')]).toEqual([429, '1'])
 })

@@ -1,13 +1,13 @@
 import { beforeAll, describe, expect, test } from 'vitest'
 import { CLUSTER_PRINCIPAL, type Principal } from '../../../protocol/access.ts'
-import type { ScramRecord } from '../../../protocol/scram.ts'
+import type { ScramPasswordRecord } from '../../../protocol/scram.ts'
 import { LoginChecker } from '../../../runtime/security/logins.ts'
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 
 const ANN: Principal = { name: 'ann', member: false, grants: [] }
 const REFUSAL_MS = 50
 
-let record: ScramRecord
+let record: ScramPasswordRecord
 let looks = 0
 const warnings: unknown[] = []
 const logger = {

@@ -16,14 +16,14 @@ import { resolveClusterTarget } from '../../../cli/target/target.ts'
 import { connect } from '../../../client/connect.ts'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { type DevStore, startDevStore } from '../../../launcher/dev-store.ts'
-import { LOOPBACK } from '../../../launcher/forwarder.ts'
+import { LOOPBACK_ADDRESS } from '../../../launcher/forwarder.ts'
 import { asKey } from '../../../protocol/ids.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { type ClusterSecret, readSecretFile } from '../../../runtime/security/secret.ts'
 import { userToJson } from '../../../runtime/security/user-znode.ts'
-import { deriveZnodeAccess } from '../../../runtime/security/znode-access.ts'
-import { memberAuthorization } from '../../../transport/basic-authorization.ts'
+import { deriveZnodeAuthAndAcl } from '../../../runtime/security/znode-access.ts'
+import { buildClusterMemberAuthHeader } from '../../../transport/basic-authorization.ts'
 import { httpGet } from '../../../transport/http-get.ts'
 import type { TlsOptions } from '../../../transport/tls-options.ts'
 import { CertificateAuthority, pemOf } from '../../support/certificates.ts'
@@ -61,7 +61,11 @@ beforeAll(async () => {
     logger,
   })
   ports = cluster.ports
-  operator = coordinator({ servers: `${LOOPBACK}:${ports.coordinator}`, tls, ...deriveZnodeAccess(secret) })
+  operator = coordinator({
+    servers: `${LOOPBACK_ADDRESS}:${ports.coordinator}`,
+    tls,
+    ...deriveZnodeAuthAndAcl(secret),
+  })
   const json = userToJson({
     grants: [{ role: 'admin', prefix: asKey('') }],
     record: await newPasswordRecord(PASSWORD),
@@ -78,11 +82,11 @@ afterAll(async () => {
 
 function ask(port: number, path: string, more: object = {}): Promise<string> {
   const requestOptions = {
-    host: LOOPBACK,
+    host: LOOPBACK_ADDRESS,
     port,
     path,
     tls,
-    authorization: memberAuthorization(secret),
+    authorization: buildClusterMemberAuthHeader(secret),
     ...more,
   }
   return new Promise((resolve, reject) => {
@@ -98,7 +102,7 @@ function ask(port: number, path: string, more: object = {}): Promise<string> {
 }
 
 test('the native listener, by a password under TLS', async () => {
-  const who = { servers: [`${LOOPBACK}:${ports.native}`], user: 'ann', password: PASSWORD, tls }
+  const who = { servers: [`${LOOPBACK_ADDRESS}:${ports.native}`], user: 'ann', password: PASSWORD, tls }
   // Retry, because the server may learn of the new user a moment after it was created.
   const client = await vi.waitFor(() => connect(who), { timeout: 60_000 })
   await client.put('greeting', 'hello')
@@ -111,7 +115,7 @@ test('the native listener, by a password under TLS', async () => {
 
 test('the native listener, by a URL with a password and the files of TLS', async () => {
   const files = `ca=${authority.cert}&cert=${member.cert}&key=${member.key}`
-  const url = `catenarys://ann:${PASSWORD}@${LOOPBACK}:${ports.native}?${files}`
+  const url = `catenarys://ann:${PASSWORD}@${LOOPBACK_ADDRESS}:${ports.native}?${files}`
   await using client = await vi.waitFor(() => connect(url), { timeout: 60_000 })
   expect(await client.get('absent')).toBeNull()
   expect(inspect(client, { depth: null, showHidden: true })).not.toContain(PASSWORD)
@@ -121,7 +125,7 @@ test('the native listener, by a URL with a password and the files of TLS', async
 })
 
 test('the Redis listener, for ioredis and redis-cli', async () => {
-  const client = new Redis(ports.redis, LOOPBACK, {
+  const client = new Redis(ports.redis, LOOPBACK_ADDRESS, {
     tls,
     username: 'ann',
     password: PASSWORD,
@@ -135,7 +139,7 @@ test('the Redis listener, for ioredis and redis-cli', async () => {
   const files = ['--tls', '--cacert', authority.cert, '--cert', member.cert, '--key', member.key]
   const { stdout } = await promisify(execFile)(
     'redis-cli',
-    ['-h', LOOPBACK, '-p', String(ports.redis), ...files, '--user', 'ann', 'strlen', 'greeting'],
+    ['-h', LOOPBACK_ADDRESS, '-p', String(ports.redis), ...files, '--user', 'ann', 'strlen', 'greeting'],
     { env: { ...process.env, REDISCLI_AUTH: PASSWORD } },
   )
   expect(stdout.trim()).toBe('300000')
@@ -147,8 +151,8 @@ test('the ZooKeeper listener', async () => {
 })
 
 test('who has no secret may not change the ensemble, although at the same machine', async () => {
-  const unauthenticated = coordinator({ servers: `${LOOPBACK}:${ports.coordinator}`, tls })
-  const row = `server.2=${LOOPBACK}:1:1:observer;${LOOPBACK}:1`
+  const unauthenticated = coordinator({ servers: `${LOOPBACK_ADDRESS}:${ports.coordinator}`, tls })
+  const row = `server.2=${LOOPBACK_ADDRESS}:1:1:observer;${LOOPBACK_ADDRESS}:1`
   await expect(unauthenticated.reconfig({ joining: row })).rejects.toMatchObject({ code: 'NO_AUTH' })
   // Member 2 does not exist, so this request changes nothing and succeeds at once.
   await expect(operator.reconfig({ leaving: '2' })).resolves.toBeDefined()
@@ -157,7 +161,7 @@ test('who has no secret may not change the ensemble, although at the same machin
 
 test('catenary health sees every process, and how long its certificate lasts', async () => {
   const args = {
-    servers: `${LOOPBACK}:${ports.native}`,
+    servers: `${LOOPBACK_ADDRESS}:${ports.native}`,
     timeout: '20s',
     'secret-file': join(authority.directory, 'secret'),
     'tls-ca': authority.cert,
@@ -166,7 +170,7 @@ test('catenary health sees every process, and how long its certificate lasts', a
   }
   const { certificates, coordinators } = await collectHealthFindings(resolveClusterTarget(args))
   expect(coordinators).toMatchObject([{ serves: true, version: packageVersion() }])
-  expect([...certificates.keys()]).toEqual([`coordinator ${LOOPBACK}:${ports.coordinator}`, 'n1'])
+  expect([...certificates.keys()]).toEqual([`coordinator ${LOOPBACK_ADDRESS}:${ports.coordinator}`, 'n1'])
   for (const days of certificates.values()) expect(days).toBeGreaterThanOrEqual(0)
 })
 

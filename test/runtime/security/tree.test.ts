@@ -4,12 +4,12 @@ import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { OPEN_ACL_UNSAFE } from '../../../client/coordinator/new-znodes.ts'
 import { startManager } from '../../../coordinator/manager-process/start-manager.ts'
 import { READ_ONLY_ACL as READ_ONLY } from '../../../coordinator/znodes/acl.ts'
-import { digestIdOf } from '../../../protocol/zookeeper/digest.ts'
+import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import type { Logger } from '../../../runtime/logger.ts'
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { userToJson } from '../../../runtime/security/user-znode.ts'
-import { Users } from '../../../runtime/security/users.ts'
-import { deriveZnodeAccess } from '../../../runtime/security/znode-access.ts'
+import { ClusterUserCache } from '../../../runtime/security/users.ts'
+import { deriveZnodeAuthAndAcl } from '../../../runtime/security/znode-access.ts'
 import { Ensemble, eventually } from '../../coordinator/process/ensemble.ts'
 import { expectGuarded } from '../../support/quota-guard.ts'
 
@@ -37,7 +37,7 @@ function session(options: object = {}): CoordinatorClient {
 }
 
 beforeAll(async () => {
-  ensemble = await Ensemble.start(1, { superDigest: digestIdOf('super:test') })
+  ensemble = await Ensemble.start(1, { superDigest: aclDigestId('super:test') })
   servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
 })
 
@@ -61,7 +61,7 @@ describe('the tree of a cluster with a secret', () => {
     await unauthenticated.ensurePath('/catenary/chains/c0/synced')
     await unauthenticated.create('/elsewhere', 'of no concern')
 
-    const access = deriveZnodeAccess(SECRET)
+    const access = deriveZnodeAuthAndAcl(SECRET)
     const manager = startManager({ coordinator: servers, name: 'closed', options: OPTIONS, logger, access })
     await eventually('a word about it', () => said.some((line) => /were open to others/.test(line)))
     for (const path of ['/catenary', '/catenary/cluster', '/catenary/chains/c0/synced']) {
@@ -86,11 +86,11 @@ describe('the tree of a cluster with a secret', () => {
   })
 
   test('the znode of its quota is guarded: nobody can delete it, and set limits', async () => {
-    await expectGuarded(session(), session(deriveZnodeAccess(SECRET)))
+    await expectGuarded(session(), session(deriveZnodeAuthAndAcl(SECRET)))
   })
 
   test('a quota that somebody has set does not keep the manager from its office', async () => {
-    const [unauthenticated, operator] = [session(), session(deriveZnodeAccess(SECRET))]
+    const [unauthenticated, operator] = [session(), session(deriveZnodeAuthAndAcl(SECRET))]
     const [quota, open] = ['/zookeeper/quota/catenary', { acl: OPEN_ACL_UNSAFE }]
     await operator.setAcl(quota, OPEN_ACL_UNSAFE)
     const acls = await Promise.all(['/', '/zookeeper/quota'].map((path) => unauthenticated.getAcl(path)))
@@ -101,7 +101,7 @@ describe('the tree of a cluster with a secret', () => {
     expect(await codeOf(operator.create('/catenary/more', null))).toBe('QUOTA_EXCEEDED')
 
     said.length = 0
-    const access = deriveZnodeAccess(SECRET)
+    const access = deriveZnodeAuthAndAcl(SECRET)
     const manager = startManager({ coordinator: servers, name: 'limited', options: OPTIONS, logger, access })
     await eventually('it leads', () => manager.status().leads)
     expect(said.some((line) => /had set a quota on \/catenary/.test(line))).toBe(true)
@@ -120,18 +120,18 @@ describe('the tree of a cluster with a secret', () => {
       name: 'next',
       options: OPTIONS,
       logger,
-      access: deriveZnodeAccess(next, SECRET),
+      access: deriveZnodeAuthAndAcl(next, SECRET),
     })
     await eventually('a word about it', () => said.some((line) => /were open to others/.test(line)))
     await manager.stop()
-    const [old, heir] = [session(deriveZnodeAccess(SECRET)), session(deriveZnodeAccess(next, SECRET))]
+    const [old, heir] = [session(deriveZnodeAuthAndAcl(SECRET)), session(deriveZnodeAuthAndAcl(next, SECRET))]
     expect(await codeOf(old.getData('/catenary/cluster'))).toBe('NO_AUTH')
     const back = startManager({
       coordinator: servers,
       name: 'back',
       options: OPTIONS,
       logger: silent,
-      access: deriveZnodeAccess(SECRET, next),
+      access: deriveZnodeAuthAndAcl(SECRET, next),
     })
     await eventually(
       'the tree is back',
@@ -150,9 +150,9 @@ describe('the tree of a cluster with a secret', () => {
 
   test('users are followed, from one session to the next', async () => {
     const znode = { grants: [], record: await newPasswordRecord('x', 4096) }
-    const operator = session(deriveZnodeAccess(SECRET))
-    const users = new Users(logger)
-    const first = session(deriveZnodeAccess(SECRET))
+    const operator = session(deriveZnodeAuthAndAcl(SECRET))
+    const users = new ClusterUserCache(logger)
+    const first = session(deriveZnodeAuthAndAcl(SECRET))
     expect(users.isComplete()).toBe(false)
     users.follow(first)
     await eventually('that there is nobody', () => users.isComplete())
@@ -164,7 +164,7 @@ describe('the tree of a cluster with a secret', () => {
     await first.close()
     expect(users.find('ann')).not.toBe(null) // without a session, the last known users remain
     const ann = users.find('ann')?.principal
-    users.follow(session(deriveZnodeAccess(SECRET)))
+    users.follow(session(deriveZnodeAuthAndAcl(SECRET)))
     await operator.setData('/catenary/users/bob', userToJson(znode))
     await eventually('bob', () => users.find('bob'))
     expect(users.find('ann')?.principal).toBe(ann) // a logged-in user stays logged in

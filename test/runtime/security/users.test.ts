@@ -4,7 +4,7 @@ import { hasRoleOnPrefix, type Principal, sessionOwnerName } from '../../../prot
 import { asKey } from '../../../protocol/ids.ts'
 import { newPasswordRecord, verifyPassword } from '../../../runtime/security/passwords.ts'
 import { userFromJson, userToJson, whyInvalidUserName } from '../../../runtime/security/user-znode.ts'
-import { Users } from '../../../runtime/security/users.ts'
+import { ClusterUserCache } from '../../../runtime/security/users.ts'
 
 const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
 const FEW = 4096
@@ -71,7 +71,7 @@ describe('what is kept of a password', () => {
 
 describe('users change in the hands of who holds them', () => {
   test('grants at once; with another password, or removed, they are nobody', async () => {
-    const users = new Users(silent)
+    const users = new ClusterUserCache(silent)
     const told: string[] = []
     users.onChange((principal, change) => told.push(`${principal.name} ${change}`))
     const first = await json('one', 'read:a/')
@@ -95,7 +95,7 @@ describe('users change in the hands of who holds them', () => {
   test('their client sessions are theirs at every server, and never those of who comes after them', async () => {
     const first = await json('one', 'read:a/')
     const ownerAfter = (...learnt: string[]) => {
-      const users = new Users(silent)
+      const users = new ClusterUserCache(silent)
       for (const text of learnt) users.learn('ann', text)
       return sessionOwnerName(users.find('ann')?.principal as Principal)
     }

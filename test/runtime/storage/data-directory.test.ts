@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { NodeDirectory } from '../../../launcher/node/node-directory.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
 import { openDataDirectory } from '../../../runtime/storage/data-directory.ts'
-import { DIRECTORY_FORMAT } from '../../../runtime/storage/directory-format.ts'
+import { DIRECTORY_FORMAT_VERSION } from '../../../runtime/storage/directory-format.ts'
 import { FormatError } from '../../../runtime/storage/format-error.ts'
 
 let path: string
@@ -114,7 +114,7 @@ describe('identity', () => {
         fs.statSync(path).mode,
         fs.readdirSync(path).map((file) => [file, fs.readFileSync(join(path, file), 'utf8')]),
       ]
-      for (let format = 1; format < DIRECTORY_FORMAT; format++) {
+      for (let format = 1; format < DIRECTORY_FORMAT_VERSION; format++) {
         fs.writeFileSync(join(path, name), JSON.stringify({ format }))
         const before = state()
         expect(open).toThrow(new RegExp(`has format ${format},.*catenary backup.*catenary restore`))

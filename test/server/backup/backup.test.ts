@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { readBackup, resolveBackupPath } from '../../../cli/backup/backup-file.ts'
+import { readAndVerifyBackup, resolveBackupPath } from '../../../cli/backup/backup-file.ts'
 import { LegacyBackupItemConverter } from '../../../cli/backup/legacy-item-converter.ts'
 import { restoreBackup } from '../../../cli/backup/restore-backup.ts'
 import { takeBackup } from '../../../cli/backup/take-backup.ts'
@@ -17,17 +17,17 @@ import { Client } from '../../../client/client.ts'
 import { connect } from '../../../client/index.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import {
-  MEMBER_KEY_LETTERS,
-  partKeyPrefix,
-  TRIM_KEYS_START,
+  collectionPartKeyPrefix,
+  MEMBER_KEY_TYPE_TAGS,
+  TRIM_RECORD_KEYS_START,
   tombstoneKey,
 } from '../../../protocol/collections.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId } from '../../../protocol/ids.ts'
-import { evenSlotRanges, slotOfKey } from '../../../protocol/slots.ts'
+import { slotOfKey, splitSlotsEvenly } from '../../../protocol/slots.ts'
 import { type HttpListener, openHttpListener } from '../../../runtime/http/listener.ts'
 import { openDataDirectory } from '../../../runtime/storage/data-directory.ts'
 import { backupRoute } from '../../../server/backup/backup-listener.ts'
-import { decodeItemBlock, memberNameOfItem } from '../../../server/backup/format.ts'
+import { collectionMemberNameOfItem, decodeItemBlock } from '../../../server/backup/format.ts'
 import { itemsToBackUp } from '../../../server/backup/saved-items.ts'
 import type { DataServer } from '../../../server/data-server.ts'
 import { openDataServer } from '../../../server/process/open-data-server.ts'
@@ -70,7 +70,7 @@ async function start(name: string, clusterId: string, chains = 2): Promise<Runni
     programRunner: runProgram,
   })
   const member = { server: id, incarnation, serving: true, leaving: false }
-  const configs = evenSlotRanges(chains).map(
+  const configs = splitSlotsEvenly(chains).map(
     (slots, i): ChainConfig => ({
       chain: asChainId(`c${i}`),
       epoch: asEpoch(1),
@@ -175,7 +175,7 @@ function transfers({ client }: Running, tag: string): () => Promise<number> {
 
 async function itemsOf(file: string) {
   const items = new Map<string, { text: string; expiresAtWallMs: number; version: number }>()
-  const summary = await readBackup(file, {
+  const summary = await readAndVerifyBackup(file, {
     onBlock: async ({ type, payload }) => {
       if (type !== 'items') return
       for (const { key, value, expiresAtWallMs, version } of decodeItemBlock(payload))
@@ -272,7 +272,7 @@ describe('a backup', () => {
     })
     breaks.close()
     expect(troubles).toEqual([expect.stringMatching(/^c0 from n2: /), expect.stringMatching(/^c1 from n2: /)])
-    expect((await readBackup(file)).end).toEqual(end)
+    expect((await readAndVerifyBackup(file)).end).toEqual(end)
     expect(end.items).toBe(2 * ACCOUNTS + 2)
   })
 
@@ -283,7 +283,7 @@ describe('a backup', () => {
     const bad = join(path, 'bad.backup')
     const check = async (bytes: Buffer, what: string) => {
       writeFileSync(bad, bytes)
-      await expect(readBackup(bad), what).rejects.toThrow(
+      await expect(readAndVerifyBackup(bad), what).rejects.toThrow(
         /bad\.backup.*(damaged|incomplete|follows|otherwise|SHA-256)/,
       )
     }
@@ -431,15 +431,15 @@ test.each(['list', 'zset'] as const)(
         {},
       )
       // The background work takes several iterations, so this loop cannot miss its record.
-      while (store.scan({ prefix: TRIM_KEYS_START, after: null, limit: 1 }).length === 0)
+      while (store.scan({ prefix: TRIM_RECORD_KEYS_START, after: null, limit: 1 }).length === 0)
         await nextIteration()
       const snapshot = store.openSnapshot()
       if (snapshot === null) throw new Error('c0 has no snapshot')
       await trimmed
 
       const saved: string[] = []
-      for (const item of itemsToBackUp(snapshot, evenSlotRanges(1))) {
-        const name = item && memberNameOfItem(item)
+      for (const item of itemsToBackUp(snapshot, splitSlotsEvenly(1))) {
+        const name = item && collectionMemberNameOfItem(item)
         if (item === null || name === null) continue
         saved.push(type === 'list' ? Buffer.from(item.value).toString() : name)
         if (saved.length === 10) await add(names.slice(0, 500))
@@ -463,7 +463,7 @@ test('an old backup brings back no fields that a deleted hash of the same key ha
     expiresAtWallMs: asMillis(expiresAtWallMs),
   })
   const field = (born: number, name: string) =>
-    item(`${partKeyPrefix(key, asSeq(born))}${MEMBER_KEY_LETTERS.hash}1234${name}`)
+    item(`${collectionPartKeyPrefix(key, asSeq(born))}${MEMBER_KEY_TYPE_TAGS.hash}1234${name}`)
   const hashes = new LegacyBackupItemConverter()
   const records = [item(tombstoneKey(key, asSeq(3))), field(3, 'old'), field(7, 'a'), field(7, 'b')].flatMap(
     (each) => hashes.take(each),

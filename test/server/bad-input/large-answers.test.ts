@@ -3,10 +3,17 @@
  * frame size, whatever the keys contain.
  */
 import { describe, expect, test } from 'vitest'
-import { scanBounded } from '../../../chain/recovery/snapshot-outgoing.ts'
+import { scanWithinSizeLimits } from '../../../chain/recovery/snapshot-outgoing.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import { type Entry, entryBytes } from '../../../protocol/entry.ts'
-import { asEpoch, asKey, asMillis, asRequestNumber, asSeq, asSessionId } from '../../../protocol/ids.ts'
+import {
+  asEpoch,
+  asKey,
+  asMillis,
+  asSeq,
+  asSessionId,
+  asSessionRequestNumber,
+} from '../../../protocol/ids.ts'
 
 const MIB = 1024 * 1024
 const NEVER = asMillis(0)
@@ -28,7 +35,12 @@ describe('a page', () => {
     const pages: number[] = []
     let after: ReturnType<typeof asKey> | null = null
     for (;;) {
-      const { items, more } = scanBounded(store, { prefix: asKey('key/'), after, limit: 10_000, bytesMax })
+      const { items, more } = scanWithinSizeLimits(store, {
+        prefix: asKey('key/'),
+        after,
+        limit: 10_000,
+        bytesMax,
+      })
       pages.push(items.length)
       const bytes = items.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
       expect(bytes).toBeLessThanOrEqual(bytesMax + MIB)
@@ -49,8 +61,8 @@ test('what an entry carries of its answer counts', () => {
     sessions: null,
     origin: {
       session: asSessionId(1),
-      requestNumber: asRequestNumber(1),
-      answeredBelow: asRequestNumber(1),
+      requestNumber: asSessionRequestNumber(1),
+      answeredBelow: asSessionRequestNumber(1),
       result,
     },
   })

@@ -1,12 +1,16 @@
 /** Payloads that lie about their size, or would take a server too long. */
 import { describe, expect, test } from 'vitest'
-import { decodeBatch, decodeRequests } from '../../../protocol/codec/batch.ts'
+import { decodeMessageBatch, decodeRequestBatch } from '../../../protocol/codec/batch.ts'
 import { encodeClientBatch, encodeClientPayloads } from '../../../protocol/codec/client-codec.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
-import { STRONG_READ } from '../../../protocol/commands.ts'
+import { STRONG_READ_OPTIONS } from '../../../protocol/commands.ts'
 import { asChainId, asKey } from '../../../protocol/ids.ts'
-import { CLIENT_MESSAGES_MAX, CONFIG_BYTES_MAX, PAYLOAD_ITEMS_MAX } from '../../../protocol/limits.ts'
+import {
+  CHAIN_CONFIG_JSON_BYTES_MAX,
+  CLIENT_MESSAGES_PER_PAYLOAD_MAX,
+  PAYLOAD_LIST_ITEMS_MAX,
+} from '../../../protocol/limits.ts'
 import { ENDLESS_COUNT, rawPayload } from '../../support/raw-payload.ts'
 
 describe('a long payload', () => {
@@ -34,13 +38,13 @@ describe('a long payload', () => {
     ['of nothing', withHeader(), /unknown batch kind 0/],
     ['of replies without end', new Uint8Array(4 * MIB).fill(1).fill(2, 0, 1), /more than 262144 messages/],
   ])('%s', (_, payload, sense) => {
-    expect(() => decodeBatch(payload)).toThrow(CodecError)
-    expect(() => decodeBatch(payload)).toThrow(sense)
+    expect(() => decodeMessageBatch(payload)).toThrow(CodecError)
+    expect(() => decodeMessageBatch(payload)).toThrow(sense)
   })
 
   test('all its lists together have so many items', () => {
     const to = beginPayload()
-    const half = new Array<number>(PAYLOAD_ITEMS_MAX / 2).fill(1)
+    const half = new Array<number>(PAYLOAD_LIST_ITEMS_MAX / 2).fill(1)
     for (let list = 0; list < 3; list++) to.list(half, (item, n) => item.byte(n))
     const reader = new FieldReader(to.end())
     const read = () => reader.list((item) => item.byte()).length
@@ -59,9 +63,11 @@ test('a client may say only so much in one payload', () => {
     }
     return to.end()
   }
-  const allowed = decodeBatch(asks(CLIENT_MESSAGES_MAX))
-  expect(allowed.type === 'client' && allowed.messages.length).toBe(CLIENT_MESSAGES_MAX)
-  expect(() => decodeBatch(asks(CLIENT_MESSAGES_MAX + 1))).toThrow(/more than 16384 messages/)
+  const allowed = decodeMessageBatch(asks(CLIENT_MESSAGES_PER_PAYLOAD_MAX))
+  expect(allowed.type === 'client' && allowed.messages.length).toBe(CLIENT_MESSAGES_PER_PAYLOAD_MAX)
+  expect(() => decodeMessageBatch(asks(CLIENT_MESSAGES_PER_PAYLOAD_MAX + 1))).toThrow(
+    /more than 16384 messages/,
+  )
 })
 
 test.each([
@@ -74,10 +80,10 @@ test.each([
     call: 1,
     chain: asChainId('c0'),
     command,
-    options: STRONG_READ,
+    options: STRONG_READ_OPTIONS,
   })
-  expect(() => decodeBatch(encodeClientBatch(messages))).toThrow(sense)
-  expect(encodeClientPayloads(messages).map((payload) => decodeBatch(payload).type)).toEqual([
+  expect(() => decodeMessageBatch(encodeClientBatch(messages))).toThrow(sense)
+  expect(encodeClientPayloads(messages).map((payload) => decodeMessageBatch(payload).type)).toEqual([
     'client',
     'client',
   ])
@@ -85,8 +91,15 @@ test.each([
 
 test('a data server does not look at replies, nor at a long text that claims to be a configuration', () => {
   const reply = rawPayload(2, 6, 1, '[[[[')
-  expect(() => decodeRequests(reply)).toThrow(/replies, where only requests are heard/)
-  const length = Uint8Array.of(0x81, 0x80, 0x20) // CONFIG_BYTES_MAX + 1
-  const config = rawPayload(3, 'c0', 10, 1, length, new Uint8Array(CONFIG_BYTES_MAX + 1).fill(0x5b))
-  expect(() => decodeRequests(config)).toThrow(/at most 524288 bytes/)
+  expect(() => decodeRequestBatch(reply)).toThrow(/replies, where only requests are heard/)
+  const length = Uint8Array.of(0x81, 0x80, 0x20) // CHAIN_CONFIG_JSON_BYTES_MAX + 1
+  const config = rawPayload(
+    3,
+    'c0',
+    10,
+    1,
+    length,
+    new Uint8Array(CHAIN_CONFIG_JSON_BYTES_MAX + 1).fill(0x5b),
+  )
+  expect(() => decodeRequestBatch(config)).toThrow(/at most 524288 bytes/)
 })

@@ -3,8 +3,8 @@ import { Packr } from 'msgpackr'
 import { describe, expect, test } from 'vitest'
 import { checkMsgpackShape } from '../../../coordinator/process/msgpack-shape.ts'
 import {
-  decodeCoordinatorPayload,
-  encodeCoordinatorPayload,
+  decodeCoordinatorMessageBatch,
+  encodeCoordinatorMessageBatch,
 } from '../../../coordinator/process/peer-messages.ts'
 import { FrameError } from '../../../protocol/frame.ts'
 
@@ -29,8 +29,8 @@ describe('a payload of a peer that is refused before it is unpacked', () => {
     ['nothing', bytes(), /cut short/],
     ['two payloads', bytes(0x91, 0xa0, 0x91, 0xa0), /after its end/],
   ])('%s', (_, payload, sense) => {
-    expect(() => decodeCoordinatorPayload(payload)).toThrow(FrameError)
-    expect(() => decodeCoordinatorPayload(payload)).toThrow(sense)
+    expect(() => decodeCoordinatorMessageBatch(payload)).toThrow(FrameError)
+    expect(() => decodeCoordinatorMessageBatch(payload)).toThrow(sense)
   })
 })
 
@@ -55,6 +55,6 @@ test('every kind of value that coordinators send passes', () => {
   const values = [null, true, false, ...numbers, ...texts, ...binaries]
   for (const value of [...values, values, [[values], [], [[]]], Array.from({ length: 70_000 }, () => 1)])
     expect(() => checkMsgpackShape(packr.pack([value]))).not.toThrow()
-  const said = encodeCoordinatorPayload('', [[102, new Uint8Array(16)]])
-  expect(decodeCoordinatorPayload(said).messages).toEqual([{ type: 'heard', sessions: [0n, 0n] }])
+  const said = encodeCoordinatorMessageBatch('', [[102, new Uint8Array(16)]])
+  expect(decodeCoordinatorMessageBatch(said).messages).toEqual([{ type: 'heard', sessions: [0n, 0n] }])
 })

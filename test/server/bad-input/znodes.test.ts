@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { asChainId } from '../../../protocol/ids.ts'
 import {
-  chainFromJson,
+  chainConfigFromJson,
   clusterOptionsFromJson,
   registrationFromJson,
 } from '../../../runtime/cluster-znodes.ts'
@@ -12,7 +12,7 @@ const GARBAGE = ['', '{', 'null', '7', '[]', '"text"', '{}', DEEP, `{"a":${DEEP}
 test.each(GARBAGE.map((text) => [text.slice(0, 10), text]))('garbage is nothing: %s', (_, text) => {
   expect(registrationFromJson(text)).toBeNull()
   expect(clusterOptionsFromJson(text)).toBeNull()
-  expect(chainFromJson(asChainId('c0'), text)).toBeNull()
+  expect(chainConfigFromJson(asChainId('c0'), text)).toBeNull()
 })
 
 describe('a registration', () => {
@@ -47,7 +47,7 @@ describe('a registration', () => {
 describe('a configuration', () => {
   const member = { server: 'n1', incarnation: 1, serving: true, leaving: false }
   const good = { chain: 'c0', epoch: 1, members: [member], joining: null, slots: [[0, 16_383]] }
-  const read = (wrong: object) => chainFromJson(asChainId('c0'), JSON.stringify({ ...good, ...wrong }))
+  const read = (wrong: object) => chainConfigFromJson(asChainId('c0'), JSON.stringify({ ...good, ...wrong }))
 
   test('is of the chain where it was found, and somebody serves it', () => {
     expect(read({})).toEqual(good)

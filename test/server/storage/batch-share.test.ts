@@ -1,18 +1,18 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { BatchMemoryQuota } from '../../../server/storage/lmdb/batch-memory-quota.ts'
+import { WriteBatchMemoryQuota } from '../../../server/storage/lmdb/batch-memory-quota.ts'
 
 const STEP = 1 / 1024
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
 afterEach(() => void vi.useRealTimers())
 
-function sharesOf(count: number): BatchMemoryQuota[] {
-  const all = new Set<BatchMemoryQuota>()
-  return Array.from({ length: count }, () => new BatchMemoryQuota(all))
+function sharesOf(count: number): WriteBatchMemoryQuota[] {
+  const all = new Set<WriteBatchMemoryQuota>()
+  return Array.from({ length: count }, () => new WriteBatchMemoryQuota(all))
 }
 
 /** Lets these stores write equally fast. @returns the sizes of the batches that they complete. */
-function batchesOf(busy: readonly BatchMemoryQuota[], count: number): number[] {
+function batchesOf(busy: readonly WriteBatchMemoryQuota[], count: number): number[] {
   const stores = busy.map((share) => ({ share, size: 0 }))
   const batches: number[] = []
   while (batches.length < count)

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import type { LogRecord } from '../../../chain/events.ts'
+import type { WriteAheadLogRecord } from '../../../chain/events.ts'
 import { asChainId, asEpoch, asSeq, type ChainId } from '../../../protocol/ids.ts'
-import type { ServerWal, StoredRecord } from '../../../server/environment.ts'
-import { ChainLog } from '../../../server/storage/chain-log.ts'
+import type { ChainWalRecord, ServerWal } from '../../../server/environment.ts'
+import { ChainWalManager } from '../../../server/storage/chain-log.ts'
 
 /** A log in memory that records up to where it was truncated. */
 class CountingWal implements ServerWal {
@@ -10,17 +10,17 @@ class CountingWal implements ServerWal {
   durablePosition = 0
   /** All records before this position are deleted. */
   cut = 1
-  readonly records: StoredRecord[] = []
+  readonly records: ChainWalRecord[] = []
 
   get syncedPosition(): number {
     return this.durablePosition
   }
-  append(chain: ChainId, records: readonly LogRecord[]): number {
+  append(chain: ChainId, records: readonly WriteAheadLogRecord[]): number {
     for (const record of records) this.appendHint(chain, record)
     this.durablePosition = this.lastPosition
     return this.lastPosition
   }
-  appendHint(chain: ChainId, record: StoredRecord['record']): void {
+  appendHint(chain: ChainId, record: ChainWalRecord['record']): void {
     this.records.push({ chain, record, walPosition: ++this.lastPosition })
   }
   write(): void {}
@@ -40,9 +40,9 @@ const entry = (seq: number) =>
     entry: { epoch: asEpoch(1), seq: asSeq(seq), origin: null, writes: [], sessions: null },
   }) as const
 
-function written(...records: readonly [ChainId, Parameters<ChainLog['append']>[1]][]) {
+function written(...records: readonly [ChainId, Parameters<ChainWalManager['append']>[1]][]) {
   const wal = new CountingWal()
-  const log = new ChainLog(wal, wal)
+  const log = new ChainWalManager(wal, wal)
   for (const [chain, record] of records) log.append(chain, record)
   log.write()
   return { wal, log }
@@ -69,7 +69,7 @@ test('that a replica is a member stays in the log until its store says so, whate
 test('a restart remembers which records a store may lack', () => {
   const wal = new CountingWal()
   wal.lastPosition = 7
-  const log = new ChainLog(wal, wal)
+  const log = new ChainWalManager(wal, wal)
   log.collect([
     { chain: A, record: entry(1), walPosition: 5 },
     { chain: B, record: { type: 'member', epoch: asEpoch(2) }, walPosition: 6 },
@@ -102,7 +102,7 @@ test('records of a removed chain that were held back do not stay in the log', ()
 function copied() {
   const wal = new CountingWal()
   const asked: ChainId[] = []
-  const log = new ChainLog(wal, wal, { lagBytes: 100, askFlush: (chain) => asked.push(chain) })
+  const log = new ChainWalManager(wal, wal, { lagBytes: 100, askFlush: (chain) => asked.push(chain) })
   for (const seq of [1, 2, 3]) log.append(B, entry(seq))
   for (let seq = 1; seq <= 50; seq++) log.append(A, entry(seq))
   log.write()
@@ -126,11 +126,11 @@ test('the records of a stuck chain are dropped only when their copy is synced', 
 })
 
 test.each([0, 1, 2, 3, 4])('a power cut that takes the last %i records of a copy loses nothing', (lost) => {
-  const restart = (records: readonly StoredRecord[]) => {
+  const restart = (records: readonly ChainWalRecord[]) => {
     const wal = new CountingWal()
     wal.records.push(...records)
     wal.lastPosition = records.at(-1)?.walPosition ?? 0
-    const log = new ChainLog(wal, wal)
+    const log = new ChainWalManager(wal, wal)
     return { wal, log, found: log.collect(records).get(B) }
   }
   const { records } = copied().wal

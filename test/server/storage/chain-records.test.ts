@@ -6,19 +6,19 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, test } from 'vitest'
-import type { LogRecord } from '../../../chain/events.ts'
+import type { WriteAheadLogRecord } from '../../../chain/events.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
 import { openWal } from '../../../runtime/storage/wal/wal.ts'
-import type { LogCopyMarker } from '../../../server/environment.ts'
-import { ChainLog } from '../../../server/storage/chain-log.ts'
-import { decodeWalRecord, recordWriter } from '../../../server/storage/chain-records.ts'
+import type { WalCopyForwardMarker } from '../../../server/environment.ts'
+import { ChainWalManager } from '../../../server/storage/chain-log.ts'
+import { createChainRecordWriter, decodeWalRecord } from '../../../server/storage/chain-records.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-chain-records-'))
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 const [c0, c1] = [asChainId('c0'), asChainId('c1')]
 
-function entry(seq: number, bytes = 10): LogRecord {
+function entry(seq: number, bytes = 10): WriteAheadLogRecord {
   const write = {
     key: asKey(`k${seq}`),
     value: new Uint8Array(bytes).fill(seq),
@@ -37,9 +37,9 @@ function open() {
 describe('records', () => {
   test('entries of one chain in an iteration are one record; all of them come back, in order', async () => {
     const { wal } = open()
-    const truncate: LogRecord = { type: 'truncate', to: { epoch: asEpoch(1), seq: asSeq(2) } }
-    const commit: LogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(1) } }
-    const appended: [typeof c0, LogRecord][] = [
+    const truncate: WriteAheadLogRecord = { type: 'truncate', to: { epoch: asEpoch(1), seq: asSeq(2) } }
+    const commit: WriteAheadLogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(1) } }
+    const appended: [typeof c0, WriteAheadLogRecord][] = [
       [c0, entry(1)],
       [c0, entry(2)],
       [c0, entry(3)],
@@ -50,7 +50,7 @@ describe('records', () => {
       [c0, entry(5, 200_000)],
     ]
     const positions = [1, 1, 1, 2, 3, 4, 4, 5]
-    const log = new ChainLog(wal, recordWriter(wal))
+    const log = new ChainWalManager(wal, createChainRecordWriter(wal))
     for (const [chain, record] of appended) log.append(chain, record)
     log.append(c0, commit)
     log.write()
@@ -58,7 +58,7 @@ describe('records', () => {
 
     const again = open()
     const stored = again.records.flatMap((record) => [...decodeWalRecord(record)])
-    const shown = (chain: string, record: LogRecord | LogCopyMarker) =>
+    const shown = (chain: string, record: WriteAheadLogRecord | WalCopyForwardMarker) =>
       record.type === 'entry'
         ? [chain, record.entry.seq, record.entry.writes[0]?.key, record.entry.writes[0]?.value?.length]
         : [chain, record]
@@ -71,7 +71,7 @@ describe('records', () => {
 
   test('the end of an iteration ends a record', async () => {
     const { wal } = open()
-    const log = new ChainLog(wal, recordWriter(wal))
+    const log = new ChainWalManager(wal, createChainRecordWriter(wal))
     for (const seq of [1, 2]) {
       log.append(c0, entry(seq))
       log.write()

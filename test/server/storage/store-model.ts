@@ -1,14 +1,14 @@
 import type {
   CleanStore,
   ExpiringKey,
+  SessionQuotaUsage,
   SessionRecord,
-  SessionResults,
-  SessionUsage,
+  SessionWriteResults,
   StoredItem,
   StoreMeta,
 } from '../../../chain/store/clean-store.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'
-import { type Entry, resultBytes } from '../../../protocol/entry.ts'
+import { type Entry, writeResultBytes } from '../../../protocol/entry.ts'
 import {
   asSessionId,
   type Key,
@@ -100,14 +100,14 @@ export class StoreModel implements CleanStore {
     return this.#sessions.find((record) => record.session === session) ?? null
   }
 
-  results(session: SessionId): SessionResults | null {
+  results(session: SessionId): SessionWriteResults | null {
     const record = this.session(session)
     if (record === null) return null
     const origins = record.origins.map(({ origin }) => origin)
     return {
       owner: record.owner,
       count: origins.length,
-      bytes: origins.reduce((sum, { result }) => sum + resultBytes(result), 0),
+      bytes: origins.reduce((sum, { result }) => sum + writeResultBytes(result), 0),
       answeredBelow: Math.max(0, ...origins.map(({ answeredBelow }) => answeredBelow)),
       result: (request) => origins.find(({ requestNumber }) => requestNumber === request)?.result ?? null,
     }
@@ -130,10 +130,13 @@ export class StoreModel implements CleanStore {
     return this.#sessions.length
   }
 
-  sessionUse(owner?: string): SessionUsage {
+  sessionUse(owner?: string): SessionQuotaUsage {
     const used = this.#sessions.filter((record) => owner === undefined || record.owner === owner)
     const results = used.flatMap(({ origins }) => origins.map(({ origin }) => origin.result))
-    return { count: used.length, bytes: results.reduce((sum, result) => sum + 200 + resultBytes(result), 0) }
+    return {
+      count: used.length,
+      bytes: results.reduce((sum, result) => sum + 200 + writeResultBytes(result), 0),
+    }
   }
 
   #store(record: SessionRecord): void {

@@ -2,13 +2,13 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../sim/checker/check.ts'
 import { WriteDependencies } from '../../../sim/checker/explain/dependence.ts'
-import { extractOperationFacts } from '../../../sim/checker/explain/facts.ts'
-import type { KvInput, KvOutput, Operation } from '../../../sim/checker/operations.ts'
+import { extractKeyFactsFromOperation } from '../../../sim/checker/explain/facts.ts'
+import type { HistoryOperation, KvInput, KvOutput } from '../../../sim/checker/operations.ts'
 import { isLinearizable } from './brute-force.ts'
 import { type Call, callsOf, record } from './workload.ts'
 
 const twist = fc.option(fc.nat(20), { nil: null })
-const examine = (operations: readonly Operation[], partition: boolean) =>
+const examine = (operations: readonly HistoryOperation[], partition: boolean) =>
   checkLinearizability(operations, { model: 'transactions', partition }).conclusion
 
 /**
@@ -22,7 +22,7 @@ const withoutVersions = (calls: readonly Call[]) =>
  * True for a transaction that wrote several keys, if no answer revealed the version that it gave them. The
  * checker does not remember that these keys share one version, so it may accept a wrong history.
  */
-const leavesVersionsOpen = ({ input, output }: Operation) =>
+const leavesVersionsOpen = ({ input, output }: HistoryOperation) =>
   typeof input === 'object' &&
   input !== null &&
   'writes' in input &&
@@ -58,7 +58,7 @@ describe('agrees with trying every order', () => {
       { key: 'x', value: null },
       { key: 'y', value: '5' },
     ]
-    const history = (version: number): readonly Operation[] => [
+    const history = (version: number): readonly HistoryOperation[] => [
       {
         id: 0,
         process: 'b',
@@ -98,7 +98,7 @@ describe('explanations', () => {
         fc.array(fc.nat(8), { minLength: 1, maxLength: 3 }),
         (calls, isVersioned, seeds) => {
           const operations = record(isVersioned ? calls : withoutVersions(calls), { isVersioned })
-          const dependence = new WriteDependencies(operations.map(extractOperationFacts))
+          const dependence = new WriteDependencies(operations.map(extractKeyFactsFromOperation))
           const dropped = dependence.closure(seeds, () => true)
           const rest = operations.filter((_, i) => !dropped.has(i))
           expect(examine(rest, true)).toBe('linearizable')
@@ -116,7 +116,7 @@ describe('explanations', () => {
         for (const part of checkLinearizability(operations, { model: 'key-value' }).parts) {
           if (part.conclusion !== 'not-linearizable') continue
           seen++
-          const smallest = (part.smallest ?? []) as readonly Operation<KvInput, KvOutput>[]
+          const smallest = (part.smallest ?? []) as readonly HistoryOperation<KvInput, KvOutput>[]
           expect(smallest.every((operation) => operations.includes(operation as never))).toBe(true)
           expect(examine(smallest, true)).toBe('not-linearizable')
           expect(part.longestPrefix.length).toBeLessThan(part.operations.length)

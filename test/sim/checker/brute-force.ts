@@ -1,9 +1,9 @@
 import type {
+  HistoryOperation,
   KvInput,
   KvOutput,
   KvVersionedValue,
   KvWriteCondition,
-  Operation,
 } from '../../../sim/checker/operations.ts'
 
 /** One possible state of the store. If no client has seen a key's version, the version is a guess. */
@@ -17,13 +17,13 @@ type Store = ReadonlyMap<string, { readonly value: string | null; readonly versi
  * - every version that an unanswered write can have had.
  */
 export function isLinearizable(
-  operations: readonly Operation<KvInput, KvOutput>[],
+  operations: readonly HistoryOperation<KvInput, KvOutput>[],
   initial: string | null,
 ): boolean {
   const told = [...JSON.stringify(operations).matchAll(/"version":(\d+)/g)].map((match) => Number(match[1]))
   const versionMax = Math.max(0, ...told) + operations.length
   const isVersioned = told.some((version) => version > 0)
-  const visit = (rest: readonly Operation<KvInput, KvOutput>[], store: Store): boolean => {
+  const visit = (rest: readonly HistoryOperation<KvInput, KvOutput>[], store: Store): boolean => {
     if (rest.every(({ output }) => output === null)) return true
     const end = Math.min(...rest.map((operation) => operation.return))
     return rest.some((operation) => {
@@ -42,7 +42,7 @@ export function isLinearizable(
 
 const range = (max: number) => Array.from({ length: max }, (_, i) => i + 1)
 
-function startOf(operations: readonly Operation<KvInput, KvOutput>[], value: string | null): Store {
+function startOf(operations: readonly HistoryOperation<KvInput, KvOutput>[], value: string | null): Store {
   const keys = operations.flatMap(({ input }) => ('key' in input ? [input.key] : keysOf(input)))
   return new Map(keys.map((key) => [key, { value, version: 0 }]))
 }
@@ -54,7 +54,7 @@ function keysOf(input: Extract<KvInput, { f: 'multi-get' | 'txn' }>): readonly s
 
 function run(
   store: Store,
-  { input, output }: Operation<KvInput, KvOutput>,
+  { input, output }: HistoryOperation<KvInput, KvOutput>,
   guess: number | undefined,
   isVersioned: boolean,
 ): Store | null {

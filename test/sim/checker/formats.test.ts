@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../sim/checker/check.ts'
 import { HistoryError } from '../../../sim/checker/formats/history.ts'
-import { readHistory } from '../../../sim/checker/formats/read-history.ts'
+import { parseHistoryInAnyFormat } from '../../../sim/checker/formats/read-history.ts'
 
 const HEADER = '{"format":"catenary-history","version":1,"model":"key-value"}'
 const PUT = '{"type":"invoke","op":0,"process":"a","time":1,"input":{"f":"put","key":"k","value":"v"}}'
@@ -13,7 +13,7 @@ const jepsen = (...lines: string[]) => lines.map((line) => `INFO  jepsen.util - 
 
 describe('our format', () => {
   test('answered, failed, open, and without any answer', () => {
-    const history = readHistory(
+    const history = parseHistoryInAnyFormat(
       ours(
         PUT,
         DONE,
@@ -39,7 +39,7 @@ describe('our format', () => {
 
   test('what is there at first, and where it comes from', () => {
     const header = HEADER.replace('}', ',"initial":"","about":{"seed":7,"command":"catenary sim --seed 7"}}')
-    expect(readHistory(header)).toMatchObject({
+    expect(parseHistoryInAnyFormat(header)).toMatchObject({
       initial: '',
       about: { seed: 7, command: 'catenary sim --seed 7' },
       operations: [],
@@ -47,14 +47,14 @@ describe('our format', () => {
   })
 
   test('a last line that was cut off is left out and reported', () => {
-    const history = readHistory(ours(PUT) + DONE.slice(0, 20))
+    const history = parseHistoryInAnyFormat(ours(PUT) + DONE.slice(0, 20))
     expect(history.isTruncated).toBe(true)
     expect(history.operations).toMatchObject([{ id: 0, output: null }])
   })
 
   test('line ends of Windows, a byte order mark, empty lines', () => {
     const text = `\uFEFF${ours(PUT, '', DONE).replaceAll('\n', '\r\n')}`
-    expect(readHistory(text).operations).toMatchObject([{ id: 0, output: { version: 1 } }])
+    expect(parseHistoryInAnyFormat(text).operations).toMatchObject([{ id: 0, output: { version: 1 } }])
   })
 
   test.each([
@@ -140,8 +140,10 @@ describe('our format', () => {
       'line 2, input.path: "a" is not a path: it begins with /',
     ],
   ])('%s', (_, text, message) => {
-    expect(() => readHistory(text)).toThrow(new HistoryError({ line: 0 }, '').constructor as never)
-    expect(() => readHistory(text)).toThrow(message)
+    expect(() => parseHistoryInAnyFormat(text)).toThrow(
+      new HistoryError({ line: 0 }, '').constructor as never,
+    )
+    expect(() => parseHistoryInAnyFormat(text)).toThrow(message)
   })
 })
 
@@ -155,12 +157,12 @@ describe('Jepsen’s logs', () => {
       '2\t:invoke\t:write\t3',
       '2\t:info\t:write\t:timed-out',
     )
-    expect(readHistory(text).operations.map(({ output }) => output)).toEqual([null])
+    expect(parseHistoryInAnyFormat(text).operations.map(({ output }) => output)).toEqual([null])
   })
 
   test('a cas may fail although the register has the value that it expects', () => {
     const text = jepsen('0 :invoke :write 1', '0 :ok :write 1', '0 :invoke :cas [1 2]', '0 :fail :cas [1 2]')
-    const { operations, model, initial } = readHistory(text)
+    const { operations, model, initial } = parseHistoryInAnyFormat(text)
     expect(checkLinearizability(operations, { model, initial }).conclusion).toBe('linearizable')
   })
 
@@ -183,7 +185,7 @@ describe('Jepsen’s logs', () => {
     ['no value', jepsen('0\t:invoke\t:write\tnil'), 'line 1, value: nil is no value of a register'],
     ['no pair', jepsen('0\t:invoke\t:cas\t3'), 'line 1, value: a cas has [old new], not "3"'],
     ['an unknown function', jepsen('0\t:invoke\t:pop\t3'), 'line 1, f: "pop" is none of read, write, cas'],
-  ])('%s', (_, text, message) => expect(() => readHistory(text)).toThrow(message))
+  ])('%s', (_, text, message) => expect(() => parseHistoryInAnyFormat(text)).toThrow(message))
 })
 
 describe('whatever Jepsen calls its file', () => {
@@ -215,7 +217,7 @@ describe('whatever Jepsen calls its file', () => {
     ['records', maps.map((map) => `#jepsen.history.Op{${map}}\n`).join('')],
     ['pretty-printed', `[${maps.map((map) => `{${map.replaceAll(', ', ',\n  ')}}`).join('\n')}]`],
   ])('%s', (_, text) => {
-    const { model, operations, isTruncated } = readHistory(text)
+    const { model, operations, isTruncated } = parseHistoryInAnyFormat(text)
     expect({ model, isTruncated }).toEqual({ model: 'register', isTruncated: false })
     expect(operations.map(({ process, input, output }) => [process, input, output])).toEqual([
       ['0', { f: 'write', value: '3' }, {}],
@@ -226,7 +228,7 @@ describe('whatever Jepsen calls its file', () => {
   test('many registers have keys', () => {
     const text =
       '0\t:invoke\t:cas\t[7 [4 1]]\n0\t:ok\t:cas\t[7 [4 1]]\n0\t:invoke\t:read\t[8 nil]\n0\t:ok\t:read\t[8 2]\n'
-    const { model, operations } = readHistory(text)
+    const { model, operations } = parseHistoryInAnyFormat(text)
     expect(model).toBe('key-value')
     expect(operations.map(({ input, output }) => [input, output])).toEqual([
       [{ f: 'cas', key: '7', expect: { value: '4' }, value: '1' }, { matched: true }],
@@ -236,11 +238,11 @@ describe('whatever Jepsen calls its file', () => {
 
   test('nil is absent, or unknown where that is asked for', () => {
     const text = jepsen('0\t:invoke\t:read\tnil', '0\t:ok\t:read\tnil')
-    expect(readHistory(text)).toMatchObject({
+    expect(parseHistoryInAnyFormat(text)).toMatchObject({
       operations: [{ output: { value: null } }],
       nilReads: { count: 1, taken: 'absent' },
     })
-    expect(readHistory(text, 'unknown')).toMatchObject({
+    expect(parseHistoryInAnyFormat(text, 'unknown')).toMatchObject({
       operations: [],
       nilReads: { count: 1, taken: 'unknown' },
     })
@@ -252,7 +254,7 @@ describe('EDN', () => {
 
   test('strings with marks in them', () => {
     const text = `{:process 0, :type :invoke, :f :put, :key "a b", :value "say \\"x, :y\\" \\\\"}\n`
-    expect(readHistory(text)).toMatchObject({
+    expect(parseHistoryInAnyFormat(text)).toMatchObject({
       format: 'edn',
       initial: '',
       operations: [{ input: { f: 'put', key: 'a b', value: 'say "x, :y" \\' } }],
@@ -260,7 +262,7 @@ describe('EDN', () => {
   })
 
   test('a cut last line', () => {
-    expect(readHistory(`${call}{:process 0, :ty`)).toMatchObject({
+    expect(parseHistoryInAnyFormat(`${call}{:process 0, :ty`)).toMatchObject({
       isTruncated: true,
       operations: [{ output: null }],
     })
@@ -281,10 +283,10 @@ describe('EDN', () => {
     ],
     ['no map', `${call}7\n`, 'line 2: an event of a history is a map of keywords'],
     ['half a map', `${call}{:process}\n`, 'line 2: a map has a key without a value'],
-  ])('%s', (_, text, message) => expect(() => readHistory(text)).toThrow(message))
+  ])('%s', (_, text, message) => expect(() => parseHistoryInAnyFormat(text)).toThrow(message))
 })
 
 test.each([
   ['nothing', '', 'line 1: nothing is there'],
   ['a poem', 'Roses are red\n', 'line 1: no format that is known begins like this: "Roses are red"'],
-])('%s is no history', (_, text, message) => expect(() => readHistory(text)).toThrow(message))
+])('%s is no history', (_, text, message) => expect(() => parseHistoryInAnyFormat(text)).toThrow(message))

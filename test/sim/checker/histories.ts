@@ -1,6 +1,6 @@
-import type { Operation } from '../../../sim/checker/operations.ts'
+import type { HistoryOperation } from '../../../sim/checker/operations.ts'
 
-type Draft<Input, Output> = Omit<Operation<Input, Output>, 'id'>
+type Draft<Input, Output> = Omit<HistoryOperation<Input, Output>, 'id'>
 
 /** Builds an operation: `op('a', 1, 4, input, output)`. Without an output, the operation is unanswered. */
 export function op<Input, Output>(
@@ -13,6 +13,6 @@ export function op<Input, Output>(
   return { process: who, call, return: output === null ? Number.POSITIVE_INFINITY : end, input, output }
 }
 
-export function historyOf(drafts: readonly Draft<unknown, unknown>[]): readonly Operation[] {
+export function historyOf(drafts: readonly Draft<unknown, unknown>[]): readonly HistoryOperation[] {
   return drafts.map((draft, id) => ({ id, ...draft }))
 }

@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../sim/checker/check.ts'
-import { readHistory } from '../../../sim/checker/formats/read-history.ts'
+import { parseHistoryInAnyFormat } from '../../../sim/checker/formats/read-history.ts'
 
 function examine(name: string) {
   const text = readFileSync(new URL(`../../../docs/examples/${name}.ndjson`, import.meta.url), 'utf8')
-  const { operations, model, initial } = readHistory(text)
+  const { operations, model, initial } = parseHistoryInAnyFormat(text)
   const verdict = checkLinearizability(operations, { model, initial })
   const part = verdict.parts[0]
   if (part === undefined) throw new Error('no part')
@@ -42,7 +42,7 @@ describe('the histories of the MIT lecture on Raft', () => {
 
 test('text in a register is told as it is, without the marks of JSON', () => {
   const text = '0\t:invoke\t:write\tabc\n0\t:ok\t:write\tabc\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\tdef\n'
-  const { operations, model } = readHistory(text)
+  const { operations, model } = parseHistoryInAnyFormat(text)
   const [part] = checkLinearizability(operations, { model, initial: null }).parts
   expect(part?.reason).toBe('read (process 1, 3 to 4) found def, which nothing wrote')
 })

@@ -7,7 +7,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../sim/checker/check.ts'
-import { readHistory } from '../../../sim/checker/formats/read-history.ts'
+import { parseHistoryInAnyFormat } from '../../../sim/checker/formats/read-history.ts'
 
 const FOLDER = process.env['CATENARY_TEST_HISTORIES'] ?? ''
 const LINEARIZABLE_ETCD = ['002', '005', '007', '018', '025', '031', '038', '045', '048', '049']
@@ -16,7 +16,7 @@ const filesIn = (folder: string) =>
   FOLDER === '' ? ['CATENARY_TEST_HISTORIES is not set'] : readdirSync(join(FOLDER, folder))
 
 function examine(path: string, options: { partition?: boolean } = {}) {
-  const { operations, model, initial } = readHistory(readFileSync(join(FOLDER, path), 'utf8'))
+  const { operations, model, initial } = parseHistoryInAnyFormat(readFileSync(join(FOLDER, path), 'utf8'))
   return checkLinearizability(operations, { model, initial, ...options }).conclusion
 }
 

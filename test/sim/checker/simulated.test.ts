@@ -1,11 +1,11 @@
 /** Checks the checker on a history that the simulator has recorded. */
 import { beforeAll, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../sim/checker/check.ts'
-import type { KvInput, KvOutput, Operation } from '../../../sim/checker/operations.ts'
+import type { HistoryOperation, KvInput, KvOutput } from '../../../sim/checker/operations.ts'
 import { eventsToOperations } from '../../../sim/client/history.ts'
 import { simulate } from '../../../sim/simulate.ts'
 
-let history: readonly Operation<KvInput, KvOutput>[]
+let history: readonly HistoryOperation<KvInput, KvOutput>[]
 
 beforeAll(async () => {
   const run = await simulate({ seed: 1, faultSeconds: 5, faults: ['crash'], redis: false })

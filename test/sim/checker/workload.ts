@@ -1,13 +1,13 @@
 import fc from 'fast-check'
 import type {
+  HistoryOperation,
   KvInput,
   KvOutput,
   KvVersionedValue,
   KvWriteCondition,
-  Operation,
 } from '../../../sim/checker/operations.ts'
 
-type KvOperation = Operation<KvInput, KvOutput>
+type KvOperation = HistoryOperation<KvInput, KvOutput>
 
 /** A planned call of a client that has not been run yet. */
 export interface Call {

@@ -1,11 +1,16 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../sim/checker/check.ts'
-import type { KvInput, KvOutput, KvVersionedValue, Operation } from '../../../sim/checker/operations.ts'
+import type {
+  HistoryOperation,
+  KvInput,
+  KvOutput,
+  KvVersionedValue,
+} from '../../../sim/checker/operations.ts'
 import { historyOf, op } from './histories.ts'
 import { callsOf, record } from './workload.ts'
 
-type Draft = Omit<Operation<KvInput, KvOutput>, 'id'>
+type Draft = Omit<HistoryOperation<KvInput, KvOutput>, 'id'>
 
 /** A history that a store with one bug produces. */
 interface WrongStore {
@@ -152,7 +157,7 @@ const PLAIN: Tell = {
 }
 
 /** Embeds the wrong history in a correct history of other clients and other keys. */
-function amid(story: readonly Draft[], noise: readonly Operation[], at: number, stretch: number) {
+function amid(story: readonly Draft[], noise: readonly HistoryOperation[], at: number, stretch: number) {
   const moved = story.map((each) => ({
     ...each,
     call: at + each.call * stretch,

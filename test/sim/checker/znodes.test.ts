@@ -1,16 +1,16 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../sim/checker/check.ts'
-import type { Operation, ZnodeInput, ZnodeOutput } from '../../../sim/checker/operations.ts'
+import type { HistoryOperation, ZnodeInput, ZnodeOutput } from '../../../sim/checker/operations.ts'
 import {
   applyZnodeOperation,
-  EMPTY_TREE,
+  INITIAL_MODEL_ZNODE_TREE,
   type ModelZnodeTree,
-  outcomeMatchesAnswer,
+  modelOutcomeMatchesResponse,
 } from '../../../sim/checker/znodes/tree.ts'
 import { historyOf, op } from './histories.ts'
 
-type Draft = Omit<Operation<ZnodeInput, ZnodeOutput>, 'id'>
+type Draft = Omit<HistoryOperation<ZnodeInput, ZnodeOutput>, 'id'>
 
 const create = (path: string, data = ''): ZnodeInput => ({ f: 'create', path, data })
 const set = (path: string, data: string, version = -1): ZnodeInput => ({ f: 'set', path, data, version })
@@ -211,7 +211,7 @@ const calls = fc.array(
 test('whatever a right ensemble does, with replicas that lag and answers that get lost', () => {
   fc.assert(
     fc.property(calls, fc.boolean(), (made, partition) => {
-      const trees: ModelZnodeTree[] = [EMPTY_TREE]
+      const trees: ModelZnodeTree[] = [INITIAL_MODEL_ZNODE_TREE]
       const seen = new Map<string, number>()
       const story = made.map(({ session, input: asked, lag, isOpen, happens }, i): Draft => {
         const isWrite = asked.f === 'create' || asked.f === 'set' || asked.f === 'remove'
@@ -219,7 +219,7 @@ test('whatever a right ensemble does, with replicas that lag and answers that ge
         const newest = trees.length - 1
         if (isLost && !happens) return op(`${session}-${i}`, 2 * i, 0, asked)
         const at = isWrite || asked.f === 'sync' ? newest : Math.max(seen.get(session) ?? 0, newest - lag)
-        const { tree, errors, answer } = applyZnodeOperation(trees[at] ?? EMPTY_TREE, asked)
+        const { tree, errors, answer } = applyZnodeOperation(trees[at] ?? INITIAL_MODEL_ZNODE_TREE, asked)
         if (isWrite) trees.push(tree)
         const zxid = isWrite ? newest + 1 : at
         if (isLost) return op(`${session}-${i}`, 2 * i, 0, asked)
@@ -240,5 +240,10 @@ test('whatever a right ensemble does, with replicas that lag and answers that ge
 })
 
 test('an unknown error is believed', () => {
-  expect(outcomeMatchesAnswer(applyZnodeOperation(EMPTY_TREE, create('/a')), failed(3, 'NO_AUTH'))).toBe(true)
+  expect(
+    modelOutcomeMatchesResponse(
+      applyZnodeOperation(INITIAL_MODEL_ZNODE_TREE, create('/a')),
+      failed(3, 'NO_AUTH'),
+    ),
+  ).toBe(true)
 })

@@ -1,10 +1,10 @@
-import { type ChainConfig, configFromJson } from '../../../protocol/chain-config.ts'
+import { type ChainConfig, parseChainConfigJson } from '../../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import { asIncarnation, asServerId, type Incarnation } from '../../../protocol/ids.ts'
-import type { MembershipServer } from '../../../server/membership/membership-ports.ts'
+import type { DataServerForMembership } from '../../../server/membership/membership-ports.ts'
 import type { SimProcessContext } from '../../../sim/control/session-platform.ts'
-import { SimManager } from '../../../sim/control/sim-manager.ts'
-import { SimMembership } from '../../../sim/control/sim-membership.ts'
+import { SimChainManager } from '../../../sim/control/sim-manager.ts'
+import { SimServerMembership } from '../../../sim/control/sim-membership.ts'
 import type { SimProcess } from '../../../sim/kernel/process.ts'
 import { CLUSTER } from '../../support/cluster-options.ts'
 import { Ensemble } from '../ensemble.ts'
@@ -29,7 +29,7 @@ export class ControlWorld extends Ensemble {
     const process = this.addProcess(name)
     const start = () => {
       process.start(() => {
-        started.manager = new SimManager(
+        started.manager = new SimChainManager(
           { process, network: this.network },
           {
             coordinators: this.members,
@@ -40,7 +40,7 @@ export class ControlWorld extends Ensemble {
         )
       })
     }
-    const started = { process, start } as { process: SimProcess; start(): void; manager: SimManager }
+    const started = { process, start } as { process: SimProcess; start(): void; manager: SimChainManager }
     start()
     return started
   }
@@ -55,7 +55,7 @@ export class ControlWorld extends Ensemble {
 
   /** Describes the chain as `n1 n2* +n3`: `*` marks a member that does not serve yet, and `+` a joiner. */
   chain(): string {
-    const config = configFromJson(this.text('/catenary/chains/c0') ?? '')
+    const config = parseChainConfigJson(this.text('/catenary/chains/c0') ?? '')
     if (!config) return 'none'
     const members = config.members.map((m) => `${m.server}${m.serving ? '' : '*'}${m.leaving ? '-' : ''}`)
     return [...members, ...(config.joining ? [`+${config.joining.server}`] : [])].join(' ')
@@ -65,7 +65,7 @@ export class ControlWorld extends Ensemble {
 export interface ManagerProcess {
   readonly process: SimProcess
   /** The manager of the running incarnation, or of the last one if the process is down. */
-  readonly manager: SimManager
+  readonly manager: SimChainManager
   start(): void
 }
 
@@ -73,16 +73,16 @@ export interface ManagerProcess {
  * A fake server that applies every configuration at once. Its fake data and its incarnation number survive a
  * restart.
  */
-export class PretendServer implements MembershipServer {
+export class PretendServer implements DataServerForMembership {
   readonly process: SimProcess
   readonly #site: SimProcessContext
   readonly #coordinators: readonly string[]
   readonly id
   readonly clock
   readonly storageError = null
-  membership: SimMembership | null = null
+  membership: SimServerMembership | null = null
   incarnation: Incarnation = asIncarnation(0)
-  holds: MembershipServer['holds'] = {}
+  holds: DataServerForMembership['holds'] = {}
   /** End of the lease on the server's clock. */
   leaseUntilMs = 0
   /** Whether the newest configuration that the server knows names this incarnation. */
@@ -120,7 +120,7 @@ export class PretendServer implements MembershipServer {
     this.isMember = false
     this.incarnation = asIncarnation(this.incarnation + 1)
     this.process.start(() => {
-      this.membership = new SimMembership(this.#site, {
+      this.membership = new SimServerMembership(this.#site, {
         server: this,
         clusterId: CLUSTER.clusterId,
         coordinators: this.#coordinators,

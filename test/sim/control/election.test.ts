@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { becomeLeader } from '../../../client/recipes/election.ts'
-import { PATHS } from '../../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
 import { ControlWorld, type ManagerProcess, SESSION_TIMEOUT_MS } from './control-world.ts'
 
 /**
@@ -55,10 +55,10 @@ test.each([
   const first = world.startManager('manager-1')
   const ask = visitor(world, 'operator')
   await world.seconds(2)
-  const [own] = await ask((client) => client.getChildren(PATHS.manager))
+  const [own] = await ask((client) => client.getChildren(CLUSTER_ZNODE_PATHS.manager))
   const second = world.startManager('manager-2')
   await world.seconds(1)
-  await ask<unknown>((client) => meddle(client, `${PATHS.manager}/${own}`))
+  await ask<unknown>((client) => meddle(client, `${CLUSTER_ZNODE_PATHS.manager}/${own}`))
   expect(leading(first, second)).toEqual([false, true])
   second.process.crash()
   await world.seconds(5)
@@ -73,7 +73,9 @@ test('a waiting manager that an access list has kept out for a while does not bl
   await world.seconds(2)
   const second = world.startManager('manager-2')
   const allow = (perms: number) =>
-    operator((client) => client.setAcl(PATHS.manager, [{ perms, id: { scheme: 'world', id: 'anyone' } }]))
+    operator((client) =>
+      client.setAcl(CLUSTER_ZNODE_PATHS.manager, [{ perms, id: { scheme: 'world', id: 'anyone' } }]),
+    )
   const [ADMIN_ONLY, ALL] = [16, 31]
   await world.seconds(1)
   await allow(ADMIN_ONLY)

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { configFromJson, findMember } from '../../../protocol/chain-config.ts'
+import { findMember, parseChainConfigJson } from '../../../protocol/chain-config.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { ControlWorld, type ManagerProcess, type PretendServer } from './control-world.ts'
 
@@ -59,7 +59,7 @@ class FaultyWorld extends ControlWorld {
 
   /** Checks that a server that takes itself for a member, and has a lease, has not been dropped. */
   #checkLease({ id, hasLease, isMember }: PretendServer): void {
-    const config = configFromJson(this.text('/catenary/chains/c0') ?? '')
+    const config = parseChainConfigJson(this.text('/catenary/chains/c0') ?? '')
     if (!hasLease || !isMember || config === null || config.epoch < this.#epoch) return
     this.#epoch = config.epoch
     expect(findMember(config, id), id).not.toBeNull()

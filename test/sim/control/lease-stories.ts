@@ -3,10 +3,15 @@
  * servers without data. lease.test.ts runs them, and the mutants of sim/broken/lease-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'
-import { configFromJson, findMember } from '../../../protocol/chain-config.ts'
-import { LEASE_MS } from '../../../protocol/leases.ts'
-import { DRIFT_BOUND } from '../../../protocol/timers.ts'
-import { fenceFromJson, fencePath, leaseMsFromJson, leasePath } from '../../../runtime/cluster-znodes.ts'
+import { findMember, parseChainConfigJson } from '../../../protocol/chain-config.ts'
+import { BASE_LEASE_MS } from '../../../protocol/leases.ts'
+import { CLOCK_DRIFT_FRACTION_MAX } from '../../../protocol/timers.ts'
+import {
+  leaseFenceFromJson,
+  leaseFencePath,
+  leaseMsFromJson,
+  leasePath,
+} from '../../../runtime/cluster-znodes.ts'
 import { ControlWorld, type ManagerProcess, type PretendServer } from './control-world.ts'
 
 /** A chain of three, in which the rules of the lease of n1 are checked every millisecond. */
@@ -30,17 +35,17 @@ class Story {
     return leaseMsFromJson(this.world.text(leasePath('n1')) ?? '')
   }
 
-  readonly isFenced = (): boolean => fenceFromJson(this.world.text(fencePath('n1')) ?? '').isRaised
+  readonly isFenced = (): boolean => leaseFenceFromJson(this.world.text(leaseFencePath('n1')) ?? '').isRaised
   readonly isDropped = (): boolean => this.#memberIncarnation === 0
 
   /** The incarnation of n1 that the configuration names, or 0. */
   get #memberIncarnation(): number {
-    const config = configFromJson(this.world.text('/catenary/chains/c0') ?? '')
+    const config = parseChainConfigJson(this.world.text('/catenary/chains/c0') ?? '')
     return (config && findMember(config, this.n1.id)?.incarnation) ?? 0
   }
 
   async setFence(isRaised: boolean): Promise<void> {
-    await this.#operator.ask((client) => client.setData(fencePath('n1'), JSON.stringify({ isRaised })))
+    await this.#operator.ask((client) => client.setData(leaseFencePath('n1'), JSON.stringify({ isRaised })))
     this.#before.isFenced = false // a renewal may have committed just before
   }
 
@@ -90,7 +95,7 @@ class Story {
 
     assert.deepEqual(world.bugs, [])
     assert.ok(!(isStated && statedMs > 0 && before.isFenced && isFenced), 'a renewal passes the fence')
-    const endMs = statedAtMs + statedMs * (1 - DRIFT_BOUND)
+    const endMs = statedAtMs + statedMs * (1 - CLOCK_DRIFT_FRACTION_MAX)
     assert.ok(!n1.hasLease || n1.leaseUntilMs <= endMs, 'the lease lasts longer than was stated')
     assert.ok(this.#cachedUntilMs <= statedAtMs + statedMs, 'clients cache for longer than was stated')
     assert.ok(!(n1.hasLease && n1.isMember && incarnation === 0), 'a dropped member answers reads')
@@ -104,7 +109,7 @@ export const LEASE_STORIES = {
   async 'an idle cluster writes nothing, and the next reader brings the lease back'() {
     const story = await Story.begin()
     const { world, n1, others } = story
-    await story.pass(500, () => n1.hasLease && story.statedMs === LEASE_MS)
+    await story.pass(500, () => n1.hasLease && story.statedMs === BASE_LEASE_MS)
     for (const server of [n1, ...others]) server.readers = 'none'
     await story.pass(2_500)
     const zxid = world.trees[0]?.zxid
@@ -141,7 +146,7 @@ export const LEASE_STORIES = {
     for (const readers of ['plain', 'caching'] as const) {
       n1.readers = readers
       await story.pass(500)
-      const waitMs = readers === 'plain' ? LEASE_MS : LEASE_MS + n1.delegationMs
+      const waitMs = readers === 'plain' ? BASE_LEASE_MS : BASE_LEASE_MS + n1.delegationMs
       story.restart()
       await story.msUntil(isFenced)
       const ms = await story.msUntil(isDropped)
@@ -157,7 +162,7 @@ export const LEASE_STORIES = {
     await story.pass(500)
     story.restart()
     await story.pass(2_000)
-    assert.deepEqual([story.n1.hasLease, story.statedMs], [true, LEASE_MS])
+    assert.deepEqual([story.n1.hasLease, story.statedMs], [true, BASE_LEASE_MS])
   },
 
   async 'a late renewal of an earlier incarnation does not shorten the lease of the next one'() {
@@ -203,7 +208,7 @@ export const LEASE_STORIES = {
   async 'a member that stops returns its lease, and is dropped without a wait'() {
     const story = await Story.begin()
     story.n1.process.run(() => story.n1.membership?.stop())
-    assert.ok((await story.msUntil(story.isDropped)) < LEASE_MS / 2)
+    assert.ok((await story.msUntil(story.isDropped)) < BASE_LEASE_MS / 2)
   },
 
   async 'a member that leaves returns its lease when its delegations have ended'() {
@@ -217,7 +222,7 @@ export const LEASE_STORIES = {
     await story.pass(500, () => !isDropped())
     assert.equal(n1.hasLease, false)
     n1.isDelegating = false
-    assert.ok((await story.msUntil(isDropped)) < LEASE_MS / 2)
+    assert.ok((await story.msUntil(isDropped)) < BASE_LEASE_MS / 2)
   },
 
   async 'a stuck member gets time to leave, is dropped, and learns that before it renews'() {

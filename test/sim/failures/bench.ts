@@ -16,28 +16,28 @@ import type { KvInput } from '../../../sim/checker/operations.ts'
 import { eventsToOperations } from '../../../sim/client/history.ts'
 import { SimCluster } from '../../../sim/cluster.ts'
 import { createClusterFaultControls } from '../../../sim/cluster-faults.ts'
-import { type ClusterShape, FAULT_FREE_ENVIRONMENT } from '../../../sim/cluster-shape.ts'
-import { Nemesis } from '../../../sim/faults/nemesis.ts'
+import { FAULT_FREE_ENVIRONMENT, type SimClusterSpec } from '../../../sim/cluster-shape.ts'
+import { NemesisFaultInjector } from '../../../sim/faults/nemesis.ts'
 import type { Fault } from '../../../sim/faults/plan.ts'
 import { resolveFaultTarget } from '../../../sim/faults/targets.ts'
-import { checkStoreClients, finishSimulation } from '../../../sim/finish.ts'
+import { checkKvClientHistory, finishSimulation } from '../../../sim/finish.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
-import { Trace, type TraceReader } from '../../../sim/kernel/trace.ts'
+import { HashedEventTrace, type TraceLineCallback } from '../../../sim/kernel/trace.ts'
 
 export const FOR_EVER = 3_600_000
 export const POSITIONS = ['head', 'middle', 'tail'] as const
 export type Position = (typeof POSITIONS)[number]
 
 /** A chain of three and an idle spare. */
-const SHAPE: Partial<ClusterShape> = { coordinators: 3, servers: 4, rests: true, thinkMs: [20, 100] }
+const SHAPE: Partial<SimClusterSpec> = { coordinators: 3, servers: 4, rests: true, thinkMs: [20, 100] }
 /** How long the clients work before the first fault. */
 const WARM_UP_S = 2
 const READS = ['get', 'multi-get']
 
 interface BenchOptions {
   readonly seed?: number
-  readonly shape?: Partial<ClusterShape>
-  readonly trace?: TraceReader
+  readonly shape?: Partial<SimClusterSpec>
+  readonly trace?: TraceLineCallback
 }
 
 /** An operation that a client has called. One without an answer ends now. */
@@ -51,7 +51,7 @@ export class Bench {
   readonly cluster: SimCluster
   /** The servers that have left the chain since the warm-up, in that order and each once. */
   readonly dropped: string[] = []
-  readonly #nemesis: Nemesis
+  readonly #nemesis: NemesisFaultInjector
   #faultUs = 0
 
   /** Starts the cluster, and lets its clients work for a while. */
@@ -60,7 +60,7 @@ export class Bench {
     const cluster = new SimCluster({
       rng: new Rng(seed),
       shape: { ...SHAPE, ...shape },
-      trace: new Trace(trace),
+      trace: new HashedEventTrace(trace),
     })
     expect(await cluster.begin()).toBe(true)
     await cluster.seconds(WARM_UP_S)
@@ -77,7 +77,7 @@ export class Bench {
       environment: FAULT_FREE_ENVIRONMENT,
       actions: [],
     }
-    this.#nemesis = new Nemesis(createClusterFaultControls(cluster), plan)
+    this.#nemesis = new NemesisFaultInjector(createClusterFaultControls(cluster), plan)
     const { chains } = cluster.observer
     const onConfig = chains.onConfig.bind(chains)
     chains.onConfig = (before, config) => {
@@ -131,7 +131,7 @@ export class Bench {
   /** Checks, while the faults last, that all keys can be read, and that the history is linearizable. */
   async check(): Promise<void> {
     await finishSimulation(this.cluster)
-    checkStoreClients(this.cluster)
+    checkKvClientHistory(this.cluster)
     expect(this.cluster.failure).toBeNull()
   }
 

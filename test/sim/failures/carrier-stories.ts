@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { toServerIds } from '../../../protocol/chain-config.ts'
 import { SimCluster } from '../../../sim/cluster.ts'
-import { checkStoreClients, finishSimulation } from '../../../sim/finish.ts'
+import { checkKvClientHistory, finishSimulation } from '../../../sim/finish.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 /** Starts a chain without a spare, and lets its clients work for a second. */
@@ -29,7 +29,7 @@ async function mustCarry(cluster: SimCluster, server: string): Promise<void> {
   const { last } = log
   assert.ok(await cluster.until(() => log.last > last, 5), cluster.failure?.what ?? 'no write commits')
   await finishSimulation(cluster)
-  checkStoreClients(cluster)
+  checkKvClientHistory(cluster)
   assert.equal(cluster.failure?.what, undefined)
 }
 
@@ -99,7 +99,7 @@ export const CARRIER_STORIES = {
     assert.ok(await cluster.until(isChanged, 40), cluster.failure?.what ?? 'the operator recovers nothing')
     for (const { name } of [tail, spare]) operator.undrain(name)
     await finishSimulation(cluster)
-    checkStoreClients(cluster)
+    checkKvClientHistory(cluster)
     assert.equal(cluster.failure?.what, undefined)
   },
 }

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { checkLinearizability } from '../../../sim/checker/check.ts'
-import type { Verdict } from '../../../sim/checker/verdict.ts'
+import type { LinearizabilityVerdict } from '../../../sim/checker/verdict.ts'
 import { layOutOperations } from '../../../sim/verdict-page/excerpt.ts'
 import { CHARACTER_WIDTH_PX } from '../../../sim/verdict-page/history-chart.ts'
-import { renderPage } from '../../../sim/verdict-page/render.ts'
+import { renderVerdictPage } from '../../../sim/verdict-page/render.ts'
 import { explainFullHistory, explainShrunkHistory } from '../../../sim/verdict-page/steps.ts'
 import {
   HOSTILE,
@@ -17,9 +17,10 @@ import {
   verdictOf,
 } from './verdicts.ts'
 
-const pageOf = (verdict: Verdict) => renderPage(verdict, { title: 'A run', source: 'seed 42' })
-const partIn = ({ parts }: Verdict) => parts[0] ?? expect.fail('the verdict has no part')
-const stepsOf = (verdict: Verdict) => explainFullHistory(verdict.model, partIn(verdict))
+const pageOf = (verdict: LinearizabilityVerdict) =>
+  renderVerdictPage(verdict, { title: 'A run', source: 'seed 42' })
+const partIn = ({ parts }: LinearizabilityVerdict) => parts[0] ?? expect.fail('the verdict has no part')
+const stepsOf = (verdict: LinearizabilityVerdict) => explainFullHistory(verdict.model, partIn(verdict))
 
 test('each step of the order has the state after it', () => {
   const remarks = stepsOf(lectureLinearizable()).map(({ remark }) => remark)
@@ -81,7 +82,7 @@ test('of sixty keys, the page shows the one that failed', () => {
 })
 
 test('whatever a history holds is text', () => {
-  const page = renderPage(hostile(), { title: HOSTILE[0], source: HOSTILE[1] })
+  const page = renderVerdictPage(hostile(), { title: HOSTILE[0], source: HOSTILE[1] })
   expect(page.match(/<h2>/g)).toHaveLength(HOSTILE.length)
   expect(page).not.toMatch(/<script|<img|<svg onload|<!--/)
   expect(page).not.toMatch(/[\0\x07\x1b\u202e]/)

@@ -1,10 +1,19 @@
-import type { KvInput, KvOutput, ModelName, Operation } from '../../../sim/checker/operations.ts'
-import type { Conclusion, PartitionVerdict, Verdict } from '../../../sim/checker/verdict.ts'
+import type {
+  CheckerModelName,
+  HistoryOperation,
+  KvInput,
+  KvOutput,
+} from '../../../sim/checker/operations.ts'
+import type {
+  HistoryPartitionVerdict,
+  LinearizabilityConclusion,
+  LinearizabilityVerdict,
+} from '../../../sim/checker/verdict.ts'
 
 /** `[process, input, output, call, return]`. An unanswered operation has no output and no return time. */
 export type Row = readonly [string, unknown, unknown, number, number?]
 
-export function operationsOf(rows: readonly Row[]): Operation[] {
+export function operationsOf(rows: readonly Row[]): HistoryOperation[] {
   return rows.map(([process, input, output, call, end], id) => ({
     id,
     process,
@@ -23,15 +32,15 @@ export const found = (value: string | null, version?: number): KvOutput => ({
 
 interface PartShape {
   readonly name?: string
-  readonly conclusion?: Conclusion
+  readonly conclusion?: LinearizabilityConclusion
   readonly reason?: string | null
-  readonly operations: readonly Operation[]
+  readonly operations: readonly HistoryOperation[]
   readonly longestPrefix: readonly number[]
   readonly stateAfter?: string
-  readonly smallest?: readonly Operation[] | null
+  readonly smallest?: readonly HistoryOperation[] | null
 }
 
-export function partOf(shape: PartShape): PartitionVerdict {
+export function partOf(shape: PartShape): HistoryPartitionVerdict {
   return {
     name: 'x',
     conclusion: 'linearizable',
@@ -43,8 +52,11 @@ export function partOf(shape: PartShape): PartitionVerdict {
   }
 }
 
-export function verdictOf(model: ModelName, parts: readonly PartitionVerdict[]): Verdict {
-  const has = (conclusion: Conclusion) => parts.some((part) => part.conclusion === conclusion)
+export function verdictOf(
+  model: CheckerModelName,
+  parts: readonly HistoryPartitionVerdict[],
+): LinearizabilityVerdict {
+  const has = (conclusion: LinearizabilityConclusion) => parts.some((part) => part.conclusion === conclusion)
   return {
     conclusion: has('not-linearizable') ? 'not-linearizable' : has('unknown') ? 'unknown' : 'linearizable',
     model,
@@ -67,13 +79,13 @@ const lecture = (reader: readonly Row[]) =>
  * The first history of MIT 6.824: writes of 0 and then 1, a write of 2 concurrent with both, and one reader
  * that saw 2, then 1.
  */
-export function lectureLinearizable(): Verdict {
+export function lectureLinearizable(): LinearizabilityVerdict {
   const operations = lecture([])
   return verdictOf('key-value', [partOf({ operations, longestPrefix: [0, 2, 3, 1, 4], stateAfter: 'x = 1' })])
 }
 
 /** The second history of MIT 6.824: another reader saw 1, then 2. The two readers need opposite orders. */
-export function lectureCycle(): Verdict {
+export function lectureCycle(): LinearizabilityVerdict {
   const operations = lecture([
     ['C4', get('x'), found('1'), 48, 68],
     ['C4', get('x'), found('2'), 82, 108],
@@ -95,7 +107,7 @@ export function lectureCycle(): Verdict {
  * A history with everything that a bar of the chart can show: versions, failed comparisons and missing
  * answers.
  */
-export function mixed(): Verdict {
+export function mixed(): LinearizabilityVerdict {
   const operations = operationsOf([
     ['n1:client-2', put('cart', 'apples'), { version: 3 }, 0, 2.1],
     ['n1:client-10', get('cart'), found('apples', 3), 1.2, 3.4],
@@ -122,14 +134,14 @@ export function mixed(): Verdict {
  * Builds the checker's verdict on a long history of many keys. The history of the key with the index `bad` is
  * not linearizable, and a few operations are enough to show that.
  */
-export function long(count: number, keys: number, bad: number | null): Verdict {
+export function long(count: number, keys: number, bad: number | null): LinearizabilityVerdict {
   const parts = Array.from({ length: keys }, (_, key) =>
     longPart(`user:${key}`, Math.floor(count / keys), key === bad),
   )
   return verdictOf('key-value', parts)
 }
 
-function longPart(name: string, count: number, bad: boolean): PartitionVerdict {
+function longPart(name: string, count: number, bad: boolean): HistoryPartitionVerdict {
   const rows: Row[] = []
   let value: string | null = null
   const staleAt = Math.floor(count * 0.7)
@@ -171,7 +183,7 @@ export const HOSTILE = [
   '__proto__',
 ] as const
 
-export function hostile(): Verdict {
+export function hostile(): LinearizabilityVerdict {
   const parts = HOSTILE.map((text) =>
     partOf({
       name: text,

@@ -1,15 +1,15 @@
 /** Draws the stops of a run on the simulated cluster, for the exported guide. */
 import { escapeHtml } from '../../../../sim/checker/explain/text.ts'
-import { type GuidedRunScript, recordGuidedRun } from '../../board/guided-run.ts'
-import { isAboutCoordinators, type TutorialStop } from '../../board/stop.ts'
+import { recordTutorialRun, type TutorialRunScript } from '../../board/guided-run.ts'
+import { highlightsCoordinators, type TutorialPausePoint } from '../../board/stop.ts'
 import {
-  type BoardVerdict,
-  type BoardView,
   type ClientView,
   type CoordinatorView,
   isCoordinatorMessage,
   type ReplicaView,
   remainingLeaseFraction,
+  type SimulatedClusterView,
+  type SimulationCheckerVerdict,
 } from '../../board/view.ts'
 import {
   type CaptionedPicture,
@@ -33,8 +33,8 @@ interface Details {
   readonly disks: boolean
 }
 
-export async function renderBoardPictures(plot: GuidedRunScript): Promise<CaptionedPicture[]> {
-  const { board, stops } = await recordGuidedRun(plot)
+export async function renderTutorialRunPictures(plot: TutorialRunScript): Promise<CaptionedPicture[]> {
+  const { board, stops } = await recordTutorialRun(plot)
   const told = stops.map(({ say }) => say).join(' ')
   const details = {
     epochs: /epoch|configuration/i.test(told),
@@ -48,12 +48,12 @@ export async function renderBoardPictures(plot: GuidedRunScript): Promise<Captio
 }
 
 function drawMoment(
-  { view, verdict }: { readonly view: BoardView; readonly verdict: BoardVerdict },
-  stop: TutorialStop,
+  { view, verdict }: { readonly view: SimulatedClusterView; readonly verdict: SimulationCheckerVerdict },
+  stop: TutorialPausePoint,
   details: Details,
 ): string {
   const hasCoordinators =
-    isAboutCoordinators(stop) || view.coordinators.some(({ name }) => stop.look.includes(name))
+    highlightsCoordinators(stop) || view.coordinators.some(({ name }) => stop.look.includes(name))
   const rows = [
     serversOf(view, details),
     view.clients.filter(({ operations }) => operations.length > 0).map((each) => clientOf(each, verdict)),
@@ -65,7 +65,7 @@ function drawMoment(
 }
 
 /** Adds to a card whom the machine cannot reach. The coordinators are left out: they may not be drawn. */
-function withCutLinks(machine: MachineCard, { links, coordinators }: BoardView): MachineCard {
+function withCutLinks(machine: MachineCard, { links, coordinators }: SimulatedClusterView): MachineCard {
   const isCoordinator = (name: string) => coordinators.some((each) => each.name === name)
   const unreached = links
     .filter(({ from, to, cut }) => cut && from === machine.name && isCoordinator(from) === isCoordinator(to))
@@ -78,7 +78,7 @@ function withCutLinks(machine: MachineCard, { links, coordinators }: BoardView):
 }
 
 /** Returns one arrow for each direction that has messages. Its label names the oldest of them. */
-function arrowsOf({ messages }: BoardView, hasCoordinators: boolean): MessageArrow[] {
+function arrowsOf({ messages }: SimulatedClusterView, hasCoordinators: boolean): MessageArrow[] {
   const shown = messages.filter((each) => !each.routine && (hasCoordinators || !isCoordinatorMessage(each)))
   return shown.flatMap((message) => {
     const { from, to, held } = message
@@ -91,7 +91,7 @@ function arrowsOf({ messages }: BoardView, hasCoordinators: boolean): MessageArr
 }
 
 /** Returns the servers. The members of a single chain are in its order, and the others keep their columns. */
-function serversOf({ servers, configs, atMs }: BoardView, details: Details): MachineCard[] {
+function serversOf({ servers, configs, atMs }: SimulatedClusterView, details: Details): MachineCard[] {
   const members = configs.length === 1 ? (configs[0]?.members.map(({ server }) => server) ?? []) : []
   const ordered = members.flatMap((member) => servers.find(({ name }) => name === member) ?? [])
   return servers
@@ -125,7 +125,10 @@ function linesOf(replica: ReplicaView, details: Details, chainCount: number): st
   ]
 }
 
-const clientOf = ({ name, state, operations }: ClientView, { culprits }: BoardVerdict): MachineCard => ({
+const clientOf = (
+  { name, state, operations }: ClientView,
+  { culprits }: SimulationCheckerVerdict,
+): MachineCard => ({
   name,
   state,
   lines: operations

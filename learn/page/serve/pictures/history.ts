@@ -1,15 +1,15 @@
 /** Draws a history as bars on a time axis, for the exported guide. */
 import {
-  type BarHistoryVerdict,
-  barLabel,
   checkBarsLinearizable,
-  type OperationBar,
+  formatOperationBarLabel,
+  type OperationBarsVerdict,
+  type OperationTimeBar,
   TIME_AXIS_END,
 } from '../../chapters/bars.ts'
 import { type CaptionedPicture, cssPercent, htmlSpan, renderCheckerVerdict } from './parts.ts'
 
 /** Draws the history twice: as a question, and with the checker's answer. */
-export function renderHistoryPictures(bars: readonly OperationBar[]): CaptionedPicture[] {
+export function renderOperationHistoryPictures(bars: readonly OperationTimeBar[]): CaptionedPicture[] {
   const verdict = checkBarsLinearizable(bars)
   return [
     { say: 'Is this history linearizable? Time runs from left to right.', picture: drawBars(bars, null) },
@@ -20,7 +20,7 @@ export function renderHistoryPictures(bars: readonly OperationBar[]): CaptionedP
   ]
 }
 
-function drawBars(bars: readonly OperationBar[], verdict: BarHistoryVerdict | null): string {
+function drawBars(bars: readonly OperationTimeBar[], verdict: OperationBarsVerdict | null): string {
   const rows = bars.map((bar, i) => {
     const { client, kind, value, from, to } = bar
     const classes = `bar ${kind}${verdict?.culprits.includes(i) ? ' culprit' : ''}`
@@ -28,7 +28,8 @@ function drawBars(bars: readonly OperationBar[], verdict: BarHistoryVerdict | nu
     const at = verdict?.points.find(({ index }) => index === i)?.at
     const point =
       at === undefined ? '' : `<i class="point" style="left:${cssPercent(at / TIME_AXIS_END)}"></i>`
-    const text = htmlSpan('name', barLabel(bar)) + htmlSpan('spoken', `, from time ${from} to time ${to}`)
+    const text =
+      htmlSpan('name', formatOperationBarLabel(bar)) + htmlSpan('spoken', `, from time ${from} to time ${to}`)
     const drawn = `<div class="${classes}" style="${style}">${text}</div>`
     return `${htmlSpan('soft', `${client} ${kind}s ${value}`)}<div class="track">${drawn}${point}</div>`
   })

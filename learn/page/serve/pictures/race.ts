@@ -1,14 +1,14 @@
 /** Draws the stops of a race from its stills, for the exported guide. */
 import { escapeHtml } from '../../../../sim/checker/explain/text.ts'
-import type { RaceScenario } from '../../chapters/chapter.ts'
+import type { ProtocolRaceScenario } from '../../chapters/chapter.ts'
 import { RACE_PROTOCOLS, replicaIndexAtPosition } from '../../race/conditions.ts'
-import type { DisplayedLane } from '../../race/record.ts'
-import { decodePrecomputedLanes } from '../../race/stills.ts'
+import type { ProtocolPanelDataSource } from '../../race/record.ts'
+import { decodePrecomputedProtocolPanels } from '../../race/stills.ts'
 import { type CaptionedPicture, cssPercent, htmlSpan } from './parts.ts'
 
 /** @param stills - the text of the race's file in race/stills/. */
-export function renderRacePictures(race: RaceScenario, stills: string): CaptionedPicture[] {
-  const all = decodePrecomputedLanes(race, stills)
+export function renderRacePictures(race: ProtocolRaceScenario, stills: string): CaptionedPicture[] {
+  const all = decodePrecomputedProtocolPanels(race, stills)
   return race.stops.map(({ atMs, text, look }) => {
     const lanes = all.filter(({ recordedMs }) => recordedMs === atMs)
     if (lanes.length === 0) throw new Error(`The race ${race.id} has no still of this stop: ${text}`)
@@ -23,7 +23,7 @@ export function renderRacePictures(race: RaceScenario, stills: string): Captione
 }
 
 /** Returns the median times of the reads and the writes: for each site, if there are two. */
-function timesOf(lane: DisplayedLane) {
+function timesOf(lane: ProtocolPanelDataSource) {
   const { figures } = lane.viewAt(lane.recordedMs)
   return (['read', 'write'] as const).flatMap((kind) => {
     const { median, medianAtA, medianAtB } = figures[kind]
@@ -35,7 +35,7 @@ function timesOf(lane: DisplayedLane) {
   })
 }
 
-function drawLoads(lane: DisplayedLane): string {
+function drawLoads(lane: ProtocolPanelDataSource): string {
   const { conditions, recordedMs } = lane
   const { crash } = conditions
   const dead =
@@ -48,7 +48,7 @@ function drawLoads(lane: DisplayedLane): string {
   return `<div class="loads">${boxes.join('')}</div>`
 }
 
-function drawTimes(lane: DisplayedLane, longestMs: number): string {
+function drawTimes(lane: ProtocolPanelDataSource, longestMs: number): string {
   const bars = timesOf(lane).map(({ kind, name, ms }) => {
     if (ms === null) return `<p>${htmlSpan('soft', `${name}: no answer yet`)}</p>`
     const bar = `<i class="time ${kind}" style="width:${cssPercent(ms / longestMs)}"></i>`

@@ -1,9 +1,14 @@
 /** Draws the frames of a precomputed scenario, such as one with Raft's logs, for the exported guide. */
 import { escapeHtml } from '../../../../sim/checker/explain/text.ts'
-import type { StageFrame, StageNode } from '../../stage/frame.ts'
+import type { SlideshowFrame, SlideshowNode } from '../../stage/frame.ts'
 import { type CaptionedPicture, htmlSpan, type MachineCard, renderMachineCards } from './parts.ts'
 
-export function renderStagePicture({ caption, cites, nodes, arrows }: StageFrame): CaptionedPicture {
+export function renderSlideshowFramePicture({
+  caption,
+  cites,
+  nodes,
+  arrows,
+}: SlideshowFrame): CaptionedPicture {
   const messages = arrows.map(({ from, to, label, outcome }) => ({
     from,
     to,
@@ -16,7 +21,7 @@ export function renderStagePicture({ caption, cites, nodes, arrows }: StageFrame
   }
 }
 
-function machineOf({ id, role, state, term, slots, dropped, notes }: StageNode): MachineCard {
+function machineOf({ id, role, state, term, slots, dropped, notes }: SlideshowNode): MachineCard {
   const lines = [
     role === id || role === state ? '' : htmlSpan('soft', role),
     term === null ? '' : htmlSpan('soft', `term ${term}`),

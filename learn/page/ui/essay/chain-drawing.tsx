@@ -1,8 +1,13 @@
 /** Draws three servers, two clients and the messages between them. Sizes are units of a picture 360 wide. */
 import { remainingLeaseFraction } from '../../board/view.ts'
-import type { EssayPicture, MessagePicture, OperationPicture, ServerPicture } from '../../essay/picture.ts'
-import { READING_CLIENT, WRITING_CLIENT } from '../../essay/runs.ts'
-import { type Curve, type Point, pointOnCurve } from '../figure/geometry.ts'
+import type {
+  EssayFigureMessage,
+  EssayFigureOperation,
+  EssayFigureServer,
+  EssayFigureState,
+} from '../../essay/picture.ts'
+import { READING_CLIENT_NAME, WRITING_CLIENT_NAME } from '../../essay/runs.ts'
+import { type Point, pointOnCurve, type QuadraticBezierCurve } from '../figure/geometry.ts'
 
 /** The ideas that the text has introduced before a figure. The figure shows no others. */
 export interface IntroducedConcepts {
@@ -17,13 +22,13 @@ const X: Readonly<Record<string, number>> = {
   n1: 44,
   n2: 180,
   n3: 316,
-  [WRITING_CLIENT]: 44,
-  [READING_CLIENT]: 300,
+  [WRITING_CLIENT_NAME]: 44,
+  [READING_CLIENT_NAME]: 300,
 }
 const xOf = (name: string) => X[name] ?? 180
 
 interface DrawingProps {
-  readonly picture: EssayPicture
+  readonly picture: EssayFigureState
   readonly nowMs: number
   readonly introduced: IntroducedConcepts
   /** The processes to highlight. */
@@ -62,20 +67,20 @@ export function ChainDrawing({ picture, nowMs, introduced, look, label }: Drawin
           />
         </g>
       ))}
-      <g class={marked(WRITING_CLIENT)}>
+      <g class={marked(WRITING_CLIENT_NAME)}>
         <Client
-          x={xOf(WRITING_CLIENT)}
+          x={xOf(WRITING_CLIENT_NAME)}
           width={80}
           title="writer"
-          operations={operations[WRITING_CLIENT] ?? []}
+          operations={operations[WRITING_CLIENT_NAME] ?? []}
         />
       </g>
-      <g class={marked(READING_CLIENT)}>
+      <g class={marked(READING_CLIENT_NAME)}>
         <Client
-          x={xOf(READING_CLIENT)}
+          x={xOf(READING_CLIENT_NAME)}
           width={112}
           title="reader"
-          operations={operations[READING_CLIENT] ?? []}
+          operations={operations[READING_CLIENT_NAME] ?? []}
         />
       </g>
       {introduced.coordinator && (
@@ -92,7 +97,7 @@ export function ChainDrawing({ picture, nowMs, introduced, look, label }: Drawin
 }
 
 function Server(props: {
-  server: ServerPicture
+  server: EssayFigureServer
   isMember: boolean
   nowMs: number
   introduced: IntroducedConcepts
@@ -143,7 +148,12 @@ function Value({ at, tone, sign }: { at: Point; tone: string; sign: string }) {
   )
 }
 
-function Client(props: { x: number; width: number; title: string; operations: readonly OperationPicture[] }) {
+function Client(props: {
+  x: number
+  width: number
+  title: string
+  operations: readonly EssayFigureOperation[]
+}) {
   const { x, width, title, operations } = props
   const texts = operations.map(({ state, value }) => {
     if (state === 'open') return 'waits'
@@ -163,7 +173,7 @@ function Client(props: { x: number; width: number; title: string; operations: re
   )
 }
 
-function Message({ message, nowMs }: { message: MessagePicture; nowMs: number }) {
+function Message({ message, nowMs }: { message: EssayFigureMessage; nowMs: number }) {
   const { from, to, sentMs, dueMs, sort, sign } = message
   const share = Math.min(1, (nowMs - sentMs) / ((dueMs ?? Infinity) - sentMs))
   const { x, y } = pointOnCurve(wayOf(from, to), share)
@@ -178,14 +188,14 @@ function Message({ message, nowMs }: { message: MessagePicture; nowMs: number })
 /**
  * Returns the path of a message. It hangs between neighbours, and arches over a server between two others.
  */
-function wayOf(from: string, to: string): Curve {
+function wayOf(from: string, to: string): QuadraticBezierCurve {
   const [fromX, toX] = [xOf(from), xOf(to)]
   const curve = (a: Point, b: Point, sag: number) => ({
     from: a,
     bend: { x: (a.x + b.x) / 2, y: (a.y + b.y) / 2 + sag },
     to: b,
   })
-  const isClient = (name: string) => name === WRITING_CLIENT || name === READING_CLIENT
+  const isClient = (name: string) => name === WRITING_CLIENT_NAME || name === READING_CLIENT_NAME
   if (isClient(from) || isClient(to)) {
     const yOf = (name: string) => (isClient(name) ? CLIENT_Y - 22 : CARD.bottom)
     return curve({ x: fromX, y: yOf(from) }, { x: toX, y: yOf(to) }, 0)
@@ -195,4 +205,5 @@ function wayOf(from: string, to: string): Curve {
   return curve({ x: fromX + edge, y: 80 }, { x: toX - edge, y: 80 }, 26)
 }
 
-const pathOf = ({ from, bend, to }: Curve) => `M${from.x} ${from.y}Q${bend.x} ${bend.y} ${to.x} ${to.y}`
+const pathOf = ({ from, bend, to }: QuadraticBezierCurve) =>
+  `M${from.x} ${from.y}Q${bend.x} ${bend.y} ${to.x} ${to.y}`

@@ -1,8 +1,13 @@
 /** The figures of the essay that play told runs. */
 import { useEffect, useState } from 'preact/hooks'
-import { advancePlaybackTime, type GuidedRun, recordGuidedRun, stopIndexAt } from '../../board/guided-run.ts'
-import { INITIAL_PICTURE, viewToEssayPicture } from '../../essay/picture.ts'
-import { type EssayScenario, OPENING_SCENARIO } from '../../essay/runs.ts'
+import {
+  advancePlaybackTime,
+  lastPauseIndexAtTime,
+  type RecordedTutorialRun,
+  recordTutorialRun,
+} from '../../board/guided-run.ts'
+import { INITIAL_ESSAY_FIGURE_STATE, viewToEssayFigureState } from '../../essay/picture.ts'
+import { type EssayScenario, OPENING_FIGURE_SCENARIO } from '../../essay/runs.ts'
 import { ChainDrawing, type IntroducedConcepts } from './chain-drawing.tsx'
 import { ChoiceButtons } from './choices.tsx'
 import { prefersReducedMotion, useAnimationFrames, useIsNearViewport, yieldToBrowser } from './use-frames.ts'
@@ -15,19 +20,20 @@ const OPENING_REST_MS = 1500
 /** A figure records its first run when it comes this close to the window. */
 const AHEAD_PX = 500
 
-const recorded = new Map<EssayScenario, Promise<GuidedRun>>()
+const recorded = new Map<EssayScenario, Promise<RecordedTutorialRun>>()
 
 /** Returns the run of a trial once it is recorded, and until then the run before. It throws if that fails. */
 function useRun(
   trial: EssayScenario | undefined,
-): { readonly trial: EssayScenario; readonly run: GuidedRun } | null {
-  const [found, setFound] = useState<{ trial: EssayScenario; run: GuidedRun } | Error | null>(null)
+): { readonly trial: EssayScenario; readonly run: RecordedTutorialRun } | null {
+  const [found, setFound] = useState<{ trial: EssayScenario; run: RecordedTutorialRun } | Error | null>(null)
   useEffect(() => {
     if (trial === undefined) return
     let isWanted = true
     // The reader is waiting for the opening, so nothing may interrupt its recording.
     const run =
-      recorded.get(trial) ?? recordGuidedRun(trial, trial === OPENING_SCENARIO ? null : yieldToBrowser)
+      recorded.get(trial) ??
+      recordTutorialRun(trial, trial === OPENING_FIGURE_SCENARIO ? null : yieldToBrowser)
     recorded.set(trial, run)
     run.then((run) => isWanted && setFound({ trial, run }), setFound)
     return () => {
@@ -48,7 +54,7 @@ function Scene(props: {
   if (shown === null)
     return (
       <ChainDrawing
-        picture={INITIAL_PICTURE}
+        picture={INITIAL_ESSAY_FIGURE_STATE}
         nowMs={0}
         introduced={introduced}
         look={[]}
@@ -59,10 +65,10 @@ function Scene(props: {
   board.seek(board.history.spanMs)
   const end = board.view
   board.seek(nowMs)
-  const stop = stops[stopIndexAt(stops, nowMs)]
+  const stop = stops[lastPauseIndexAtTime(stops, nowMs)]
   return (
     <ChainDrawing
-      picture={viewToEssayPicture(board.view, { end, fromMs: shown.trial.fromMs })}
+      picture={viewToEssayFigureState(board.view, { end, fromMs: shown.trial.fromMs })}
       nowMs={nowMs}
       introduced={introduced}
       look={look && stop?.atMs === nowMs ? stop.look : []}
@@ -74,7 +80,7 @@ function Scene(props: {
 /** Plays one write and one dirty read again and again. With reduced motion, it stands at the dirty read. */
 export function OpeningFigure() {
   const { element, isInSight } = useIsNearViewport(0)
-  const shown = useRun(OPENING_SCENARIO)
+  const shown = useRun(OPENING_FIGURE_SCENARIO)
   const [isPlaying, setPlaying] = useState(!prefersReducedMotion())
   const [at, setAt] = useState<{ ms: number; restedMs: number } | null>(null)
   const times = shown?.run.stops.map(({ atMs }) => atMs) ?? []
@@ -105,7 +111,7 @@ interface Playback {
 }
 
 /** A figure with one button for each trial. A trial plays by itself, and rests at each of its sentences. */
-export function ChainFigure({
+export function InteractiveChainFigure({
   trials,
   introduced = {},
 }: {
@@ -124,7 +130,7 @@ export function ChainFigure({
   const shown = useRun(isInSight ? trial : undefined)
   const stops = shown?.run.stops ?? []
   const nowMs = playback.ms ?? stops[0]?.atMs ?? 0
-  const index = stopIndexAt(stops, nowMs)
+  const index = lastPauseIndexAtTime(stops, nowMs)
   const stop = shown?.trial === trial ? stops[index] : undefined
   const restMs = (stop?.say.length ?? 0) * READING_MS
   useAnimationFrames(isPlaying && isInSight && shown?.trial === trial, (realMs) => {
@@ -134,7 +140,7 @@ export function ChainFigure({
       setPlayback({ ...playback, restedMs: restedMs + realMs })
     else {
       const ms = advancePlaybackTime(shown.run, { nowMs, realMs, speed: SPEED })
-      setPlayback({ ...playback, ms, restedMs: stopIndexAt(stops, ms) === index ? Infinity : 0 })
+      setPlayback({ ...playback, ms, restedMs: lastPauseIndexAtTime(stops, ms) === index ? Infinity : 0 })
     }
   })
   const verdict = /^(Wrong|Right):/.exec(stop?.say ?? '')?.[1]?.toLowerCase() ?? 'plain'

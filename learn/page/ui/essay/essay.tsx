@@ -1,16 +1,16 @@
 /** The first screen, and below it the essay "CRAQ in five minutes". */
 import type { ComponentChildren } from 'preact'
 import { useLayoutEffect } from 'preact/hooks'
-import { BOTTLENECK_LOADS, CRAQ_VERSUS_RAFT_LOADS } from '../../essay/races.ts'
+import { BOTTLENECK_WORKLOAD_CHOICES, CRAQ_VERSUS_RAFT_WORKLOADS } from '../../essay/races.ts'
 import {
   CHAIN_SCENARIOS,
   CLEAN_AND_DIRTY_SCENARIOS,
   DEAD_MEMBER_SCENARIOS,
+  INCORRECT_READ_SCENARIOS,
   REMOVED_MEMBER_SCENARIOS,
-  WRONG_ANSWER_SCENARIOS,
 } from '../../essay/runs.ts'
-import { ChainFigure, OpeningFigure } from './chain-figure.tsx'
-import { LoadFigure } from './load-figure.tsx'
+import { InteractiveChainFigure, OpeningFigure } from './chain-figure.tsx'
+import { WorkloadComparisonFigure } from './load-figure.tsx'
 import './essay.css'
 
 /** The address of the essay's first section. */
@@ -23,7 +23,7 @@ const word = (tone: string) => (props: { readonly children: ComponentChildren })
 const [Write, Read, Ack, Query] = [word('write'), word('read'), word('ack'), word('query')]
 const [Clean, Dirty, Lease] = [word('clean'), word('dirty'), word('lease')]
 
-export function Essay() {
+export function CraqIntroEssay() {
   useLayoutEffect(() => {
     if (location.hash === `#${ESSAY_URL_FRAGMENT}`)
       document.getElementById(ESSAY_URL_FRAGMENT)?.scrollIntoView()
@@ -81,7 +81,7 @@ const Chain = () => (
         call it <em>committed</em>. An <Ack>acknowledgement</Ack> travels back to the writer. Each{' '}
         <Read>read</Read> goes to the tail, because the tail holds only committed values.
       </p>
-      <ChainFigure trials={CHAIN_SCENARIOS} />
+      <InteractiveChainFigure trials={CHAIN_SCENARIOS} />
       <p class="aside">
         Our data is a single letter. Every figure runs the code of a real key-value store, on a simulated
         network and in slow motion.
@@ -93,7 +93,7 @@ const Chain = () => (
         Most applications <Read>read</Read> far more often than they write. We pay for three servers, but only
         one of them answers. Here, a server can answer about 300 reads a second.
       </p>
-      <LoadFigure loads={BOTTLENECK_LOADS} />
+      <WorkloadComparisonFigure loads={BOTTLENECK_WORKLOAD_CHOICES} />
     </section>
   </>
 )
@@ -113,7 +113,7 @@ const Reads = () => (
         <Dirty>dirty</Dirty> one first <Query>asks the tail</Query> which of its values is committed, and
         answers with that one.
       </p>
-      <ChainFigure trials={CLEAN_AND_DIRTY_SCENARIOS} introduced={{ dirty: true }} />
+      <InteractiveChainFigure trials={CLEAN_AND_DIRTY_SCENARIOS} introduced={{ dirty: true }} />
       <p>
         If writes are rare, values are clean most of the time. So three servers answer three times as many
         reads.
@@ -130,7 +130,7 @@ const Reads = () => (
         <Dirty>dirty</Dirty> one and the <Clean>clean</Clean> one. Try both: each goes wrong when a different
         link is slow.
       </p>
-      <ChainFigure trials={WRONG_ANSWER_SCENARIOS} introduced={{ dirty: true }} />
+      <InteractiveChainFigure trials={INCORRECT_READ_SCENARIOS} introduced={{ dirty: true }} />
       <p>
         In both cases the head holds the same two values. It cannot see whether B is still on its way or
         already committed. The tail always knows, because a value is committed when it arrives there.
@@ -148,7 +148,10 @@ const Failures = () => (
         the <em>coordinator</em>, watches the servers. It removes a silent one, and tells the others about the
         shorter chain. No committed value is lost, because every server had it.
       </p>
-      <ChainFigure trials={DEAD_MEMBER_SCENARIOS} introduced={{ dirty: true, coordinator: true }} />
+      <InteractiveChainFigure
+        trials={DEAD_MEMBER_SCENARIOS}
+        introduced={{ dirty: true, coordinator: true }}
+      />
     </section>
     <section>
       <h2>A server only seems dead</h2>
@@ -161,7 +164,7 @@ const Failures = () => (
         renew it with the coordinator again and again. The coordinator waits until the lease has ended before
         it removes a server.
       </p>
-      <ChainFigure
+      <InteractiveChainFigure
         trials={REMOVED_MEMBER_SCENARIOS}
         introduced={{ dirty: true, coordinator: true, lease: true }}
       />
@@ -179,7 +182,7 @@ const Quorum = () => (
       majorities share a server. Usually the leader also answers all <Read>reads</Read>. Both protocols get
       the same requests here. Guess the winner first.
     </p>
-    <LoadFigure loads={CRAQ_VERSUS_RAFT_LOADS} />
+    <WorkloadComparisonFigure loads={CRAQ_VERSUS_RAFT_WORKLOADS} />
     <p>
       So a chain suits many reads on healthy servers, and a quorum suits writes that must not wait. Raft can
       share its reads, too, but then its followers have to ask the leader before they answer.{' '}

@@ -1,9 +1,13 @@
 /** The figures of the essay that put one or two protocols under load. */
 import { useEffect, useState } from 'preact/hooks'
-import { type LoadFigureChoice, SHOWN_TIME_RANGE_MS } from '../../essay/races.ts'
+import { SHOWN_TIME_RANGE_MS, type WorkloadChoice } from '../../essay/races.ts'
 import { RACE_PROTOCOLS } from '../../race/conditions.ts'
-import { ProtocolLane } from '../../race/lane.ts'
-import { busyFractionsAt, type LaneRecord, laneStatisticsAt } from '../../race/record.ts'
+import { ProtocolRunSimulator } from '../../race/lane.ts'
+import {
+  type ProtocolRunRecord,
+  protocolStatisticsAtTime,
+  replicaBusyFractionsAtTime,
+} from '../../race/record.ts'
 import { ChoiceButtons } from './choices.tsx'
 import { prefersReducedMotion, useAnimationFrames, useIsNearViewport, yieldToBrowser } from './use-frames.ts'
 
@@ -16,12 +20,16 @@ const MEDIAN_EVERY_MS = 25
 const ROLES = { head: ['head', 'middle', 'tail'], leader: ['leader', 'follower', 'follower'] } as const
 
 /** Simulates the part of a race that the essay shows. Returns null until that is done. */
-function useLanes(load: LoadFigureChoice | undefined): readonly ProtocolLane[] | null {
-  const [found, setFound] = useState<{ load: LoadFigureChoice; lanes: ProtocolLane[] } | Error | null>(null)
+function useLanes(load: WorkloadChoice | undefined): readonly ProtocolRunSimulator[] | null {
+  const [found, setFound] = useState<{ load: WorkloadChoice; lanes: ProtocolRunSimulator[] } | Error | null>(
+    null,
+  )
   useEffect(() => {
     if (load === undefined) return
     let isWanted = true
-    const lanes = load.conditions.protocols.map((protocol) => new ProtocolLane(protocol, load.conditions))
+    const lanes = load.conditions.protocols.map(
+      (protocol) => new ProtocolRunSimulator(protocol, load.conditions),
+    )
     const record = async () => {
       for (const lane of lanes)
         for await (const _ of lane.run()) {
@@ -39,7 +47,7 @@ function useLanes(load: LoadFigureChoice | undefined): readonly ProtocolLane[] |
   return found !== null && found.load === load ? found.lanes : null
 }
 
-export function LoadFigure({ loads }: { readonly loads: readonly LoadFigureChoice[] }) {
+export function WorkloadComparisonFigure({ loads }: { readonly loads: readonly WorkloadChoice[] }) {
   const { element, isInSight } = useIsNearViewport(0)
   const [{ chosen, nowMs }, setShown] = useState<{ chosen: number | null; nowMs: number }>({
     chosen: null,
@@ -85,8 +93,8 @@ interface LaneDrawingProps {
   readonly roles: readonly string[]
   /** Whether the second server is slow. */
   readonly slow: boolean
-  readonly lane: ProtocolLane | null
-  readonly shows: LoadFigureChoice['shows']
+  readonly lane: ProtocolRunSimulator | null
+  readonly shows: WorkloadChoice['shows']
   readonly nowMs: number
 }
 
@@ -95,7 +103,8 @@ const pointOf = (index: number) => (index < 3 ? { x: 44 + 136 * index, y: 62 } :
 
 function LaneDrawing({ title, roles, slow, lane, shows, nowMs }: LaneDrawingProps) {
   const flying = nowMs < SHOWN_TIME_RANGE_MS.until ? (lane?.trafficAt(nowMs).flying ?? []) : []
-  const median = lane && laneStatisticsAt(lane.record, nowMs - (nowMs % MEDIAN_EVERY_MS))[shows].median
+  const median =
+    lane && protocolStatisticsAtTime(lane.record, nowMs - (nowMs % MEDIAN_EVERY_MS))[shows].median
   const result =
     median === null || nowMs === SHOWN_TIME_RANGE_MS.from ? '' : `a ${shows} takes ${Math.round(median)} ms`
   const wires =
@@ -154,7 +163,10 @@ function LaneDrawing({ title, roles, slow, lane, shows, nowMs }: LaneDrawingProp
   )
 }
 
-function busyShare(record: LaneRecord, at: { readonly replica: number; readonly nowMs: number }): number {
-  const { read, write, other } = busyFractionsAt(record, at, BUSY_WINDOW_MS)
+function busyShare(
+  record: ProtocolRunRecord,
+  at: { readonly replica: number; readonly nowMs: number },
+): number {
+  const { read, write, other } = replicaBusyFractionsAtTime(record, at, BUSY_WINDOW_MS)
   return Math.min(1, read + write + other)
 }

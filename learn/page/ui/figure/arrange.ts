@@ -18,7 +18,7 @@ export interface Size {
   readonly height: number
 }
 
-export interface DotToArrange extends Point {
+export interface UnplacedMessageDot extends Point {
   /** The sender and receiver of the message. Only messages with the same pair are grouped. */
   readonly way: string
   /** True if the visitor has selected the message. It is then never hidden behind another one. */
@@ -36,7 +36,7 @@ export interface DotToArrange extends Point {
   readonly between: readonly [left: number, right: number] | null
 }
 
-export interface DotLayout {
+export interface MessageDotLayout {
   /** The number of dots hidden behind this dot, or null if this dot is hidden itself. */
   readonly behind: number | null
   /** The centre of the label, relative to the dot. Null if there is no room for a label. */
@@ -47,12 +47,12 @@ const CLOSE = 13
 const REACH = 7
 const APART = 3
 
-export function arrangeDotsAndLabels(
-  dots: readonly DotToArrange[],
+export function arrangeMessageDotsAndLabels(
+  dots: readonly UnplacedMessageDot[],
   obstacles: readonly Rect[],
   width: number,
   scale = 1,
-): readonly DotLayout[] {
+): readonly MessageDotLayout[] {
   const reach = REACH * scale
   const leaders = leadersOf(dots)
   const behind = new Map<number, number>()
@@ -79,7 +79,7 @@ export function arrangeDotsAndLabels(
  * Message dots that are close together are drawn as one. For each dot, returns the index of the dot that is
  * drawn for its group. For most dots, that is the dot itself.
  */
-function leadersOf(dots: readonly DotToArrange[]): readonly number[] {
+function leadersOf(dots: readonly UnplacedMessageDot[]): readonly number[] {
   const byWay = new Map<string, number[]>()
   return dots.map((dot, i) => {
     const leaders = byWay.get(dot.way) ?? []
@@ -91,7 +91,7 @@ function leadersOf(dots: readonly DotToArrange[]): readonly number[] {
   })
 }
 
-const isClose = (a: DotToArrange | undefined, b: DotToArrange): boolean =>
+const isClose = (a: UnplacedMessageDot | undefined, b: UnplacedMessageDot): boolean =>
   a !== undefined && !a.chosen && Math.abs(a.x - b.x) < CLOSE && Math.abs(a.y - b.y) < CLOSE
 
 interface Room {
@@ -104,7 +104,11 @@ interface Room {
 }
 
 /** Finds the first free position for a label, and marks it as taken. */
-function labelPosition(dot: DotToArrange, size: Size, { taken, own, width, reach }: Room): Point | null {
+function labelPosition(
+  dot: UnplacedMessageDot,
+  size: Size,
+  { taken, own, width, reach }: Room,
+): Point | null {
   for (const side of dot.sides) {
     const from = offset(dot, size, side, reach)
     const rect = rectCentredOn({ x: dot.x + from.x, y: dot.y + from.y }, size.width, size.height)
@@ -117,7 +121,7 @@ function labelPosition(dot: DotToArrange, size: Size, { taken, own, width, reach
 }
 
 function offset(
-  { x, between }: DotToArrange,
+  { x, between }: UnplacedMessageDot,
   { width, height }: Size,
   side: LabelSide,
   reach: number,

@@ -1,11 +1,11 @@
 import { type ComponentChildren, createContext } from 'preact'
 import { useContext } from 'preact/hooks'
-import type { Box } from './geometry.ts'
+import type { ProcessLayoutBox } from './geometry.ts'
 
 /** A card that is narrower than this, in pixels, omits some details. */
 const NARROW = 120
 
-export type CardBox = Pick<Box, 'x' | 'y' | 'width' | 'height'>
+export type ProcessCardBounds = Pick<ProcessLayoutBox, 'x' | 'y' | 'width' | 'height'>
 
 /** The names of the processes to highlight at the current step of a tutorial scenario. */
 export const HighlightedProcessesContext = createContext<readonly string[]>([])
@@ -15,7 +15,7 @@ interface CardProps {
   /** The label for screen readers: the name of the process and its most important state. */
   readonly label: string
   readonly class: string
-  readonly at: CardBox
+  readonly at: ProcessCardBounds
   readonly children: ComponentChildren
 }
 

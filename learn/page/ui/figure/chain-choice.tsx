@@ -1,9 +1,9 @@
-import type { ConfigView } from '../../board/view.ts'
-import { usePage } from '../run/page.ts'
+import type { ChainConfigView } from '../../board/view.ts'
+import { usePageStore } from '../run/page.ts'
 
 /** Lets the visitor choose which chain is drawn. It is hidden if there is only one chain. */
-export function ChainSelector({ configs }: { readonly configs: readonly ConfigView[] }) {
-  const page = usePage()
+export function ChainSelector({ configs }: { readonly configs: readonly ChainConfigView[] }) {
+  const page = usePageStore()
   if (configs.length < 2) return null
   const shown = page.state.chain ?? configs[0]?.chain
   return (

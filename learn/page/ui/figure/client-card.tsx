@@ -1,17 +1,17 @@
-import type { ClientView, OperationView } from '../../board/view.ts'
+import type { ClientOperationView, ClientView } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
-import { usePage } from '../run/page.ts'
-import { type CardBox, ProcessCard } from './card.tsx'
+import { usePageStore } from '../run/page.ts'
+import { ProcessCard, type ProcessCardBounds } from './card.tsx'
 
 const SHOWN = 3
-const SIGNS: Readonly<Record<OperationView['state'], string>> = {
+const SIGNS: Readonly<Record<ClientOperationView['state'], string>> = {
   open: '…',
   ok: '✓',
   failed: '✕',
   unknown: '?',
 }
 
-function OperationLine(props: { readonly operation: OperationView; readonly bad: boolean }) {
+function OperationLine(props: { readonly operation: ClientOperationView; readonly bad: boolean }) {
   const { text, state, answer, checked } = props.operation
   return (
     <li
@@ -33,11 +33,11 @@ interface ClientCardProps {
   readonly selected: boolean
   /** The ids of the operations that the checker reports as contradictory, joined into one string. */
   readonly culprits: string
-  readonly at: CardBox
+  readonly at: ProcessCardBounds
 }
 
 export const ClientCard = memo(({ client, selected, culprits, at }: ClientCardProps) => {
-  const page = usePage()
+  const page = usePageStore()
   const bad = new Set(
     culprits
       .split(',')

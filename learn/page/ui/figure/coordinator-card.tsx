@@ -1,15 +1,15 @@
 import { useContext } from 'preact/hooks'
-import type { CoordinatorView, RaftView } from '../../board/view.ts'
+import type { CoordinatorView, RaftStateView } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
-import { type CardBox, ProcessCard } from './card.tsx'
-import { CardPartsContext } from './card-parts.ts'
+import { ProcessCard, type ProcessCardBounds } from './card.tsx'
+import { CardSubcomponentsContext } from './card-parts.ts'
 import { ProcessFaultNote, shortProcessName } from './node-menu.tsx'
 
 const SLOTS_MAX = 9
 const SLOT_WIDTH = 19
 
 /** Draws a Raft log as a row of boxes. Each box shows the term of one entry. */
-function RaftLog({ raft, width }: { readonly raft: RaftView; readonly width: number }) {
+function RaftLog({ raft, width }: { readonly raft: RaftStateView; readonly width: number }) {
   const slots = raft.log.slice(-Math.max(3, Math.min(SLOTS_MAX, Math.floor((width - 50) / SLOT_WIDTH))))
   const first = slots[0]?.index ?? raft.last + 1
   return (
@@ -32,7 +32,7 @@ function RaftLog({ raft, width }: { readonly raft: RaftView; readonly width: num
   )
 }
 
-function votes({ role, votes: granted, votedFor }: RaftView): string {
+function votes({ role, votes: granted, votedFor }: RaftStateView): string {
   if (role === 'candidate' || role === 'pre-candidate')
     return `votes: ${granted.map(shortProcessName).join(', ') || 'none'}`
   return votedFor === null ? 'has not voted' : `voted for ${shortProcessName(votedFor)}`
@@ -40,11 +40,11 @@ function votes({ role, votes: granted, votedFor }: RaftView): string {
 
 interface CoordinatorCardProps {
   readonly coordinator: CoordinatorView
-  readonly at: CardBox
+  readonly at: ProcessCardBounds
 }
 
 export const CoordinatorCard = memo(({ coordinator, at }: CoordinatorCardProps) => {
-  const { Name, More } = useContext(CardPartsContext)
+  const { Name, More } = useContext(CardSubcomponentsContext)
   const { raft } = coordinator
   const isSilent = coordinator.state === 'silent'
   return (

@@ -1,34 +1,34 @@
 import type { ComponentChildren } from 'preact'
 import { useMemo } from 'preact/hooks'
-import type { BoardView } from '../../board/view.ts'
-import { useWidth } from '../parts/use-width.ts'
-import { usePage } from '../run/page.ts'
-import type { CardBox } from './card.tsx'
+import type { SimulatedClusterView } from '../../board/view.ts'
+import { useElementWidth } from '../parts/use-width.ts'
+import { usePageStore } from '../run/page.ts'
+import type { ProcessCardBounds } from './card.tsx'
 import { ClientCard } from './client-card.tsx'
 import { CoordinatorCard } from './coordinator-card.tsx'
 import { figureFontScale } from './font-scale.ts'
 import {
   areChainsDisjoint,
-  type ExtraRowHeight,
+  type ExtraRowHeightFunction,
   type FigureLayout,
   layOutFigure,
   membersAndJoiningServer,
   orderServersLeftToRight,
 } from './geometry.ts'
-import { LinkLayer } from './link-layer.tsx'
+import { NetworkLinksSvgLayer } from './link-layer.tsx'
 import { ServerCard } from './server-card.tsx'
-import { classesHidingLaterConcepts } from './tutorial-filter.ts'
+import { cssClassesHidingLaterConcepts } from './tutorial-filter.ts'
 
-const USUAL: ExtraRowHeight = () => 0
+const USUAL: ExtraRowHeightFunction = () => 0
 /** A server's card of this width has room for the word "epoch". */
 const WIDE = 175
-const NOWHERE: CardBox = { x: 0, y: 0, width: 0, height: 0 }
+const NOWHERE: ProcessCardBounds = { x: 0, y: 0, width: 0, height: 0 }
 
 const joined = (all: readonly { readonly name: string }[]): string => all.map(({ name }) => name).join(' ')
 const split = (names: string): readonly string[] => names.split(' ').filter((name) => name !== '')
 
 interface FigureProps {
-  readonly view: Pick<BoardView, 'servers' | 'coordinators' | 'clients' | 'configs' | 'links'>
+  readonly view: Pick<SimulatedClusterView, 'servers' | 'coordinators' | 'clients' | 'configs' | 'links'>
   /** The chain to draw, or null for the first chain. */
   readonly chain: string | null
   /** The ids of the operations that the checker reports as contradictory. */
@@ -37,7 +37,7 @@ interface FigureProps {
    * If true, the cards of the processes are smaller, and show only what the tutorial's scenarios refer to.
    */
   readonly brief?: boolean
-  readonly taller?: ExtraRowHeight
+  readonly taller?: ExtraRowHeightFunction
   /** Draws the top layer, with the messages between the cards. */
   readonly over: (layout: FigureLayout) => ComponentChildren
 }
@@ -48,8 +48,8 @@ interface FigureProps {
  */
 export function ClusterFigure(props: FigureProps) {
   const { view, chain: wanted, culprits = [], taller = USUAL, brief = false, over } = props
-  const page = usePage()
-  const { root, width } = useWidth<HTMLDivElement>()
+  const page = usePageStore()
+  const { root, width } = useElementWidth<HTMLDivElement>()
   const config = view.configs.find(({ chain }) => chain === wanted) ?? view.configs[0] ?? null
   const chain = config?.chain ?? view.servers[0]?.replicas[0]?.chain ?? ''
   const shown =
@@ -61,13 +61,13 @@ export function ClusterFigure(props: FigureProps) {
   const at = (name: string) => layout.boxes.get(name) ?? NOWHERE
   return (
     <div
-      class={`figure ${brief ? `brief ${classesHidingLaterConcepts(page)}` : ''} ${layout.upright ? 'upright' : ''}`}
+      class={`figure ${brief ? `brief ${cssClassesHidingLaterConcepts(page)}` : ''} ${layout.upright ? 'upright' : ''}`}
       ref={root}
       style={{ height: `${layout.height}px` }}
     >
       {width > 0 && (
         <>
-          <LinkLayer
+          <NetworkLinksSvgLayer
             layout={layout}
             faults={view.links}
             heads={shown.map(({ members }) => members[0]?.server).join(' ')}
@@ -105,8 +105,13 @@ export function ClusterFigure(props: FigureProps) {
 /** Recomputes the layout only when the names, their order or the available space have changed. */
 function useLayout(
   view: FigureProps['view'],
-  shown: BoardView['configs'],
-  { width, scale, taller, brief }: { width: number; scale: number; taller: ExtraRowHeight; brief: boolean },
+  shown: SimulatedClusterView['configs'],
+  {
+    width,
+    scale,
+    taller,
+    brief,
+  }: { width: number; scale: number; taller: ExtraRowHeightFunction; brief: boolean },
 ): FigureLayout {
   const names = {
     coordinators: joined(view.coordinators),

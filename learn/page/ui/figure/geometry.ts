@@ -2,9 +2,9 @@
  * Computes the layout of the figure. The functions are pure: the same names and width give the same
  * positions.
  */
-import type { BoardView, ConfigView } from '../../board/view.ts'
+import type { ChainConfigView, SimulatedClusterView } from '../../board/view.ts'
 
-export interface Box {
+export interface ProcessLayoutBox {
   readonly x: number
   readonly y: number
   readonly width: number
@@ -21,7 +21,7 @@ export interface FigureLayout {
   /** If true, the chain runs from top to bottom, and the clients are drawn beside it. */
   readonly upright: boolean
   readonly brief: boolean
-  readonly boxes: ReadonlyMap<string, Box>
+  readonly boxes: ReadonlyMap<string, ProcessLayoutBox>
   /** Servers that are in the chain, head first. */
   readonly chain: readonly string[]
 }
@@ -31,7 +31,7 @@ export interface Point {
   readonly y: number
 }
 
-export interface Curve {
+export interface QuadraticBezierCurve {
   readonly from: Point
   readonly bend: Point
   readonly to: Point
@@ -64,7 +64,7 @@ const UPRIGHT_WIDEST = 300
 const COLUMNS = { servers: [0, 0.55], clients: [0.63, 0.37] } as const
 const UPRIGHT_GAP = 30
 
-export const membersAndJoiningServer = ({ members, joining }: ConfigView): readonly string[] => [
+export const membersAndJoiningServer = ({ members, joining }: ChainConfigView): readonly string[] => [
   ...members.map(({ server }) => server),
   ...(joining === null ? [] : [joining]),
 ]
@@ -72,7 +72,7 @@ export const membersAndJoiningServer = ({ members, joining }: ConfigView): reado
 /**
  * True if there are several chains and they share no server. The tutorial can then draw them side by side.
  */
-export function areChainsDisjoint(configs: readonly ConfigView[]): boolean {
+export function areChainsDisjoint(configs: readonly ChainConfigView[]): boolean {
   const names = configs.flatMap(membersAndJoiningServer)
   return configs.length > 1 && new Set(names).size === names.length
 }
@@ -82,8 +82,8 @@ export function areChainsDisjoint(configs: readonly ConfigView[]): boolean {
  * others.
  */
 export function orderServersLeftToRight(
-  servers: BoardView['servers'],
-  configs: readonly ConfigView[],
+  servers: SimulatedClusterView['servers'],
+  configs: readonly ChainConfigView[],
 ): readonly string[] {
   const named = configs.flatMap(membersAndJoiningServer)
   const all = servers.map(({ name }) => name)
@@ -96,13 +96,13 @@ export function orderServersLeftToRight(
  *
  * @param row - 0: coordinators, 1: servers, 2: clients.
  */
-export type ExtraRowHeight = (row: number, width: number) => number
+export type ExtraRowHeightFunction = (row: number, width: number) => number
 
 interface Standing {
   readonly width: number
   readonly scale: number
   /** Returns the extra height that narrow cards of a row need. */
-  readonly taller: ExtraRowHeight
+  readonly taller: ExtraRowHeightFunction
   readonly brief?: boolean
   readonly coordinators: readonly string[]
   readonly servers: readonly string[]
@@ -121,7 +121,7 @@ export function layOutFigure({
   chain,
   clients,
 }: Standing): FigureLayout {
-  const boxes = new Map<string, Box>()
+  const boxes = new Map<string, ProcessLayoutBox>()
   let y = MARGIN_TOP
   let bottom = y
   const upright = width < UPRIGHT_BELOW * scale
@@ -157,7 +157,7 @@ export function layOutFigure({
   return { width, height: bottom + 4, scale, upright, brief, boxes, chain }
 }
 
-export const areNeighbours = (layout: FigureLayout, from: string, to: string): boolean => {
+export const areCardsAdjacent = (layout: FigureLayout, from: string, to: string): boolean => {
   const [a, b] = [layout.boxes.get(from), layout.boxes.get(to)]
   return (
     a !== undefined &&
@@ -173,13 +173,13 @@ export const areNeighbours = (layout: FigureLayout, from: string, to: string): b
  * line for each direction. Between other boxes of a row it is an arc. Between rows it is straight, and
  * slightly offset for each direction.
  */
-export function messageCurve(layout: FigureLayout, from: string, to: string): Curve {
+export function computeMessageCurve(layout: FigureLayout, from: string, to: string): QuadraticBezierCurve {
   const a = layout.boxes.get(from) ?? outside(layout)
   const b = layout.boxes.get(to) ?? outside(layout)
   if (layout.upright && (a.row > 0 || b.row > 0)) return inColumns(a, b)
   if (a.row !== b.row) return betweenRows(a, b)
   const right = a.x < b.x
-  if (areNeighbours(layout, from, to)) {
+  if (areCardsAdjacent(layout, from, to)) {
     const row = shapeOf(a.row, layout.brief)
     const y = a.y + (right ? row.down : row.up) * layout.scale
     const start = { x: right ? a.x + a.width : a.x, y }
@@ -199,7 +199,7 @@ export function messageCurve(layout: FigureLayout, from: string, to: string): Cu
  * Returns the path of a message in the two-column layout for narrow screens. Neighbours in a column are
  * joined by a separate line for each direction. All other messages pass through the gap between the columns.
  */
-function inColumns(a: Box, b: Box): Curve {
+function inColumns(a: ProcessLayoutBox, b: ProcessLayoutBox): QuadraticBezierCurve {
   const down = a.position < b.position
   if (a.row === b.row && Math.abs(a.position - b.position) === 1) {
     const x = a.x + a.width * (down ? 0.2 : 0.8)
@@ -207,7 +207,7 @@ function inColumns(a: Box, b: Box): Curve {
     const to = { x, y: down ? b.y : b.y + b.height }
     return { from, bend: middle(from, to), to }
   }
-  const sideOf = ({ x, y, width, height, row }: Box): Point =>
+  const sideOf = ({ x, y, width, height, row }: ProcessLayoutBox): Point =>
     row === 0 ? { x: x + width / 2, y: y + height } : { x: row === 1 ? x + width : x, y: y + height / 2 }
   const [from, to] = [sideOf(a), sideOf(b)]
   if (a.row === 0 || b.row === 0)
@@ -219,7 +219,7 @@ function inColumns(a: Box, b: Box): Curve {
 /**
  * Returns the path of a message between two rows. Downward and upward messages use separate, parallel lines.
  */
-function betweenRows(a: Box, b: Box): Curve {
+function betweenRows(a: ProcessLayoutBox, b: ProcessLayoutBox): QuadraticBezierCurve {
   const down = a.row < b.row
   const apart = down ? 7 : -7
   const from = { x: a.x + a.width / 2 + apart, y: down ? a.y + a.height : a.y }
@@ -230,7 +230,7 @@ function betweenRows(a: Box, b: Box): Curve {
 const middle = (a: Point, b: Point): Point => ({ x: (a.x + b.x) / 2, y: (a.y + b.y) / 2 })
 
 /** The position of a process that is not drawn, such as the visitor's own session. */
-const outside = ({ width }: FigureLayout): Box => ({
+const outside = ({ width }: FigureLayout): ProcessLayoutBox => ({
   x: width - 8,
   y: 150,
   width: 4,
@@ -239,7 +239,7 @@ const outside = ({ width }: FigureLayout): Box => ({
   position: 0,
 })
 
-export function pointOnCurve({ from, bend, to }: Curve, t: number): Point {
+export function pointOnCurve({ from, bend, to }: QuadraticBezierCurve, t: number): Point {
   const s = 1 - t
   return {
     x: s * s * from.x + 2 * s * t * bend.x + t * t * to.x,
@@ -253,7 +253,7 @@ const CLEAR_SHARE_MAX = 0.35
 const CLEAR_SHARE_OF_ARC = 0.14
 
 /** Places a dot on a curve, and keeps it clear of the cards at both ends. */
-export function dotPositionOnCurve(curve: Curve, t: number, scale = 1): Point {
+export function dotPositionOnCurve(curve: QuadraticBezierCurve, t: number, scale = 1): Point {
   const { from, bend, to } = curve
   const isArc = from.y === to.y && bend.y !== from.y
   const across = from.y === to.y ? Math.abs(to.x - from.x) : Math.abs(to.y - from.y)
@@ -261,12 +261,12 @@ export function dotPositionOnCurve(curve: Curve, t: number, scale = 1): Point {
   return pointOnCurve(curve, clear + t * (1 - 2 * clear))
 }
 
-export const curveToSvgPath = ({ from, bend, to }: Curve): string =>
+export const curveToSvgPath = ({ from, bend, to }: QuadraticBezierCurve): string =>
   `M${from.x} ${from.y}Q${bend.x} ${bend.y} ${to.x} ${to.y}`
 
 /** Returns the position of a link's fault symbol, beside the line that messages use. */
-export function faultSymbolPosition(layout: FigureLayout, from: string, to: string): Point {
-  const curve = messageCurve(layout, from, to)
+export function linkFaultSymbolPosition(layout: FigureLayout, from: string, to: string): Point {
+  const curve = computeMessageCurve(layout, from, to)
   const { x, y } = pointOnCurve(curve, 0.5)
   if (curve.from.x === curve.to.x) return { x: x + (curve.from.y < curve.to.y ? -28 : 28) * layout.scale, y }
   return { x, y: y + (curve.from.x < curve.to.x ? 18 : -18) * layout.scale }
@@ -276,7 +276,7 @@ export function faultSymbolPosition(layout: FigureLayout, from: string, to: stri
  * Returns the position of the cross on a cut link. It is closer to the coordinator or client, so that it
  * avoids the arcs between servers.
  */
-export function cutCrossPosition(layout: FigureLayout, from: string, to: string): Point {
+export function cutLinkMarkerPosition(layout: FigureLayout, from: string, to: string): Point {
   const pull = (name: string) => [0.32, 0, 0.12][layout.boxes.get(name)?.row ?? 1] ?? 0
-  return pointOnCurve(messageCurve(layout, from, to), 0.5 - pull(from) + pull(to))
+  return pointOnCurve(computeMessageCurve(layout, from, to), 0.5 - pull(from) + pull(to))
 }

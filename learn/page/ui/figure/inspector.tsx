@@ -1,6 +1,6 @@
 import type { VisitorAction } from '../../board/action.ts'
 import type { MessageView } from '../../board/view.ts'
-import { usePage } from '../run/page.ts'
+import { usePageStore } from '../run/page.ts'
 import type { FigureLayout, Point } from './geometry.ts'
 
 const WIDTH = 280
@@ -66,7 +66,7 @@ export function MessageInspector(props: {
 
 /** Offers the actions for the message that the visitor has selected, such as dropping it. */
 function Choices({ id }: Pick<MessageView, 'id'>) {
-  const page = usePage()
+  const page = usePageStore()
   const { runner } = page
   const act = (action: Omit<Extract<VisitorAction, { type: 'message' }>, 'type' | 'id'>) =>
     void runner.act({ type: 'message', id, ...action })
@@ -93,7 +93,7 @@ function Choices({ id }: Pick<MessageView, 'id'>) {
 
 /** Lists the messages with the same sender and receiver. Some of them are hidden behind the displayed one. */
 function Others({ messages }: { readonly messages: readonly MessageView[] }) {
-  const page = usePage()
+  const page = usePageStore()
   if (messages.length === 0) return null
   return (
     <div class="choices">

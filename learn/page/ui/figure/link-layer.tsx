@@ -2,11 +2,11 @@ import type { LinkFaultView } from '../../board/view.ts'
 import { Arrowhead } from '../parts/arrowhead.tsx'
 import { memo } from '../parts/memo.tsx'
 import {
+  computeMessageCurve,
   curveToSvgPath,
-  cutCrossPosition,
+  cutLinkMarkerPosition,
   type FigureLayout,
-  faultSymbolPosition,
-  messageCurve,
+  linkFaultSymbolPosition,
 } from './geometry.ts'
 
 interface LinkLayerProps {
@@ -17,7 +17,7 @@ interface LinkLayerProps {
 }
 
 /** Draws the links of the chain, the links between coordinators, and the faults of any link. */
-export const LinkLayer = memo(({ layout, faults, heads }: LinkLayerProps) => {
+export const NetworkLinksSvgLayer = memo(({ layout, faults, heads }: LinkLayerProps) => {
   const { chain, boxes } = layout
   const pairs = chain
     .slice(1)
@@ -28,18 +28,22 @@ export const LinkLayer = memo(({ layout, faults, heads }: LinkLayerProps) => {
     <svg class="links" width={layout.width} height={layout.height} aria-hidden="true">
       <Arrowhead id="arrow" />
       {ensemble.slice(1).map((name, i) => (
-        <path key={name} class="mesh" d={curveToSvgPath(messageCurve(layout, ensemble[i] ?? name, name))} />
+        <path
+          key={name}
+          class="mesh"
+          d={curveToSvgPath(computeMessageCurve(layout, ensemble[i] ?? name, name))}
+        />
       ))}
       {pairs.map(([from, to]) => (
         <g key={`${from} ${to}`}>
           <path
             class="chain-link"
-            d={curveToSvgPath(messageCurve(layout, from, to))}
+            d={curveToSvgPath(computeMessageCurve(layout, from, to))}
             marker-end="url(#arrow)"
           />
           <path
             class="chain-link up"
-            d={curveToSvgPath(messageCurve(layout, to, from))}
+            d={curveToSvgPath(computeMessageCurve(layout, to, from))}
             marker-end="url(#arrow)"
           />
         </g>
@@ -58,9 +62,9 @@ const isWayBack = ({ from, to, cut }: LinkFaultView, faults: readonly LinkFaultV
   cut && from > to && faults.some((other) => other.cut && other.from === to && other.to === from)
 
 function Fault({ fault, layout }: { readonly fault: LinkFaultView; readonly layout: FigureLayout }) {
-  const curve = messageCurve(layout, fault.from, fault.to)
-  const { x, y } = cutCrossPosition(layout, fault.from, fault.to)
-  const sign = faultSymbolPosition(layout, fault.from, fault.to)
+  const curve = computeMessageCurve(layout, fault.from, fault.to)
+  const { x, y } = cutLinkMarkerPosition(layout, fault.from, fault.to)
+  const sign = linkFaultSymbolPosition(layout, fault.from, fault.to)
   return (
     <g class={fault.cut ? 'fault-cut' : 'fault-slow'}>
       <path d={curveToSvgPath(curve)} />

@@ -1,29 +1,29 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { LinkFaultView, MessageView } from '../../board/view.ts'
-import { useAnimationPainter, usePage } from '../run/page.ts'
+import { useAnimationPainter, usePageStore } from '../run/page.ts'
 import {
-  arrangeDotsAndLabels,
-  type DotLayout,
-  type DotToArrange,
+  arrangeMessageDotsAndLabels,
   type LabelSide,
+  type MessageDotLayout,
   type Rect,
   rectCentredOn,
   type Size,
+  type UnplacedMessageDot,
   wrapLabelText,
 } from './arrange.ts'
 import {
-  areNeighbours,
-  type Curve,
+  areCardsAdjacent,
+  computeMessageCurve,
   curveToSvgPath,
-  cutCrossPosition,
+  cutLinkMarkerPosition,
   dotPositionOnCurve,
   type FigureLayout,
-  faultSymbolPosition,
-  messageCurve,
+  linkFaultSymbolPosition,
   type Point,
+  type QuadraticBezierCurve,
 } from './geometry.ts'
 import { MessageInspector } from './inspector.tsx'
-import { LABEL_SIZES_PX, MessageDot } from './message-dot.tsx'
+import { LABEL_TEXT_METRICS_PX, MessageDot } from './message-dot.tsx'
 
 /** With more messages than this, labels are omitted because they would only flicker. */
 const LABELS_MAX = 24
@@ -55,12 +55,12 @@ function progress({ sentMs, dueMs, held }: MessageView, nowMs: number): number {
 interface Drawn {
   readonly message: MessageView
   readonly way: string
-  readonly curve: Curve
+  readonly curve: QuadraticBezierCurve
   /** The offset that keeps a held message from covering other messages. */
   readonly aside: Point
   readonly lines: readonly string[]
   readonly sides: readonly LabelSide[]
-  readonly between: DotToArrange['between']
+  readonly between: UnplacedMessageDot['between']
 }
 
 function drawnOf(messages: readonly MessageView[], layout: FigureLayout): readonly Drawn[] {
@@ -71,12 +71,12 @@ function drawnOf(messages: readonly MessageView[], layout: FigureLayout): readon
     const way = `${from} ${to} ${held}`
     const count = counts.get(way) ?? 0
     counts.set(way, count + 1)
-    const curve = messageCurve(layout, from, to)
-    const along = areNeighbours(layout, from, to)
+    const curve = computeMessageCurve(layout, from, to)
+    const along = areCardsAdjacent(layout, from, to)
     const beside = held === null ? 0 : Math.min(count, BESIDE_MAX - 1) * BESIDE * layout.scale
     const gap = Math.abs(curve.to.x - curve.from.x) - 2 * EDGE
     const characters = along
-      ? Math.floor((gap - LABEL_SIZES_PX.halo) / (LABEL_SIZES_PX.character * layout.scale))
+      ? Math.floor((gap - LABEL_TEXT_METRICS_PX.halo) / (LABEL_TEXT_METRICS_PX.character * layout.scale))
       : LINE_CHARACTERS
     return {
       message,
@@ -97,7 +97,7 @@ function drawnOf(messages: readonly MessageView[], layout: FigureLayout): readon
  * that moves right and below one that moves left, so that labels of the two directions do not collide.
  * Between rows, the label is beside the message.
  */
-function sidesOf(curve: Curve, along: boolean): readonly LabelSide[] {
+function sidesOf(curve: QuadraticBezierCurve, along: boolean): readonly LabelSide[] {
   if (!along) return ['right', 'left', 'above', 'below']
   return curve.from.x > curve.to.x ? ['below'] : ['above']
 }
@@ -108,8 +108,8 @@ function sizeOf({ lines, message }: Drawn, several: boolean, scale: number): Siz
   if (count === 0 || message.routine) return null
   const longest = Math.max(several ? MORE_CHARACTERS : 0, ...lines.map((line) => line.length))
   return {
-    width: longest * LABEL_SIZES_PX.character * scale + LABEL_SIZES_PX.halo,
-    height: count * LABEL_SIZES_PX.line * scale,
+    width: longest * LABEL_TEXT_METRICS_PX.character * scale + LABEL_TEXT_METRICS_PX.halo,
+    height: count * LABEL_TEXT_METRICS_PX.line * scale,
   }
 }
 
@@ -122,7 +122,7 @@ interface Held {
 function paint(
   held: Held | undefined,
   at: Point,
-  { behind, label }: DotLayout,
+  { behind, label }: MessageDotLayout,
   { brief, scale }: FigureLayout,
 ): void {
   if (held === undefined) return
@@ -141,7 +141,7 @@ function paint(
   text.classList.toggle('nowhere', label === null)
   const more = text.querySelector('.more')
   if (more !== null) more.textContent = several ? `+${behind}` : ''
-  const up = several && text.childElementCount > 1 ? (LABEL_SIZES_PX.line * scale) / 2 : 0
+  const up = several && text.childElementCount > 1 ? (LABEL_TEXT_METRICS_PX.line * scale) / 2 : 0
   if (label !== null) text.setAttribute('transform', `translate(${label.x} ${label.y - up})`)
 }
 
@@ -154,8 +154,8 @@ interface MessageLayerProps {
   readonly layout: FigureLayout
 }
 
-export function MessageLayer({ messages, hidden, look, faults, layout }: MessageLayerProps) {
-  const page = usePage()
+export function InFlightMessagesLayer({ messages, hidden, look, faults, layout }: MessageLayerProps) {
+  const page = usePageStore()
   const [hovered, setHovered] = useState<number | null>(null)
   const { routine, pinned } = page.state
   const drawn = useMemo(
@@ -222,7 +222,7 @@ function useMovingDots(
   const still = CALM.matches
   useAnimationPainter(
     (nowMs) => {
-      const dots = drawn.map((each): DotToArrange => {
+      const dots = drawn.map((each): UnplacedMessageDot => {
         const { message, way, curve, aside, sides, between } = each
         const { x, y } = dotPositionOnCurve(
           curve,
@@ -233,7 +233,7 @@ function useMovingDots(
         const isChosen = message === chosen?.message
         return { x: x + aside.x, y: y + aside.y, way, label, sides, between, chosen: isChosen }
       })
-      for (const [i, position] of arrangeDotsAndLabels(
+      for (const [i, position] of arrangeMessageDotsAndLabels(
         dots,
         obstacles,
         layout.width,
@@ -255,7 +255,9 @@ function useMovingDots(
 function Ways({ look, layout }: Pick<MessageLayerProps, 'look' | 'layout'>) {
   return look.map((way) => {
     const [from = '', to] = way.split('>')
-    return to && <path key={way} class="way looked-at" d={curveToSvgPath(messageCurve(layout, from, to))} />
+    return (
+      to && <path key={way} class="way looked-at" d={curveToSvgPath(computeMessageCurve(layout, from, to))} />
+    )
   })
 }
 
@@ -269,7 +271,7 @@ const obstaclesOf = (layout: FigureLayout, faults: readonly LinkFaultView[]): re
   })),
   ...faults.map(({ from, to, cut }) =>
     rectCentredOn(
-      (cut ? cutCrossPosition : faultSymbolPosition)(layout, from, to),
+      (cut ? cutLinkMarkerPosition : linkFaultSymbolPosition)(layout, from, to),
       FAULT_SIGN[cut ? 'height' : 'width'] * layout.scale,
       FAULT_SIGN.height * layout.scale,
     ),

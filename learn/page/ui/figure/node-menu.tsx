@@ -3,7 +3,7 @@ import type { VisitorAction } from '../../board/action.ts'
 import type { ProcessState, ProcessView } from '../../board/view.ts'
 import { Menu, MenuItem } from '../parts/menu.tsx'
 import { Select } from '../parts/select.tsx'
-import { usePage } from '../run/page.ts'
+import { usePageStore } from '../run/page.ts'
 
 export type NodeKind = 'server' | 'coordinator'
 
@@ -30,7 +30,7 @@ export function ProcessFaultNote({ node }: { readonly node: ProcessView }) {
 }
 
 function CutLink({ name, act }: { readonly name: string; readonly act: (action: VisitorAction) => void }) {
-  const { view } = usePage().runner
+  const { view } = usePageStore().runner
   const all = view === null ? [] : [...view.servers, ...view.coordinators, ...view.clients]
   const others = all.map((each) => each.name).filter((each) => each !== name)
   const [other, setOther] = useState(others[0] ?? '')
@@ -62,7 +62,7 @@ interface NodeMenuProps {
 
 /** The menu of faults that the visitor can inject into one process, and of their repairs. */
 export function FaultInjectionMenu({ node, kind }: NodeMenuProps) {
-  const { runner } = usePage()
+  const { runner } = usePageStore()
   const { name, state, slowMs, clockRate } = node
   const act = (action: VisitorAction) => void runner.act(action)
   return (

@@ -1,6 +1,6 @@
 import { useContext, useRef } from 'preact/hooks'
 import type {
-  ChainEntryView,
+  ChainLogEntryView,
   KeyView,
   LeaseView,
   ProcessState,
@@ -10,8 +10,8 @@ import type {
 import { remainingLeaseFraction } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
 import { useAnimationPainter } from '../run/page.ts'
-import { type CardBox, ProcessCard } from './card.tsx'
-import { CardPartsContext } from './card-parts.ts'
+import { ProcessCard, type ProcessCardBounds } from './card.tsx'
+import { CardSubcomponentsContext } from './card-parts.ts'
 import { ProcessFaultNote } from './node-menu.tsx'
 
 const RING = 2 * Math.PI * 8
@@ -118,7 +118,7 @@ function Log({ replica, width }: { readonly replica: ReplicaView; readonly width
 }
 
 function Slot(props: {
-  readonly entry: ChainEntryView
+  readonly entry: ChainLogEntryView
   readonly marks: readonly [string, number, string][]
 }) {
   const { entry, marks } = props
@@ -186,11 +186,11 @@ interface ServerCardProps {
    */
   readonly epoch: number
   readonly isWide: boolean
-  readonly at: CardBox
+  readonly at: ProcessCardBounds
 }
 
 export const ServerCard = memo(({ server, chain, namesChain, epoch, isWide, at }: ServerCardProps) => {
-  const { Name, More } = useContext(CardPartsContext)
+  const { Name, More } = useContext(CardSubcomponentsContext)
   const replica = server.replicas.find((each) => each.chain === chain) ?? null
   const stale = replica !== null && replica.epoch > 0 && replica.epoch < epoch
   const role = replica === null ? WITHOUT_REPLICA[server.state] : ROLE_WORDS[replica.role]

@@ -1,8 +1,8 @@
-import { isAboutCoordinators } from '../../board/stop.ts'
-import { type BoardView, isCoordinatorMessage } from '../../board/view.ts'
+import { highlightsCoordinators } from '../../board/stop.ts'
+import { isCoordinatorMessage, type SimulatedClusterView } from '../../board/view.ts'
 import type { Chapter } from '../../chapters/chapter.ts'
 import { findChapter } from '../guide/open-scenario.ts'
-import type { Page } from '../run/page.ts'
+import type { PageStore } from '../run/page.ts'
 
 /** The chapter that introduces the coordinators and the epochs. */
 const INTRODUCED_IN = 8
@@ -21,23 +21,26 @@ const hidesCoordinators = ({ number }: Chapter): boolean => number < INTRODUCED_
  * Filters the cluster's state for display in a scenario of the tutorial. The coordinators, or only their
  * messages, are hidden unless the scenario is about them.
  */
-export function filterViewForTutorial({ state, runner }: Page, view: BoardView): BoardView {
+export function filterViewForTutorial(
+  { state, runner }: PageStore,
+  view: SimulatedClusterView,
+): SimulatedClusterView {
   const chapter = findChapter(state.chapter)
   if (state.scenario === null || chapter === null) return view
   if (hidesCoordinators(chapter)) return withoutCoordinators(view)
-  if (state.routine || isAboutCoordinators(runner.told?.stops.find(({ atMs }) => atMs >= runner.nowMs)))
+  if (state.routine || highlightsCoordinators(runner.told?.stops.find(({ atMs }) => atMs >= runner.nowMs)))
     return view
   return { ...view, messages: view.messages.filter((message) => !isCoordinatorMessage(message)) }
 }
 
 /** Returns the classes that hide those parts of a card that a later chapter introduces. */
-export function classesHidingLaterConcepts({ state }: Page): string {
+export function cssClassesHidingLaterConcepts({ state }: PageStore): string {
   const chapter = state.scenario === null ? null : findChapter(state.chapter)
   if (chapter === null) return ''
   return `${chapter.number < INTRODUCED_IN ? 'no-epochs' : ''} ${chapter.number < DISKS_IN ? 'no-disks' : ''}`
 }
 
-function withoutCoordinators(view: BoardView): BoardView {
+function withoutCoordinators(view: SimulatedClusterView): SimulatedClusterView {
   const hidden = new Set(view.coordinators.map(({ name }) => name))
   const isShown = ({ from, to }: { readonly from: string; readonly to: string }) =>
     !hidden.has(from) && !hidden.has(to)

@@ -1,9 +1,9 @@
 import { CHAPTERS } from '../../chapters/chapters.ts'
-import { type Page, usePage } from '../run/page.ts'
+import { type PageStore, usePageStore } from '../run/page.ts'
 import { openChapter } from './open-scenario.ts'
 
 /** Opens the previous or the next chapter. The welcome page comes before the first chapter. */
-export function changeChapter(page: Page, by: -1 | 1): void {
+export function openAdjacentChapter(page: PageStore, by: -1 | 1): void {
   const to = indexOf(page.state.chapter) + by
   if (to < CHAPTERS.length) void openChapter(page, CHAPTERS[to]?.id ?? null)
 }
@@ -11,14 +11,14 @@ export function changeChapter(page: Page, by: -1 | 1): void {
 const indexOf = (id: string | null): number => CHAPTERS.findIndex((chapter) => chapter.id === id)
 
 export function ChapterNavigation({ by }: { readonly by: -1 | 1 }) {
-  const page = usePage()
+  const page = usePageStore()
   const index = indexOf(page.state.chapter)
   return (
     <button
       type="button"
       aria-label={by < 0 ? 'previous chapter' : 'next chapter'}
       disabled={by < 0 ? index < 0 : index === CHAPTERS.length - 1}
-      onClick={() => changeChapter(page, by)}
+      onClick={() => openAdjacentChapter(page, by)}
     >
       {by < 0 ? '‹' : '›'}
     </button>

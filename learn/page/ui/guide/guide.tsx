@@ -3,7 +3,7 @@ import { CHAPTERS } from '../../chapters/chapters.ts'
 import { chapterSlides, type Slide, slideTitle } from '../../chapters/position.ts'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
-import { type PageState, usePage } from '../run/page.ts'
+import { type PageState, usePageStore } from '../run/page.ts'
 import { ChapterNavigation } from './chapter-navigation.tsx'
 import { findChapter, openChapter, openGuidePosition } from './open-scenario.ts'
 import { Welcome } from './welcome.tsx'
@@ -18,7 +18,7 @@ const TEXTS: Readonly<Record<string, string>> = import.meta.glob('../../../../do
 const SIGNS = { question: '?', answer: '!' } as const
 
 function SlideCard({ chapter, slide }: { readonly chapter: Chapter; readonly slide: Slide }) {
-  const page = usePage()
+  const page = usePageStore()
   const { quiz, scenario, revealed, predictions } = page.state
   // The title of a run may give the answer away, so the runs are only numbered until the reader has chosen.
   const isAsking = quiz === 'question' && predictions[chapter.id] === undefined && !revealed.has(chapter.id)
@@ -59,7 +59,7 @@ const ChapterText = memo(({ file }: { readonly file: string }) => (
 ))
 
 function ChapterPage({ chapter }: { readonly chapter: Chapter }) {
-  const isRevealed = usePage().state.revealed.has(chapter.id)
+  const isRevealed = usePageStore().state.revealed.has(chapter.id)
   return (
     <article>
       <p class="chapter-number">Chapter {chapter.number}</p>
@@ -84,8 +84,8 @@ const CONTENTS = [
 ] as const
 
 /** The left side: chapters in order, each with its question and its scenarios. */
-export const Guide = memo(({ state }: { readonly state: PageState }) => {
-  const page = usePage()
+export const GuideSidebar = memo(({ state }: { readonly state: PageState }) => {
+  const page = usePageStore()
   const { chapter: id } = state
   const chapter = findChapter(id)
   return (

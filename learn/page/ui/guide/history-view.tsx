@@ -1,17 +1,17 @@
 import { useMemo, useRef, useState } from 'preact/hooks'
 import {
   type BarDragHandle,
-  type BarHistoryVerdict,
-  barLabel,
   checkBarsLinearizable,
-  dragBar,
-  type OperationBar,
+  dragOperationBar,
+  formatOperationBarLabel,
+  type OperationBarsVerdict,
+  type OperationTimeBar,
   TIME_AXIS_END,
   TIME_AXIS_STEP,
 } from '../../chapters/bars.ts'
-import type { HistoryScenario } from '../../chapters/chapter.ts'
+import type { DraggableHistoryScenario } from '../../chapters/chapter.ts'
 import { Select } from '../parts/select.tsx'
-import { usePage } from '../run/page.ts'
+import { usePageStore } from '../run/page.ts'
 import { NarrationBar } from './narration-bar.tsx'
 import '../style/bars.css'
 
@@ -30,17 +30,17 @@ const percent = (time: number) => `${(100 * time) / TIME_AXIS_END}%`
  * Draws client operations as bars that the visitor can drag. Whether the history is linearizable stays hidden
  * until the visitor asks or moves a bar.
  */
-export function HistoryView({ scenario }: { readonly scenario: HistoryScenario }) {
+export function DraggableHistoryView({ scenario }: { readonly scenario: DraggableHistoryScenario }) {
   const [bars, setBars] = useState(scenario.bars)
-  const page = usePage()
+  const page = usePageStore()
   const isAsked = page.state.picture > 0
   const ask = () => page.set({ picture: 1 })
   const verdict = useMemo(() => (isAsked ? checkBarsLinearizable(bars) : null), [bars, isAsked])
-  const change = (next: readonly OperationBar[]) => {
+  const change = (next: readonly OperationTimeBar[]) => {
     setBars(next)
     if (!isAsked) ask()
   }
-  const add = (kind: OperationBar['kind']) => {
+  const add = (kind: OperationTimeBar['kind']) => {
     const letter = kind === 'read' ? 'R' : 'W'
     let number = 1
     while (bars.some(({ client }) => client === `${letter}${number}`)) number++
@@ -84,7 +84,7 @@ export function HistoryView({ scenario }: { readonly scenario: HistoryScenario }
   )
 }
 
-function Verdict({ verdict }: { readonly verdict: BarHistoryVerdict | null }) {
+function Verdict({ verdict }: { readonly verdict: OperationBarsVerdict | null }) {
   return (
     <p class="bars-verdict" role="status" data-linearizable={verdict?.isLinearizable}>
       {verdict === null ? (
@@ -99,21 +99,21 @@ function Verdict({ verdict }: { readonly verdict: BarHistoryVerdict | null }) {
 }
 
 interface RowProps {
-  readonly bar: OperationBar
+  readonly bar: OperationTimeBar
   readonly isCulprit: boolean
-  readonly onChange: (bar: OperationBar) => void
+  readonly onChange: (bar: OperationTimeBar) => void
   readonly onRemove: (() => void) | null
 }
 
 function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
   const line = useRef<HTMLDivElement>(null)
   const held = useRef({ bar, x: 0 })
-  const name = `${barLabel(bar)} by ${bar.client}`
+  const name = `${formatOperationBarLabel(bar)} by ${bar.client}`
   const onKey = (event: KeyboardEvent, grip: BarDragHandle) => {
     const by = KEY_STEPS[event.key]
     if (by === undefined) return
     event.preventDefault()
-    onChange(dragBar(bar, grip, by))
+    onChange(dragOperationBar(bar, grip, by))
   }
   return (
     <div class="bars-row">
@@ -152,10 +152,10 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
               onPointerMove={(event) => {
                 if (line.current === null || !event.currentTarget.hasPointerCapture(event.pointerId)) return
                 const by = ((event.clientX - held.current.x) / line.current.clientWidth) * TIME_AXIS_END
-                onChange(dragBar(held.current.bar, grip, by))
+                onChange(dragOperationBar(held.current.bar, grip, by))
               }}
             >
-              {grip === 'whole' && barLabel(bar)}
+              {grip === 'whole' && formatOperationBarLabel(bar)}
             </span>
           ))}
         </div>
@@ -177,7 +177,7 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
  * Draws the linearization that the checker found, as a line through the operations' bars. The line never goes
  * back in time.
  */
-function Order({ points, rows }: Pick<BarHistoryVerdict, 'points'> & { readonly rows: number }) {
+function Order({ points, rows }: Pick<OperationBarsVerdict, 'points'> & { readonly rows: number }) {
   const positions = points.map(({ index, at }) => ({
     x: percent(at),
     y: `${(100 * (index + 0.82)) / rows}%`,

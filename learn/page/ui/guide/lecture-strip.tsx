@@ -1,13 +1,13 @@
 import { chapterSlides, slideTitle } from '../../chapters/position.ts'
 import { setLectureMode } from '../panels/top-bar.tsx'
 import { Select } from '../parts/select.tsx'
-import { usePage } from '../run/page.ts'
+import { usePageStore } from '../run/page.ts'
 import { ChapterNavigation } from './chapter-navigation.tsx'
 import { currentGuidePosition, openGuidePosition } from './open-scenario.ts'
 
 /** The top bar in lecture mode: the chapter's title, a choice of its slides, and an exit button. */
 export function LectureTopBar() {
-  const page = usePage()
+  const page = usePageStore()
   const position = currentGuidePosition(page)
   const slides = position === null ? [] : chapterSlides(position.chapter)
   return (

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect } from 'preact/hooks'
 import { type GuidePosition, type Slide, slideTitle } from '../../chapters/position.ts'
-import { usePage } from '../run/page.ts'
+import { usePageStore } from '../run/page.ts'
 import { adjacentSlide, currentGuidePosition, openGuidePosition } from './open-scenario.ts'
 
 interface StopBarProps {
@@ -46,7 +46,7 @@ const nameOf = ({ chapter, slide }: GuidePosition): string =>
  */
 export function NarrationBar(props: StopBarProps) {
   const { at = 0, count = 1, onGo, onAdvance, onSkip, playing, onPlay, tone = 'plain', children } = props
-  const page = usePage()
+  const page = usePageStore()
   const [before, after] = [adjacentSlide(page, -1), adjacentSlide(page, 1)]
   const isLast = at >= count - 1
   const move = (by: -1 | 1) => {
@@ -107,7 +107,7 @@ export function NarrationBar(props: StopBarProps) {
 
 /** Records the run of a neighbouring slide in the background, so that it opens without delay. */
 function usePrepared(next: Slide | undefined): void {
-  const { runner } = usePage()
+  const { runner } = usePageStore()
   useEffect(() => {
     if (typeof next !== 'object' || next.kind !== 'board') return
     const timer = setTimeout(() => runner.prepare(next), PREPARE_AFTER_MS)
@@ -148,8 +148,8 @@ function Stops({ at, count, onGo }: Required<Pick<StopBarProps, 'at' | 'count' |
 }
 
 /** The bar with the sentence and the step buttons, for a scenario that runs in the simulated cluster. */
-export function BoardNarrationBar() {
-  const page = usePage()
+export function SimulationNarrationBar() {
+  const page = usePageStore()
   const { runner } = page
   const { told, stop, playing, isAtStop, board } = runner
   const position = currentGuidePosition(page)

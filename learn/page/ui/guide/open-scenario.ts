@@ -1,13 +1,13 @@
 import type { Chapter } from '../../chapters/chapter.ts'
 import { CHAPTERS } from '../../chapters/chapters.ts'
 import { adjacentSlidePosition, type GuidePosition } from '../../chapters/position.ts'
-import type { Page } from '../run/page.ts'
+import type { PageStore } from '../run/page.ts'
 
 export const findChapter = (id: string | null): Chapter | null =>
   CHAPTERS.find((chapter) => chapter.id === id) ?? null
 
 /** Returns the displayed position in the guide, or null on the welcome page and in the visitor's own run. */
-export function currentGuidePosition({ state, runner }: Page): GuidePosition | null {
+export function currentGuidePosition({ state, runner }: PageStore): GuidePosition | null {
   const chapter = findChapter(state.chapter)
   const slide = state.quiz ?? chapter?.scenarios.find((each) => each === state.scenario)
   if (chapter === null || slide === undefined) return null
@@ -20,7 +20,7 @@ export function currentGuidePosition({ state, runner }: Page): GuidePosition | n
 }
 
 /** Opens a chapter at its quiz question. With null, it opens the welcome page with a new run. */
-export function openChapter(page: Page, id: string | null): Promise<void> {
+export function openChapter(page: PageStore, id: string | null): Promise<void> {
   const chapter = findChapter(id)
   if (chapter !== null) return openGuidePosition(page, { chapter, slide: 'question', stop: 0 })
   page.set({ chapter: null, scenario: null, quiz: null, pinned: null, chain: null })
@@ -28,7 +28,7 @@ export function openChapter(page: Page, id: string | null): Promise<void> {
 }
 
 export async function openGuidePosition(
-  page: Page,
+  page: PageStore,
   { chapter, slide, stop, changes = '' }: GuidePosition,
 ): Promise<void> {
   const { runner, state } = page
@@ -53,7 +53,7 @@ export async function openGuidePosition(
 }
 
 /** The slide before or after the one that is shown. An embedded scene has no neighbours. */
-export function adjacentSlide(page: Page, by: -1 | 1): GuidePosition | null {
+export function adjacentSlide(page: PageStore, by: -1 | 1): GuidePosition | null {
   const position = currentGuidePosition(page)
   return position === null || page.state.embed ? null : adjacentSlidePosition(position, by)
 }

@@ -1,10 +1,10 @@
 import type { Chapter } from '../../chapters/chapter.ts'
-import { usePage } from '../run/page.ts'
+import { usePageStore } from '../run/page.ts'
 import { NarrationBar } from './narration-bar.tsx'
 
 /** A chapter's quiz. Before the run it asks for a prediction, and after the run it shows the answer. */
 export function Quiz({ chapter: { id, question } }: { readonly chapter: Chapter }) {
-  const page = usePage()
+  const page = usePageStore()
   const { predictions, quiz } = page.state
   const chosen = predictions[id]
   const isAnswer = quiz === 'answer'

@@ -1,17 +1,17 @@
 import { useLayoutEffect, useMemo } from 'preact/hooks'
 import type { MessageArrowView, ProtocolLayer } from '../../board/view.ts'
-import { assignMessageRounds, type StageFrame, type StageNode } from '../../stage/frame.ts'
+import { assignCausalRoundsToMessages, type SlideshowFrame, type SlideshowNode } from '../../stage/frame.ts'
 import {
   diagramHeightPx,
-  drawSpaceTime,
+  drawSpaceTimeDiagram,
   type ProcessRow,
   readDiagramColours,
-  type SpaceTimePicture,
+  type SpaceTimeDiagramData,
   type TimeSpan,
   timeAtCanvasX,
 } from '../panels/space-time-drawing.ts'
-import { useWidth } from '../parts/use-width.ts'
-import { usePage } from '../run/page.ts'
+import { useElementWidth } from '../parts/use-width.ts'
+import { usePageStore } from '../run/page.ts'
 
 /** How many steps (frames) of a scenario fit side by side in the space-time diagram, with their labels. */
 const ACROSS = 10
@@ -23,14 +23,14 @@ const FLIGHT = 0.8
 /**
  * Draws all frames up to the current one as a space-time diagram. Time runs to the right, one step per frame.
  */
-export function StageSpaceTimeDiagram(props: {
-  readonly frames: readonly StageFrame[]
+export function SlideshowSpaceTimeDiagram(props: {
+  readonly frames: readonly SlideshowFrame[]
   readonly at: number
   readonly onGo: (to: number) => void
 }) {
   const { frames, at, onGo } = props
-  const { shade } = usePage().state
-  const { root, width } = useWidth<HTMLCanvasElement>()
+  const { shade } = usePageStore().state
+  const { root, width } = useElementWidth<HTMLCanvasElement>()
   const arrows = useMemo(() => arrowsOf(frames), [frames])
   const nodes = frames[at]?.nodes ?? []
   const height = diagramHeightPx(nodes.length)
@@ -38,7 +38,7 @@ export function StageSpaceTimeDiagram(props: {
   const span: TimeSpan = { fromMs: toMs - ACROSS, toMs }
   useLayoutEffect(() => {
     if (root.current === null || width === 0) return
-    const picture: SpaceTimePicture = {
+    const picture: SpaceTimeDiagramData = {
       width,
       height,
       span,
@@ -50,7 +50,7 @@ export function StageSpaceTimeDiagram(props: {
       nowMs: at + FLIGHT,
       timeText: (step) => (Number.isInteger(step) && step < frames.length ? String(step + 1) : ''),
     }
-    drawSpaceTime(root.current, picture, readDiagramColours(root.current))
+    drawSpaceTimeDiagram(root.current, picture, readDiagramColours(root.current))
   }, [arrows, at, width, height, shade])
   if (arrows.length === 0) return null
   const onClick = (event: MouseEvent) => {
@@ -73,15 +73,15 @@ export function StageSpaceTimeDiagram(props: {
   )
 }
 
-const rowOf = ({ id, state }: StageNode): ProcessRow => ({
+const rowOf = ({ id, state }: SlideshowNode): ProcessRow => ({
   name: id,
   isDown: state === 'down',
   operations: [],
 })
 
-function arrowsOf(frames: readonly StageFrame[]): readonly MessageArrowView[] {
+function arrowsOf(frames: readonly SlideshowFrame[]): readonly MessageArrowView[] {
   return frames.flatMap(({ arrows, nodes }, step) => {
-    const rounds = assignMessageRounds(arrows)
+    const rounds = assignCausalRoundsToMessages(arrows)
     const flight = FLIGHT / (Math.max(0, ...rounds) + 1)
     return arrows.map(({ from, to, label, outcome }, i): MessageArrowView => {
       const isLost = outcome === 'lost'
@@ -103,7 +103,7 @@ function arrowsOf(frames: readonly StageFrame[]): readonly MessageArrowView[] {
 }
 
 /** Chooses the colour of an arrow from the roles of its sender and receiver. */
-function planeOf(nodes: readonly StageNode[], ...ends: readonly string[]): ProtocolLayer {
+function planeOf(nodes: readonly SlideshowNode[], ...ends: readonly string[]): ProtocolLayer {
   const roles = nodes
     .filter(({ id }) => ends.includes(id))
     .map(({ role, term }) => (term === null ? role : 'raft'))

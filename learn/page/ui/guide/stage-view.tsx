@@ -1,14 +1,14 @@
 import { type ComponentChild, h } from 'preact'
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import { historyChart } from '../../../../sim/verdict-page/history-chart.ts'
+import { renderHistoryChart } from '../../../../sim/verdict-page/history-chart.ts'
 import type { EditableRaftLogs, SlideshowScenario } from '../../chapters/chapter.ts'
-import type { StageFrame, StageNode } from '../../stage/frame.ts'
+import type { SlideshowFrame, SlideshowNode } from '../../stage/frame.ts'
 import { FONT_SIZE_PX } from '../figure/font-scale.ts'
 import { Arrowhead } from '../parts/arrowhead.tsx'
 import { TextField } from '../parts/field.tsx'
-import { usePage } from '../run/page.ts'
+import { usePageStore } from '../run/page.ts'
 import { NarrationBar } from './narration-bar.tsx'
-import { StageSpaceTimeDiagram } from './stage-space-time.tsx'
+import { SlideshowSpaceTimeDiagram } from './stage-space-time.tsx'
 
 const PLAY_MS = 2600
 /** High enough for eight messages with their labels. No frame has more. */
@@ -25,8 +25,8 @@ function finishMoves(): boolean {
 
 /** Displays a precomputed scenario frame by frame, like slides. */
 export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenario }) {
-  const [frames, setFrames] = useState<readonly StageFrame[]>(() => scenario.frames())
-  const page = usePage()
+  const [frames, setFrames] = useState<readonly SlideshowFrame[]>(() => scenario.frames())
+  const page = usePageStore()
   const [playing, setPlaying] = useState(false)
   const last = frames.length - 1
   const at = Math.min(page.state.picture, last)
@@ -59,7 +59,7 @@ export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenar
       </NarrationBar>
       <Scene frame={frame} at={at} />
       {frames.every(({ operations }) => operations.length === 0) ? (
-        <StageSpaceTimeDiagram frames={frames} at={at} onGo={go} />
+        <SlideshowSpaceTimeDiagram frames={frames} at={at} onGo={go} />
       ) : (
         <History frame={frame} until={frames.length} />
       )}
@@ -78,7 +78,7 @@ export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenar
 
 function Logs(props: {
   readonly logs: EditableRaftLogs
-  readonly onFrames: (frames: readonly StageFrame[]) => void
+  readonly onFrames: (frames: readonly SlideshowFrame[]) => void
 }) {
   const { logs, onFrames } = props
   const [texts, setTexts] = useState(logs.initial)
@@ -116,7 +116,7 @@ function Logs(props: {
   )
 }
 
-function Node({ node }: { readonly node: StageNode }) {
+function Node({ node }: { readonly node: SlideshowNode }) {
   const { id, role, state, term, slots, dropped, notes } = node
   return (
     <section class={`stage-node ${state === 'up' ? '' : 'off'}`} aria-label={`${id}, ${role}, ${state}`}>
@@ -156,17 +156,17 @@ function Node({ node }: { readonly node: StageNode }) {
   )
 }
 
-function History({ frame, until }: { readonly frame: StageFrame; readonly until: number }) {
+function History({ frame, until }: { readonly frame: SlideshowFrame; readonly until: number }) {
   if (frame.operations.length === 0) return null
   const operations = frame.operations.map((operation, id) => ({ id, ...operation }))
-  return historyChart<ComponentChild>(h, { operations, culprits: new Set(), until })
+  return renderHistoryChart<ComponentChild>(h, { operations, culprits: new Set(), until })
 }
 
 /**
  * Draws one picture of a scenario: a column for each machine, and an arrow between the columns for each
  * message. The arrows of each picture are new elements, so that their animation starts again.
  */
-function Scene({ frame, at }: { readonly frame: StageFrame; readonly at: number }) {
+function Scene({ frame, at }: { readonly frame: SlideshowFrame; readonly at: number }) {
   const { nodes, arrows } = frame
   const positions = useMemo(() => new Map(nodes.map(({ id }, i) => [id, (i + 0.5) / nodes.length])), [nodes])
   const height = arrows.length === 0 ? 24 : Math.max(60, Math.min(HEIGHT, 34 + arrows.length * 24))

@@ -1,9 +1,9 @@
 import type { ProtocolLayer } from '../../board/view.ts'
 import { CHAPTERS } from '../../chapters/chapters.ts'
-import { DOT_SHAPES_BY_LAYER } from '../figure/message-dot.tsx'
-import { usePage } from '../run/page.ts'
+import { DOT_SVG_PATHS_BY_PROTOCOL } from '../figure/message-dot.tsx'
+import { usePageStore } from '../run/page.ts'
 import type { SimulationPlayer } from '../run/simulation-player.ts'
-import { changeChapter } from './chapter-navigation.tsx'
+import { openAdjacentChapter } from './chapter-navigation.tsx'
 import { openChapter } from './open-scenario.ts'
 
 const LEGEND: readonly (readonly [ProtocolLayer, string])[] = [
@@ -42,7 +42,7 @@ const TRIALS: readonly { readonly title: string; readonly run: (runner: Simulati
 
 /** Explains what the page shows, what each sign means, and offers three things to try. */
 export function Welcome() {
-  const page = usePage()
+  const page = usePageStore()
   return (
     <article>
       <p class="chapter-number">Begin here</p>
@@ -53,7 +53,7 @@ export function Welcome() {
       </p>
       <ol class="scenarios">
         <li>
-          <button type="button" class="primary" onClick={() => changeChapter(page, 1)}>
+          <button type="button" class="primary" onClick={() => openAdjacentChapter(page, 1)}>
             Begin with chapter 1 ›
           </button>
         </li>
@@ -117,7 +117,7 @@ function Legend() {
       {LEGEND.map(([plane, text]) => (
         <li key={plane}>
           <svg class={`legend-shape dot ${plane}`} viewBox="-8 -8 16 16" aria-hidden="true">
-            <path class="shape" d={DOT_SHAPES_BY_LAYER[plane]} />
+            <path class="shape" d={DOT_SVG_PATHS_BY_PROTOCOL[plane]} />
           </svg>
           messages {text}
         </li>

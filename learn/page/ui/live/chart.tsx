@@ -23,7 +23,7 @@ const HEIGHT = 190
 const SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600]
 
 /** A line chart over time. Its title gives the newest values to screen readers. */
-export function Chart({ title, unit, times, lines }: ChartProps) {
+export function TimeSeriesChart({ title, unit, times, lines }: ChartProps) {
   const container = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot | null>(null)
   useEffect(() => {

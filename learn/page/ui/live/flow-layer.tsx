@@ -1,7 +1,7 @@
 import type { FigureLayout } from '../figure/geometry.ts'
-import { messageCurve, pointOnCurve } from '../figure/geometry.ts'
+import { computeMessageCurve, pointOnCurve } from '../figure/geometry.ts'
 import type { LinkTraffic } from './flow.ts'
-import { shortNumber } from './short-number.ts'
+import { formatCompactNumber } from './short-number.ts'
 
 /** Shows how many messages a link carries a second, and how long they take. */
 export function LinkTrafficLayer(props: {
@@ -21,8 +21,8 @@ export function LinkTrafficLayer(props: {
 function Flow({ flow, layout }: { readonly flow: LinkTraffic; readonly layout: FigureLayout }) {
   const { from, to, entriesPerSecond, acksPerSecond, hopMs, lag } = flow
   if (!layout.boxes.has(from) || !layout.boxes.has(to)) return null
-  const down = pointOnCurve(messageCurve(layout, from, to), 0.5)
-  const up = pointOnCurve(messageCurve(layout, to, from), 0.5)
+  const down = pointOnCurve(computeMessageCurve(layout, from, to), 0.5)
+  const up = pointOnCurve(computeMessageCurve(layout, to, from), 0.5)
   return (
     <li>
       <span class="sr">
@@ -43,11 +43,11 @@ function Flow({ flow, layout }: { readonly flow: LinkTraffic; readonly layout: F
       >
         {rate(acksPerSecond)}
         <span class="sr"> commits a second, </span>
-        {hopMs !== null && <small>{shortNumber(hopMs)} ms</small>}
-        {lag !== null && lag > 0 && <small class="lag">−{shortNumber(lag)}</small>}
+        {hopMs !== null && <small>{formatCompactNumber(hopMs)} ms</small>}
+        {lag !== null && lag > 0 && <small class="lag">−{formatCompactNumber(lag)}</small>}
       </p>
     </li>
   )
 }
 
-const rate = (value: number | null): string => (value === null ? '–' : `${shortNumber(value)}/s`)
+const rate = (value: number | null): string => (value === null ? '–' : `${formatCompactNumber(value)}/s`)

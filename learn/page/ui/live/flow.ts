@@ -2,7 +2,12 @@
  * Estimates the traffic on the links of a real chain. Single messages are not visible, so it compares the
  * counters of two snapshots. The functions are pure.
  */
-import type { LiveChain, LiveReplica, LiveServer, LiveSnapshot } from '../../../live/snapshot.ts'
+import type {
+  LiveChainConfig,
+  LiveClusterSnapshot,
+  LiveReplicaStatus,
+  LiveServerStatus,
+} from '../../../live/snapshot.ts'
 
 export interface LinkTraffic {
   readonly from: string
@@ -22,9 +27,9 @@ export interface LinkTraffic {
 
 /** @param before - an earlier snapshot of the same cluster, or null if there is none yet. */
 export function computeLinkTraffic(
-  before: LiveSnapshot | null,
-  now: LiveSnapshot,
-  chain: LiveChain,
+  before: LiveClusterSnapshot | null,
+  now: LiveClusterSnapshot,
+  chain: LiveChainConfig,
 ): readonly LinkTraffic[] {
   const names = chain.members.map(({ server }) => server)
   return names.slice(1).map((to, i) => {
@@ -47,10 +52,10 @@ export function computeLinkTraffic(
  * a snapshot lacks the counter.
  */
 export function counterRatePerSecond(
-  before: LiveSnapshot | null,
-  now: LiveSnapshot,
-  { server, chain }: { readonly server: string; readonly chain: LiveChain },
-  numberOf: (replica: LiveReplica) => number,
+  before: LiveClusterSnapshot | null,
+  now: LiveClusterSnapshot,
+  { server, chain }: { readonly server: string; readonly chain: LiveChainConfig },
+  numberOf: (replica: LiveReplicaStatus) => number,
 ): number | null {
   if (before === null || now.atMs <= before.atMs) return null
   const [old, young] = [serverOf(before, server), serverOf(now, server)]
@@ -60,12 +65,12 @@ export function counterRatePerSecond(
   return grown < 0 ? null : (grown * 1000) / (now.atMs - before.atMs)
 }
 
-const serverOf = ({ servers }: LiveSnapshot, name: string): LiveServer | null =>
+const serverOf = ({ servers }: LiveClusterSnapshot, name: string): LiveServerStatus | null =>
   servers.find((server) => server.name === name) ?? null
 
 export const findLiveReplica = (
-  snapshot: LiveSnapshot,
+  snapshot: LiveClusterSnapshot,
   server: string,
-  { chain }: LiveChain,
-): LiveReplica | null =>
+  { chain }: LiveChainConfig,
+): LiveReplicaStatus | null =>
   serverOf(snapshot, server)?.replicas.find((replica) => replica.chain === chain) ?? null

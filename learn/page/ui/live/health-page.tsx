@@ -1,10 +1,10 @@
 /** Shows the results of `catenary health`, and refreshes them regularly. */
 import { useEffect, useState } from 'preact/hooks'
-import type { LiveHealth } from '../../../live/snapshot.ts'
+import type { LiveHealthReport } from '../../../live/snapshot.ts'
 
 const EVERY_MS = 3_000
 
-type Checked = LiveHealth | { readonly error: string }
+type Checked = LiveHealthReport | { readonly error: string }
 
 export function HealthPage() {
   const health = useHealth()
@@ -68,7 +68,7 @@ function useHealth(): Checked | null {
 async function check(): Promise<Checked> {
   try {
     const response = await fetch('/live/health')
-    return response.ok ? ((await response.json()) as LiveHealth) : { error: await response.text() }
+    return response.ok ? ((await response.json()) as LiveHealthReport) : { error: await response.text() }
   } catch {
     return { error: 'the server of this page cannot be reached.' }
   }

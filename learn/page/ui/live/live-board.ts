@@ -1,22 +1,27 @@
 /**
- * Converts the status of a real cluster to the format (`BoardView`) in which the page draws a simulated
+ * Converts the status of a real cluster to the format (`SimulatedClusterView`) in which the page draws a simulated
  * cluster. The functions are pure.
  */
 
-import type { LiveCoordinator, LiveReplica, LiveServer, LiveSnapshot } from '../../../live/snapshot.ts'
 import type {
-  BoardView,
-  ChainEntryView,
-  ConfigView,
+  LiveClusterSnapshot,
+  LiveCoordinatorStatus,
+  LiveReplicaStatus,
+  LiveServerStatus,
+} from '../../../live/snapshot.ts'
+import type {
+  ChainConfigView,
+  ChainLogEntryView,
   CoordinatorView,
   ProcessView,
   RaftRole,
   ReplicaRole,
   ReplicaView,
   ServerView,
+  SimulatedClusterView,
 } from '../../board/view.ts'
 
-type LiveBoard = Pick<BoardView, 'servers' | 'coordinators' | 'clients' | 'configs' | 'links'>
+type LiveBoard = Pick<SimulatedClusterView, 'servers' | 'coordinators' | 'clients' | 'configs' | 'links'>
 
 /** The number of log entries that a server's card has room for. */
 const SLOTS_MAX = 9
@@ -46,12 +51,12 @@ interface LiveMoment {
 }
 
 /** @param chain - the chain to draw. Servers that belong only to other chains are omitted. */
-export function snapshotToLiveBoard(
-  snapshot: LiveSnapshot,
+export function liveSnapshotToClusterView(
+  snapshot: LiveClusterSnapshot,
   chain: string | null,
   moment: LiveMoment,
 ): LiveBoard {
-  const configs = snapshot.chains.map((each): ConfigView => each)
+  const configs = snapshot.chains.map((each): ChainConfigView => each)
   const drawn = configs.find((each) => each.chain === chain) ?? configs[0] ?? null
   const here = new Set(
     drawn === null ? [] : [...drawn.members.map(({ server }) => server), drawn.joining ?? ''],
@@ -87,7 +92,7 @@ const unknownServer = (name: string): ServerView => ({
   lease: null,
 })
 
-function serverView(server: LiveServer, { atMs, leaseLengthMs }: LiveMoment): ServerView {
+function serverView(server: LiveServerStatus, { atMs, leaseLengthMs }: LiveMoment): ServerView {
   const { name, answers, leaseMs, replicas } = server
   return {
     ...processView(name, answers),
@@ -96,7 +101,7 @@ function serverView(server: LiveServer, { atMs, leaseLengthMs }: LiveMoment): Se
   }
 }
 
-function replicaView(replica: LiveReplica): ReplicaView {
+function replicaView(replica: LiveReplicaStatus): ReplicaView {
   const { chain, role, epoch, serving, last, durable, commit, waitingReads } = replica
   return {
     chain,
@@ -118,7 +123,7 @@ function replicaView(replica: LiveReplica): ReplicaView {
  * Returns the newest log entries for display. The status reports only sequence numbers, so the entries have
  * no content.
  */
-function slotsOf({ last, commit, epoch }: LiveReplica): ChainEntryView[] {
+function slotsOf({ last, commit, epoch }: LiveReplicaStatus): ChainLogEntryView[] {
   const count = Math.min(SLOTS_MAX, last)
   return Array.from({ length: count }, (_, i) => {
     const seq = last - count + 1 + i
@@ -128,7 +133,7 @@ function slotsOf({ last, commit, epoch }: LiveReplica): ChainEntryView[] {
 
 const raftRole = (role: string): RaftRole | null => RAFT_ROLES.find((each) => each === role) ?? null
 
-function coordinatorView(coordinator: LiveCoordinator): CoordinatorView {
+function coordinatorView(coordinator: LiveCoordinatorStatus): CoordinatorView {
   const { name, answers, role, term, leader, commit, lastIndex, votedFor, recentTerms, manager } = coordinator
   const raft = answers ? raftRole(role) : null
   return {
@@ -151,7 +156,7 @@ function coordinatorView(coordinator: LiveCoordinator): CoordinatorView {
 }
 
 /** Returns the reason why there is no status from a process, or null if the process answers. */
-export function missingStatusReason(snapshot: LiveSnapshot, name: string): string | null {
+export function missingStatusReason(snapshot: LiveClusterSnapshot, name: string): string | null {
   const process = [...snapshot.servers, ...snapshot.coordinators].find((each) => each.name === name)
   if (process === undefined) return NOT_ASKED
   return process.answers ? null : (process.error ?? 'no answer')

@@ -1,15 +1,20 @@
 import { type ComponentChildren, createContext } from 'preact'
 import { useContext } from 'preact/hooks'
-import type { LiveControls, LiveCoordinator, LiveServer, LiveSnapshot } from '../../../live/snapshot.ts'
-import type { CardParts } from '../figure/card-parts.ts'
+import type {
+  LiveClusterSnapshot,
+  LiveCoordinatorStatus,
+  LiveProcessControls,
+  LiveServerStatus,
+} from '../../../live/snapshot.ts'
+import type { ProcessCardSubcomponents } from '../figure/card-parts.ts'
 import { shortProcessName } from '../figure/node-menu.tsx'
 import { missingStatusReason } from './live-board.ts'
-import { shortNumber } from './short-number.ts'
+import { formatCompactNumber } from './short-number.ts'
 
 /** The data for the parts of a card that exist only in a real cluster. */
 export interface LiveCardData {
-  readonly snapshot: LiveSnapshot
-  readonly controls: LiveControls | null
+  readonly snapshot: LiveClusterSnapshot
+  readonly controls: LiveProcessControls | null
   /** Returns the version queries per second of a server in the displayed chain, or null if unknown. */
   readonly versionQueries: (server: string) => number | null
   readonly act: (process: string, what: 'kill' | 'restart') => void
@@ -17,7 +22,7 @@ export interface LiveCardData {
 
 export const LiveCardDataContext = createContext<LiveCardData | null>(null)
 
-export const LIVE_CARD_PARTS: CardParts = {
+export const LIVE_CARD_SUBCOMPONENTS: ProcessCardSubcomponents = {
   Name: ({ node }) => <b class="live-name">{shortProcessName(node.name)}</b>,
   More: ({ name }) => {
     const cardData = useContext(LiveCardDataContext)
@@ -66,7 +71,13 @@ export function KillOrRestartButton({ name }: { readonly name: string }) {
   )
 }
 
-function ServerFacts({ server, cardData }: { readonly server: LiveServer; readonly cardData: LiveCardData }) {
+function ServerFacts({
+  server,
+  cardData,
+}: {
+  readonly server: LiveServerStatus
+  readonly cardData: LiveCardData
+}) {
   const { rates, replicas, storage } = server
   const dirty = replicas.reduce((sum, replica) => sum + replica.dirty, 0)
   const queries = cardData.versionQueries(server.name) ?? 0
@@ -74,29 +85,29 @@ function ServerFacts({ server, cardData }: { readonly server: LiveServer; readon
     <p class="live-facts">
       {rates !== null && (
         <>
-          <Fact hint="at this server’s ports">{shortNumber(rates.readsPerSecond)} reads/s</Fact>
-          <Fact hint="at this server’s ports">{shortNumber(rates.writesPerSecond)} writes/s</Fact>
+          <Fact hint="at this server’s ports">{formatCompactNumber(rates.readsPerSecond)} reads/s</Fact>
+          <Fact hint="at this server’s ports">{formatCompactNumber(rates.writesPerSecond)} writes/s</Fact>
         </>
       )}
       {dirty > 0 && (
         <Fact hint="entries that are held and not committed yet">
-          <b class="dirty-count">{shortNumber(dirty)} dirty</b>
+          <b class="dirty-count">{formatCompactNumber(dirty)} dirty</b>
         </Fact>
       )}
       {queries > 0 && (
         <Fact hint="version queries: reads of dirty keys need the tail (CRAQ §2.3)">
-          asks the tail {shortNumber(queries)}/s
+          asks the tail {formatCompactNumber(queries)}/s
         </Fact>
       )}
       {replicas.length > 0 && (
-        <Fact>{shortNumber(replicas.reduce((sum, { keys }) => sum + keys, 0))} keys</Fact>
+        <Fact>{formatCompactNumber(replicas.reduce((sum, { keys }) => sum + keys, 0))} keys</Fact>
       )}
       {storage !== 'ok' && <Fact bad>disk: {storage}</Fact>}
     </p>
   )
 }
 
-function CoordinatorFacts({ coordinator }: { readonly coordinator: LiveCoordinator }) {
+function CoordinatorFacts({ coordinator }: { readonly coordinator: LiveCoordinatorStatus }) {
   const { sessions, znodes, watches } = coordinator
   return (
     <p class="live-facts">

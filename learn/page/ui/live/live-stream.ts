@@ -1,33 +1,33 @@
 import { useEffect, useState } from 'preact/hooks'
 import type {
-  ClusterChangeLine,
-  LiveControls,
-  LiveEvent,
-  LiveRates,
-  LiveSnapshot,
+  ClusterChangeLogLine,
+  LiveClusterSnapshot,
+  LiveProcessControls,
+  LiveRatesAndLatencies,
+  LiveStreamEvent,
 } from '../../../live/snapshot.ts'
 
-export interface RatePoint {
+export interface RequestRateSample {
   readonly atMs: number
-  readonly rates: LiveRates | null
+  readonly rates: LiveRatesAndLatencies | null
 }
 
-export interface LiveState {
+export interface LiveStreamState {
   /** `alone` means that the page is served without a cluster. */
   readonly status: 'connecting' | 'alone' | 'live' | 'lost'
-  readonly snapshot: LiveSnapshot | null
+  readonly snapshot: LiveClusterSnapshot | null
   /** The arrival time of the snapshot, by the browser's clock. */
   readonly cameMs: number
   /**
    * The last few snapshots of the cluster. Rates are averaged over several polls, because the timing of a
    * single poll is imprecise.
    */
-  readonly before: readonly LiveSnapshot[]
+  readonly before: readonly LiveClusterSnapshot[]
   /** The length of a fresh lease, estimated as the longest remaining time seen so far. */
   readonly leaseLengthMs: number
-  readonly story: readonly ClusterChangeLine[]
-  readonly points: readonly RatePoint[]
-  readonly controls: LiveControls | null
+  readonly story: readonly ClusterChangeLogLine[]
+  readonly points: readonly RequestRateSample[]
+  readonly controls: LiveProcessControls | null
 }
 
 const STORY_MAX = 500
@@ -37,7 +37,7 @@ const POINTS_MAX = 600
 /** The number of earlier snapshots that are kept: two seconds at two polls per second. */
 const BEFORE_MAX = 4
 
-const NOTHING: LiveState = {
+const NOTHING: LiveStreamState = {
   status: 'connecting',
   snapshot: null,
   cameMs: 0,
@@ -52,7 +52,7 @@ const NOTHING: LiveState = {
  * Subscribes to the web server's event stream while the view is displayed. The browser reconnects
  * automatically.
  */
-export function useLiveStream(): LiveState {
+export function useLiveStream(): LiveStreamState {
   const [state, setState] = useState(NOTHING)
   useEffect(() => {
     if (!location.protocol.startsWith('http')) return setState({ ...NOTHING, status: 'alone' })
@@ -62,7 +62,7 @@ export function useLiveStream(): LiveState {
       fresh = true
     }
     source.onmessage = ({ data }: MessageEvent<string>) => {
-      const event = JSON.parse(data) as LiveEvent
+      const event = JSON.parse(data) as LiveStreamEvent
       if (event.type === 'alone') {
         source.close()
         return setState({ ...NOTHING, status: 'alone' })
@@ -81,7 +81,11 @@ export function useLiveStream(): LiveState {
 }
 
 /** @param anew - true for the first event of a connection, which carries the whole event log. */
-function after(old: LiveState, event: LiveEvent & { type: 'look' }, anew: boolean): LiveState {
+function after(
+  old: LiveStreamState,
+  event: LiveStreamEvent & { type: 'look' },
+  anew: boolean,
+): LiveStreamState {
   const { snapshot, story, controls } = event
   return {
     status: 'live',

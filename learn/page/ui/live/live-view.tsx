@@ -1,32 +1,42 @@
 /** Displays a real cluster from the status that its processes report. Processes may die at any time. */
 
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
-import type { ClusterChangeLine, LiveChain, LiveRates, LiveSnapshot } from '../../../live/snapshot.ts'
-import { CardPartsContext } from '../figure/card-parts.ts'
+import type {
+  ClusterChangeLogLine,
+  LiveChainConfig,
+  LiveClusterSnapshot,
+  LiveRatesAndLatencies,
+} from '../../../live/snapshot.ts'
+import { CardSubcomponentsContext } from '../figure/card-parts.ts'
 import { ChainSelector } from '../figure/chain-choice.tsx'
 import { ClusterFigure } from '../figure/figure.tsx'
-import type { ExtraRowHeight } from '../figure/geometry.ts'
+import type { ExtraRowHeightFunction } from '../figure/geometry.ts'
 import { Tabs } from '../parts/tabs.tsx'
-import { type AnimationClock, AnimationClockContext, usePage } from '../run/page.ts'
-import { Chart } from './chart.tsx'
+import { type AnimationClock, AnimationClockContext, usePageStore } from '../run/page.ts'
+import { TimeSeriesChart } from './chart.tsx'
 import { computeLinkTraffic, counterRatePerSecond } from './flow.ts'
 import { LinkTrafficLayer } from './flow-layer.tsx'
 import { HealthPage } from './health-page.tsx'
 import './live.css'
-import { snapshotToLiveBoard } from './live-board.ts'
+import { liveSnapshotToClusterView } from './live-board.ts'
 import {
   KillOrRestartButton,
-  LIVE_CARD_PARTS,
+  LIVE_CARD_SUBCOMPONENTS,
   type LiveCardData,
   LiveCardDataContext,
 } from './live-cards.tsx'
-import { killOrRestartProcess, type LiveState, type RatePoint, useLiveStream } from './live-stream.ts'
-import { SlotMap } from './slot-map.tsx'
+import {
+  killOrRestartProcess,
+  type LiveStreamState,
+  type RequestRateSample,
+  useLiveStream,
+} from './live-stream.ts'
+import { HashSlotOwnershipMap } from './slot-map.tsx'
 
 const TABS = { cluster: 'Cluster', health: 'Health' }
 
-export function LiveView() {
-  const page = usePage()
+export function LiveClusterDashboard() {
+  const page = usePageStore()
   const state = useLiveStream()
   const [tab, setTab] = useState<keyof typeof TABS>('cluster')
   const { status, snapshot, story, points } = state
@@ -48,7 +58,7 @@ export function LiveView() {
       ) : (
         <>
           <LiveFigure state={state} snapshot={snapshot} />
-          <SlotMap chains={snapshot.chains} />
+          <HashSlotOwnershipMap chains={snapshot.chains} />
           <Charts key={page.state.shade} points={points} />
         </>
       )}
@@ -83,7 +93,7 @@ function Alone() {
  * Returns the extra height of a real process's card, which also shows request rates, an address and a button.
  * These need more lines in a narrow card.
  */
-const TALLER: ExtraRowHeight = (row, width) => {
+const TALLER: ExtraRowHeightFunction = (row, width) => {
   if (row === 0) return width < WIDE ? 90 : 68
   return width < NARROW ? 138 : width < WIDE ? 70 : 40
 }
@@ -100,14 +110,20 @@ const WALL_CLOCK: AnimationClock = {
   },
 }
 
-function LiveFigure({ state, snapshot }: { readonly state: LiveState; readonly snapshot: LiveSnapshot }) {
-  const page = usePage()
+function LiveFigure({
+  state,
+  snapshot,
+}: {
+  readonly state: LiveStreamState
+  readonly snapshot: LiveClusterSnapshot
+}) {
+  const page = usePageStore()
   const { controls, cameMs, leaseLengthMs } = state
   const [problem, setProblem] = useState<string | null>(null)
   const before = state.before[0] ?? null
   const chain = snapshot.chains.find((each) => each.chain === page.state.chain) ?? snapshot.chains[0] ?? null
   const view = useMemo(
-    () => snapshotToLiveBoard(snapshot, chain?.chain ?? null, { atMs: cameMs, leaseLengthMs }),
+    () => liveSnapshotToClusterView(snapshot, chain?.chain ?? null, { atMs: cameMs, leaseLengthMs }),
     [snapshot, chain?.chain, cameMs, leaseLengthMs],
   )
   const cardData: LiveCardData = {
@@ -129,7 +145,7 @@ function LiveFigure({ state, snapshot }: { readonly state: LiveState; readonly s
       {controls?.busy != null && <p class="live-busy">No buttons yet: {controls.busy}.</p>}
       <ChainSelector configs={view.configs} />
       {chain !== null && <ChainLine chain={chain} />}
-      <CardPartsContext.Provider value={LIVE_CARD_PARTS}>
+      <CardSubcomponentsContext.Provider value={LIVE_CARD_SUBCOMPONENTS}>
         <AnimationClockContext.Provider value={WALL_CLOCK}>
           <ClusterFigure
             view={view}
@@ -142,13 +158,13 @@ function LiveFigure({ state, snapshot }: { readonly state: LiveState; readonly s
             }
           />
         </AnimationClockContext.Provider>
-      </CardPartsContext.Provider>
+      </CardSubcomponentsContext.Provider>
       {snapshot.unidentified.length > 0 && <Unidentified unidentified={snapshot.unidentified} />}
     </LiveCardDataContext.Provider>
   )
 }
 
-function ChainLine({ chain: { chain, epoch, joining, members } }: { readonly chain: LiveChain }) {
+function ChainLine({ chain: { chain, epoch, joining, members } }: { readonly chain: LiveChainConfig }) {
   return (
     <p class="live-busy">
       Chain <b>{chain}</b> <span class="epoch">epoch {epoch}</span> {members.length} members, the head at the
@@ -159,7 +175,7 @@ function ChainLine({ chain: { chain, epoch, joining, members } }: { readonly cha
 }
 
 /** Lists the processes that have never answered. Their kind is unknown, so the figure cannot draw them. */
-function Unidentified({ unidentified }: { readonly unidentified: LiveSnapshot['unidentified'] }) {
+function Unidentified({ unidentified }: { readonly unidentified: LiveClusterSnapshot['unidentified'] }) {
   return (
     <ul class="live-unidentified" aria-label="processes that have not answered yet">
       {unidentified.map(({ name, address, error }) => (
@@ -171,9 +187,9 @@ function Unidentified({ unidentified }: { readonly unidentified: LiveSnapshot['u
   )
 }
 
-function Charts({ points }: { readonly points: readonly RatePoint[] }) {
+function Charts({ points }: { readonly points: readonly RequestRateSample[] }) {
   const { times, rates, latencies } = useMemo(() => {
-    const line = (label: string, rate: keyof LiveRates) => ({
+    const line = (label: string, rate: keyof LiveRatesAndLatencies) => ({
       label,
       colour: rate.startsWith('read') ? '--clean' : '--dirty',
       dashed: rate.includes('P99'),
@@ -198,15 +214,15 @@ function Charts({ points }: { readonly points: readonly RatePoint[] }) {
     )
   return (
     <div class="live-charts">
-      <Chart title="Requests answered" unit="per second" times={times} lines={rates} />
-      <Chart title="Latency at the servers’ ports" unit="ms" times={times} lines={latencies} />
+      <TimeSeriesChart title="Requests answered" unit="per second" times={times} lines={rates} />
+      <TimeSeriesChart title="Latency at the servers’ ports" unit="ms" times={times} lines={latencies} />
     </div>
   )
 }
 
 const timeText = (atMs: number) => new Date(atMs).toLocaleTimeString('en-GB')
 
-function StoryList({ story }: { readonly story: readonly ClusterChangeLine[] }) {
+function StoryList({ story }: { readonly story: readonly ClusterChangeLogLine[] }) {
   const list = useRef<HTMLOListElement>(null)
   useEffect(() => {
     if (list.current !== null) list.current.scrollTop = list.current.scrollHeight

@@ -1,5 +1,5 @@
 /** Writes a number where there is little room: `0.4`, `17`, `1.2k`, `34k`, `5.6M`. */
-export function shortNumber(value: number): string {
+export function formatCompactNumber(value: number): string {
   const units = [
     [1e6, 'M'],
     [1e3, 'k'],

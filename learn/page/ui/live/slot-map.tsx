@@ -1,11 +1,11 @@
 import { countSlots, formatSlotRanges, SLOT_COUNT, type SlotRange } from '../../../../protocol/slots.ts'
-import type { LiveChain } from '../../../live/snapshot.ts'
+import type { LiveChainConfig } from '../../../live/snapshot.ts'
 
 /**
  * Shows which chain owns which hash slots (groups of keys), and which slots are moving to another chain. If
  * there is only one chain, it owns them all.
  */
-export function SlotMap({ chains }: { readonly chains: readonly LiveChain[] }) {
+export function HashSlotOwnershipMap({ chains }: { readonly chains: readonly LiveChainConfig[] }) {
   if (chains.length < 2) return null
   return (
     <section aria-label="slots">

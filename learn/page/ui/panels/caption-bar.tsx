@@ -1,10 +1,10 @@
-import type { CaptionView } from '../../board/view.ts'
+import type { HandlerCaptionView } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
-import { usePage } from '../run/page.ts'
+import { usePageStore } from '../run/page.ts'
 
 /** Shows the function that has just run, its file, and the section of the paper that it implements. */
-export const CaptionBar = memo(({ caption }: { readonly caption: CaptionView | null }) => {
-  const page = usePage()
+export const LastHandlerCaptionBar = memo(({ caption }: { readonly caption: HandlerCaptionView | null }) => {
+  const page = usePageStore()
   if (caption === null && page.state.scenario !== null) return <p class="caption">Time passes.</p>
   if (caption === null) return <p class="caption">Nothing has happened yet. Press play, or send a request.</p>
   return (

@@ -3,7 +3,7 @@ import type { ClientOperation, ReadConsistency } from '../../board/action.ts'
 import { TextField } from '../parts/field.tsx'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
-import { usePage } from '../run/page.ts'
+import { usePageStore } from '../run/page.ts'
 
 const TYPES = ['put', 'get', 'increment', ['cas', 'compare-and-set'], 'append', 'delete'] as const
 const LEVELS: readonly (readonly [ReadConsistency, string])[] = [
@@ -57,7 +57,7 @@ interface ComposerProps {
 }
 
 export const ClientOperationForm = memo(({ clients, servers, chosen }: ComposerProps) => {
-  const page = usePage()
+  const page = usePageStore()
   const [draft, setDraft] = useState(FIRST)
   const change = (part: Partial<Draft>) => setDraft({ ...draft, ...part })
   const names = clients.split(' ')

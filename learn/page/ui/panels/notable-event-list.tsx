@@ -1,12 +1,12 @@
 import type { TimelineMarkView } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
-import { usePage } from '../run/page.ts'
+import { usePageStore } from '../run/page.ts'
 
 const SHOWN = 200
 
 /** Lists the notable events so far, newest first. Clicking an event jumps to its time. */
 export const NotableEventList = memo(({ marks }: { readonly marks: readonly TimelineMarkView[] }) => {
-  const { runner } = usePage()
+  const { runner } = usePageStore()
   if (marks.length === 0) return <p class="hint">No important event has happened yet.</p>
   return (
     <ol class="story" aria-label="what happened, newest first">

@@ -1,10 +1,10 @@
 import { useState } from 'preact/hooks'
-import { MUTANT_NAMES, mutantDemonstration } from '../../board/mutants.ts'
+import { getMutantDemoScenario, MUTANT_NAMES } from '../../board/mutants.ts'
 import { type BoardOptions, DEFAULT_BOARD_OPTIONS } from '../../board/options.ts'
 import { Checkbox } from '../parts/checkbox.tsx'
 import { Dialog } from '../parts/dialog.tsx'
 import { Select } from '../parts/select.tsx'
-import { usePage } from '../run/page.ts'
+import { usePageStore } from '../run/page.ts'
 
 type NumberName = {
   [Name in keyof BoardOptions]: BoardOptions[Name] extends number ? Name : never
@@ -34,11 +34,11 @@ const DURABILITIES: readonly (readonly [BoardOptions['durability'], string])[] =
 ]
 
 /** A dialog that starts a new run from a seed and options. It can also switch off a protocol rule. */
-export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
-  const page = usePage()
+export function NewSimulationDialog({ onClose }: { readonly onClose: () => void }) {
+  const page = usePageStore()
   const [options, setOptions] = useState<BoardOptions>(page.runner.board?.options ?? DEFAULT_BOARD_OPTIONS)
   const change = (part: Partial<BoardOptions>) => setOptions({ ...options, ...part })
-  const mutant = options.mutant === null ? null : mutantDemonstration(options.mutant)
+  const mutant = options.mutant === null ? null : getMutantDemoScenario(options.mutant)
   const start = (event: Event) => {
     event.preventDefault()
     page.set({ dialog: null, scenario: null, quiz: null, pinned: null, chain: null, client: 'client-1' })
@@ -72,7 +72,7 @@ export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
             value={options.mutant ?? ''}
             options={[
               ['', 'no rule is left out'],
-              ...MUTANT_NAMES.map((name) => [name, mutantDemonstration(name).rule] as const),
+              ...MUTANT_NAMES.map((name) => [name, getMutantDemoScenario(name).rule] as const),
             ]}
             onChange={(name) => change({ mutant: name === '' ? null : name })}
           />

@@ -1,6 +1,6 @@
 import { useEffect, useRef } from 'preact/hooks'
 import { Dialog } from '../parts/dialog.tsx'
-import { usePage } from '../run/page.ts'
+import { usePageStore } from '../run/page.ts'
 
 const ROOT = '../../../../'
 /**
@@ -18,8 +18,8 @@ const SOURCES: Readonly<Record<string, string>> = import.meta.glob(
 )
 
 /** Shows the source file of the function that has just run. */
-export function SourceDialog({ onClose }: { readonly onClose: () => void }) {
-  const { runner } = usePage()
+export function SourceCodeDialog({ onClose }: { readonly onClose: () => void }) {
+  const { runner } = usePageStore()
   const marked = useRef<HTMLElement>(null)
   const caption = runner.view?.caption ?? null
   const text = caption === null ? undefined : SOURCES[ROOT + caption.file]

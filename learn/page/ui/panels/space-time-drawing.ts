@@ -1,7 +1,12 @@
 /**
  * Draws the space-time diagram on a canvas. DOM elements would be too slow for thousands of arrows per frame.
  */
-import type { MessageArrowView, OperationView, ProtocolLayer, TimelineMarkView } from '../../board/view.ts'
+import type {
+  ClientOperationView,
+  MessageArrowView,
+  ProtocolLayer,
+  TimelineMarkView,
+} from '../../board/view.ts'
 
 export interface TimeSpan {
   readonly fromMs: number
@@ -12,10 +17,10 @@ export interface TimeSpan {
 export interface ProcessRow {
   readonly name: string
   readonly isDown: boolean
-  readonly operations: readonly OperationView[]
+  readonly operations: readonly ClientOperationView[]
 }
 
-export interface SpaceTimePicture {
+export interface SpaceTimeDiagramData {
   /** The size of the canvas, in pixels of the page. */
   readonly width: number
   readonly height: number
@@ -64,9 +69,9 @@ export function readDiagramColours(element: Element): DiagramColours {
   }
 }
 
-export function drawSpaceTime(
+export function drawSpaceTimeDiagram(
   canvas: HTMLCanvasElement,
-  picture: SpaceTimePicture,
+  picture: SpaceTimeDiagramData,
   paint: DiagramColours,
 ): void {
   const context = canvas.getContext('2d')
@@ -140,7 +145,7 @@ function drawGrid(context: CanvasRenderingContext2D, { x, picture, paint }: Grou
 interface Ground {
   readonly x: (ms: number) => number
   readonly y: (name: string) => number | null
-  readonly picture: SpaceTimePicture
+  readonly picture: SpaceTimeDiagramData
   readonly paint: DiagramColours
 }
 
@@ -235,7 +240,7 @@ function drawOperations(context: CanvasRenderingContext2D, ground: Ground): void
 function drawOperation(
   context: CanvasRenderingContext2D,
   ground: Ground,
-  operation: OperationView,
+  operation: ClientOperationView,
   middle: number,
 ): void {
   const { x, picture, paint } = ground

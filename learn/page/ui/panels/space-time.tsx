@@ -1,18 +1,18 @@
 import { useState } from 'preact/hooks'
 import {
-  type BoardVerdict,
-  type BoardView,
   isCoordinatorMessage,
   type MessageArrowView,
+  type SimulatedClusterView,
+  type SimulationCheckerVerdict,
 } from '../../board/view.ts'
 import { filterViewForTutorial } from '../figure/tutorial-filter.ts'
 import { Checkbox } from '../parts/checkbox.tsx'
-import { useWidth } from '../parts/use-width.ts'
-import { useAnimationPainter, usePage } from '../run/page.ts'
+import { useElementWidth } from '../parts/use-width.ts'
+import { useAnimationPainter, usePageStore } from '../run/page.ts'
 import {
   type DiagramColours,
   diagramHeightPx,
-  drawSpaceTime,
+  drawSpaceTimeDiagram,
   type ProcessRow,
   readDiagramColours,
   type TimeSpan,
@@ -31,7 +31,7 @@ const zoomFor = (speed: number): number => {
 
 const timeText = (ms: number): string => (ms < 1000 ? `${ms} ms` : `${ms / 1000} s`)
 
-const rowsOf = ({ clients, servers, coordinators }: BoardView): readonly ProcessRow[] => [
+const rowsOf = ({ clients, servers, coordinators }: SimulatedClusterView): readonly ProcessRow[] => [
   ...clients.map(({ name, state, operations }) => ({ name, isDown: state === 'crashed', operations })),
   ...[...servers, ...coordinators].map(({ name, state }) => ({
     name,
@@ -41,8 +41,8 @@ const rowsOf = ({ clients, servers, coordinators }: BoardView): readonly Process
 ]
 
 interface SpaceTimeProps {
-  readonly view: BoardView
-  readonly verdict: BoardVerdict
+  readonly view: SimulatedClusterView
+  readonly verdict: SimulationCheckerVerdict
 }
 
 /** The part of the run that the diagram shows. */
@@ -62,7 +62,7 @@ function spanAt(nowMs: number, { widthMs, back }: Shown): TimeSpan {
  * back in time.
  */
 export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
-  const { runner } = usePage()
+  const { runner } = usePageStore()
   /** Null means that the zoom follows the playback speed. */
   const [chosen, setZoom] = useState<number | null>(null)
   const zoom = chosen ?? zoomFor(runner.told === null ? runner.speed : 0.2)
@@ -108,9 +108,9 @@ export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
 
 /** Keeps the canvas painted. */
 function useDiagram({ view, verdict, widthMs, back }: SpaceTimeProps & Shown) {
-  const page = usePage()
+  const page = usePageStore()
   const { runner } = page
-  const { root: canvas, width } = useWidth<HTMLCanvasElement>()
+  const { root: canvas, width } = useElementWidth<HTMLCanvasElement>()
   const names = rowsOf(view).map(({ name }) => name)
   const height = diagramHeightPx(names.length)
   let paint: DiagramColours | null = null
@@ -127,7 +127,7 @@ function useDiagram({ view, verdict, widthMs, back }: SpaceTimeProps & Shown) {
         .arrows(span.fromMs, Math.min(span.toMs, nowMs))
         .filter((arrow) => runner.told === null || page.state.routine || !isCoordinatorMessage(arrow))
       const marks = board.history.marks.filter(({ atMs }) => atMs >= span.fromMs && atMs <= nowMs)
-      drawSpaceTime(
+      drawSpaceTimeDiagram(
         canvas.current,
         {
           width,
@@ -156,7 +156,7 @@ function Tools(props: {
   readonly onMove: (by: number) => void
 }) {
   const { widthMs, atEnd, onZoom, onMove } = props
-  const page = usePage()
+  const page = usePageStore()
   return (
     <div class="space-time-tools">
       <button type="button" onClick={() => onZoom(-1)} aria-label="closer">

@@ -1,9 +1,9 @@
 import { useRef } from 'preact/hooks'
 import type { NotableEventKind } from '../../board/board.ts'
-import type { BoardTimeline, TimelineMarkView } from '../../board/view.ts'
+import type { SimulationTimeline, TimelineMarkView } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
-import { type Page, useAnimationPainter, usePage } from '../run/page.ts'
+import { type PageStore, useAnimationPainter, usePageStore } from '../run/page.ts'
 
 export const PLAYBACK_SPEEDS: readonly (readonly [number, string])[] = [
   [0.02, '1/50'],
@@ -15,13 +15,13 @@ export const PLAYBACK_SPEEDS: readonly (readonly [number, string])[] = [
   [100, '100'],
 ]
 
-export const JUMP_TARGETS: readonly (readonly [NotableEventKind, string, string])[] = [
+export const JUMP_TO_EVENT_CHOICES: readonly (readonly [NotableEventKind, string, string])[] = [
   ['reconfiguration', 'reconfiguration', 'r'],
   ['dirty-read', 'dirty read', 'd'],
   ['election', 'election', 'e'],
 ]
 
-export async function jumpToNextEvent(page: Page, what: NotableEventKind, text: string): Promise<void> {
+export async function jumpToNextEvent(page: PageStore, what: NotableEventKind, text: string): Promise<void> {
   const found = await page.runner.jump(what)
   if (!found && page.runner.error === null)
     page.runner.fail(
@@ -57,8 +57,8 @@ const Marks = memo(
   ),
 )
 
-function Scrub({ history }: { readonly history: BoardTimeline }) {
-  const { runner } = usePage()
+function Scrub({ history }: { readonly history: SimulationTimeline }) {
+  const { runner } = usePageStore()
   const input = useRef<HTMLInputElement>(null)
   const time = useRef<HTMLOutputElement>(null)
   let max = -1
@@ -96,8 +96,8 @@ function Scrub({ history }: { readonly history: BoardTimeline }) {
   )
 }
 
-export function TimeBar() {
-  const page = usePage()
+export function PlaybackControlBar() {
+  const page = usePageStore()
   const { runner } = page
   const { playing } = runner
   return (
@@ -133,7 +133,7 @@ export function TimeBar() {
       )}
       <span class="jumps">
         <span class="jumps-label">to the next</span>
-        {JUMP_TARGETS.map(([what, text, key]) => (
+        {JUMP_TO_EVENT_CHOICES.map(([what, text, key]) => (
           <button
             key={what}
             type="button"

@@ -1,9 +1,9 @@
 import { useState } from 'preact/hooks'
-import { type MutantName, mutantDemonstration } from '../../board/mutants.ts'
+import { getMutantDemoScenario, type MutantName } from '../../board/mutants.ts'
 import { memo } from '../parts/memo.tsx'
 import { Menu, MenuItem } from '../parts/menu.tsx'
 import { Select } from '../parts/select.tsx'
-import { type PageState, type Theme, usePage } from '../run/page.ts'
+import { type PageState, type Theme, usePageStore } from '../run/page.ts'
 import { setTheme } from '../run/theme.ts'
 
 const THEMES: Readonly<Record<Theme, readonly [Theme, string]>> = {
@@ -14,7 +14,7 @@ const THEMES: Readonly<Record<Theme, readonly [Theme, string]>> = {
 
 /** The menu of faults that affect the whole cluster, or the link between any two processes. */
 function FaultsMenu({ names }: { readonly names: readonly string[] }) {
-  const { runner } = usePage()
+  const { runner } = usePageStore()
   const [from, setFrom] = useState(names[0] ?? '')
   const [to, setTo] = useState(names[1] ?? '')
   const cut = (both: boolean) => void runner.act({ type: 'cut', from, to, both })
@@ -54,7 +54,7 @@ interface TopBarProps {
 }
 
 export const TopBar = memo(({ state, names, mutant }: TopBarProps) => {
-  const page = usePage()
+  const page = usePageStore()
   const { theme, lecture, guideOpen, route } = state
   const [next, sign] = THEMES[theme]
   const onBoard = route.type === 'board'
@@ -79,8 +79,8 @@ export const TopBar = memo(({ state, names, mutant }: TopBarProps) => {
         Real cluster
       </button>
       {mutant !== null && (
-        <p class="mutant" title={mutantDemonstration(mutant).tryThis}>
-          Deliberate bug: {mutantDemonstration(mutant).bug}
+        <p class="mutant" title={getMutantDemoScenario(mutant).tryThis}>
+          Deliberate bug: {getMutantDemoScenario(mutant).bug}
         </p>
       )}
       <span class="spring" />
@@ -117,7 +117,7 @@ export const TopBar = memo(({ state, names, mutant }: TopBarProps) => {
 
 /** The buttons that only a simulated run has. */
 function BoardButtons({ guideOpen, names }: { readonly guideOpen: boolean; readonly names: string }) {
-  const page = usePage()
+  const page = usePageStore()
   return (
     <>
       <button
@@ -148,7 +148,7 @@ function BoardButtons({ guideOpen, names }: { readonly guideOpen: boolean; reado
 }
 
 /** Switches lecture mode on or off. It uses large text, and full screen if the browser allows it. */
-export function setLectureMode(page: ReturnType<typeof usePage>, lecture: boolean): void {
+export function setLectureMode(page: ReturnType<typeof usePageStore>, lecture: boolean): void {
   page.set({ lecture, guideOpen: !lecture })
   if (lecture) void document.documentElement.requestFullscreen?.().catch(() => undefined)
   else if (document.fullscreenElement !== null) void document.exitFullscreen()

@@ -1,6 +1,6 @@
-import type { BoardVerdict, BoardView } from '../../board/view.ts'
+import type { SimulatedClusterView, SimulationCheckerVerdict } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
-import { usePage } from '../run/page.ts'
+import { usePageStore } from '../run/page.ts'
 
 const HEADINGS = {
   linearizable: ['✓', 'Linearizable so far'],
@@ -9,9 +9,15 @@ const HEADINGS = {
 } as const
 
 /** Shows the checker's verdict on the clients' history, and the violated invariants. */
-export const VerdictBar = memo(
-  ({ verdict, clients }: { readonly verdict: BoardVerdict; readonly clients: BoardView['clients'] }) => {
-    const { runner } = usePage()
+export const CheckerVerdictBar = memo(
+  ({
+    verdict,
+    clients,
+  }: {
+    readonly verdict: SimulationCheckerVerdict
+    readonly clients: SimulatedClusterView['clients']
+  }) => {
+    const { runner } = usePageStore()
     const { conclusion, operations, reason, violations } = verdict
     const [sign, heading] = HEADINGS[conclusion]
     const all = clients.flatMap((client) =>

@@ -1,13 +1,13 @@
 import { useState } from 'preact/hooks'
 import type { ZnodeOperation } from '../../board/action.ts'
-import type { BoardView } from '../../board/view.ts'
+import type { SimulatedClusterView } from '../../board/view.ts'
 import { Checkbox } from '../parts/checkbox.tsx'
 import { TextField } from '../parts/field.tsx'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
-import { usePage } from '../run/page.ts'
+import { usePageStore } from '../run/page.ts'
 
-const Tree = memo(({ znodes, sessions }: Pick<BoardView, 'znodes' | 'sessions'>) => {
+const Tree = memo(({ znodes, sessions }: Pick<SimulatedClusterView, 'znodes' | 'sessions'>) => {
   const owners = new Map(sessions.map(({ id, who }) => [id, who ?? id]))
   return (
     <ul class="znodes" aria-label="znode tree">
@@ -29,7 +29,7 @@ const Tree = memo(({ znodes, sessions }: Pick<BoardView, 'znodes' | 'sessions'>)
   )
 })
 
-const Sessions = memo(({ sessions, watches }: Pick<BoardView, 'sessions' | 'watches'>) => (
+const Sessions = memo(({ sessions, watches }: Pick<SimulatedClusterView, 'sessions' | 'watches'>) => (
   <div class="sessions">
     <h3>Sessions</h3>
     <ul>
@@ -53,7 +53,7 @@ const Sessions = memo(({ sessions, watches }: Pick<BoardView, 'sessions' | 'watc
 
 const ANSWERS_SHOWN = 5
 
-const Answers = memo(({ answers }: Pick<BoardView, 'answers'>) => (
+const Answers = memo(({ answers }: Pick<SimulatedClusterView, 'answers'>) => (
   <ol class="znode-answers" aria-label="answers of the coordinators" aria-live="polite">
     {answers.slice(-ANSWERS_SHOWN).map(({ text, calledMs, answer }) => (
       <li key={`${calledMs} ${text}`}>
@@ -66,7 +66,7 @@ const Answers = memo(({ answers }: Pick<BoardView, 'answers'>) => (
 const TYPES: readonly ZnodeOperation['type'][] = ['create', 'set', 'get', 'delete', 'sync']
 
 function ZnodeComposer() {
-  const { runner } = usePage()
+  const { runner } = usePageStore()
   const [type, setType] = useState<ZnodeOperation['type']>('create')
   const [path, setPath] = useState('/mine')
   const [data, setData] = useState('1')
@@ -107,7 +107,7 @@ function ZnodeComposer() {
 }
 
 /** Shows what the coordinators hold: the tree, and the sessions. */
-export function ZnodesPanel({ view }: { readonly view: BoardView }) {
+export function ZnodesPanel({ view }: { readonly view: SimulatedClusterView }) {
   return (
     <div class="znode-panel">
       <ZnodeComposer />

@@ -5,7 +5,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks'
  * Tracks the width of an element. It measures only on a resize, because measuring in every frame would force
  * a layout each time.
  */
-export function useWidth<Kind extends HTMLElement>(): {
+export function useElementWidth<Kind extends HTMLElement>(): {
   readonly root: RefObject<Kind | null>
   readonly width: number
 } {

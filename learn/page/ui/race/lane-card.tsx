@@ -1,29 +1,29 @@
 import { useLayoutEffect, useMemo } from 'preact/hooks'
-import { RACE_PROTOCOLS, replicaCountAtSiteA, replicaIndexAtPosition } from '../../race/conditions.ts'
+import { RACE_PROTOCOLS, replicaCountInMajoritySite, replicaIndexAtPosition } from '../../race/conditions.ts'
 import {
-  type DisplayedLane,
-  type LaneLatencies,
-  type LaneStatistics,
-  type LaneView,
   MESSAGE_PURPOSES,
+  type ProtocolPanelDataSource,
+  type ProtocolPanelView,
+  type ProtocolRunLatencies,
+  type ProtocolRunStatistics,
 } from '../../race/record.ts'
 import { useAnimationPainter } from '../run/page.ts'
-import { drawLatencyMarks, drawMessages } from './track-drawing.ts'
+import { drawLatencyMarks, drawMessagesInFlight } from './track-drawing.ts'
 import { useCanvasSurface } from './use-canvas-surface.ts'
 
 interface Moment {
-  readonly lane: DisplayedLane
-  readonly view: LaneView
+  readonly lane: ProtocolPanelDataSource
+  readonly view: ProtocolPanelView
   readonly nowMs: number
 }
 
 interface LaneCardProps extends Moment {
   /** The statistics of all protocols in the race. */
-  readonly field: readonly LaneStatistics[]
+  readonly field: readonly ProtocolRunStatistics[]
   readonly isLookedAt: boolean
 }
 
-type Columns = readonly (readonly [keyof LaneLatencies, string])[]
+type Columns = readonly (readonly [keyof ProtocolRunLatencies, string])[]
 const ONE_SITE: Columns = [
   ['median', 'median'],
   ['p99', 'p99'],
@@ -37,14 +37,14 @@ const TWO_SITES: Columns = [
 const [TIE_FACTOR, TIE_MS] = [1.15, 7]
 
 /** Displays one protocol: its replicas and clients, a chart of all answers so far, and the statistics. */
-export function LaneCard(props: LaneCardProps) {
+export function ProtocolPanel(props: LaneCardProps) {
   const { lane, nowMs, view, isLookedAt } = props
   const { conditions } = lane
   const { title } = RACE_PROTOCOLS[lane.protocol]
   const [messages, answers] = [useCanvasSurface(), useCanvasSurface()]
   useAnimationPainter(
     (atMs) => {
-      if (messages.sheet !== null) drawMessages(messages.sheet, lane, atMs)
+      if (messages.sheet !== null) drawMessagesInFlight(messages.sheet, lane, atMs)
     },
     [messages.sheet, lane],
   )
@@ -61,7 +61,7 @@ export function LaneCard(props: LaneCardProps) {
         {conditions.distanceMs > 0 && (
           <span
             class="lane-site"
-            style={{ '--from': `${(100 * replicaCountAtSiteA(conditions)) / conditions.replicas}%` }}
+            style={{ '--from': `${(100 * replicaCountInMajoritySite(conditions)) / conditions.replicas}%` }}
           >
             site B
           </span>
@@ -100,7 +100,9 @@ function roleOf({ lane, nowMs, view: { members } }: Moment, replica: number): st
 }
 
 /** Draws a replica as a box, which is filled in proportion to its load in the last second. */
-function ReplicaBox(props: Moment & { readonly replica: number; readonly busy: LaneView['busy'][number] }) {
+function ReplicaBox(
+  props: Moment & { readonly replica: number; readonly busy: ProtocolPanelView['busy'][number] },
+) {
   const { lane, replica, busy } = props
   const { conditions } = lane
   const role = roleOf(props, replica)
@@ -133,7 +135,13 @@ function ReplicaBox(props: Moment & { readonly replica: number; readonly busy: L
   )
 }
 
-function ClientBox({ name, last }: { readonly name: string; readonly last: LaneView['clients'][number] }) {
+function ClientBox({
+  name,
+  last,
+}: {
+  readonly name: string
+  readonly last: ProtocolPanelView['clients'][number]
+}) {
   if (last === null) return <span>client {name}</span>
   if (last === 'waits') return <span>{name} waits</span>
   return (
@@ -145,7 +153,7 @@ function ClientBox({ name, last }: { readonly name: string; readonly last: LaneV
 
 function FigureTable({ lane, view: { figures }, field }: LaneCardProps) {
   const columns = lane.conditions.distanceMs > 0 ? TWO_SITES : ONE_SITE
-  const cell = (kind: 'read' | 'write', column: keyof LaneLatencies) => {
+  const cell = (kind: 'read' | 'write', column: keyof ProtocolRunLatencies) => {
     const ms = figures[kind][column]
     const all = field.map((each) => each[kind][column] ?? Infinity)
     const limitMs = Math.max(Math.min(...all) * TIE_FACTOR, Math.min(...all) + TIE_MS)

@@ -1,15 +1,15 @@
-import { LANES_MAX, LANES_MIN, RACE_SETTING_SLIDERS } from '../../race/changes.ts'
+import { COMPARED_PROTOCOLS_MAX, COMPARED_PROTOCOLS_MIN, RACE_SETTING_SLIDERS } from '../../race/changes.ts'
 import {
+  type ProtocolRaceSettings,
   RACE_PROTOCOL_NAMES,
   RACE_PROTOCOLS,
-  type RaceConditions,
   type RaceProtocolName,
   REPLICA_POSITIONS,
   type ReplicaPosition,
 } from '../../race/conditions.ts'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
-import type { RacePlayer } from './race-player.ts'
+import type { ProtocolRacePlayer } from './race-player.ts'
 
 const POSITION_TEXTS: Readonly<Record<ReplicaPosition, string>> = {
   first: 'head or leader',
@@ -18,11 +18,11 @@ const POSITION_TEXTS: Readonly<Record<ReplicaPosition, string>> = {
 }
 
 interface ControlsProps {
-  readonly player: RacePlayer
-  readonly conditions: RaceConditions
+  readonly player: ProtocolRacePlayer
+  readonly conditions: ProtocolRaceSettings
 }
 
-export const RaceControls = memo(({ player, conditions }: ControlsProps) => (
+export const ProtocolRaceControls = memo(({ player, conditions }: ControlsProps) => (
   <div class="race-controls">
     <div class="race-sliders">
       {RACE_SETTING_SLIDERS.map(({ name, label, unit, ...range }) => (
@@ -79,7 +79,7 @@ function ProtocolChoice({ player, conditions: { protocols } }: ControlsProps) {
     protocols.includes(name)
       ? protocols.filter((each) => each !== name)
       : RACE_PROTOCOL_NAMES.filter(
-          (each) => each === name || protocols.slice(0, LANES_MAX - 1).includes(each),
+          (each) => each === name || protocols.slice(0, COMPARED_PROTOCOLS_MAX - 1).includes(each),
         )
   return (
     <fieldset aria-label="protocols">
@@ -88,7 +88,7 @@ function ProtocolChoice({ player, conditions: { protocols } }: ControlsProps) {
           key={name}
           type="button"
           aria-pressed={protocols.includes(name)}
-          disabled={toggled(name).length < LANES_MIN}
+          disabled={toggled(name).length < COMPARED_PROTOCOLS_MIN}
           onClick={() => player.change({ protocols: toggled(name) })}
         >
           {RACE_PROTOCOLS[name].title}

@@ -1,18 +1,18 @@
-import { stopIndexAt } from '../../board/guided-run.ts'
-import type { RaceScenario, RaceStop } from '../../chapters/chapter.ts'
-import { applyConditionChanges, encodeConditionChanges } from '../../race/changes.ts'
+import { lastPauseIndexAtTime } from '../../board/guided-run.ts'
+import type { ProtocolRacePausePoint, ProtocolRaceScenario } from '../../chapters/chapter.ts'
+import { applyRaceSettingChanges, encodeRaceSettingChanges } from '../../race/changes.ts'
 import {
   LOAD_START_MS,
-  RACE_MS,
-  type RaceConditions,
+  type ProtocolRaceSettings,
+  RACE_BASE_DURATION_MS,
   type ReplicaPosition,
   raceDurationMs,
 } from '../../race/conditions.ts'
-import { ProtocolLane } from '../../race/lane.ts'
-import { stopsForCustomRace } from '../../race/races.ts'
-import type { DisplayedLane } from '../../race/record.ts'
-import { decodePrecomputedLanes } from '../../race/stills.ts'
-import type { AnimationClock, Page } from '../run/page.ts'
+import { ProtocolRunSimulator } from '../../race/lane.ts'
+import { pausePointsForCustomRace } from '../../race/races.ts'
+import type { ProtocolPanelDataSource } from '../../race/record.ts'
+import { decodePrecomputedProtocolPanels } from '../../race/stills.ts'
+import type { AnimationClock, PageStore } from '../run/page.ts'
 import type { AnimationPainter } from '../run/simulation-player.ts'
 
 const STILLS = import.meta.glob<string>('../../race/stills/*', {
@@ -51,32 +51,35 @@ const NUMBERS_EVERY_MS = 160
  * the displayed moment. Playing and seeking only read the record, so they cannot change the outcome. The
  * page's state, not this class, holds the current step and the settings that the visitor has changed.
  */
-export class RacePlayer implements AnimationClock {
-  conditions: RaceConditions
+export class ProtocolRacePlayer implements AnimationClock {
+  conditions: ProtocolRaceSettings
   /**
    * The displayed simulation of each protocol. After the visitor changes the conditions, the old simulations
    * stay on display until the new ones have caught up.
    */
-  lanes: readonly DisplayedLane[] = []
+  lanes: readonly ProtocolPanelDataSource[] = []
   playing = false
   speed = 1
   #wantedMs = 0
-  #next: readonly ProtocolLane[] = []
+  #next: readonly ProtocolRunSimulator[] = []
   #changes: string | null = null
   #frame = 0
   /** The lowest speeds of this playback, and the real time at which it jumps to its stop. */
   #pace = UNHURRIED
   #numbersDueMs = 0
-  readonly #page: Page
-  readonly #scenario: RaceScenario
-  readonly #stills: readonly DisplayedLane[]
+  readonly #page: PageStore
+  readonly #scenario: ProtocolRaceScenario
+  readonly #stills: readonly ProtocolPanelDataSource[]
   readonly #redraw: () => void
   readonly #painters = new Set<AnimationPainter>()
 
-  constructor(page: Page, scenario: RaceScenario, redraw: () => void) {
+  constructor(page: PageStore, scenario: ProtocolRaceScenario, redraw: () => void) {
     this.#page = page
     this.#scenario = scenario
-    this.#stills = decodePrecomputedLanes(scenario, STILLS[`../../race/stills/${scenario.id}.jsonl`] ?? '')
+    this.#stills = decodePrecomputedProtocolPanels(
+      scenario,
+      STILLS[`../../race/stills/${scenario.id}.jsonl`] ?? '',
+    )
     this.#redraw = redraw
     this.conditions = scenario.conditions
   }
@@ -109,21 +112,21 @@ export class RacePlayer implements AnimationClock {
     return this.isBehind && (this.playing || this.#still.length === 0)
   }
 
-  get #still(): readonly DisplayedLane[] {
+  get #still(): readonly ProtocolPanelDataSource[] {
     return this.isChanged ? [] : this.#stills.filter(({ recordedMs }) => recordedMs === this.#wantedMs)
   }
 
   get isChanged(): boolean {
-    return encodeConditionChanges({ from: this.#scenario.conditions, to: this.conditions }) !== ''
+    return encodeRaceSettingChanges({ from: this.#scenario.conditions, to: this.conditions }) !== ''
   }
 
-  get stops(): readonly RaceStop[] {
-    return this.isChanged ? stopsForCustomRace(this.conditions) : this.#scenario.stops
+  get stops(): readonly ProtocolRacePausePoint[] {
+    return this.isChanged ? pausePointsForCustomRace(this.conditions) : this.#scenario.stops
   }
 
   /** The index of the last pause point (stop) that playback has reached. */
   get stop(): number {
-    return stopIndexAt(this.stops, this.#wantedMs)
+    return lastPauseIndexAtTime(this.stops, this.#wantedMs)
   }
 
   get isAtStop(): boolean {
@@ -181,9 +184,9 @@ export class RacePlayer implements AnimationClock {
   }
 
   /** Runs the race again with changed conditions. If playback is paused, it displays the end of the race. */
-  change(change: Partial<RaceConditions>): void {
+  change(change: Partial<ProtocolRaceSettings>): void {
     this.#adopt(
-      encodeConditionChanges({ from: this.#scenario.conditions, to: { ...this.conditions, ...change } }),
+      encodeRaceSettingChanges({ from: this.#scenario.conditions, to: { ...this.conditions, ...change } }),
     )
     this.#wantedMs = Math.min(this.playing ? this.#wantedMs : Infinity, raceDurationMs(this.conditions))
     this.#tell()
@@ -191,7 +194,7 @@ export class RacePlayer implements AnimationClock {
 
   /** Crashes a replica at the moment that is shown, and plays on. A race has at most one crash. */
   crash(position: ReplicaPosition): void {
-    const atMs = Math.min(RACE_MS, Math.round(this.#wantedMs))
+    const atMs = Math.min(RACE_BASE_DURATION_MS, Math.round(this.#wantedMs))
     this.change({ crash: { position, atMs } })
     this.goTo(atMs)
     this.toggle()
@@ -206,8 +209,10 @@ export class RacePlayer implements AnimationClock {
 
   #adopt(changes: string): void {
     this.#changes = changes
-    this.conditions = applyConditionChanges(this.#scenario.conditions, changes)
-    this.#next = this.conditions.protocols.map((protocol) => new ProtocolLane(protocol, this.conditions))
+    this.conditions = applyRaceSettingChanges(this.#scenario.conditions, changes)
+    this.#next = this.conditions.protocols.map(
+      (protocol) => new ProtocolRunSimulator(protocol, this.conditions),
+    )
     if (this.lanes.length === 0) this.lanes = this.#next
     this.#record(this.#next).catch((error: Error) => {
       this.goTo(this.#wantedMs)
@@ -215,7 +220,7 @@ export class RacePlayer implements AnimationClock {
     })
   }
 
-  async #record(lanes: readonly ProtocolLane[]): Promise<void> {
+  async #record(lanes: readonly ProtocolRunSimulator[]): Promise<void> {
     const runs = lanes.map((lane) => lane.run())
     let sliceEndMs = 0
     for (let run = runs.shift(); run !== undefined; run = runs.shift()) {

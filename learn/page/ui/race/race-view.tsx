@@ -1,12 +1,12 @@
 import { useLayoutEffect, useState } from 'preact/hooks'
-import type { RaceScenario } from '../../chapters/chapter.ts'
-import { LOAD_START_MS, MACHINE_TIMINGS, raceDurationMs } from '../../race/conditions.ts'
+import type { ProtocolRaceScenario } from '../../chapters/chapter.ts'
+import { LOAD_START_MS, raceDurationMs, SIMULATED_MACHINE_TIMINGS } from '../../race/conditions.ts'
 import { NarrationBar } from '../guide/narration-bar.tsx'
 import { Select } from '../parts/select.tsx'
-import { AnimationClockContext, usePage } from '../run/page.ts'
-import { LaneCard } from './lane-card.tsx'
-import { RaceControls } from './race-controls.tsx'
-import { RacePlayer } from './race-player.ts'
+import { AnimationClockContext, usePageStore } from '../run/page.ts'
+import { ProtocolPanel } from './lane-card.tsx'
+import { ProtocolRaceControls } from './race-controls.tsx'
+import { ProtocolRacePlayer } from './race-player.ts'
 import './race.css'
 
 const SPEEDS = [
@@ -16,10 +16,10 @@ const SPEEDS = [
 ] as const
 
 /** Two to four protocols side by side, with the same requests on the same machines. */
-export function RaceView({ scenario }: { readonly scenario: RaceScenario }) {
-  const page = usePage()
+export function ProtocolRaceView({ scenario }: { readonly scenario: ProtocolRaceScenario }) {
+  const page = usePageStore()
   const [, again] = useState(0)
-  const [player] = useState(() => new RacePlayer(page, scenario, () => again((count) => count + 1)))
+  const [player] = useState(() => new ProtocolRacePlayer(page, scenario, () => again((count) => count + 1)))
   useLayoutEffect(() => player.open(), [player])
   const { lanes, nowMs, stops, stop, isAtStop, isWaiting } = player
   const rows = lanes.map((lane) => ({ lane, view: lane.viewAt(nowMs) }))
@@ -45,7 +45,7 @@ export function RaceView({ scenario }: { readonly scenario: RaceScenario }) {
       <AnimationClockContext.Provider value={player}>
         <div class="lanes" aria-busy={isWaiting}>
           {rows.map((row) => (
-            <LaneCard
+            <ProtocolPanel
               key={row.lane.protocol}
               {...row}
               nowMs={nowMs}
@@ -80,7 +80,7 @@ export function RaceView({ scenario }: { readonly scenario: RaceScenario }) {
           />
         )}
       </div>
-      <RaceControls player={player} conditions={player.conditions} />
+      <ProtocolRaceControls player={player} conditions={player.conditions} />
       <Rules />
     </div>
   )
@@ -91,14 +91,14 @@ function Rules() {
     <p class="race-rules">
       Every protocol gets the same requests at the same moments, and every read is linearizable. The servers
       and the clients run the store’s real code on simulated machines. A message travels for{' '}
-      {MACHINE_TIMINGS.delayMs} ms, and a disk sync takes {MACHINE_TIMINGS.syncMs} ms. A replica works for{' '}
-      {MACHINE_TIMINGS.messageMs} ms on each message that it sends or receives, and for{' '}
-      {MACHINE_TIMINGS.kilobyteMs} ms on each 1000 bytes of values in it. So these values cost as much as very
-      large ones do on real machines. Reads are blue. Writes, and all values between replicas, are orange.
-      Acknowledgements, heartbeats and queries between replicas are grey. The two ovals are the clients A and
-      B, each with its latest answer. Half of the requests took at most the median, and 99 % took at most p99.
-      A request without an answer counts once it has waited longer than any answer took. Green marks the best
-      time, and those close to it.
+      {SIMULATED_MACHINE_TIMINGS.delayMs} ms, and a disk sync takes {SIMULATED_MACHINE_TIMINGS.syncMs} ms. A
+      replica works for {SIMULATED_MACHINE_TIMINGS.messageMs} ms on each message that it sends or receives,
+      and for {SIMULATED_MACHINE_TIMINGS.kilobyteMs} ms on each 1000 bytes of values in it. So these values
+      cost as much as very large ones do on real machines. Reads are blue. Writes, and all values between
+      replicas, are orange. Acknowledgements, heartbeats and queries between replicas are grey. The two ovals
+      are the clients A and B, each with its latest answer. Half of the requests took at most the median, and
+      99 % took at most p99. A request without an answer counts once it has waited longer than any answer
+      took. Green marks the best time, and those close to it.
     </p>
   )
 }

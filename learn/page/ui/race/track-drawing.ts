@@ -3,8 +3,8 @@
  * and the chart of latencies over time.
  */
 import { RACE_PROTOCOLS, type RaceProtocolName, raceDurationMs } from '../../race/conditions.ts'
-import type { DisplayedLane, MessageBatchInFlight, MessagePurpose } from '../../race/record.ts'
-import { type Curve, type Point, pointOnCurve } from '../figure/geometry.ts'
+import type { MessageBatchInFlight, MessagePurpose, ProtocolPanelDataSource } from '../../race/record.ts'
+import { type Point, pointOnCurve, type QuadraticBezierCurve } from '../figure/geometry.ts'
 
 /** A canvas. Sizes are in CSS pixels. */
 export interface CanvasSurface {
@@ -30,11 +30,15 @@ const GRID = [
   [2000, '2 s'],
 ] as const
 
-export function drawMessages(sheet: CanvasSurface, lane: DisplayedLane, nowMs: number): void {
+export function drawMessagesInFlight(
+  sheet: CanvasSurface,
+  lane: ProtocolPanelDataSource,
+  nowMs: number,
+): void {
   const { pen, colours, em } = sheet
   const { conditions, protocol } = lane
   const { members, flying } = lane.trafficAt(nowMs)
-  const trace = ({ from, bend, to }: Curve) => {
+  const trace = ({ from, bend, to }: QuadraticBezierCurve) => {
     pen.beginPath()
     pen.moveTo(from.x, from.y)
     pen.quadraticCurveTo(bend.x, bend.y, to.x, to.y)
@@ -67,7 +71,7 @@ function wayOf(
   { width, height, em }: CanvasSurface,
   { from, to }: Pick<MessageBatchInFlight, 'from' | 'to'>,
   replicas: number,
-): Curve {
+): QuadraticBezierCurve {
   const isArc = from < replicas && to < replicas
   const pointOf = (index: number): Point =>
     index < replicas
@@ -101,7 +105,7 @@ function mark(
  */
 export function drawLatencyMarks(
   sheet: CanvasSurface,
-  { record, conditions }: DisplayedLane,
+  { record, conditions }: ProtocolPanelDataSource,
   { drawnMs, nowMs }: { readonly drawnMs: number | null; readonly nowMs: number },
 ): void {
   const { pen, width, height, colours, em } = sheet

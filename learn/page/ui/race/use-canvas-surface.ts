@@ -1,12 +1,12 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { usePage } from '../run/page.ts'
+import { usePageStore } from '../run/page.ts'
 import type { CanvasSurface } from './track-drawing.ts'
 
 /** Keeps a canvas sharp at any size. `sheet` is a new object after each change of size or colours. */
 export function useCanvasSurface() {
   const canvas = useRef<HTMLCanvasElement>(null)
   const [sheet, setSheet] = useState<CanvasSurface | null>(null)
-  const { shade } = usePage().state
+  const { shade } = usePageStore().state
   useLayoutEffect(() => {
     const element = canvas.current
     if (element === null) return

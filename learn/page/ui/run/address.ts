@@ -1,20 +1,20 @@
-import type { TimedAction } from '../../board/action.ts'
-import { SimulationBoard } from '../../board/board.ts'
+import type { TimedVisitorAction } from '../../board/action.ts'
+import { InteractiveSimulation } from '../../board/board.ts'
 import { DEFAULT_BOARD_OPTIONS } from '../../board/options.ts'
 import { encodeShareLink } from '../../board/share-link.ts'
-import type { Scenario } from '../../chapters/chapter.ts'
-import { formatGuideAddress, parseGuideAddress } from '../../chapters/position.ts'
-import { decodeTrace, traceToFrames } from '../../stage/trace.ts'
+import type { ChapterScenario } from '../../chapters/chapter.ts'
+import { formatGuideUrlFragment, parseGuideUrlFragment } from '../../chapters/position.ts'
+import { decodeRunTraceFromUrl, runTraceToSlideshowFrames } from '../../stage/trace.ts'
 import { ESSAY_URL_FRAGMENT } from '../essay/essay.tsx'
 import { currentGuidePosition, findChapter, openChapter, openGuidePosition } from '../guide/open-scenario.ts'
-import { type Page, showsBoard } from './page.ts'
+import { type PageStore, showsSimulatedCluster } from './page.ts'
 
 const FIRST_RUN = { options: {} }
 /** Browsers limit how often a page may change its address. */
 const WRITE_EVERY_MS = 350
 
 /** Opens what the URL names, and from then on keeps the URL and the page in sync. */
-export function syncPageWithUrl(page: Page): Promise<void> {
+export function syncPageWithUrl(page: PageStore): Promise<void> {
   let opening = 0
   let isDue = false
   const write = () => {
@@ -22,7 +22,7 @@ export function syncPageWithUrl(page: Page): Promise<void> {
     const { runner, state } = page
     if (opening > 0 || runner.loading || runner.error !== null || state.route.type !== 'board') return
     const position = runner.told === null ? null : currentGuidePosition(page)
-    const address = position === null ? shareableUrlFragment(page) : formatGuideAddress(position)
+    const address = position === null ? shareableUrlFragment(page) : formatGuideUrlFragment(position)
     if (address !== location.hash.slice(1)) history.replaceState(null, '', `#${address}`)
   }
   const writeSoon = () => {
@@ -44,12 +44,13 @@ export function syncPageWithUrl(page: Page): Promise<void> {
  * tutorial, it is a short position such as `7/old-clean/4`. Otherwise it is the whole encoded run, with its
  * chapter and scenario.
  */
-export function shareableUrlFragment(page: Page): string {
+export function shareableUrlFragment(page: PageStore): string {
   const { state, runner } = page
   const { recording } = runner
   const position = currentGuidePosition(page)
-  if (position !== null && (!showsBoard(state) || runner.isAtStop)) return formatGuideAddress(position)
-  if (!showsBoard(state) || recording === null) return location.hash.slice(1)
+  if (position !== null && (!showsSimulatedCluster(state) || runner.isAtStop))
+    return formatGuideUrlFragment(position)
+  if (!showsSimulatedCluster(state) || recording === null) return location.hash.slice(1)
   const run = encodeShareLink(recording)
   if (run === encodeShareLink({ options: DEFAULT_BOARD_OPTIONS, actions: [], untilMs: 0 })) return 'board'
   return [
@@ -63,7 +64,7 @@ export function shareableUrlFragment(page: Page): string {
  * Opens what the URL names: a run, the trace of a graded file, a chapter with a scenario, or the real
  * cluster. An empty address opens the real cluster if the web server has one, and otherwise the essay.
  */
-async function openAddress(page: Page, said: string): Promise<void> {
+async function openAddress(page: PageStore, said: string): Promise<void> {
   const isLive = 'live' in document.documentElement.dataset
   const hash = said || (isLive ? 'live' : '')
   const wasLive = page.state.route.type === 'live'
@@ -84,7 +85,7 @@ async function openAddress(page: Page, said: string): Promise<void> {
     return
   }
   // Links of earlier versions say `chapter=07-old-clean-value&scenario=ask`.
-  const position = parseGuideAddress(
+  const position = parseGuideUrlFragment(
     wanted.has('chapter') ? `${wanted.get('chapter')}/${wanted.get('scenario') ?? ''}` : hash,
   )
   if (typeof position !== 'string') return openGuidePosition(page, position)
@@ -92,28 +93,28 @@ async function openAddress(page: Page, said: string): Promise<void> {
 }
 
 /** Displays why an address cannot be opened, above a run that the visitor can use. */
-async function refuse(page: Page, reason: string): Promise<void> {
+async function refuse(page: PageStore, reason: string): Promise<void> {
   if (page.runner.board === null) await page.runner.load(FIRST_RUN)
   page.runner.fail(reason)
 }
 
 /** @param scenario - the scenario from which the run was shared, if any. */
-async function openRun(page: Page, text: string, scenario: Scenario | null): Promise<void> {
-  const recording = SimulationBoard.fromLink(text)
+async function openRun(page: PageStore, text: string, scenario: ChapterScenario | null): Promise<void> {
+  const recording = InteractiveSimulation.fromLink(text)
   if ('error' in recording) return refuse(page, recording.error)
   page.set({ scenario, quiz: null, pinned: null, chain: null })
   const { options, untilMs, actions } = recording
-  const isDone = ({ atMs }: TimedAction) => atMs <= untilMs
+  const isDone = ({ atMs }: TimedVisitorAction) => atMs <= untilMs
   const script = actions.filter((action) => !isDone(action))
   await page.runner.load({ options, untilMs, actions: actions.filter(isDone), script })
   if (page.runner.board === null) await page.runner.load(FIRST_RUN)
 }
 
 /** Opens the link that `catenary lab grade --link` has printed. */
-async function openTrace(page: Page, text: string): Promise<void> {
-  const trace = decodeTrace(text)
+async function openTrace(page: PageStore, text: string): Promise<void> {
+  const trace = decodeRunTraceFromUrl(text)
   if ('error' in trace) return refuse(page, trace.error)
-  const frames = traceToFrames(trace)
+  const frames = runTraceToSlideshowFrames(trace)
   page.runner.pause()
   const { title, failure } = trace
   const said = { id: text, title, watch: [], outcome: failure, expect: null }

@@ -1,9 +1,9 @@
-import { changeChapter } from '../guide/chapter-navigation.tsx'
-import { JUMP_TARGETS, jumpToNextEvent, PLAYBACK_SPEEDS } from '../panels/time-bar.tsx'
+import { openAdjacentChapter } from '../guide/chapter-navigation.tsx'
+import { JUMP_TO_EVENT_CHOICES, jumpToNextEvent, PLAYBACK_SPEEDS } from '../panels/time-bar.tsx'
 import { setLectureMode } from '../panels/top-bar.tsx'
-import { type Page, showsBoard } from './page.ts'
+import { type PageStore, showsSimulatedCluster } from './page.ts'
 
-function faster(page: Page, by: number): void {
+function faster(page: PageStore, by: number): void {
   const index = PLAYBACK_SPEEDS.findIndex(([speed]) => speed >= page.runner.speed)
   const next = PLAYBACK_SPEEDS[Math.max(0, Math.min(PLAYBACK_SPEEDS.length - 1, index + by))]
   if (next !== undefined) page.runner.setSpeed(next[0])
@@ -14,8 +14,8 @@ const TYPED_IN = 'input:not([type=range], [type=checkbox]), textarea, dialog'
 /** Presentation remotes send Page Up and Page Down. */
 const MOVES: Readonly<Record<string, -1 | 1>> = { ArrowLeft: -1, PageUp: -1, ArrowRight: 1, PageDown: 1 }
 
-function pressOnBoard(page: Page, key: string): boolean {
-  const jump = JUMP_TARGETS.find(([, , letter]) => letter === key)
+function pressOnBoard(page: PageStore, key: string): boolean {
+  const jump = JUMP_TO_EVENT_CHOICES.find(([, , letter]) => letter === key)
   if (jump !== undefined) void jumpToNextEvent(page, jump[0], jump[1])
   else if (key === ' ') page.runner.toggle()
   else if (key === '.') void page.runner.step()
@@ -26,14 +26,14 @@ function pressOnBoard(page: Page, key: string): boolean {
 }
 
 /** @returns whether the key was handled. */
-function press(page: Page, key: string): boolean {
+function press(page: PageStore, key: string): boolean {
   const { player, state } = page
   const by = MOVES[key]
-  if (showsBoard(state) && pressOnBoard(page, key)) return true
+  if (showsSimulatedCluster(state) && pressOnBoard(page, key)) return true
   if (by !== undefined && player !== null) player.move(by)
   else if (key === ' ' && player?.toggle) player.toggle()
   else if (state.embed) return false
-  else if (by !== undefined && state.lecture && state.scenario === null) changeChapter(page, by)
+  else if (by !== undefined && state.lecture && state.scenario === null) openAdjacentChapter(page, by)
   else if (key === 'f') setLectureMode(page, !state.lecture)
   else if (key === 'g') page.set({ guideOpen: !state.guideOpen })
   else if (key === '?') page.set({ dialog: 'keys' })
@@ -54,7 +54,7 @@ function needs(control: Element, key: string): boolean {
  * the keys that operate it. A button that has the focus only because it was clicked is the exception: there,
  * Space plays or pauses, and does not click it again.
  */
-export function listenForShortcuts(page: Page): () => void {
+export function listenForShortcuts(page: PageStore): () => void {
   let clicked: Element | null = null
   const onPointer = ({ target }: Event) => {
     clicked = (target as Element).closest(BUTTON)

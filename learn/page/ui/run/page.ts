@@ -1,6 +1,6 @@
 import { createContext } from 'preact'
 import { useContext, useLayoutEffect, useState } from 'preact/hooks'
-import type { Scenario } from '../../chapters/chapter.ts'
+import type { ChapterScenario } from '../../chapters/chapter.ts'
 import { type AnimationPainter, SimulationPlayer } from './simulation-player.ts'
 
 export type Route = { readonly type: 'essay' | 'board' | 'live' }
@@ -23,7 +23,7 @@ export interface PageState {
   readonly guideOpen: boolean
   /** The id of the open chapter, or null on the welcome page. */
   readonly chapter: string | null
-  readonly scenario: Scenario | null
+  readonly scenario: ChapterScenario | null
   /**
    * The index of the displayed picture, in a scenario of precomputed pictures. For a simulated scenario,
    * `SimulationPlayer.stop` holds the position instead.
@@ -71,10 +71,10 @@ const FIRST: PageState = {
 }
 
 /** True if the middle of the page shows the simulated cluster. */
-export const showsBoard = ({ route, quiz, scenario }: PageState): boolean =>
+export const showsSimulatedCluster = ({ route, quiz, scenario }: PageState): boolean =>
   route.type === 'board' && quiz === null && (scenario === null || scenario.kind === 'board')
 
-export class Page {
+export class PageStore {
   readonly runner = new SimulationPlayer()
   state: PageState = FIRST
   /**
@@ -99,11 +99,11 @@ export class Page {
   }
 }
 
-export const PageContext = createContext(new Page())
-export const usePage = (): Page => useContext(PageContext)
+export const PageStoreContext = createContext(new PageStore())
+export const usePageStore = (): PageStore => useContext(PageStoreContext)
 
 /** Redraws the page when anything has changed. Only the root component uses it. */
-export function useRedrawOnPageChange(page: Page): void {
+export function useRedrawOnPageChange(page: PageStore): void {
   const [, again] = useState(0)
   useLayoutEffect(() => page.onChange(() => again((count) => count + 1)), [page])
 }
@@ -119,7 +119,7 @@ export const AnimationClockContext = createContext<AnimationClock | null>(null)
 
 /** Registers an animation with the clock. It draws directly, without rendering the component tree. */
 export function useAnimationPainter(painter: AnimationPainter, depends: readonly unknown[]): void {
-  const { runner } = usePage()
+  const { runner } = usePageStore()
   const clock = useContext(AnimationClockContext) ?? runner
   useLayoutEffect(() => clock.onPaint(painter), [clock, ...depends])
 }

@@ -1,15 +1,15 @@
-import type { TimedAction, VisitorAction } from '../../board/action.ts'
-import { type NotableEventKind, SimulationBoard } from '../../board/board.ts'
+import type { TimedVisitorAction, VisitorAction } from '../../board/action.ts'
+import { InteractiveSimulation, type NotableEventKind } from '../../board/board.ts'
 import {
   advancePlaybackTime,
-  type GuidedRun,
-  type GuidedRunScript,
-  recordGuidedRun,
-  stopIndexAt,
+  lastPauseIndexAtTime,
+  type RecordedTutorialRun,
+  recordTutorialRun,
+  type TutorialRunScript,
 } from '../../board/guided-run.ts'
 import type { BoardOptions } from '../../board/options.ts'
 import type { RunRecording } from '../../board/share-link.ts'
-import type { BoardTimeline, BoardView } from '../../board/view.ts'
+import type { SimulatedClusterView, SimulationTimeline } from '../../board/view.ts'
 
 /**
  * The real time that the simulation may use in each animation frame. The rest of the frame's 16 ms is left
@@ -36,10 +36,10 @@ const JUMP_CHUNK_MS = 500
 interface RunSetup {
   readonly options: Partial<BoardOptions>
   /** Actions that are replayed immediately when the run is loaded. */
-  readonly actions?: readonly TimedAction[]
+  readonly actions?: readonly TimedVisitorAction[]
   readonly untilMs?: number
   /** Actions that are performed when playback reaches their time, so that the visitor sees them. */
-  readonly script?: readonly TimedAction[]
+  readonly script?: readonly TimedVisitorAction[]
 }
 
 const breathe = () => new Promise<void>((resolve) => setTimeout(resolve))
@@ -48,7 +48,7 @@ const breathe = () => new Promise<void>((resolve) => setTimeout(resolve))
  * True if the newest violation of a protocol rule has not been reported before. A rule that stays broken is
  * reported again and again, but only the first report should pause the run.
  */
-function isNews({ marks }: BoardTimeline): boolean {
+function isNews({ marks }: SimulationTimeline): boolean {
   const last = marks.findLast(({ kind }) => kind === 'violation' || kind === 'not-linearizable')
   return marks.find(({ text }) => text === last?.text)?.atMs === last?.atMs
 }
@@ -57,27 +57,27 @@ function isNews({ marks }: BoardTimeline): boolean {
 export type AnimationPainter = (nowMs: number) => void
 
 /**
- * Advances a simulated cluster (a `SimulationBoard`) through time, either automatically in each animation
+ * Advances a simulated cluster (a `InteractiveSimulation`) through time, either automatically in each animation
  * frame or on the visitor's commands. Commands are executed one at a time.
  */
 export class SimulationPlayer {
-  board: SimulationBoard | null = null
+  board: InteractiveSimulation | null = null
   /**
    * The tutorial scenario that is being played, with its pauses. Null if there is none, or if the visitor has
    * changed the run.
    */
-  told: GuidedRun | null = null
+  told: RecordedTutorialRun | null = null
   /** The reason why something could not be done, in words for the visitor. */
   error: string | null = null
   playing = false
   speed = 0.1
   /** The moment that is shown. */
   nowMs = 0
-  #script: TimedAction[] = []
+  #script: TimedVisitorAction[] = []
   #queue: Promise<void> = Promise.resolve()
   #loads = 0
   /** The guided runs that were most recently displayed or prepared, oldest first. */
-  readonly #recorded = new Map<GuidedRunScript, Promise<GuidedRun>>()
+  readonly #recorded = new Map<TutorialRunScript, Promise<RecordedTutorialRun>>()
   #advancing = false
   #breathedMs = 0
   #lastFrame = 0
@@ -85,11 +85,11 @@ export class SimulationPlayer {
   readonly #listeners = new Set<() => void>()
   readonly #painters = new Set<AnimationPainter>()
 
-  get view(): BoardView | null {
+  get view(): SimulatedClusterView | null {
     return this.board?.view ?? null
   }
 
-  get history(): BoardTimeline {
+  get history(): SimulationTimeline {
     return this.board?.history ?? { spanMs: 0, marks: [] }
   }
 
@@ -103,7 +103,7 @@ export class SimulationPlayer {
 
   /** The index of the last pause point (stop) of the tutorial scenario that playback has reached. */
   get stop(): number {
-    return this.told === null ? 0 : stopIndexAt(this.told.stops, this.nowMs)
+    return this.told === null ? 0 : lastPauseIndexAtTime(this.told.stops, this.nowMs)
   }
 
   get isAtStop(): boolean {
@@ -138,7 +138,7 @@ export class SimulationPlayer {
 
   load({ options, actions = [], untilMs = 0, script = [] }: RunSetup): Promise<void> {
     return this.#load(async () => {
-      this.board = await SimulationBoard.open(options, actions, { untilMs, breathe })
+      this.board = await InteractiveSimulation.open(options, actions, { untilMs, breathe })
       this.told = null
       this.#script = [...script].sort((a, b) => a.atMs - b.atMs)
       this.nowMs = this.history.spanMs
@@ -146,13 +146,13 @@ export class SimulationPlayer {
   }
 
   /** Records a guided run in the background, so that it is ready when the reader opens it. */
-  prepare(plot: GuidedRunScript): void {
+  prepare(plot: TutorialRunScript): void {
     // If the recording fails, `loadTold` reports the reason.
     this.#record(plot).catch(() => {})
   }
 
-  #record(plot: GuidedRunScript): Promise<GuidedRun> {
-    const run = this.#recorded.get(plot) ?? recordGuidedRun(plot, this.#breatheInBackground)
+  #record(plot: TutorialRunScript): Promise<RecordedTutorialRun> {
+    const run = this.#recorded.get(plot) ?? recordTutorialRun(plot, this.#breatheInBackground)
     this.#recorded.delete(plot)
     this.#recorded.set(plot, run)
     for (const old of [...this.#recorded.keys()].slice(0, -RECORDED_MAX)) this.#recorded.delete(old)
@@ -170,7 +170,7 @@ export class SimulationPlayer {
   }
 
   /** Simulates and records a scenario of the tutorial, and displays its pause point with the index `stop`. */
-  loadTold(plot: GuidedRunScript, stop: number): Promise<void> {
+  loadTold(plot: TutorialRunScript, stop: number): Promise<void> {
     return this.#load(async () => {
       if (!this.#recorded.has(plot)) await breathe()
       this.told = await this.#record(plot)
@@ -312,7 +312,7 @@ export class SimulationPlayer {
     })
   }
 
-  async #advance(board: SimulationBoard, realMs: number): Promise<void> {
+  async #advance(board: InteractiveSimulation, realMs: number): Promise<void> {
     const { told, nowMs, speed } = this
     if (!this.playing || realMs === 0) return
     if (told?.stops.some(({ atMs }) => atMs > nowMs)) {
@@ -340,7 +340,7 @@ export class SimulationPlayer {
     return next === undefined ? Infinity : Math.max(0, next.atMs - this.history.spanMs)
   }
 
-  #actScript(board: SimulationBoard): void {
+  #actScript(board: InteractiveSimulation): void {
     for (let next = this.#script[0]; next !== undefined; next = this.#script[0]) {
       if (next.atMs > board.history.spanMs + 1e-6) return
       this.#script.shift()
@@ -348,14 +348,14 @@ export class SimulationPlayer {
     }
   }
 
-  #seek(board: SimulationBoard, atMs: number): void {
+  #seek(board: InteractiveSimulation, atMs: number): void {
     const span = board.history.spanMs
     this.nowMs = Math.max(0, Math.min(atMs, span))
     board.seek(this.nowMs)
   }
 
   /** Runs `what` on the simulated cluster, once the cluster has been created. */
-  #onBoard(what: (board: SimulationBoard) => Promise<void>): Promise<void> {
+  #onBoard(what: (board: InteractiveSimulation) => Promise<void>): Promise<void> {
     return this.#do(async () => {
       if (this.board !== null) await what(this.board)
     })
@@ -390,5 +390,5 @@ export class SimulationPlayer {
     for (const painter of this.#painters) painter(this.nowMs)
   }
 
-  #lastView: BoardView | null = null
+  #lastView: SimulatedClusterView | null = null
 }

@@ -1,4 +1,4 @@
-import type { EffectiveTheme, Page, Theme } from './page.ts'
+import type { EffectiveTheme, PageStore, Theme } from './page.ts'
 
 const DARK = matchMedia('(prefers-color-scheme: dark)')
 
@@ -11,14 +11,14 @@ const shadeOf = (theme: Theme): EffectiveTheme => {
  * Changes the theme. It updates the CSS first and the page's state second, because the state change makes
  * drawings read their colours from the CSS.
  */
-export function setTheme(page: Page, theme: Theme): void {
+export function setTheme(page: PageStore, theme: Theme): void {
   const shade = shadeOf(theme)
   document.documentElement.dataset['theme'] = shade
   page.set({ theme, shade })
 }
 
 /** Sets the theme at the start, and whenever the system's theme changes. */
-export function followSystemTheme(page: Page): void {
+export function followSystemTheme(page: PageStore): void {
   const follow = () => setTheme(page, page.state.theme)
   DARK.addEventListener('change', follow)
   follow()

@@ -1,22 +1,22 @@
 /** Lab 4 on the board: the logs of a leader and a follower, and the message between them. */
-import { LOG_BACKUP_CASES } from '../../../grade/grade-backup.ts'
+import { LOG_BACKTRACKING_TEST_CASES } from '../../../grade/grade-backup.ts'
 import type { StudentChosenEvent } from '../../../grade/run-record.ts'
-import type { LogBackupLabState } from '../../../grade/student-board.ts'
+import type { LogBacktrackingLabState } from '../../../grade/student-board.ts'
 
 interface Props {
-  readonly state: LogBackupLabState
+  readonly state: LogBacktrackingLabState
   readonly make: (move: StudentChosenEvent) => void
 }
 
-export function LogBackupBoxes({ state: { moment, steps, possible }, make }: Props) {
+export function LogBacktrackingLabView({ state: { moment, steps, possible }, make }: Props) {
   if (moment === null)
     return (
       <div class="inbox">
         <p class="hint">Choose the two logs. Each number is the term of one entry.</p>
         {possible.map((move, i) => (
           <button key={i} type="button" onClick={() => make(move)}>
-            The leader has {LOG_BACKUP_CASES[i]?.leader.join(' ')}, and the follower has{' '}
-            {LOG_BACKUP_CASES[i]?.follower.join(' ')}.
+            The leader has {LOG_BACKTRACKING_TEST_CASES[i]?.leader.join(' ')}, and the follower has{' '}
+            {LOG_BACKTRACKING_TEST_CASES[i]?.follower.join(' ')}.
           </button>
         ))}
       </div>

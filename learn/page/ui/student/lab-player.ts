@@ -3,14 +3,14 @@
  * board` process.
  */
 import type { Grade } from '../../../grade/grade.ts'
-import type { RecordedStep, StudentChosenEvent } from '../../../grade/run-record.ts'
-import type { StudentBoardResponses, StudentBoardState } from '../../../grade/student-board.ts'
+import type { RecordedTestStep, StudentChosenEvent } from '../../../grade/run-record.ts'
+import type { LabPageApiResponses, LabPageState } from '../../../grade/student-board.ts'
 
 const PLAY_MS = 900
 
-export class LabPlayer {
+export class StudentLabController {
   grade: Grade | null = null
-  state: StudentBoardState | null = null
+  state: LabPageState | null = null
   /** All events (moves) of the run, including those after the step that is shown. */
   moves: readonly StudentChosenEvent[] = []
   notice: string | null = null
@@ -53,7 +53,7 @@ export class LabPlayer {
   }
 
   /** Shows the end of a run. */
-  open(steps: readonly RecordedStep[]): void {
+  open(steps: readonly RecordedTestStep[]): void {
     this.#enqueue(() => this.#show(movesOf(steps)))
   }
 
@@ -113,13 +113,13 @@ export class LabPlayer {
   }
 }
 
-const movesOf = (steps: readonly RecordedStep[]): StudentChosenEvent[] =>
+const movesOf = (steps: readonly RecordedTestStep[]): StudentChosenEvent[] =>
   steps.flatMap(({ move }) => move ?? [])
 
-async function ask<Type extends keyof StudentBoardResponses>(
+async function ask<Type extends keyof LabPageApiResponses>(
   type: Type,
   moves: readonly StudentChosenEvent[] = [],
-): Promise<StudentBoardResponses[Type]> {
+): Promise<LabPageApiResponses[Type]> {
   const body = JSON.stringify({ type, moves })
   const response = await fetch('/student', {
     method: 'POST',
@@ -129,5 +129,5 @@ async function ask<Type extends keyof StudentBoardResponses>(
   if (response === null)
     throw new Error('The command “catenary lab board” has ended. Start it again to go on.')
   if (!response.ok) throw new Error(await response.text())
-  return (await response.json()) as StudentBoardResponses[Type]
+  return (await response.json()) as LabPageApiResponses[Type]
 }

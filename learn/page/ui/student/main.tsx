@@ -2,14 +2,16 @@
 import { render } from 'preact'
 import { describeGraderRequest } from '../../../grade/clients.ts'
 import type { Grade } from '../../../grade/grade.ts'
-import type { ChainLabState, StudentBoardState } from '../../../grade/student-board.ts'
+import type { ChainLabState, LabPageState } from '../../../grade/student-board.ts'
 import '../style/base.css'
-import { LogBackupBoxes } from './backup-boxes.tsx'
-import { LabPlayer } from './lab-player.ts'
-import { ReplicaBox } from './replica-box.tsx'
+import { LogBacktrackingLabView } from './backup-boxes.tsx'
+import { StudentLabController } from './lab-player.ts'
+import { StudentReplicaCard } from './replica-box.tsx'
 import './student.css'
 
-const player = new LabPlayer(() => render(<StudentPage />, document.getElementById('app') ?? document.body))
+const player = new StudentLabController(() =>
+  render(<StudentPage />, document.getElementById('app') ?? document.body),
+)
 
 function StudentPage() {
   const { grade, state, notice, isLoading } = player
@@ -60,7 +62,7 @@ function Properties({ grade }: { readonly grade: Grade }) {
   )
 }
 
-function Run({ state }: { readonly state: StudentBoardState }) {
+function Run({ state }: { readonly state: LabPageState }) {
   const { at, moves, upcoming, isPlaying } = player
   const join = state.possible.find(({ type }) => type === 'join')
   return (
@@ -97,7 +99,7 @@ function Run({ state }: { readonly state: StudentBoardState }) {
       {'nodes' in state ? (
         <Chain state={state} />
       ) : (
-        <LogBackupBoxes state={state} make={(move) => player.make(move)} />
+        <LogBacktrackingLabView state={state} make={(move) => player.make(move)} />
       )}
       <div role="status">
         {state.violations.length === 0 && (
@@ -126,7 +128,7 @@ function Chain({ state }: { readonly state: ChainLabState }) {
       </p>
       <div class="replicas">
         {state.nodes.map((node) => (
-          <ReplicaBox key={node.name} node={node} state={state} make={(move) => player.make(move)} />
+          <StudentReplicaCard key={node.name} node={node} state={state} make={(move) => player.make(move)} />
         ))}
       </div>
       <ul class="chips" aria-label="requests">
@@ -146,7 +148,7 @@ function Chain({ state }: { readonly state: ChainLabState }) {
   )
 }
 
-function Steps({ steps }: Pick<StudentBoardState, 'steps'>) {
+function Steps({ steps }: Pick<LabPageState, 'steps'>) {
   const rows = [...steps.entries()].reverse().map(([i, { text, effects, printed }]) => (
     <tr key={i}>
       <td>

@@ -13,7 +13,7 @@ interface Props {
 
 const MESSAGES_MAX = 12
 
-export function ReplicaBox({ node, state, make }: Props) {
+export function StudentReplicaCard({ node, state, make }: Props) {
   const { name, alive, epoch, role, log, versions } = node
   const { config, requests, possible, steps } = state
   const putText = (id: number) => {

@@ -1,27 +1,27 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import type { Link } from '../../../../sim/kernel/connection.ts'
-import type { MessageFault } from '../../../../sim/kernel/in-flight-message.ts'
+import type { SimConnectionEndpoint } from '../../../../sim/kernel/connection.ts'
+import type { InFlightMessageAction } from '../../../../sim/kernel/in-flight-message.ts'
 import { Network } from '../../../../sim/kernel/network.ts'
-import { type SimKernel, SimProcess } from '../../../../sim/kernel/process.ts'
+import { type SharedSimServices, SimProcess } from '../../../../sim/kernel/process.ts'
 import { Rng } from '../../../../sim/kernel/rng.ts'
-import { Scheduler } from '../../../../sim/kernel/scheduler.ts'
-import { Trace } from '../../../../sim/kernel/trace.ts'
+import { VirtualTimeScheduler } from '../../../../sim/kernel/scheduler.ts'
+import { HashedEventTrace } from '../../../../sim/kernel/trace.ts'
 
 /** A link from `a` to `b` that never breaks. It records the delivered messages. */
 class OneLink {
-  readonly scheduler = new Scheduler()
+  readonly scheduler = new VirtualTimeScheduler()
   readonly network: Network
   readonly received: number[] = []
   readonly lost = new Set<number>()
-  readonly #link: Link
+  readonly #link: SimConnectionEndpoint
   #sent = 0
 
   constructor(seed: number) {
     const { scheduler } = this
-    const kernel: SimKernel = {
+    const kernel: SharedSimServices = {
       scheduler,
-      trace: new Trace(),
+      trace: new HashedEventTrace(),
       onBug: (_, error) => {
         throw error
       },
@@ -51,7 +51,7 @@ class OneLink {
   }
 
   /** Applies a fault to the message in flight that `which` selects. */
-  do(which: number, fault: MessageFault): void {
+  do(which: number, fault: InFlightMessageAction): void {
     const parcels = this.network.parcels()
     const parcel = parcels[which % Math.max(1, parcels.length)]
     if (parcel === undefined) return
@@ -64,7 +64,7 @@ class OneLink {
   }
 }
 
-const fault: fc.Arbitrary<MessageFault> = fc.oneof(
+const fault: fc.Arbitrary<InFlightMessageAction> = fc.oneof(
   fc.constantFrom({ type: 'drop' } as const, { type: 'hold' } as const, { type: 'deliver' } as const),
   fc.nat(4_000).map((byUs) => ({ type: 'delay', byUs }) as const),
 )

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'vite'
 import { expect, test } from 'vitest'
-import { SimulationBoard } from '../../../../learn/page/board/board.ts'
+import { InteractiveSimulation } from '../../../../learn/page/board/board.ts'
 import { startBrowser } from '../../../support/browser.ts'
 
 const ENTRY = fileURLToPath(new URL('../../../../learn/page/board/board.ts', import.meta.url))
@@ -29,7 +29,7 @@ async function bundle(): Promise<string> {
 }
 
 test('a run in Chromium is the run in Node, event by event', async () => {
-  const here = await SimulationBoard.open({ seed: 11, workload: true })
+  const here = await InteractiveSimulation.open({ seed: 11, workload: true })
   await here.runFor(700)
   here.act({ type: 'crash', node: 'n3' })
   await here.runFor(6_000)
@@ -39,7 +39,8 @@ test('a run in Chromium is the run in Node, event by event', async () => {
     const tab = await browser.newPage()
     await tab.addScriptTag({ content: source })
     const there = await tab.evaluate(async (link) => {
-      const { Board: There } = (globalThis as unknown as { page: { Board: typeof SimulationBoard } }).page
+      const { Board: There } = (globalThis as unknown as { page: { Board: typeof InteractiveSimulation } })
+        .page
       const said = There.fromLink(link)
       if ('error' in said) throw new Error(said.error)
       const board = await There.open(said.options, said.actions, { untilMs: said.untilMs })

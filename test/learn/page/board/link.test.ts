@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import type { TimedAction, VisitorAction } from '../../../../learn/page/board/action.ts'
+import type { TimedVisitorAction, VisitorAction } from '../../../../learn/page/board/action.ts'
 import { DEFAULT_BOARD_OPTIONS } from '../../../../learn/page/board/options.ts'
 import { serializeScenario } from '../../../../learn/page/board/scenario-text.ts'
 import { decodeShareLink, encodeShareLink } from '../../../../learn/page/board/share-link.ts'
-import { checkOptions } from '../../../../learn/page/board/validate.ts'
+import { parseBoardOptions } from '../../../../learn/page/board/validate.ts'
 import { parseScenario } from './run-scenario.ts'
 
 const node = fc.constantFrom('n1', 'n2', 'coordinator-1', 'client-1')
@@ -26,7 +26,7 @@ const action: fc.Arbitrary<VisitorAction> = fc.oneof(
 ) as fc.Arbitrary<VisitorAction>
 const steps = fc.array(fc.tuple(fc.nat(5_000_000), fc.nat(100), action, fc.boolean()), { maxLength: 30 })
 
-function timed(rows: readonly (readonly [number, number, VisitorAction, boolean])[]): TimedAction[] {
+function timed(rows: readonly (readonly [number, number, VisitorAction, boolean])[]): TimedVisitorAction[] {
   let [atUs, after] = [0, 0]
   return rows.map(([us, events, what, counted]) => {
     atUs += us
@@ -103,8 +103,8 @@ describe('links and scenarios', () => {
     expect(decodeShareLink(`1.${'A'.repeat(300_000)}`)).toMatchObject({
       error: expect.stringMatching(/long/),
     })
-    expect(checkOptions({ servers: 2, replicationFactor: 3 })).toHaveProperty('error')
-    expect(checkOptions({ sessionTimeoutMs: 1000, latencyMs: 200 })).toHaveProperty('error')
+    expect(parseBoardOptions({ servers: 2, replicationFactor: 3 })).toHaveProperty('error')
+    expect(parseBoardOptions({ sessionTimeoutMs: 1000, latencyMs: 200 })).toHaveProperty('error')
     expect(parseScenario('catenary scenario 1\nuntil soon')).toHaveProperty('error')
   })
 })

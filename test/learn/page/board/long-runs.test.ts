@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import { SimulationBoard } from '../../../../learn/page/board/board.ts'
-import { RecordedFrames } from '../../../../learn/page/board/frames.ts'
-import type { BoardView } from '../../../../learn/page/board/view.ts'
+import { InteractiveSimulation } from '../../../../learn/page/board/board.ts'
+import { TimeSliderFrameStore } from '../../../../learn/page/board/frames.ts'
+import type { SimulatedClusterView } from '../../../../learn/page/board/view.ts'
 
 test('ten minutes and more can be scrubbed, in bounded memory', () => {
-  const frames = new RecordedFrames()
+  const frames = new TimeSliderFrameStore()
   for (let ms = 0; ms < 3_600_000; ms += 20)
-    if (frames.isDue(ms)) frames.add({ view: { atMs: ms } as BoardView, actions: 0 })
+    if (frames.isDue(ms)) frames.add({ view: { atMs: ms } as SimulatedClusterView, actions: 0 })
   expect(frames.length).toBeLessThan(8_000)
   for (const ms of [0, 1, 99, 1_234_567, 3_599_999]) {
     const found = frames.at(ms)?.view.atMs ?? -1
@@ -16,7 +16,7 @@ test('ten minutes and more can be scrubbed, in bounded memory', () => {
 })
 
 test('a run with five servers: seeking is quick', async () => {
-  const board = await SimulationBoard.open({ seed: 4, servers: 5, replicationFactor: 5, clients: 6 })
+  const board = await InteractiveSimulation.open({ seed: 4, servers: 5, replicationFactor: 5, clients: 6 })
   const began = performance.now()
   const { events } = board.view
   await board.runFor(8_000)
@@ -33,7 +33,7 @@ test('a run with five servers: seeking is quick', async () => {
 })
 
 test('thousands of messages on their way: the view stays small, and says how many it hides', async () => {
-  const board = await SimulationBoard.open({ seed: 4 })
+  const board = await InteractiveSimulation.open({ seed: 4 })
   expect(board.act({ type: 'cut', from: 'client-1', to: 'n2', both: false })).toBeNull()
   const op = { type: 'get', key: 'x', at: 'n2' } as const
   for (let i = 0; i < 1_900; i++) board.act({ type: 'client', client: 'client-1', op })

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { VisitorAction } from '../../../../learn/page/board/action.ts'
-import { SimulationBoard } from '../../../../learn/page/board/board.ts'
+import { InteractiveSimulation } from '../../../../learn/page/board/board.ts'
 import type { MutantName } from '../../../../learn/page/board/mutants.ts'
 import { MUTANT_NAMES } from '../../../../learn/page/board/mutants.ts'
 import type { BoardOptions } from '../../../../learn/page/board/options.ts'
@@ -12,9 +12,9 @@ const COORDINATORS = ['coordinator-1', 'coordinator-2', 'coordinator-3']
  * below.
  */
 class Stage {
-  readonly board: SimulationBoard
+  readonly board: InteractiveSimulation
 
-  constructor(board: SimulationBoard) {
+  constructor(board: InteractiveSimulation) {
     this.board = board
   }
 
@@ -224,10 +224,12 @@ const STORIES: Record<MutantName, Story> = {
 const SEEDS = 12
 
 /** Tries seeds until the scenario of this mutant (a removed safety rule) shows its expected failure. */
-async function shown(name: MutantName): Promise<{ readonly seed: number; readonly board: SimulationBoard }> {
+async function shown(
+  name: MutantName,
+): Promise<{ readonly seed: number; readonly board: InteractiveSimulation }> {
   const { options, shows, run } = STORIES[name]
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const stage = new Stage(await SimulationBoard.open({ ...options, seed, mutant: name }))
+    const stage = new Stage(await InteractiveSimulation.open({ ...options, seed, mutant: name }))
     const told = await run(stage).then(
       () => true,
       () => false,
@@ -251,7 +253,7 @@ describe('a rule that is left out', () => {
       // For these four mutants, also check that the scenario passes when the safety rule is in place. For the
       // other rules, the simulator checks that.
       if (!['no-lease-check', 'tail-without-lease', 'no-fence', 'no-handoff'].includes(name)) return
-      const right = new Stage(await SimulationBoard.open({ ...options, seed }))
+      const right = new Stage(await InteractiveSimulation.open({ ...options, seed }))
       await run(right)
       expect(right.board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
     })

@@ -1,15 +1,15 @@
-/** Runs a scenario: a text from `SimulationBoard.toScenario`, or one that was written by hand. */
-import { SimulationBoard } from '../../../../learn/page/board/board.ts'
+/** Runs a scenario: a text from `InteractiveSimulation.toScenario`, or one that was written by hand. */
+import { InteractiveSimulation } from '../../../../learn/page/board/board.ts'
 import { SCENARIO_TEXT_HEADER, violatedInvariantNames } from '../../../../learn/page/board/scenario-text.ts'
-import { checkRecording, type RunRecording } from '../../../../learn/page/board/share-link.ts'
+import { type RunRecording, validateRunRecording } from '../../../../learn/page/board/share-link.ts'
 import { isValidationFailure, type ValidationFailure } from '../../../../learn/page/board/validate.ts'
-import type { BoardVerdict } from '../../../../learn/page/board/view.ts'
+import type { SimulationCheckerVerdict } from '../../../../learn/page/board/view.ts'
 
 const LINES_MAX = 10_000
 
 /** The results that a replay must reproduce. A field that is null is not checked. */
 interface Expected {
-  readonly conclusion: BoardVerdict['conclusion'] | null
+  readonly conclusion: SimulationCheckerVerdict['conclusion'] | null
   /** Names of the violated invariants, in order. `bug` stands for a violation without a name. */
   readonly violations: readonly string[] | null
   /** The hash of the run. It is valid only within one version of the code. */
@@ -31,7 +31,7 @@ export function parseScenario(text: string): Scenario | ValidationFailure {
     const wrong = parser.line(line)
     if (wrong !== null) return { error: `Line ${i + 1} of this scenario: ${wrong}.` }
   }
-  const recording = checkRecording(parser.options, parser.actions, parser.untilMs)
+  const recording = validateRunRecording(parser.options, parser.actions, parser.untilMs)
   if (isValidationFailure(recording)) return recording
   const { conclusion, violations, hash } = parser
   return { ...recording, expected: { conclusion, violations, hash } }
@@ -103,7 +103,7 @@ function parsed(json: string): unknown {
 /** Describes each expectation that was not met. The result is empty if all were met. */
 export function missed(
   expected: Expected,
-  seen: { readonly verdict: BoardVerdict; readonly hash: string },
+  seen: { readonly verdict: SimulationCheckerVerdict; readonly hash: string },
 ): string[] {
   const wrong: string[] = []
   const { conclusion, violations, hash } = expected
@@ -118,13 +118,13 @@ export function missed(
 
 interface ScenarioResult {
   /** The simulated cluster (board) after the run, or null if the text is not a valid scenario. */
-  readonly board: SimulationBoard | null
+  readonly board: InteractiveSimulation | null
   /** The expectations that were not met, or why the text is not a valid scenario. Empty on success. */
   readonly failures: readonly string[]
 }
 
 /**
- * Runs a text from `SimulationBoard.toScenario`, or one that was written by hand.
+ * Runs a text from `InteractiveSimulation.toScenario`, or one that was written by hand.
  *
  * @example
  * const { failures } = await runScenario(await readFile('stale-read.txt', 'utf8'))
@@ -133,6 +133,6 @@ export async function runScenario(text: string): Promise<ScenarioResult> {
   const scenario = parseScenario(text)
   if (isValidationFailure(scenario)) return { board: null, failures: [scenario.error] }
   const { options, actions, untilMs, expected } = scenario
-  const board = await SimulationBoard.open(options, actions, { untilMs })
+  const board = await InteractiveSimulation.open(options, actions, { untilMs })
   return { board, failures: missed(expected, { verdict: board.verdict, hash: board.hash }) }
 }

@@ -1,44 +1,47 @@
 import { describe, expect, test } from 'vitest'
-import { SimulationBoard } from '../../../../learn/page/board/board.ts'
-import type { BoardView, OperationView } from '../../../../learn/page/board/view.ts'
+import { InteractiveSimulation } from '../../../../learn/page/board/board.ts'
+import type { ClientOperationView, SimulatedClusterView } from '../../../../learn/page/board/view.ts'
 import { SCENARIO_START_MS } from '../../../../learn/page/chapters/actions.ts'
-import type { BoardScenario } from '../../../../learn/page/chapters/chapter.ts'
+import type { SimulatedClusterScenario } from '../../../../learn/page/chapters/chapter.ts'
 import { CHAPTERS } from '../../../../learn/page/chapters/chapters.ts'
 
 /** The outcome of a scenario, as the reader sees it. */
 interface Seen {
-  readonly board: SimulationBoard
-  readonly view: BoardView
+  readonly board: InteractiveSimulation
+  readonly view: SimulatedClusterView
   /** The operations in the order of their calls. */
-  readonly operations: readonly OperationView[]
+  readonly operations: readonly ClientOperationView[]
   /**
    * Returns the answers of the operations with this text. For an unanswered operation it returns the state.
    */
   said(text: string): readonly string[]
   tookMs(text: string): readonly number[]
   /** Returns the view `ms` milliseconds after the start of the scenario. */
-  at(ms: number): BoardView
-  replica(server: string, view?: BoardView): { epoch: number; role: string; last: number; commit: number }
+  at(ms: number): SimulatedClusterView
+  replica(
+    server: string,
+    view?: SimulatedClusterView,
+  ): { epoch: number; role: string; last: number; commit: number }
   readonly epochs: readonly string[]
 }
 
-function scenarioOf(chapter: number, id: string): BoardScenario {
+function scenarioOf(chapter: number, id: string): SimulatedClusterScenario {
   const scenario = CHAPTERS[chapter - 1]?.scenarios.find((each) => each.id === id)
   if (scenario?.kind !== 'board') throw new Error(`no board ${id} in chapter ${chapter}`)
   return scenario
 }
 
 /** Caches the runs: each scenario runs once, and several tests read its outcome. */
-const runs = new Map<BoardScenario, Promise<Seen>>()
+const runs = new Map<SimulatedClusterScenario, Promise<Seen>>()
 
-function run(scenario: BoardScenario): Promise<Seen> {
+function run(scenario: SimulatedClusterScenario): Promise<Seen> {
   const known = runs.get(scenario) ?? play(scenario)
   runs.set(scenario, known)
   return known
 }
 
-async function play({ options, actions, untilMs }: BoardScenario): Promise<Seen> {
-  const board = await SimulationBoard.open(options, actions, { untilMs })
+async function play({ options, actions, untilMs }: SimulatedClusterScenario): Promise<Seen> {
+  const board = await InteractiveSimulation.open(options, actions, { untilMs })
   const { view } = board
   const operations = view.clients
     .flatMap((client) => client.operations)

@@ -1,35 +1,35 @@
 /** Holds the sentences of the essay "CRAQ in five minutes" to the runs of the real code. */
 import { expect, test } from 'vitest'
-import { recordGuidedRun } from '../../../../learn/page/board/guided-run.ts'
+import { recordTutorialRun } from '../../../../learn/page/board/guided-run.ts'
 import {
-  BOTTLENECK_LOADS,
-  CRAQ_VERSUS_RAFT_LOADS,
-  type LoadFigureChoice,
+  BOTTLENECK_WORKLOAD_CHOICES,
+  CRAQ_VERSUS_RAFT_WORKLOADS,
   SHOWN_TIME_RANGE_MS,
+  type WorkloadChoice,
 } from '../../../../learn/page/essay/races.ts'
 import * as runs from '../../../../learn/page/essay/runs.ts'
-import { ProtocolLane } from '../../../../learn/page/race/lane.ts'
-import { busyFractionsAt, laneStatisticsAt } from '../../../../learn/page/race/record.ts'
+import { ProtocolRunSimulator } from '../../../../learn/page/race/lane.ts'
+import { protocolStatisticsAtTime, replicaBusyFractionsAtTime } from '../../../../learn/page/race/record.ts'
 
 const {
-  OPENING_SCENARIO,
+  OPENING_FIGURE_SCENARIO,
   CHAIN_SCENARIOS,
   CLEAN_AND_DIRTY_SCENARIOS,
-  WRONG_ANSWER_SCENARIOS,
+  INCORRECT_READ_SCENARIOS,
   DEAD_MEMBER_SCENARIOS,
   REMOVED_MEMBER_SCENARIOS,
 } = runs
 const TRIALS = [
-  OPENING_SCENARIO,
+  OPENING_FIGURE_SCENARIO,
   CHAIN_SCENARIOS,
   CLEAN_AND_DIRTY_SCENARIOS,
-  WRONG_ANSWER_SCENARIOS,
+  INCORRECT_READ_SCENARIOS,
   DEAD_MEMBER_SCENARIOS,
   REMOVED_MEMBER_SCENARIOS,
 ].flat()
 
 test.each(TRIALS)('$title: every sentence is true at its stop', async (trial) => {
-  const { board, stops } = await recordGuidedRun(trial)
+  const { board, stops } = await recordTutorialRun(trial)
   for (const { say, atMs, claims } of stops) {
     board.seek(atMs)
     for (const [i, claim] of claims.entries())
@@ -39,17 +39,18 @@ test.each(TRIALS)('$title: every sentence is true at its stop', async (trial) =>
 })
 
 /** Returns the median time and the busy shares of each protocol, at the moment of the verdict. */
-async function resultsOf(load: LoadFigureChoice | undefined) {
+async function resultsOf(load: WorkloadChoice | undefined) {
   if (load === undefined) throw new Error('the essay has no such load')
   const results = []
   for (const protocol of load.conditions.protocols) {
-    const lane = new ProtocolLane(protocol, load.conditions)
+    const lane = new ProtocolRunSimulator(protocol, load.conditions)
     for await (const _ of lane.run()) if (lane.recordedMs >= SHOWN_TIME_RANGE_MS.until) break
     const reading = [0, 1, 2].map(
-      (replica) => busyFractionsAt(lane.record, { replica, nowMs: SHOWN_TIME_RANGE_MS.until }).read,
+      (replica) =>
+        replicaBusyFractionsAtTime(lane.record, { replica, nowMs: SHOWN_TIME_RANGE_MS.until }).read,
     )
     results.push({
-      ms: laneStatisticsAt(lane.record, SHOWN_TIME_RANGE_MS.until)[load.shows].median ?? Number.NaN,
+      ms: protocolStatisticsAtTime(lane.record, SHOWN_TIME_RANGE_MS.until)[load.shows].median ?? Number.NaN,
       reading,
     })
   }
@@ -57,16 +58,19 @@ async function resultsOf(load: LoadFigureChoice | undefined) {
 }
 
 test('the tail keeps up with 100 reads a second but not with 500, and the others answer none', async () => {
-  const [[few], [many]] = [await resultsOf(BOTTLENECK_LOADS[0]), await resultsOf(BOTTLENECK_LOADS[1])]
+  const [[few], [many]] = [
+    await resultsOf(BOTTLENECK_WORKLOAD_CHOICES[0]),
+    await resultsOf(BOTTLENECK_WORKLOAD_CHOICES[1]),
+  ]
   expect(few?.ms).toBeLessThan(30)
   expect(many?.ms).toBeGreaterThan(100)
   expect(many?.reading.slice(0, 2)).toEqual([0, 0])
 })
 
 test.each([
-  { load: CRAQ_VERSUS_RAFT_LOADS[0], winner: 'CRAQ', times: 3 },
-  { load: CRAQ_VERSUS_RAFT_LOADS[1], winner: 'Raft', times: 1.2 },
-  { load: CRAQ_VERSUS_RAFT_LOADS[2], winner: 'Raft', times: 2 },
+  { load: CRAQ_VERSUS_RAFT_WORKLOADS[0], winner: 'CRAQ', times: 3 },
+  { load: CRAQ_VERSUS_RAFT_WORKLOADS[1], winner: 'Raft', times: 1.2 },
+  { load: CRAQ_VERSUS_RAFT_WORKLOADS[2], winner: 'Raft', times: 2 },
 ])('$load.title: $winner is $times times as fast', async ({ load, winner, times }) => {
   const [craq = Number.NaN, raft = Number.NaN] = (await resultsOf(load)).map(({ ms }) => ms)
   expect(load?.verdict).toMatch(new RegExp(`^${winner} wins`))

@@ -3,12 +3,12 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { LINEARIZABILITY_CHAPTER } from '../../../../learn/page/chapters/14-linearizability.ts'
 import {
-  barsToOperations,
+  barsToCheckerOperations,
   checkBarsLinearizable,
-  dragBar,
-  type OperationBar,
+  dragOperationBar,
+  type OperationTimeBar,
 } from '../../../../learn/page/chapters/bars.ts'
-import { readHistory } from '../../../../sim/checker/formats/read-history.ts'
+import { parseHistoryInAnyFormat } from '../../../../sim/checker/formats/read-history.ts'
 
 const EXAMPLES = join(import.meta.dirname, '../../../../docs/examples')
 const FILES = [
@@ -24,10 +24,10 @@ const histories = LINEARIZABILITY_CHAPTER.scenarios
 
 describe.each(histories)('$scenario.title', ({ scenario, file }) => {
   if (scenario.kind !== 'history') throw new Error('not a history')
-  const operations = barsToOperations(scenario.bars)
+  const operations = barsToCheckerOperations(scenario.bars)
 
   test('is the one in docs/examples', () => {
-    const example = readHistory(readFileSync(join(EXAMPLES, file), 'utf8'))
+    const example = parseHistoryInAnyFormat(readFileSync(join(EXAMPLES, file), 'utf8'))
     expect(new Set(operations)).toEqual(new Set(example.operations))
   })
 
@@ -38,7 +38,7 @@ describe.each(histories)('$scenario.title', ({ scenario, file }) => {
   test('wherever a bar is dragged, the checker marks culprits, or a line through all bars that never goes back', () => {
     for (const [moved, bar] of scenario.bars.entries())
       for (let by = -16; by <= 16; by += 8) {
-        const bars = scenario.bars.with(moved, dragBar(bar, 'whole', by))
+        const bars = scenario.bars.with(moved, dragOperationBar(bar, 'whole', by))
         const { isLinearizable, points, culprits } = checkBarsLinearizable(bars)
         const inside = bars.filter(({ from, to }, i) =>
           points.some(({ index, at }) => index === i && from <= at && at <= to),
@@ -57,8 +57,9 @@ describe.each(histories)('$scenario.title', ({ scenario, file }) => {
 function isRightAfter(number: 1 | 2, { by }: { by: number }) {
   const scenario = LINEARIZABILITY_CHAPTER.scenarios[number - 1]
   if (scenario?.kind !== 'history') throw new Error('not a history')
-  return checkBarsLinearizable(scenario.bars.map((bar, i) => (i === 3 ? dragBar(bar, 'whole', by) : bar)))
-    .isLinearizable
+  return checkBarsLinearizable(
+    scenario.bars.map((bar, i) => (i === 3 ? dragOperationBar(bar, 'whole', by) : bar)),
+  ).isLinearizable
 }
 
 test('what the chapter suggests to try', () => {
@@ -74,6 +75,6 @@ test.each([
   ['to', -99, 4, 7],
   ['to', 99, 4, 24],
 ] as const)('a bar from 4 to 10, dragged at "%s" by %d, lasts from %d to %d', (grip, by, from, to) => {
-  const bar: OperationBar = { client: 'R1', kind: 'read', value: 1, from: 4, to: 10 }
-  expect(dragBar(bar, grip, by)).toEqual({ ...bar, from, to })
+  const bar: OperationTimeBar = { client: 'R1', kind: 'read', value: 1, from: 4, to: 10 }
+  expect(dragOperationBar(bar, grip, by)).toEqual({ ...bar, from, to })
 })

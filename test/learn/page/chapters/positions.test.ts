@@ -3,18 +3,18 @@ import { CHAPTERS } from '../../../../learn/page/chapters/chapters.ts'
 import {
   adjacentSlidePosition,
   chapterSlides,
-  formatGuideAddress,
+  formatGuideUrlFragment,
   type GuidePosition,
-  parseGuideAddress,
+  parseGuideUrlFragment,
 } from '../../../../learn/page/chapters/position.ts'
 
-const at = (address: string) => parseGuideAddress(address) as GuidePosition
+const at = (address: string) => parseGuideUrlFragment(address) as GuidePosition
 
 test('every slide has an address that leads back to it, and every chapter has its answer', () => {
   for (const chapter of CHAPTERS) {
     expect(chapterSlides(chapter).indexOf('answer'), chapter.id).toBeGreaterThan(1)
     for (const slide of chapterSlides(chapter))
-      expect(at(formatGuideAddress({ chapter, slide, stop: 0 })).slide).toBe(slide)
+      expect(at(formatGuideUrlFragment({ chapter, slide, stop: 0 })).slide).toBe(slide)
   }
 })
 
@@ -25,12 +25,12 @@ test.each([
   ['7/old-clean/x', '7/old-clean'],
   ['07-old-clean-value/', '7'],
 ])('#%s is #%s', (typed, meant) => {
-  expect(formatGuideAddress(at(typed))).toBe(meant)
+  expect(formatGuideUrlFragment(at(typed))).toBe(meant)
 })
 
 test('a wrong address is told what there is', () => {
-  expect(parseGuideAddress('7/nothing')).toContain('question, old-clean, answer, ask')
-  expect(parseGuideAddress('%')).toContain('no such chapter')
+  expect(parseGuideUrlFragment('7/nothing')).toContain('question, old-clean, answer, ask')
+  expect(parseGuideUrlFragment('%')).toContain('no such chapter')
 })
 
 test('the slides continue across chapters', () => {

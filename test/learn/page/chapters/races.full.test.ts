@@ -1,44 +1,50 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { type ExperimentDescription, parseDescription } from '../../../../compare/description/description.ts'
-import { buildExperiment } from '../../../../compare/description/experiment.ts'
-import type { RaceScenario } from '../../../../learn/page/chapters/chapter.ts'
-import { applyConditionChanges, encodeConditionChanges } from '../../../../learn/page/race/changes.ts'
 import {
-  RACE_MS,
-  type RaceConditions,
+  type ExperimentDescription,
+  parseExperimentDescription,
+} from '../../../../compare/description/description.ts'
+import { buildExperiment } from '../../../../compare/description/experiment.ts'
+import type { ProtocolRaceScenario } from '../../../../learn/page/chapters/chapter.ts'
+import { applyRaceSettingChanges, encodeRaceSettingChanges } from '../../../../learn/page/race/changes.ts'
+import {
+  type ProtocolRaceSettings,
+  RACE_BASE_DURATION_MS,
   type RaceProtocolName,
-  type RaceRequest,
+  type RaceWorkloadRequest,
 } from '../../../../learn/page/race/conditions.ts'
-import { raceTestbedOptions, toRaceConditions } from '../../../../learn/page/race/experiment.ts'
-import { ProtocolLane } from '../../../../learn/page/race/lane.ts'
-import { RACE_SCENARIOS } from '../../../../learn/page/race/races.ts'
-import { laneStatisticsAt } from '../../../../learn/page/race/record.ts'
-import type { PrecomputedLaneViews } from '../../../../learn/page/race/stills.ts'
+import {
+  experimentToRaceSettings,
+  raceSettingsToTestbedOptions,
+} from '../../../../learn/page/race/experiment.ts'
+import { ProtocolRunSimulator } from '../../../../learn/page/race/lane.ts'
+import { PROTOCOL_RACE_SCENARIOS } from '../../../../learn/page/race/races.ts'
+import { protocolStatisticsAtTime } from '../../../../learn/page/race/record.ts'
+import type { PrecomputedProtocolPanels } from '../../../../learn/page/race/stills.ts'
 import { checkLinearizability } from '../../../../sim/checker/check.ts'
 import { eventsToOperations } from '../../../../sim/client/history.ts'
 
 async function run(
   protocol: RaceProtocolName,
-  conditions: RaceConditions,
-  untilMs = RACE_MS,
-): Promise<ProtocolLane> {
-  const lane = new ProtocolLane(protocol, conditions)
+  conditions: ProtocolRaceSettings,
+  untilMs = RACE_BASE_DURATION_MS,
+): Promise<ProtocolRunSimulator> {
+  const lane = new ProtocolRunSimulator(protocol, conditions)
   for await (const _ of lane.run()) if (lane.recordedMs >= untilMs) break
   return lane
 }
 
 /** Returns the numbers that the page displays for one protocol at a given time. */
-function viewOf(lane: ProtocolLane, nowMs: number) {
+function viewOf(lane: ProtocolRunSimulator, nowMs: number) {
   const { record, conditions } = lane
   const { figures, members, busy, flying } = lane.viewAt(nowMs)
   const { replicas } = conditions
   const given = record.answers.filter(({ atMs }) => atMs <= nowMs)
-  const isRecent = (kind: RaceRequest['kind']) => (request: RaceRequest) =>
+  const isRecent = (kind: RaceWorkloadRequest['kind']) => (request: RaceWorkloadRequest) =>
     request.kind === kind &&
     request.atMs > Math.max(nowMs - 1100, conditions.crash?.atMs ?? 0) &&
     request.atMs < nowMs - 100
-  const served = (kind: RaceRequest['kind']) => {
+  const served = (kind: RaceWorkloadRequest['kind']) => {
     const count = given.map(({ request }) => request).filter(isRecent(kind)).length
     return count === 0 ? 'none' : count === record.requests.filter(isRecent(kind)).length ? 'all' : 'some'
   }
@@ -80,11 +86,11 @@ const SHORT_NAMES: Partial<Record<RaceProtocolName, string>> = {
   'primary-backup': 'backup',
   'primary-backup-local': 'local',
 }
-const HEALTHY = toRaceConditions(fileOf('healthy'))
+const HEALTHY = experimentToRaceSettings(fileOf('healthy'))
 
 function fileOf(id: string): ExperimentDescription {
   const path = new URL(`../../../../compare/experiments/race/${id}.json`, import.meta.url)
-  return parseDescription(JSON.parse(readFileSync(path, 'utf8')))
+  return parseExperimentDescription(JSON.parse(readFileSync(path, 'utf8')))
 }
 
 /**
@@ -190,7 +196,7 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
 }
 
 /** The words with which the last stop of each race names its condition, and the settings that they mean. */
-const CONDITIONS: Record<string, readonly [string, Partial<RaceConditions>]> = {
+const CONDITIONS: Record<string, readonly [string, Partial<ProtocolRaceSettings>]> = {
   healthy: ['With three replicas and a light load', { replicas: 3, rate: 30 }],
   slow: ['If a follower is slow', { slow: 'second', slowness: 10 }],
   reads: ['At 360 requests a second and 1000 bytes', { rate: 360, valueBytes: 1000 }],
@@ -201,11 +207,14 @@ const CONDITIONS: Record<string, readonly [string, Partial<RaceConditions>]> = {
   rivals: ['Under a light load', { rate: 30, slowness: 1 }],
 }
 
-test.each(RACE_SCENARIOS)('$title: the verdict begins with its condition', ({ id, outcome, conditions }) => {
-  const [words, settings] = CONDITIONS[id] ?? ['a condition', {}]
-  expect(outcome.slice(0, words.length)).toBe(words)
-  expect(conditions).toMatchObject(settings)
-})
+test.each(PROTOCOL_RACE_SCENARIOS)(
+  '$title: the verdict begins with its condition',
+  ({ id, outcome, conditions }) => {
+    const [words, settings] = CONDITIONS[id] ?? ['a condition', {}]
+    expect(outcome.slice(0, words.length)).toBe(words)
+    expect(conditions).toMatchObject(settings)
+  },
+)
 
 test.each([
   ['writes', 'rate=60', 'At 60, or at 300 bytes, Raft wins', 'write', [140, 140, 78]],
@@ -214,21 +223,24 @@ test.each([
 ] as const)(
   '%s with %s has the other result that its verdict names',
   async (id, changes, words, kind, ms) => {
-    const race = RACE_SCENARIOS.find((each) => each.id === id)
+    const race = PROTOCOL_RACE_SCENARIOS.find((each) => each.id === id)
     expect(race?.outcome).toContain(words)
-    const conditions = applyConditionChanges(race?.conditions ?? HEALTHY, changes)
+    const conditions = applyRaceSettingChanges(race?.conditions ?? HEALTHY, changes)
     const medians: (number | null)[] = []
     for (const protocol of conditions.protocols.slice(0, ms.length))
-      medians.push(laneStatisticsAt((await run(protocol, conditions)).record, RACE_MS)[kind].median)
+      medians.push(
+        protocolStatisticsAtTime((await run(protocol, conditions)).record, RACE_BASE_DURATION_MS)[kind]
+          .median,
+      )
     expect(medians).toEqual(ms.map(about))
   },
 )
 
-test.each(RACE_SCENARIOS)(
+test.each(PROTOCOL_RACE_SCENARIOS)(
   '$title: each protocol is linearizable, and does what the stops and stills say',
   async (race) => {
     const { id, conditions, stops } = race
-    const lanes: ProtocolLane[] = []
+    const lanes: ProtocolRunSimulator[] = []
     for (const protocol of conditions.protocols) {
       const lane = await run(protocol, conditions)
       lanes.push(lane)
@@ -249,13 +261,13 @@ test.each(RACE_SCENARIOS)(
   },
 )
 
-test.each(RACE_SCENARIOS)(
+test.each(PROTOCOL_RACE_SCENARIOS)(
   '$title: the page simulates what the experiment file describes',
   ({ id, conditions }) => {
     const { contenders, points, costs } = buildExperiment(fileOf(id))
-    expect(conditions.protocols.map((protocol) => raceTestbedOptions(protocol, conditions))).toEqual(
-      contenders.map((contender) => ({ contender, point: points[0], costs })),
-    )
+    expect(
+      conditions.protocols.map((protocol) => raceSettingsToTestbedOptions(protocol, conditions)),
+    ).toEqual(contenders.map((contender) => ({ contender, point: points[0], costs })))
   },
 )
 
@@ -271,29 +283,29 @@ test.each(['hermes', 'abd'] as const)('%s goes on after a crash with writes in f
 
 test('a slow leader makes Raft slow, too', async () => {
   const { record } = await run('raft-lease', { ...HEALTHY, slowness: 10, slow: 'first' }, 200)
-  expect(laneStatisticsAt(record, 200).write.median).toBeGreaterThan(100)
+  expect(protocolStatisticsAtTime(record, 200).write.median).toBeGreaterThan(100)
 })
 
 test('a crash leaves the race before it as it was', async () => {
-  const before = async (crash: RaceConditions['crash']) =>
+  const before = async (crash: ProtocolRaceSettings['crash']) =>
     (await run('craq', { ...HEALTHY, crash }, 1100)).record.flights.filter(({ sentMs }) => sentMs < 1050)
   expect(await before({ position: 'first', atMs: 1050 })).toEqual(await before(null))
 })
 
 test('the address holds all changes of the conditions, and nonsense in it changes nothing', () => {
-  for (const { conditions: from } of RACE_SCENARIOS)
-    for (const { conditions: to } of RACE_SCENARIOS)
-      expect(applyConditionChanges(from, encodeConditionChanges({ from, to }))).toEqual(to)
+  for (const { conditions: from } of PROTOCOL_RACE_SCENARIOS)
+    for (const { conditions: to } of PROTOCOL_RACE_SCENARIOS)
+      expect(applyRaceSettingChanges(from, encodeRaceSettingChanges({ from, to }))).toEqual(to)
   const nonsense =
     'replicas=99&valueBytes=0&rate=0&rate=1e2&slowness=&slow=x&crash=last@-1&protocols=craq,x&__proto__=1&&='
-  expect(applyConditionChanges(HEALTHY, nonsense)).toEqual(HEALTHY)
+  expect(applyRaceSettingChanges(HEALTHY, nonsense)).toEqual(HEALTHY)
 })
 
-function encodeStills({ stops }: RaceScenario, lanes: readonly ProtocolLane[]): string {
+function encodeStills({ stops }: ProtocolRaceScenario, lanes: readonly ProtocolRunSimulator[]): string {
   const short = (_: string, value: unknown) => (typeof value === 'number' ? Number(value.toFixed(6)) : value)
   // A dot of the chart cannot show a difference of 5 %, and fewer distinct numbers make the page smaller.
   const coarse = (ms: number) => Math.round(1.1 ** Math.round(Math.log(ms) / Math.log(1.1)))
-  const lines = lanes.map((lane): PrecomputedLaneViews => {
+  const lines = lanes.map((lane): PrecomputedProtocolPanels => {
     const took = new Map(lane.record.answers.map(({ request, tookMs }) => [request, coarse(tookMs)]))
     return {
       protocol: lane.protocol,

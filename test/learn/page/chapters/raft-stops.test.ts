@@ -2,12 +2,12 @@
 import { expect, test } from 'vitest'
 import { RAFT_CHAPTER } from '../../../../learn/page/chapters/12-raft.ts'
 import { LINEARIZABILITY_CHAPTER } from '../../../../learn/page/chapters/14-linearizability.ts'
-import type { StageFrame, StageLogEntry } from '../../../../learn/page/stage/frame.ts'
+import type { SlideshowFrame, SlideshowLogEntry } from '../../../../learn/page/stage/frame.ts'
 
-const termsOf = (slots: readonly StageLogEntry[]) => `[${slots.map(({ text }) => text || '-').join(' ')}]`
+const termsOf = (slots: readonly SlideshowLogEntry[]) => `[${slots.map(({ text }) => text || '-').join(' ')}]`
 
 /** Lists what is true in a picture, such as `S2 leader 1`, `S2 [1 1]` or `S2>S1 heartbeat`. */
-const factsOf = ({ nodes, arrows, operations }: StageFrame): readonly string[] => [
+const factsOf = ({ nodes, arrows, operations }: SlideshowFrame): readonly string[] => [
   ...nodes.flatMap(({ id, role, term, slots, dropped, notes }) =>
     [`${role} ${term}`, termsOf(slots), `drops ${termsOf(dropped)}`, ...notes].map((fact) => `${id} ${fact}`),
   ),

@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest'
 import { CHAPTERS } from '../../../../learn/page/chapters/chapters.ts'
-import { electionFramesPerCandidate } from '../../../../learn/page/raft-board/elections.ts'
+import { simulateElectionPerCandidate } from '../../../../learn/page/raft-board/elections.ts'
 import {
-  fastLogBackupScene,
+  fastLogBacktrackingScene,
   forgottenVoteScene,
   lateSnapshotScene,
   longestLogMustNotWinScene,
 } from '../../../../learn/page/raft-board/scenes.ts'
-import { assignMessageRounds, type StageFrame } from '../../../../learn/page/stage/frame.ts'
+import { assignCausalRoundsToMessages, type SlideshowFrame } from '../../../../learn/page/stage/frame.ts'
 import { checkSceneLinearizable } from '../../../../learn/page/stage/verdict.ts'
 import {
   lockWithHerdEffectScene,
@@ -26,21 +26,21 @@ const stages = CHAPTERS.flatMap(({ id, scenarios }) =>
   ),
 )
 
-const last = (frames: readonly StageFrame[]) => {
+const last = (frames: readonly SlideshowFrame[]) => {
   const frame = frames.at(-1)
   if (frame === undefined) throw new Error('no frames')
   return frame
 }
-const nodeOf = (frame: StageFrame, id: string) => {
+const nodeOf = (frame: SlideshowFrame, id: string) => {
   const node = frame.nodes.find((each) => each.id === id)
   if (node === undefined) throw new Error(`no node ${id}`)
   return node
 }
-const logOf = (frame: StageFrame, id: string) =>
+const logOf = (frame: SlideshowFrame, id: string) =>
   nodeOf(frame, id)
     .slots.map(({ text }) => text)
     .join(' ')
-const captions = (frames: readonly StageFrame[]) => frames.map(({ caption }) => caption).join('\n')
+const captions = (frames: readonly SlideshowFrame[]) => frames.map(({ caption }) => caption).join('\n')
 
 describe.each(stages)('$name', ({ frames, expect: expected }) => {
   test('the checker says what the chapter says', () => {
@@ -73,7 +73,7 @@ test('a reply leaves after its request has arrived', () => {
     { from: 'b', to: 'a' },
     { from: 'a', to: 'ann' },
   ]
-  expect(assignMessageRounds(arrows)).toEqual([0, 0, 1, 2, 3])
+  expect(assignCausalRoundsToMessages(arrows)).toEqual([0, 0, 1, 2, 3])
 })
 
 describe('Raft on the board', () => {
@@ -101,7 +101,7 @@ describe('Raft on the board', () => {
     ['leader-has-term', ['4', '4']],
     ['log-too-short', []],
   ] as const)('fast backup, %s: one refusal, then all from 2 on', (which, dropped) => {
-    const frames = fastLogBackupScene(which)
+    const frames = fastLogBacktrackingScene(which)
     const refusals = frames.flatMap(({ arrows }) => arrows.filter(({ outcome }) => outcome === 'refused'))
     expect(refusals).toHaveLength(1)
     expect(frames.flatMap((frame) => nodeOf(frame, 'S1').dropped.map(({ text }) => text))).toEqual(dropped)
@@ -142,7 +142,7 @@ describe('Raft on the board', () => {
   })
 
   test('who can win, by the logs that the reader writes', () => {
-    const winners = (logs: Record<string, string>) => last(electionFramesPerCandidate(logs)).caption
+    const winners = (logs: Record<string, string>) => last(simulateElectionPerCandidate(logs)).caption
     expect(winners({ S1: '5 6 7', S2: '5 8', S3: '5 8' })).toContain('logs, S2 and S3 can be')
     expect(winners({ S1: '3', S2: '3 3 4', S3: '3 3 5' })).toContain('logs, S2 and S3 can be')
     expect(winners({ S1: '', S2: '', S3: '' })).toContain('logs, S1, S2 and S3 can be')
@@ -155,12 +155,12 @@ describe('Raft on the board', () => {
     [{ S1: '1 '.repeat(13), S2: '1', S3: '1' }, '13 entries'],
     [{ S1: '1' }, '1 servers'],
   ])('logs that cannot be: %o', (logs, reason) => {
-    expect(() => electionFramesPerCandidate(logs as Record<string, string>)).toThrow(reason)
+    expect(() => simulateElectionPerCandidate(logs as Record<string, string>)).toThrow(reason)
   })
 })
 
 describe('znodes', () => {
-  const reader = (frames: readonly StageFrame[]) => nodeOf(last(frames), 'reader').notes
+  const reader = (frames: readonly SlideshowFrame[]) => nodeOf(last(frames), 'reader').notes
 
   test('the ready file: mixed without a watch, whole with one, in both interleavings', () => {
     expect(reader(readyZnodeUnwatchedScene())).toEqual(['a = old', 'b = new'])

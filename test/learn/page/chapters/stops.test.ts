@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest'
-import { recordGuidedRun } from '../../../../learn/page/board/guided-run.ts'
+import { recordTutorialRun } from '../../../../learn/page/board/guided-run.ts'
 import { CHAPTERS } from '../../../../learn/page/chapters/chapters.ts'
-import { hasVersions, stopWhen } from '../../../../learn/page/chapters/stop-conditions.ts'
+import {
+  pauseTutorialWhen,
+  replicasHaveKeyVersions,
+} from '../../../../learn/page/chapters/stop-conditions.ts'
 
 /** The maximum length of a sentence. A longer one would need a third line on a lecture hall's screen. */
 const CHARACTERS_MAX = 130
@@ -13,7 +16,7 @@ const boards = CHAPTERS.flatMap(({ number, scenarios }) =>
 )
 
 test.each(boards)('$name: each stop says what the cores hold at that moment', async ({ scenario }) => {
-  const { board, stops } = await recordGuidedRun(scenario)
+  const { board, stops } = await recordTutorialRun(scenario)
   expect(stops.length).toBeGreaterThanOrEqual(5)
   expect(stops.length).toBeLessThanOrEqual(8)
   expect(board.verdict.conclusion).toBe(scenario.expect.verdict)
@@ -41,8 +44,8 @@ test.each(boards)('$name: each stop says what the cores hold at that moment', as
 })
 
 test('a stop that the cores never reach is refused', async () => {
-  const stops = [stopWhen('x is 5.', 'n1', hasVersions('n1', '5 clean'))]
-  await expect(recordGuidedRun({ options: {}, actions: [], fromMs: 0, untilMs: 300, stops })).rejects.toThrow(
-    'x is 5.',
-  )
+  const stops = [pauseTutorialWhen('x is 5.', 'n1', replicasHaveKeyVersions('n1', '5 clean'))]
+  await expect(
+    recordTutorialRun({ options: {}, actions: [], fromMs: 0, untilMs: 300, stops }),
+  ).rejects.toThrow('x is 5.')
 })

@@ -1,17 +1,20 @@
 import { expect, test } from 'vitest'
 import { ZOOKEEPER_CHAPTER } from '../../../../learn/page/chapters/13-zookeeper.ts'
-import type { StageFrame } from '../../../../learn/page/stage/frame.ts'
-import { counterScene } from '../../../../learn/page/znode-stage/counter.ts'
+import type { SlideshowFrame } from '../../../../learn/page/stage/frame.ts'
+import { znodeCounterScene } from '../../../../learn/page/znode-stage/counter.ts'
 import { lockWithHerdEffectScene } from '../../../../learn/page/znode-stage/locks.ts'
-import { movedWatchScene } from '../../../../learn/page/znode-stage/moved-watch.ts'
-import { REQUEST_BUILDERS, ScriptedEnsemble } from '../../../../learn/page/znode-stage/scripted-ensemble.ts'
+import { watchAfterReconnectScene } from '../../../../learn/page/znode-stage/moved-watch.ts'
+import {
+  ScriptedEnsemble,
+  ZOOKEEPER_REQUEST_BUILDERS,
+} from '../../../../learn/page/znode-stage/scripted-ensemble.ts'
 
 /** Lists, for each stop, the messages that one node receives. */
-const received = (frames: readonly StageFrame[], id: string) =>
+const received = (frames: readonly SlideshowFrame[], id: string) =>
   frames.map(({ arrows }) => arrows.flatMap(({ to, label }) => (to === id ? [label] : [])))
 
 /** Lists, for each stop, the nodes that have this note. */
-const noted = (frames: readonly StageFrame[], note: string) =>
+const noted = (frames: readonly SlideshowFrame[], note: string) =>
   frames.map(({ nodes }) => nodes.flatMap(({ id, notes }) => (notes.includes(note) ? [id] : [])).join(' '))
 
 test.each(ZOOKEEPER_CHAPTER.scenarios)('$id has five to eight stops', (scenario) => {
@@ -21,7 +24,7 @@ test.each(ZOOKEEPER_CHAPTER.scenarios)('$id has five to eight stops', (scenario)
 })
 
 test('of two writes with one version, the second is refused, and its repetition counts', () => {
-  const frames = counterScene()
+  const frames = znodeCounterScene()
   expect(received(frames, 'Ann')).toEqual([[], ['10, version 0'], ['version 1'], [], [], []])
   expect(received(frames, 'Bob')).toEqual([
     [],
@@ -38,7 +41,7 @@ test('of two writes with one version, the second is refused, and its repetition 
 })
 
 test('a watch is lost with its connection, and reports the missed change when it is set again', () => {
-  const frames = movedWatchScene()
+  const frames = watchAfterReconnectScene()
   expect(noted(frames, 'Bob watches /x')).toEqual(['Z2', '', '', '', '', 'Z1'])
   expect(noted(frames, '/x = new').indexOf('Z1 Z2')).toBe(2)
   expect(received(frames, 'Bob')).toEqual([['old'], [], [], [], ['watch: /x changed', 'ok'], ['new']])
@@ -57,7 +60,7 @@ test('in the herd, all waiting clients wake up, and one of them gets the lock', 
 
 function withX(): ScriptedEnsemble {
   const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'] })
-  stage.ask('Ann', REQUEST_BUILDERS.create('/x', 'old'))
+  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/x', 'old'))
   stage.apply('Z1')
   stage.apply('Z2')
   return stage
@@ -66,13 +69,13 @@ const bobGets = (stage: ScriptedEnsemble) => stage.takeReplies('Bob').map(({ tex
 
 test('a repeated read returns the old value for as long as the member lags', () => {
   const stage = withX()
-  stage.ask('Ann', REQUEST_BUILDERS.set('/x', 'new'))
+  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.set('/x', 'new'))
   stage.apply('Z1')
   for (const request of [
-    REQUEST_BUILDERS.get('/x'),
-    REQUEST_BUILDERS.get('/x'),
-    REQUEST_BUILDERS.sync('/x'),
-    REQUEST_BUILDERS.get('/x'),
+    ZOOKEEPER_REQUEST_BUILDERS.get('/x'),
+    ZOOKEEPER_REQUEST_BUILDERS.get('/x'),
+    ZOOKEEPER_REQUEST_BUILDERS.sync('/x'),
+    ZOOKEEPER_REQUEST_BUILDERS.get('/x'),
   ])
     stage.ask('Bob', request)
   expect(bobGets(stage)).toEqual(['old', 'old', 'ok', 'new'])
@@ -81,9 +84,9 @@ test('a repeated read returns the old value for as long as the member lags', () 
 test('a pipelined read sees the write before it, and not the write after it', () => {
   const stage = withX()
   for (const request of [
-    REQUEST_BUILDERS.set('/x', 'A'),
-    REQUEST_BUILDERS.get('/x'),
-    REQUEST_BUILDERS.set('/x', 'B'),
+    ZOOKEEPER_REQUEST_BUILDERS.set('/x', 'A'),
+    ZOOKEEPER_REQUEST_BUILDERS.get('/x'),
+    ZOOKEEPER_REQUEST_BUILDERS.set('/x', 'B'),
   ])
     stage.ask('Bob', request)
   expect(bobGets(stage)).toEqual([])

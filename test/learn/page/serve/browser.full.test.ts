@@ -2,7 +2,7 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { StudentBoardBackend } from '../../../../learn/grade/student-board.ts'
+import { LabPageBackend } from '../../../../learn/grade/student-board.ts'
 import { startLabServer } from '../../../../learn/page/serve/open-lab.ts'
 import { startBrowser } from '../../../support/browser.ts'
 import { handIn, PATIENCE_MS, solved } from '../../grade/students.ts'
@@ -103,7 +103,7 @@ test('the page shows a cluster live, a death, the story of it, and kills by its 
 })
 
 async function openBoard(file: string) {
-  const board = new StudentBoardBackend(() => loadSubmission(file, PATIENCE_MS), 2)
+  const board = new LabPageBackend(() => loadSubmission(file, PATIENCE_MS), 2)
   const lab = await startLabServer({
     port: 0,
     pageDirectory: `${PAGE}../student-page`,

@@ -13,10 +13,10 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import type { Scenario } from '../../../../learn/page/chapters/chapter.ts'
+import type { ChapterScenario } from '../../../../learn/page/chapters/chapter.ts'
 import { CHAPTERS } from '../../../../learn/page/chapters/chapters.ts'
-import { parseGuideAddress } from '../../../../learn/page/chapters/position.ts'
-import { renderSiteHtml } from '../../../../learn/page/guide-text.ts'
+import { parseGuideUrlFragment } from '../../../../learn/page/chapters/position.ts'
+import { renderGuideMarkdownForSite } from '../../../../learn/page/guide-text.ts'
 import { exportSite } from '../../../../learn/page/serve/export-site.ts'
 
 const DIST = join(import.meta.dirname, '../../../../dist')
@@ -34,7 +34,7 @@ function modesIn(folder: string): string[] {
   return [...new Set(names.map((name) => (statSync(join(folder, name)).mode & 0o777).toString(8)))].sort()
 }
 
-function stopCountOf(scenario: Scenario): number {
+function stopCountOf(scenario: ChapterScenario): number {
   if (scenario.kind === 'history') return 2
   return scenario.kind === 'stage' ? scenario.frames().length : scenario.stops.length
 }
@@ -61,7 +61,7 @@ test('the exported site has a picture without scripts for each stop, and all its
       /(?:href|src)="(?!https?:|data:)([^"#]*)#?([^"]*)"/g,
     )) {
       expect(existsSync(join(site, 'guide', file)), `${name}: ${file}`).toBe(true)
-      if (address) expect(parseGuideAddress(address)).toBeTypeOf('object')
+      if (address) expect(parseGuideUrlFragment(address)).toBeTypeOf('object')
     }
   }
   const oldClean = read('07-old-clean-value.html')
@@ -78,7 +78,7 @@ test('the exported site has a picture without scripts for each stop, and all its
 
 test('an image that a text refers to is part of the exported text', () => {
   const bytes = readFileSync(join(DIST, '../docs/page/race.png'), 'base64')
-  const html = renderSiteHtml('![a race](../page/race.png)')
+  const html = renderGuideMarkdownForSite('![a race](../page/race.png)')
   expect(html.includes(`<img src="data:image/png;base64,${bytes}" alt="a race">`)).toBe(true)
 })
 

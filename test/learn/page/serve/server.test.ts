@@ -4,8 +4,8 @@ import { connect as connectTcp } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, test } from 'vitest'
-import type { LiveEvent } from '../../../../learn/live/snapshot.ts'
-import { ClusterWatch } from '../../../../learn/live/watch-cluster.ts'
+import type { LiveStreamEvent } from '../../../../learn/live/snapshot.ts'
+import { ClusterStatusPoller } from '../../../../learn/live/watch-cluster.ts'
 import {
   type LabServerOptions,
   type RunningLabServer,
@@ -38,7 +38,7 @@ async function cluster() {
   return { ...processes, addresses: Object.values(processes).map(({ address }) => address) }
 }
 
-type Look = LiveEvent & { type: 'look' }
+type Look = LiveStreamEvent & { type: 'look' }
 
 /** Reads the stream until an event satisfies `wanted`. */
 async function until(opened: RunningLabServer, wanted: (event: Look) => boolean): Promise<Look> {
@@ -58,7 +58,7 @@ async function until(opened: RunningLabServer, wanted: (event: Look) => boolean)
         text = text.slice(end + 2)
         if (!line.startsWith('data: ')) continue
         looks++
-        const event = JSON.parse(line.slice(6)) as LiveEvent
+        const event = JSON.parse(line.slice(6)) as LiveStreamEvent
         if (event.type === 'look' && wanted(event)) return event
       }
     }
@@ -155,7 +155,7 @@ describe('a cluster', () => {
 
   test('of which a process answers late: it is no failure at once, but one after some time', async () => {
     const { 'coordinator-1': coordinator } = await cluster()
-    const watch = new ClusterWatch({ addresses: [coordinator.address] })
+    const watch = new ClusterStatusPoller({ addresses: [coordinator.address] })
     await expect.poll(async () => (await watch.look()).snapshot.coordinators).toHaveLength(1)
     coordinator.hangs = true
     const late = await watch.look()

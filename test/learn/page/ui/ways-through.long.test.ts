@@ -1,7 +1,7 @@
 /** A scenario must give the same run whether a visitor plays it, steps through it, or rewinds in between. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { SimulationBoard } from '../../../../learn/page/board/board.ts'
-import type { BoardScenario } from '../../../../learn/page/chapters/chapter.ts'
+import { InteractiveSimulation } from '../../../../learn/page/board/board.ts'
+import type { SimulatedClusterScenario } from '../../../../learn/page/chapters/chapter.ts'
 import { CHAPTERS } from '../../../../learn/page/chapters/chapters.ts'
 import { SimulationPlayer } from '../../../../learn/page/ui/run/simulation-player.ts'
 
@@ -40,11 +40,14 @@ const WAYS: Readonly<Record<string, (runner: SimulationPlayer, toMs: number) => 
 }
 
 /** The history of the clients, and the verdict on it. */
-const seenOn = (board: SimulationBoard | null) => ({ clients: board?.view.clients, verdict: board?.verdict })
+const seenOn = (board: InteractiveSimulation | null) => ({
+  clients: board?.view.clients,
+  verdict: board?.verdict,
+})
 
 /** Runs the actions of a scenario without a player. */
-const plainRun = ({ options, actions }: BoardScenario, untilMs: number) =>
-  SimulationBoard.open(
+const plainRun = ({ options, actions }: SimulatedClusterScenario, untilMs: number) =>
+  InteractiveSimulation.open(
     options,
     actions.filter(({ atMs }) => atMs <= untilMs),
     { untilMs },
