@@ -21,7 +21,7 @@ export interface TutorialPausePoint {
   readonly when: ClusterViewPredicate
   /**
    * Further conditions that must hold for the sentence `say` to be true.
-   * test/learn/page/chapters/stops.test.ts checks them when the scenario pauses here.
+   * test/learn/page/chapters/stops.full.test.ts checks them when the scenario pauses here.
    */
   readonly claims: readonly ClusterViewPredicate[]
 }

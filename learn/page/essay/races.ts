@@ -1,4 +1,4 @@
-/** The races of the essay. test/learn/page/chapters/essay.test.ts checks each verdict against its numbers. */
+/** The races of the essay. test/learn/page/chapters/essay.full.test.ts checks each verdict against its numbers. */
 import { LOAD_START_MS, type ProtocolRaceSettings, type RaceProtocolName } from '../race/conditions.ts'
 import { PROTOCOL_RACE_SCENARIOS } from '../race/races.ts'
 

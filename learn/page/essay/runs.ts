@@ -1,6 +1,6 @@
 /**
  * The told runs of the essay "CRAQ in five minutes". Each begins with the value A at all three servers.
- * test/learn/page/chapters/essay.test.ts checks each sentence against the run.
+ * test/learn/page/chapters/essay.full.test.ts checks each sentence against the run.
  */
 import type { TimedVisitorAction } from '../board/action.ts'
 import type { TutorialRunScript } from '../board/guided-run.ts'

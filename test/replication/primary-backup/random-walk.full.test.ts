@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { walk } from '../../support/chain-walk.ts'
 import { primaryBackup } from './stories.ts'
 
-// SEED=552 STEPS=300 npx vitest run test/replication/primary-backup/random-walk.test.ts repeats one walk, with its trace.
+// SEED=552 STEPS=300 npx vitest run test/replication/primary-backup/random-walk.full.test.ts repeats one walk, with its trace.
 const seed = Number(process.env['SEED'] ?? 0)
 const steps = Number(process.env['STEPS'] ?? 300)
 const factor = Number(process.env['WALKS'] ?? 1)
