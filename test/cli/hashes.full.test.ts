@@ -1,8 +1,11 @@
 /** Tests how the commands print hashes. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
+import { useCountedTime } from '../support/counted-time.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 import { catenary } from './run-catenary.ts'
+
+useCountedTime()
 
 let solo: SoloServer
 let client: Client

@@ -4,8 +4,11 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
+import { useCountedTime } from '../support/counted-time.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
 import { catenary, eachOf } from './run-catenary.ts'
+
+useCountedTime()
 
 const NAMES = ['n1', 'n2']
 const closers: (() => unknown)[] = []

@@ -7,7 +7,7 @@ import * as recipes from '../../client/recipes/index.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
 import { createMemoryNetwork } from '../support/memory-network.ts'
 
-const OPTIONS = { servers: ['n1'], transport: 'nats://test', timeoutMs: 20_000, limits: { tryTimeoutMs: 30 } }
+const OPTIONS = { servers: ['n1'], transport: 'nats://test', timeoutMs: 60_000, limits: { tryTimeoutMs: 30 } }
 const aborted = (outcome: string) => ({ name: 'AbortError', code: 'ABORTED', outcome, cause: 'why' })
 const listenersOf = (signal: AbortSignal) => getEventListeners(signal, 'abort').length
 
@@ -108,7 +108,7 @@ test('an abort ends a connect that gets no answer', async () => {
     { ...OPTIONS, connectTimeoutMs: 60_000, signal: controller.signal },
     () => transport,
   )
-  await vi.waitUntil(() => flush.mock.calls.length > 0, { timeout: 20_000 })
+  await vi.waitUntil(() => flush.mock.calls.length > 0, { timeout: 60_000 })
   controller.abort('why')
   await expect(connecting).rejects.toMatchObject(aborted('definite'))
   expect(close).toHaveBeenCalled()

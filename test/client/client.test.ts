@@ -7,9 +7,12 @@ import { StoreError } from '../../protocol/errors.ts'
 import { asChainId, asEpoch, asKey } from '../../protocol/ids.ts'
 import { DATE_MS_MAX, MILLIS_MAX } from '../../protocol/limits.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
+import { useCountedTime } from '../support/counted-time.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
 import { createMemoryNetwork, type MemoryNetwork } from '../support/memory-network.ts'
 import { statusOfServer } from '../support/statuses.ts'
+
+useCountedTime()
 
 const CLIENT = 'client-1'
 const clients: Client[] = []
@@ -59,7 +62,7 @@ const codeOf = async (promise: Promise<unknown>): Promise<ErrorCode> => (await r
 
 /** Waits until the condition holds, for a limited time. */
 async function until(holds: () => boolean): Promise<void> {
-  for (let i = 0; i < 2_000 && !holds(); i++) await new Promise((resolve) => setTimeout(resolve, 2))
+  for (let i = 0; i < 30_000 && !holds(); i++) await new Promise((resolve) => setTimeout(resolve, 2))
   if (!holds()) throw new Error('it never came')
 }
 

@@ -6,7 +6,10 @@ import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../client/connect.ts'
 import type { OperationMessage } from '../../client/diagnostics.ts'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
+import { useCountedTime } from '../support/counted-time.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
+
+useCountedTime()
 
 /** Starts two fake servers on real sockets, and a client that records its events. */
 async function start() {

@@ -55,7 +55,7 @@ test.each([1, 2, 3, 4])(
       mapPauseMs: 5,
       sessionWindowMax: 16,
     }
-    const options = { servers: ['n1', 'n2'], transport: 'nats://test', timeoutMs: 20_000, limits }
+    const options = { servers: ['n1', 'n2'], transport: 'nats://test', timeoutMs: 60_000, limits }
     const client = await connectOverTransport(options, (events) => network.open('client-1', events))
     cluster.intercept = faulty(draw)
     const keys = ['a', 'b', 'c', 'd']

@@ -3,7 +3,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { type Client, connect } from '../../client/index.ts'
 import * as recipes from '../../client/recipes/index.ts'
+import { useCountedTime } from '../support/counted-time.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
+
+useCountedTime()
 
 type Call = [method: string, ...args: unknown[]]
 

@@ -33,7 +33,7 @@ test('updates are applied once each while their slot moves away and back, and th
   ]
   for (const fault of faults) {
     const before = sums.length
-    await expect.poll(() => sums.length, { timeout: 20_000, interval: 5 }).toBeGreaterThan(before + 4)
+    await expect.poll(() => sums.length, { interval: 5 }).toBeGreaterThan(before + 4)
     await fault()
   }
   await Promise.all(adding)

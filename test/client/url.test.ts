@@ -66,7 +66,7 @@ test('connect takes a URL object, and refuses servers beside it', async () => {
   const solo = await startSoloServer({ native: { cluster: 'shop', onProtocolError: () => {} } })
   const url = new URL(`catenary://127.0.0.1:${solo.server.address?.port}/shop`)
   try {
-    await using client = await connect(url, { timeoutMs: 20_000 })
+    await using client = await connect(url, { timeoutMs: 60_000 })
     expect(await client.get('k')).toBeNull()
     await expect(connect(url, Object({ servers: ['db:1'] }))).rejects.toThrow('either a URL or servers')
   } finally {

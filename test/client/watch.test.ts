@@ -3,8 +3,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Client } from '../../client/client.ts'
 import { connectOverTransport } from '../../client/connect.ts'
 import type { Change, Watch } from '../../client/watch.ts'
+import { useCountedTime } from '../support/counted-time.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
 import { createMemoryNetwork } from '../support/memory-network.ts'
+
+useCountedTime()
 
 let cluster: FakeCluster
 let client: Client

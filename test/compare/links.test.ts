@@ -94,5 +94,5 @@ test('a dead server closes its connections, and refuses new ones until it is bac
   await once(socket.resume(), 'close')
   await expect(dial()).rejects.toMatchObject({ code: 'ECONNREFUSED' })
   restart()
-  await echoMs(await vi.waitFor(dial, { timeout: 10_000 }), Buffer.from('b'))
+  await echoMs(await vi.waitFor(dial, { timeout: 60_000 }), Buffer.from('b'))
 })

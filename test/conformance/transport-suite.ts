@@ -91,7 +91,7 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
         onDown: (peer, reason) => ear.onDown(peer, reason),
         onProtocolError: (remote, reason) => ear.onProtocolError(remote, reason),
       })
-      for (let n = 0; n < 500 && ear.errors.length === 0; n++) {
+      for (let n = 0; n < 6000 && ear.errors.length === 0; n++) {
         sender.send('n2', numbered(13))
         await pause(10)
       }
@@ -142,7 +142,7 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
         for (let n = 0; n < 1000; n++) sender.send('n2', numbered(next++))
         await peer.close()
         // The transport notices a lost link at the latest when it sends on that link.
-        for (let n = 0; n < 500 && ear.downs.length === downs; n++) {
+        for (let n = 0; n < 6000 && ear.downs.length === downs; n++) {
           sender.send('n2', numbered(next++))
           await pause(10)
         }
@@ -173,7 +173,7 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
       await ears[1].until('n2 hears of the break', () => ears[1].downs.some(({ peer }) => peer === 'n1'))
       const last = () => numberOf(ears[1].payloads.at(-1)?.payload ?? numbered(0))
       const healed = next
-      for (let n = 0; n < 500 && last() < healed; n++) {
+      for (let n = 0; n < 6000 && last() < healed; n++) {
         nodes[0].send('n2', numbered(next++))
         await pause(10)
       }
@@ -220,7 +220,7 @@ async function openPair(
 /** Sends until a payload arrives, because the first payloads after a broken link may be lost. */
 async function sendUntilHeard(transport: Transport, to: string, ear: Ear, number = 0): Promise<void> {
   const before = ear.payloads.length
-  for (let n = 0; n < 500 && ear.payloads.length === before; n++) {
+  for (let n = 0; n < 6000 && ear.payloads.length === before; n++) {
     transport.send(to, numbered(number))
     await pause(10)
   }

@@ -2,10 +2,13 @@
  * Tests the limits on the resources that one client, and all clients together, can use at the Redis listener.
  */
 import { connect, type Socket } from 'node:net'
-import { afterEach, describe, expect, test, vi } from 'vitest'
+import { afterEach, describe, expect, test } from 'vitest'
 import { type AccessGrant, grantFromText, type Principal } from '../../protocol/access.ts'
 import type { RedisAuthenticator } from '../../redis/access/logins.ts'
+import { useCountedTime } from '../support/counted-time.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
+
+useCountedTime()
 
 const MIB = 1024 * 1024
 const open: { close(): unknown }[] = []
@@ -168,9 +171,9 @@ test('what replies hold in all connections together has a bound, which a transac
   expect(await execute(3, 60)).toMatch(
     /^-OOM the replies of all clients together have more than 3145728 bytes/,
   )
-  await vi.waitFor(() => expect(solo.listener.heldReplies.bytes).toBe(0))
+  await expect.poll(() => solo.listener.heldReplies.bytes).toBe(0)
   expect(await execute(1, MIB)).toMatch(/^\*1\r\n\$1048576\r\n/)
-  await vi.waitFor(() => expect(solo.listener.heldReplies.bytes).toBe(0))
+  await expect.poll(() => solo.listener.heldReplies.bytes).toBe(0)
 })
 
 test('a client may send a whole pipeline before it reads the first reply', async () => {

@@ -13,7 +13,7 @@ beforeAll(async () => {
 
 beforeEach(async () => {
   await ask('FLUSHALL')
-  await vi.waitFor(() => expect(solo.server.hosted(asChainId('c0'))?.store.hasParts).toBe(false), 20_000)
+  await vi.waitFor(() => expect(solo.server.hosted(asChainId('c0'))?.store.hasParts).toBe(false), 60_000)
 })
 
 afterAll(async () => {

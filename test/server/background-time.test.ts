@@ -66,7 +66,7 @@ test('chains whose steps are slow make one in an iteration, one chain after anot
       server.learnConfig({ chain, epoch: asEpoch(1), members, joining: null, slots: [[i, i]] }),
     ),
   )
-  await expect.poll(() => steps.flat().length, { timeout: 20_000 }).toBe(6)
+  await expect.poll(() => steps.flat().length).toBe(6)
   await server.stop()
   expect(steps.filter((made) => made.length > 0)).toEqual([...chains, ...chains].map((chain) => [chain]))
 })

@@ -9,6 +9,9 @@ import { ClusterMembershipAgent } from '../../server/membership/membership.ts'
 import type { DataServerForMembership } from '../../server/membership/membership-ports.ts'
 import { Ensemble, eventually } from '../coordinator/process/ensemble.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
+import { useCountedTime } from '../support/counted-time.ts'
+
+useCountedTime()
 
 /**
  * Creates only the part of a data server that registers at the coordinators and holds the lease. The rest of

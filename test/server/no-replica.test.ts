@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
+import { useCountedTime } from '../support/counted-time.ts'
 import { startSoloServer } from '../support/solo-server.ts'
+
+useCountedTime()
 
 /**
  * Regression test. A server sends the cluster map in a step at the end of each event loop iteration. In the

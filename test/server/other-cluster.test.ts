@@ -4,7 +4,10 @@ import { connect } from '../../client/index.ts'
 import { encodeChainPayloads } from '../../protocol/codec/chain-codec.ts'
 import { asChainId, asEpoch } from '../../protocol/ids.ts'
 import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
+import { useCountedTime } from '../support/counted-time.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
+
+useCountedTime()
 
 const cluster = 'same-name'
 const C0 = asChainId('c0')

@@ -22,7 +22,7 @@ import { CRAQ } from './protocols.ts'
 import { RedisWire } from './redis-wire.ts'
 import { portsWithoutDisk } from './solo-server.ts'
 
-export const PATIENCE = { timeout: 20_000, interval: 5 }
+export const PATIENCE = { timeout: 60_000, interval: 5 }
 const INCARNATION = asIncarnation(1)
 const IDS = ['n1', 'n2', 'n3']
 

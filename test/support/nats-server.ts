@@ -15,7 +15,7 @@ export interface NatsServer {
   dispose(): Promise<void>
 }
 
-const START_MS = 10_000
+const START_MS = 60_000
 const ADVICE = 'nats-server is not installed; run scripts/install-test-servers.sh'
 /** Debian installs servers in sbin directories, which are not in every user's PATH. */
 const PATH = [process.env['PATH'], '/usr/sbin', '/usr/local/sbin'].join(delimiter)

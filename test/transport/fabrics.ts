@@ -23,6 +23,12 @@ export interface Fabric {
   stop(): Promise<void>
 }
 
+/**
+ * Options with which both ends wait a minute for a handshake. A transport drops its waiting payloads when a
+ * handshake times out, and a test that sends only once would then wait in vain.
+ */
+export const PATIENT_HANDSHAKE = { helloTimeoutMs: 60_000, connectTimeoutMs: 60_000 }
+
 /** Records what a node has received, and lets a test wait for more. */
 export class Ear implements TransportEvents {
   readonly payloads: { from: string; payload: Uint8Array; principal: Principal }[] = []
@@ -66,7 +72,7 @@ export class Ear implements TransportEvents {
   }
 
   /** Resolves when `holds` returns true. It is checked after every event. */
-  until(what: string, holds: () => boolean, timeoutMs = 10_000): Promise<void> {
+  until(what: string, holds: () => boolean, timeoutMs = 60_000): Promise<void> {
     if (holds()) return Promise.resolve()
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => reject(new Error(`not within ${timeoutMs} ms: ${what}`)), timeoutMs)
@@ -143,6 +149,7 @@ export async function createTcpFabric(): Promise<Fabric> {
         port: 0,
         events,
         limits,
+        ...PATIENT_HANDSHAKE,
       })
       servers.set(self, server)
       if (!relays.has(self)) relays.set(self, await startRelay(() => addressOf(self)))
@@ -151,7 +158,7 @@ export async function createTcpFabric(): Promise<Fabric> {
       return server
     },
     async openClient(self, events, limits = {}) {
-      const client = openTcpClientTransport({ self, cluster: 'test', events, limits })
+      const client = openTcpClientTransport({ self, cluster: 'test', events, limits, ...PATIENT_HANDSHAKE })
       all.push(client)
       introduce(client)
       return client

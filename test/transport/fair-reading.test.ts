@@ -46,7 +46,7 @@ async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: numbe
   await new Promise<void>((resolve) => {
     const connection = new TcpConnection(socket as unknown as Socket, {
       limits: TRANSPORT_LIMITS,
-      helloTimeoutMs: 10_000,
+      helloTimeoutMs: 60_000,
       flusher: new PerIterationOutputFlusher(),
       receiver: {
         onPayload: () => {

@@ -61,7 +61,8 @@ test('two nodes that answer each other for ever leave the event loop alive', asy
   })
   const b = network.open('b', { onPayload: (from, payload) => b.send(from, payload), onDown: () => {} })
   a.send('b', numbered(0))
+  // Polling needs timers, which fire only if the event loop is alive.
+  await expect.poll(() => answers, { interval: 5 }).toBeGreaterThan(100)
   await new Promise((resolve) => setTimeout(resolve, 5))
   await Promise.all([a.close(), b.close()])
-  expect(answers).toBeGreaterThan(100)
 })

@@ -24,7 +24,7 @@ import {
   type TcpListenOptions,
 } from '../../transport/tcp.ts'
 import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
-import { Ear, numbered, numberOf } from './fabrics.ts'
+import { Ear, numbered, numberOf, PATIENT_HANDSHAKE } from './fabrics.ts'
 
 const open: { close(): unknown }[] = []
 afterEach(async () => {
@@ -79,7 +79,7 @@ function proofOf(secret = SECRET): LinkAuthentication {
 }
 
 async function listen(self: string, to: Ear, more: Partial<TcpListenOptions>): Promise<ListeningTransport> {
-  const options = { self, cluster: 'test', host: '127.0.0.1', port: 0, events: to }
+  const options = { self, cluster: 'test', host: '127.0.0.1', port: 0, events: to, ...PATIENT_HANDSHAKE }
   const transport = await openTcpServerTransport({ ...options, ...more })
   open.push(transport)
   return transport
@@ -99,7 +99,7 @@ interface Client {
 /** Opens a client, which immediately sends a payload to n1. */
 function dial(self: string, credentials: Credentials | undefined, to = n1): Client {
   const own = new Ear()
-  const options = { self, cluster: 'test', events: own }
+  const options = { self, cluster: 'test', events: own, ...PATIENT_HANDSHAKE }
   const transport = openTcpClientTransport({ ...options, ...(credentials !== undefined && { credentials }) })
   open.push(transport)
   transport.setAddress('n1', to.address)
@@ -232,6 +232,7 @@ describe('who does not is refused', () => {
         cluster: 'test',
         events: ears.client,
         credentials: ANNS,
+        ...PATIENT_HANDSHAKE,
       })
       open.push(transport)
       transport.setAddress('n1', impostor.address)

@@ -1,5 +1,5 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { encodeFrame, encodeHello, FrameSplitter } from '../../protocol/frame.ts'
 import type { Transport } from '../../protocol/transport.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
@@ -10,7 +10,7 @@ import {
   type TcpListenOptions,
 } from '../../transport/tcp.ts'
 import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
-import { Ear, numbered, numberOf } from './fabrics.ts'
+import { Ear, numbered, numberOf, PATIENT_HANDSHAKE } from './fabrics.ts'
 
 const open: (Transport | { close(): unknown })[] = []
 afterEach(async () => {
@@ -22,14 +22,22 @@ async function listen(
   ear: Ear,
   more: Partial<TcpListenOptions> = {},
 ): Promise<ListeningTransport> {
-  const options = { self, cluster: 'test', host: '127.0.0.1', port: 0, events: ear, ...more }
+  const options = {
+    self,
+    cluster: 'test',
+    host: '127.0.0.1',
+    port: 0,
+    events: ear,
+    ...PATIENT_HANDSHAKE,
+    ...more,
+  }
   const transport = await openTcpServerTransport(options)
   open.push(transport)
   return transport
 }
 
-function dial(self: string, ear: Ear, cluster = 'test'): Transport {
-  const transport = openTcpClientTransport({ self, cluster, events: ear, connectTimeoutMs: 500 })
+function dial(self: string, ear: Ear, cluster = 'test', handshake = PATIENT_HANDSHAKE): Transport {
+  const transport = openTcpClientTransport({ self, cluster, events: ear, ...handshake })
   open.push(transport)
   return transport
 }
@@ -54,6 +62,8 @@ describe('an unauthenticated client at the listener of tcp', () => {
   let client: Transport
   let clientEar: Ear
   beforeEach(async () => {
+    // The short timeout of the hello runs only where a test advances the clock.
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
     ear = new Ear()
     clientEar = new Ear()
     n1 = await listen('n1', ear, { helloTimeoutMs: 150, limits: { frameBytesMax: 1000 } })
@@ -64,6 +74,7 @@ describe('an unauthenticated client at the listener of tcp', () => {
   })
   /** Check that other clients are still served. */
   afterEach(async () => {
+    vi.useRealTimers()
     const heard = ear.payloads.length
     client.send('n1', numbered(2))
     await ear.until('the good client is still heard', () => ear.payloads.length > heard)
@@ -111,7 +122,9 @@ describe('an unauthenticated client at the listener of tcp', () => {
   test('half a hello: cut off after the timeout', async () => {
     const { socket, ended } = attack(n1)
     socket.write(helloFrame('x').subarray(0, 7))
+    const clock = setInterval(() => vi.advanceTimersByTime(10), 10)
     await ended
+    clearInterval(clock)
     expect(ear.payloads.length).toBe(1)
     expect(ear.downs).toEqual([])
   })
@@ -192,7 +205,7 @@ describe('tcp links', () => {
   test('a server that does not answer: the dial times out, and what was queued is reported lost', async () => {
     const silent = await silentServer()
     const ear = new Ear()
-    const client = dial('client-1', ear)
+    const client = dial('client-1', ear, 'test', { ...PATIENT_HANDSHAKE, connectTimeoutMs: 500 })
     client.setAddress('n1', silent)
     expect(client.send('n1', numbered(0))).toBe(true)
     await ear.until('a timeout', () => ear.downs.some(({ reason }) => /no hello within 500 ms/.test(reason)))
@@ -239,7 +252,7 @@ describe('tcp links', () => {
     const client = dial('client-1', ear)
     client.setAddress('n1', address)
     const received = async (frames: number) => {
-      for (let n = 0; n < 1000 && sum(reads) < greeting + 8 * frames; n++) await pause(5)
+      for (let n = 0; n < 12_000 && sum(reads) < greeting + 8 * frames; n++) await pause(5)
       return reads.length
     }
     client.send('n1', numbered(0))

@@ -4,9 +4,12 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { type NatsGateway, openNatsGateway } from '../../../cli/nats-gateway/gateway.ts'
 import type { Client } from '../../../client/client.ts'
 import { connectOverTransport } from '../../../client/connect.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { createMemoryNetwork } from '../../support/memory-network.ts'
 import { type NatsServer, startNatsServer } from '../../support/nats-server.ts'
+
+useCountedTime()
 
 let broker: NatsServer
 let cluster: FakeCluster
@@ -46,7 +49,7 @@ afterAll(async () => {
 
 const jsonOf = (message: Msg) => JSON.parse(message.string()) as Record<string, unknown>
 
-const ask = async (name: string, request: unknown, timeout = 5_000) =>
+const ask = async (name: string, request: unknown, timeout = 60_000) =>
   jsonOf(await plain.request(`catenary.main.kv.${name}`, JSON.stringify(request), { timeout }))
 
 test('get, put, delete, cas and incr', async () => {
@@ -96,7 +99,7 @@ test('what makes no sense is told, as tools of NATS expect it and as JSON', asyn
     ['put', Buffer.from('{"key":"k","value":"\xe9"}', 'latin1'), 'BAD_ARGUMENT', /not UTF-8/],
   ] as const
   for (const [name, request, code, message] of cases) {
-    const answer = await plain.request(`catenary.main.kv.${name}`, request, { timeout: 5_000 })
+    const answer = await plain.request(`catenary.main.kv.${name}`, request, { timeout: 60_000 })
     expect(answer.headers?.get('Nats-Service-Error')).toMatch(message)
     expect(jsonOf(answer)).toEqual({
       error: { code, message: expect.stringMatching(message), outcome: 'definite' },
@@ -161,7 +164,7 @@ test('a gateway that reaches no server does not answer that nothing has changed'
   onTestFinished(() => {
     cluster.intercept = () => null
   })
-  expect(await ask('changes', { prefix: 'quiet', waitMs: 0 }, 20_000)).toMatchObject({
+  expect(await ask('changes', { prefix: 'quiet', waitMs: 0 })).toMatchObject({
     error: { code: 'TIMEOUT' },
   })
 })

@@ -11,7 +11,10 @@ import { openCoordinatorClient } from '../../../client/coordinator/session-clien
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
 import { encodeReply } from '../../../protocol/zookeeper/packets.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
 import { bytes, FakeMember, PASSWORD, stat, text } from './fake-member.ts'
+
+useCountedTime()
 
 let members: FakeMember[]
 let clients: CoordinatorClient[]

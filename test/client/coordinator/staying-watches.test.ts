@@ -2,7 +2,10 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { CoordinatorClient, WatchEvent } from '../../../client/coordinator/api.ts'
 import { coordinator } from '../../../client/coordinator/client.ts'
 import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
 import { type FakeConnection, FakeMember } from './fake-member.ts'
+
+useCountedTime()
 
 let member: FakeMember
 let client: CoordinatorClient

@@ -10,7 +10,10 @@ import {
   watchConfiguration,
 } from '../../../client/recipes/configuration.ts'
 import { eventually } from '../../coordinator/process/ensemble.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
 import { World } from './world.ts'
+
+useCountedTime()
 
 let world: World
 let reader: CoordinatorClient

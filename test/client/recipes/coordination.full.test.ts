@@ -8,7 +8,10 @@ import { joinGroup, watchGroup } from '../../../client/recipes/group.ts'
 import { dequeue, enqueue } from '../../../client/recipes/queue.ts'
 import { announce, meet, openRendezvous } from '../../../client/recipes/rendezvous.ts'
 import { eventually } from '../../coordinator/process/ensemble.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
 import { World } from './world.ts'
+
+useCountedTime()
 
 let world: World
 beforeAll(async () => {

@@ -20,7 +20,10 @@ import {
   readWithReady,
 } from '../../../client/recipes/index.ts'
 import { eventually } from '../../coordinator/process/ensemble.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
 import { World } from './world.ts'
+
+useCountedTime()
 
 let world: World
 beforeAll(async () => {

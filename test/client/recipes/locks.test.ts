@@ -5,7 +5,10 @@ import type { HeldZnode } from '../../../client/recipes/held-znode.ts'
 import { acquireLock, acquireSimpleLock } from '../../../client/recipes/lock.ts'
 import { acquireReadLock, acquireWriteLock } from '../../../client/recipes/read-write-lock.ts'
 import { eventually } from '../../coordinator/process/ensemble.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
 import { aborted, World } from './world.ts'
+
+useCountedTime()
 
 let world: World
 beforeAll(async () => {

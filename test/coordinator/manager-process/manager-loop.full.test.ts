@@ -6,8 +6,11 @@ import type { Manager } from '../../../coordinator/manager-process/manager-loop.
 import { startManager } from '../../../coordinator/manager-process/start-manager.ts'
 import { parseChainConfigJson } from '../../../protocol/chain-config.ts'
 import { asChainId } from '../../../protocol/ids.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
 import { PretendServer } from './pretend-server.ts'
 import { TinyCoordinator } from './tiny-coordinator.ts'
+
+useCountedTime()
 
 let zk: TinyCoordinator
 let managers: Manager[]

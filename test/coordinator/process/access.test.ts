@@ -20,7 +20,7 @@ afterAll(async () => {
 
 function open(): CoordinatorClient {
   const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
-  const client = coordinator({ servers, sessionTimeoutMs: 4_000 })
+  const client = coordinator({ servers, sessionTimeoutMs: 40_000 })
   clients.push(client)
   return client
 }

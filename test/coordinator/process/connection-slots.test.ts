@@ -8,9 +8,12 @@ import { type CoordinatorClient, coordinator } from '../../../client/coordinator
 import { startManager } from '../../../coordinator/manager-process/start-manager.ts'
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import { deriveZnodeAuthAndAcl } from '../../../runtime/security/znode-access.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
 import { expectGuarded } from '../../support/quota-guard.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { Disconnected, Expired, RawClient } from './raw-client.ts'
+
+useCountedTime()
 
 const CONNECTION_SLOTS = 5
 /** A long session timeout, because these clients send no pings. */

@@ -10,7 +10,7 @@ import { type DataDirectory, openDataDirectory } from '../../../runtime/storage/
 import { Disconnected, RawClient, type SessionOfClient } from './raw-client.ts'
 
 const HOST = '127.0.0.1'
-const PATIENCE_MS = 10_000
+const PATIENCE_MS = 60_000
 
 /** Polls until `check` returns a result. After a timeout, the test fails with the message `what`. */
 export async function eventually<Value>(

@@ -10,8 +10,11 @@ import {
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import { openDataDirectory } from '../../../runtime/storage/data-directory.ts'
 import { openWal } from '../../../runtime/storage/wal/wal.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { Disconnected, type RawClient } from './raw-client.ts'
+
+useCountedTime()
 
 const EPHEMERAL = 1
 
@@ -27,7 +30,7 @@ async function start(options: Partial<CoordinatorOptions> = {}): Promise<Ensembl
 async function resume(client: RawClient, number: number): Promise<RawClient> {
   await client.closed
   const { session, lastZxid } = client
-  return ensemble.connect(number, { session, lastZxid, timeoutMs: 4_000 })
+  return ensemble.connect(number, { session, lastZxid })
 }
 
 test.each(['leader', 'follower'] as const)(
@@ -81,7 +84,8 @@ test('when the leader stops, no acknowledged write is lost, and each client whos
 })
 
 test('whoever greets a member just after the death of the leader is not turned away', async () => {
-  await start()
+  // The election must end within 40 ticks, and its votes wait for the disk, which may be busy.
+  await start({ tickMs: 100 })
   const leader = await ensemble.leader()
   const follower = (leader % 3) + 1
   await ensemble.down(leader)
@@ -102,7 +106,7 @@ test('a connection without unanswered writes outlives a change of leader', async
 
 test('a restart of all members keeps the tree, the sessions and their passwords', async () => {
   await start()
-  const client = await ensemble.connect(1, { timeoutMs: 10_000 })
+  const client = await ensemble.connect(1)
   await client.create('/kept', 'value')
   await client.create('/kept/ephemeral', '', EPHEMERAL)
   for (const number of ensemble.numbers) await ensemble.down(number)
@@ -118,7 +122,7 @@ test('a member that was away for long gets a snapshot, and then everything else'
   await start({ snapshotEntries: 200, raftLimits })
   const away = await ensemble.follower()
   await ensemble.down(away)
-  const client = await ensemble.connect(await ensemble.leader(), { timeoutMs: 10_000 })
+  const client = await ensemble.connect(await ensemble.leader())
   await client.create('/data')
   await Promise.all(Array.from({ length: 1_000 }, (_, n) => client.create(`/data/${n}`, 'x'.repeat(100))))
   const leader = await ensemble.leader()

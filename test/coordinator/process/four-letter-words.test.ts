@@ -1,8 +1,11 @@
 import { connect } from 'node:net'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { DEFAULT_ENABLED_ADMIN_COMMANDS } from '../../../coordinator/zookeeper/four-letter-words.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import type { RawClient } from './raw-client.ts'
+
+useCountedTime()
 
 let ensemble: Ensemble
 let client: RawClient

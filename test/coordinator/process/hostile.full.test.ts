@@ -2,8 +2,11 @@ import { connect } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Address } from '../../../protocol/transport.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { Disconnected, type RawClient } from './raw-client.ts'
+
+useCountedTime()
 
 /** A long session timeout, because these clients send no pings. */
 const LONG = { timeoutMs: 40_000 }

@@ -21,7 +21,7 @@ beforeAll(async () => {
 afterAll(() => ensemble.stop())
 
 test('they serve', async () => {
-  const client = await ensemble.connect(2, { timeoutMs: 10_000 })
+  const client = await ensemble.connect(2)
   await client.create('/a', 'x')
 })
 

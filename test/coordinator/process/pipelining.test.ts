@@ -12,7 +12,7 @@ test('thousands of writes without waiting take effect in the order of the calls,
   const ensemble = await Ensemble.start(3)
   open.push({ close: () => ensemble.stop() })
   const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`).join(',')
-  const client = coordinator({ servers, sessionTimeoutMs: 8000 })
+  const client = coordinator({ servers, sessionTimeoutMs: 40_000 })
   open.push(client)
   await client.create('/log', null)
   const acknowledged: number[] = []

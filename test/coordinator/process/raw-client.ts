@@ -82,7 +82,8 @@ export class RawClient {
       readOnly?: boolean | null
     } = {},
   ): Promise<RawClient> {
-    const { session, timeoutMs = 4_000, lastZxid = 0, readOnly = false } = options
+    // This client sends no pings, so by default it asks for the longest session that a coordinator grants.
+    const { session, timeoutMs = 40_000, lastZxid = 0, readOnly = false } = options
     const socket = connect(address.port, address.host)
     const splitter = new PacketSplitter(64 * 1024 * 1024)
     let client: RawClient | null = null

@@ -8,7 +8,10 @@ import {
   placeholderElectionPort,
 } from '../../../coordinator/znodes/ensemble-rows.ts'
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
 import { Ensemble, eventually } from './ensemble.ts'
+
+useCountedTime()
 
 const CONFIG = '/zookeeper/config'
 const open: { close(): Promise<void> }[] = []

@@ -1,8 +1,11 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { RawClient, textOf, utf8 } from './raw-client.ts'
+
+useCountedTime()
 
 const ACL = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }]
 

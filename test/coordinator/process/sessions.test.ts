@@ -1,7 +1,11 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { nodeTimers } from '../../../client/node-timers.ts'
 import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { Disconnected, Expired, type RawClient } from './raw-client.ts'
+
+useCountedTime()
 
 const EPHEMERAL = 1
 const TIMEOUT_MS = 1_000
@@ -19,7 +23,7 @@ afterAll(() => ensemble.stop())
 test('an ephemeral outlives its connection, not its session, and its watchers hear of its end', async () => {
   const mortal = await ensemble.connect(await ensemble.follower(), { timeoutMs: TIMEOUT_MS })
   await mortal.create('/mortal', '', EPHEMERAL)
-  const heardMs = performance.now()
+  const heardMs = nodeTimers.nowMs()
   await mortal.ping()
   await mortal.hangUp()
   await witness.sync()
@@ -27,7 +31,7 @@ test('an ephemeral outlives its connection, not its session, and its watchers he
   await eventually('the ephemeral is gone', () =>
     witness.events.some(({ type, path }) => type === WATCH_EVENT_TYPES.deleted && path === '/mortal'),
   )
-  const livedMs = performance.now() - heardMs
+  const livedMs = nodeTimers.nowMs() - heardMs
   expect(livedMs).toBeGreaterThan(TIMEOUT_MS)
   expect(livedMs).toBeLessThan(TIMEOUT_MS * 20)
   await expect(ensemble.connect(1, { session: mortal.session })).rejects.toThrow(Expired)
@@ -47,10 +51,10 @@ test('a session lives on as long as it pings, through any member', async () => {
   const number = await ensemble.follower()
   const alive = await ensemble.connect(number, { timeoutMs: TIMEOUT_MS })
   await alive.create('/alive', '', EPHEMERAL)
-  const untilMs = performance.now() + 2.5 * TIMEOUT_MS
-  while (performance.now() < untilMs) {
+  const untilMs = nodeTimers.nowMs() + 2.5 * TIMEOUT_MS
+  while (nodeTimers.nowMs() < untilMs) {
     expect((await alive.ping()).err).toBe(0)
-    await new Promise((resolve) => setTimeout(resolve, TIMEOUT_MS / 4))
+    await new Promise<void>((resolve) => nodeTimers.after(TIMEOUT_MS / 4, resolve))
   }
   await witness.sync()
   expect((await witness.stat('/alive'))?.ephemeralOwner).toBe(alive.session.id)

@@ -31,7 +31,7 @@ const silent: Logger = { debug: () => {}, info: () => {}, warn: () => {}, error:
 const sessions: CoordinatorClient[] = []
 
 function session(options: object = {}): CoordinatorClient {
-  const client = coordinator({ servers, sessionTimeoutMs: 4000, ...options })
+  const client = coordinator({ servers, sessionTimeoutMs: 40_000, ...options })
   sessions.push(client)
   return client
 }

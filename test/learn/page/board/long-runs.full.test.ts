@@ -21,13 +21,14 @@ test('a run with five servers: seeking is quick', async () => {
   const { events } = board.view
   await board.runFor(8_000)
   const perSecond = ((board.view.events - events) / (performance.now() - began)) * 1000
-  const from = performance.now()
+  const from = process.cpuUsage()
   for (const share of [0.1, 0.9, 0.5, 0.3]) {
     board.seek(8_000 * share)
     expect(board.view.atMs).toBeLessThanOrEqual(8_000 * share)
     expect(board.view.atMs).toBeGreaterThan(8_000 * share - 500)
   }
-  const seekMs = (performance.now() - from) / 4
+  // CPU time leaves out the time in which other programs run.
+  const seekMs = process.cpuUsage(from).user / 1000 / 4
   console.info(`page board: ${Math.round(perSecond)} events/s, a seek takes ${seekMs.toFixed(2)} ms`)
   expect(seekMs).toBeLessThan(200)
 })

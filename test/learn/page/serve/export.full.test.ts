@@ -106,10 +106,10 @@ test('the command uses the umask of the shell, and not the private one of other 
   const ended = once(command, 'exit')
   try {
     // To save time, the command is ended after its first files.
-    await expect.poll(() => existsSync(join(site, 'index.html')), { timeout: 30_000 }).toBe(true)
+    await expect.poll(() => existsSync(join(site, 'index.html'))).toBe(true)
   } finally {
     command.kill('SIGKILL')
     await ended
   }
   expect(modesIn(parent)).toEqual(['640', '750'])
-}, 40_000)
+})
